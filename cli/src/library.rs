@@ -11,9 +11,7 @@ use isrlab_sim::protocol::profile::{Defect, Profile};
 use serde_json::{Value, json};
 
 use crate::args::Format;
-use crate::output::{
-    Error, {self},
-};
+use crate::output::{self, Error};
 use crate::scenario::{Changes, load};
 
 #[derive(Debug, Args)]

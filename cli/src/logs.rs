@@ -9,18 +9,14 @@ use std::time::Duration;
 
 use clap::Args;
 use isrlab_kafka::logs::{Change, Logs, Settings, format_time};
-use isrlab_reports::document::{
-    Trial, {self},
-};
+use isrlab_reports::document::{self, Trial};
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, Seeds, write_results};
 use isrlab_runner::{ClusterSimulator, Control, ExitCode, Plan, RunError, quoted};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::protocol::Profile;
 
 use crate::args::{Format, key_value};
-use crate::output::{
-    Error, {self},
-};
+use crate::output::{self, Error};
 use crate::progress::with_progress;
 use crate::{interrupt, scenario};
 

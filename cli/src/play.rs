@@ -11,9 +11,7 @@ use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::{Control, ExitCode, Progress, RunError};
 
 use crate::args::PlayArgs;
-use crate::http::{
-    Request, StatusCode, {self},
-};
+use crate::http::{self, Request, StatusCode};
 use crate::scenario::Changes;
 use crate::{output, scenario};
 

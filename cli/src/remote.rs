@@ -5,9 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use clap::{Args, ValueEnum};
 use isrlab_reports::output::{SweepFiles, check_dataset};
-use isrlab_runner::remote::{
-    Coordinator, Sweep, dask, slurm, {self},
-};
+use isrlab_runner::remote::{self, Coordinator, Sweep, dask, slurm};
 use isrlab_runner::shards::Worker;
 use isrlab_runner::{ClusterSimulator, Control, ExitCode, RunError, SweepResult, SweepRunner};
 

@@ -9,9 +9,7 @@ use isrlab_runner::{ExitCode, RunError};
 use serde_json::json;
 
 use crate::args::Format;
-use crate::output::{
-    Error, {self},
-};
+use crate::output::{self, Error};
 use crate::progress::with_progress;
 
 #[derive(Debug, Args)]

@@ -11,9 +11,7 @@ use isrlab_runner::{ExitCode, RunError};
 use isrlab_sim::protocol::Profile;
 
 use crate::args::Format;
-use crate::output::{
-    Error, {self},
-};
+use crate::output::{self, Error};
 
 pub const AFTER_HELP: &str = "\
 The files can hold the output of these commands, each with --bootstrap-server. Only the first is required:

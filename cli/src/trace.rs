@@ -1,13 +1,11 @@
 //! `isrlab trace`: prints the events in a time window of one run.
 
-use std::io::{
-    BufWriter, {self},
-};
+use std::io::{self, BufWriter};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use isrlab_reports::trace::{
-    AnchorQuery, Filter, TraceError, TraceRequest, TraceSummary, Window, {self},
+    self, AnchorQuery, Filter, TraceError, TraceRequest, TraceSummary, Window,
 };
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::{ExitCode, RunError};

@@ -11,12 +11,8 @@ mod playback;
 mod wasm;
 
 use edit::{Edit, Outline, SETTING_TABLES};
-use isrlab_reports::document::{
-    Section, {self},
-};
-use isrlab_reports::figure::{
-    Figure, {self},
-};
+use isrlab_reports::document::{self, Section};
+use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::output;
 use isrlab_runner::{ClusterSimulator, Control, Plan, Progress, RunError};
 use isrlab_scenarios::{Scenario, keys_of, library};

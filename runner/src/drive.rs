@@ -18,9 +18,7 @@ use crate::evaluate::{verdicts, violations};
 use crate::folder::FolderKind;
 use crate::journal::Journal;
 use crate::output::{Output, RunContext, RunObserver, RunOutput};
-use crate::plan::{
-    Plan, {self},
-};
+use crate::plan::{self, Plan};
 use crate::record::{RunOutcome, RunRecord};
 use crate::simulate::{RunStop, Simulator};
 

@@ -1,9 +1,7 @@
 //! Loading a scenario, and applying overrides to it.
 
 use std::collections::HashSet;
-use std::io::{
-    Read, {self},
-};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use isrlab_sim::cluster::RunSummary;
@@ -12,14 +10,10 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::{Cause, Findings, Violation};
 use isrlab_sim::protocol::Profile;
 
-use crate::build::{
-    Blueprint, InputFile, Recordings, Scope, {self},
-};
+use crate::build::{self, Blueprint, InputFile, Recordings, Scope};
 use crate::diagnostic::LoadError;
 use crate::document::Document;
-use crate::expect::{
-    Expectation, ExpectationObserver, RunLength, Verdict, {self},
-};
+use crate::expect::{self, Expectation, ExpectationObserver, RunLength, Verdict};
 use crate::file::{ExpectationScope, ScenarioFile};
 use crate::library::library;
 use crate::properties::{Properties, to_kafka_settings};

@@ -16,7 +16,5 @@ pub mod engine;
 pub mod history;
 mod simulation;
 
-pub use isrlab_protocol::{
-    properties, {self as protocol},
-};
+pub use isrlab_protocol::{self as protocol, properties};
 pub use simulation::{SelfCheckFailure, Simulation};

@@ -3,9 +3,7 @@
 //! stateright's server trusts every `Content-Length` and has no timeouts. So it runs behind a proxy that forwards only
 //! the method and the path of a request.
 
-use std::io::{
-    Read, Write, {self},
-};
+use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
@@ -13,9 +11,7 @@ use isrlab_runner::RunError;
 use stateright::Model;
 
 use super::args::ExploreArgs;
-use crate::http::{
-    Request, Response, StatusCode, {self},
-};
+use crate::http::{self, Request, Response, StatusCode};
 
 /// The longest wait for stateright's server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(10);

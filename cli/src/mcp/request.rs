@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::CommandFactory;
-use rmcp::schemars::{
-    JsonSchema, {self},
-};
+use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::Value;
 

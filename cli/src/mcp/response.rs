@@ -7,9 +7,7 @@ use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::protocol::Profile;
 use rmcp::model::{CallToolResult, ContentBlock, Resource};
-use rmcp::schemars::{
-    JsonSchema, {self},
-};
+use rmcp::schemars::{self, JsonSchema};
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -3,9 +3,7 @@
 use std::path::Path;
 
 use isrlab_reports::SweepReport;
-use isrlab_reports::figure::{
-    Interpolation, Shape, Style, {self},
-};
+use isrlab_reports::figure::{self, Interpolation, Shape, Style};
 use isrlab_runner::folder::Source;
 use snapbox::{Data, assert_data_eq, file};
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use isrlab_protocol::Profile;
 use isrlab_scenarios::file::{
-    Broker, BrokerRef, Duration, FailoverCause, FaultKind, Named, ScenarioFile, Topic, {self},
+    self, Broker, BrokerRef, Duration, FailoverCause, FaultKind, Named, ScenarioFile, Topic,
 };
 
 use super::finding::Cause;

@@ -1,8 +1,6 @@
 //! Runs Kafka's command-line tools. Every command line that isrlab can run is in [`Tools::snapshot`].
 
-use std::io::{
-    Read, Seek, {self},
-};
+use std::io::{self, Read, Seek};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};

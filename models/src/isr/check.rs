@@ -17,9 +17,7 @@ use super::graph::Graph;
 use super::grid::{default_settings, grid_settings, with_starts_and_behaviours};
 use super::measure::Measure;
 use super::model::IsrModel;
-use super::promises::{
-    Row, {self},
-};
+use super::promises::{self, Row};
 use super::question::Question;
 use super::refutation::Refutation;
 use super::scenario::scenario;

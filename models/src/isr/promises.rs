@@ -1,8 +1,6 @@
 //! The guarantees of an ISR rule and the promises of KAFKA-4485, as sentences about exact bounds.
 
-use isrlab_checker::PropertyKind::{
-    Guarantee, Probe, {self},
-};
+use isrlab_checker::PropertyKind::{self, Guarantee, Probe};
 use isrlab_checker::Verdict;
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 use itertools::Itertools;

@@ -9,9 +9,7 @@ use isrlab_sim::protocol::controller::kraft::{
     ControllerSettings, IsrChange, IsrMember, LastKnownLeader, LeaderRecovery, MetadataChange,
     PartitionState,
 };
-use isrlab_sim::protocol::controller::{
-    BrokerId, PartitionIndex, {self},
-};
+use isrlab_sim::protocol::controller::{self, BrokerId, PartitionIndex};
 use isrlab_sim::protocol::log::NO_EPOCH;
 use isrlab_sim::protocol::partition::{
     Assignment, Epochs, FetchError, ProposalOutcome, RoleChange, check_leader, check_position,

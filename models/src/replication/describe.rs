@@ -7,9 +7,7 @@ use stateright::Model;
 use super::action::Action;
 use super::constants::Constants;
 use super::model::{Replication, State};
-use super::properties::{
-    PROPERTIES, STRONG_ISR, WEAK_ISR, {self},
-};
+use super::properties::{self, PROPERTIES, STRONG_ISR, WEAK_ISR};
 use super::variant::TruncateWhen;
 use super::view::View;
 use crate::bit_set::indexes;

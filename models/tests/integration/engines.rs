@@ -8,9 +8,7 @@ use isrlab_checker::{
     Checker, Compact, Engine, Limits, Options, Report, SavedSearches, StopReason, Verdict, check,
 };
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
-use isrlab_models::kip_966::{
-    ALTER_REQUESTS, Kip966, Limits as Faults, {self},
-};
+use isrlab_models::kip_966::{self, ALTER_REQUESTS, Kip966, Limits as Faults};
 use isrlab_models::replication::{Constants, Replication, Variant};
 use isrlab_models::timestamps::{TimestampConstants, TimestampVariant, Timestamps};
 use strum::VariantArray;

@@ -7,7 +7,7 @@ use isrlab_models::isr::{
     grid_settings,
 };
 use isrlab_sim::protocol::IsrCriterion::{
-    EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485, {self},
+    self, EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485,
 };
 use isrlab_sim::protocol::NewLeaderReset;
 

@@ -6,9 +6,7 @@ use isrlab_runner::folder::{FileEntry, FolderKind, Manifest};
 use itertools::Itertools;
 
 use super::{Block, Section};
-use crate::human::{
-    count, duration, ms, {self},
-};
+use crate::human::{self, count, duration, ms};
 
 pub const BUG: &str = "This is a bug in isrlab: a self-check failed. Do not trust these results";
 pub const SEEDS_AGREE: &str =

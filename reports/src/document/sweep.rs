@@ -14,9 +14,7 @@ use super::{
     sections, skipped,
 };
 use crate::group::grouped;
-use crate::human::{
-    count, counted, {self},
-};
+use crate::human::{self, count, counted};
 use crate::sweep_report::{MAIN_METRICS, MetricColumns, Quantity, SweepReport};
 
 /// The maximum number of rows in the HTML table of cells.

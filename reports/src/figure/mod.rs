@@ -31,9 +31,7 @@ use serde::{Serialize, Serializer};
 pub use sweep::{regions, sweep, sweep_files};
 
 use crate::group::grouped;
-use crate::human::{
-    ms, {self},
-};
+use crate::human::{self, ms};
 use crate::recording::{FaultRecording, Recording, RunRecording};
 use crate::results::Report;
 

@@ -7,9 +7,7 @@ use super::{
     Data, Figure, Interpolation, Panel, Replay, Scale, ScaleKind, Shape, Style, Subplot, Texts,
     Unit, fault_legend,
 };
-use crate::human::{
-    ms, {self},
-};
+use crate::human::{self, ms};
 use crate::recording::RunRecording;
 
 const LOST: Style = Style::new("bad", Shape::Cross);

@@ -4,12 +4,8 @@
 
 use itertools::Itertools;
 
-use super::line::{
-    Paths, {self},
-};
-use super::palette::{
-    light, {self},
-};
+use super::line::{self, Paths};
+use super::palette::{self, light};
 use super::shapes::{Anchor, Svg, TextStyle, number};
 use super::text_width::{ellipsized, text_width};
 use super::{

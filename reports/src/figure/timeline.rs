@@ -8,9 +8,7 @@ use super::{
     Data, Figure, Interpolation, LIMIT, Mark, Panel, Replay, Scale, Shape, StepColumn, Steps,
     Style, Subplot, Texts, Unit, Visibility, fault_legend, palette, spans_ms, times_ms,
 };
-use crate::human::{
-    counted, ms, {self},
-};
+use crate::human::{self, counted, ms};
 use crate::recording::{
     LagLimit, PartitionRecording, ReplicaSeries, RunRecording, Samples, StepRecord,
 };

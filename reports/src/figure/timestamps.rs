@@ -4,9 +4,7 @@ use itertools::Itertools;
 
 use super::{Data, Figure, LIMIT, Mark, Panel, Replay, Scale, Shape, Style, Subplot, Texts};
 use crate::group::grouped;
-use crate::human::{
-    ms, {self},
-};
+use crate::human::{self, ms};
 use crate::recording::TimestampSeries;
 
 const STORED: Style = Style::new("c0", Shape::Dot);

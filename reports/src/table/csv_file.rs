@@ -1,9 +1,7 @@
 //! Appends rows to CSV files, and computes their digests for the manifest.
 
 use std::fs::File;
-use std::io::{
-    Read, Seek, SeekFrom, Write, {self},
-};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use isrlab_runner::folder::{FileEntry, Folder, Hashed};

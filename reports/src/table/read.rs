@@ -1,9 +1,7 @@
 //! Reads CSV files back, with errors that name file, line and column.
 
 use std::fs::File;
-use std::io::{
-    BufReader, Read, {self},
-};
+use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use isrlab_runner::RunError;

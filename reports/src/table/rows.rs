@@ -1,8 +1,6 @@
 //! Buffers CSV rows, so that only complete rows reach a file.
 
-use std::fmt::{
-    Display, Write, {self},
-};
+use std::fmt::{self, Display, Write};
 
 use super::Column;
 

@@ -1,8 +1,6 @@
 //! JSON objects that keep their keys in order and write times exactly.
 
-use std::fmt::{
-    Display, Write, {self},
-};
+use std::fmt::{self, Display, Write};
 
 use isrlab_sim::engine::{SimDuration, SimTime};
 use serde::Serialize;

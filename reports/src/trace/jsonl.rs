@@ -1,8 +1,6 @@
 //! The JSON Lines format: one object per line, between a `begin` and an `end` object.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use isrlab_runner::VERSION;
 use isrlab_sim::engine::SimTime;

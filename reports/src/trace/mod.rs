@@ -20,9 +20,7 @@ mod text;
 mod tracer;
 
 use std::cell::OnceCell;
-use std::io::{
-    ErrorKind, Write, {self},
-};
+use std::io::{self, ErrorKind, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 pub use anchor::{AnchorKind, AnchorQuery};

@@ -1,9 +1,7 @@
 //! The text format: a sequence diagram with one row per line and one column per actor.
 
 use std::fmt::Display;
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use isrlab_sim::engine::SimTime;
 

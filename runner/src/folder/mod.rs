@@ -6,12 +6,8 @@ mod atomic_file;
 mod manifest;
 mod read;
 
-use std::fs::{
-    File, TryLockError, {self},
-};
-use std::io::{
-    ErrorKind, Write, {self},
-};
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Component, Path, PathBuf};
 
 pub use atomic_file::AtomicFile;

@@ -11,9 +11,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{Coordinator, Sweep, isolated_command, this_program};
-use crate::shards::{
-    Workers, {self},
-};
+use crate::shards::{self, Workers};
 use crate::{RunError, SweepResult};
 
 /// A line that the client prints.

@@ -10,9 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Coordinator, Sweep, check_refusal, isolated_command, this_program};
 use crate::folder::{AtomicFile, Manifest, SHARDS};
-use crate::shards::{
-    Round, Sharded, Workers, {self},
-};
+use crate::shards::{self, Round, Sharded, Workers};
 use crate::{Plan, RunError, SweepResult, cores, quoted};
 
 const DEFAULT_TASKS: u16 = 16;

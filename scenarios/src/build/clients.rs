@@ -2,9 +2,7 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{
-    ConsumerSpec, ProducerSpec, {self},
-};
+use isrlab_sim::cluster::spec::{self, ConsumerSpec, ProducerSpec};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::client::ProducerSettings;
 use isrlab_sim::protocol::profile::ClientProfile;

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use isrlab_sim::cluster::spec::{
-    FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, ScriptedStep, WriteFault, {self},
+    self, FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, ScriptedStep, WriteFault,
 };
 
 use super::{Blueprint, check_replica, claim_name, find_or_only, or_millis};

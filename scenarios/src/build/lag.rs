@@ -2,9 +2,7 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{
-    LagSpec, MirrorSpec, ShareGroupSpec, {self},
-};
+use isrlab_sim::cluster::spec::{self, LagSpec, MirrorSpec, ShareGroupSpec};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::share::{ShareDefects, ShareSettings};
 

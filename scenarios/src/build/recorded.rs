@@ -3,9 +3,7 @@
 //! Messages name lines of a CSV file but never quote them. A scenario from a stranger must not be
 //! able to print the user's files.
 
-use std::io::{
-    Read, {self},
-};
+use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 

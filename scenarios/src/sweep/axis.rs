@@ -3,9 +3,7 @@
 use std::str::FromStr;
 
 use super::quantity::Quantity;
-use super::range::{
-    RangeError, VALUES_MAX, {self},
-};
+use super::range::{self, RangeError, VALUES_MAX};
 use crate::suggest::excerpt;
 
 /// A key and the values that it takes in a sweep.

@@ -1,8 +1,6 @@
 //! The cells of a sweep that an expectation applies to.
 
-use std::cmp::Ordering::{
-    Equal, Greater, Less, {self},
-};
+use std::cmp::Ordering::{self, Equal, Greater, Less};
 use std::str::FromStr;
 
 use super::axis::Axis;

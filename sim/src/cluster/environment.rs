@@ -12,8 +12,8 @@ use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::node::{
-    AlteredPartition, AppendSource, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode,
-    Delay, Effects, Generation, Message, ProduceBatch, Proposal, Timer, {self},
+    self, AlteredPartition, AppendSource, Body, BrokerChangeKind, Config, ConnectionId,
+    ControllerNode, Delay, Effects, Generation, Message, ProduceBatch, Proposal, Timer,
 };
 use crate::protocol::{Offset, ProduceError};
 

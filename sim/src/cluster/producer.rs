@@ -12,7 +12,7 @@ use super::trace::{ArrivalView, RequestView, TraceEvent};
 use crate::engine::{SimTime, Streams};
 use crate::history::{Batch, HistoryEvent, Stream};
 use crate::protocol::client::{
-    Leader, NONE, ProducerBatch, ProducerEffects, RequestKind, Timer, {self},
+    self, Leader, NONE, ProducerBatch, ProducerEffects, RequestKind, Timer,
 };
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{

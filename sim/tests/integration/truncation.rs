@@ -6,9 +6,7 @@ use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, Observer, RunSummary, 
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::profile::Defect::{
-    *, {self},
-};
+use isrlab_sim::protocol::profile::Defect::{self, *};
 
 use crate::common::*;
 

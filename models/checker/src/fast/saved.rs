@@ -4,12 +4,8 @@
 //! parts. The first part identifies the search and the executable, because packed states are only
 //! valid for one model and build.
 
-use std::fs::{
-    File, TryLockError, {self},
-};
-use std::io::{
-    ErrorKind, Read, Write, {self},
-};
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

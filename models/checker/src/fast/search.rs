@@ -15,9 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::encoded::EncodedStates;
 use super::estimate::states_left;
 use super::saved::SavedSearches;
-use super::shard::{
-    Candidate, Id, NO_PARENT, SHARDS, Shard, {self},
-};
+use super::shard::{self, Candidate, Id, NO_PARENT, SHARDS, Shard};
 use super::word::Word;
 use crate::limits::{StopReason, default_memory_limit};
 use crate::options::{Options, Progress};

@@ -2,9 +2,7 @@
 
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 
-use super::Predicted::{
-    Exactly, Never, {self},
-};
+use super::Predicted::{self, Exactly, Never};
 use super::removable;
 use crate::isr::setting::{Behaviour, Setting, Start};
 

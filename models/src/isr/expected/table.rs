@@ -1,7 +1,7 @@
 //! The table of formulas.
 
 use isrlab_sim::protocol::IsrCriterion::{
-    EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485, {self},
+    self, EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485,
 };
 use isrlab_sim::protocol::NewLeaderReset;
 

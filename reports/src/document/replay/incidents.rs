@@ -4,9 +4,7 @@ use itertools::Itertools;
 
 use crate::document::{Block, Cell, TableBuilder};
 use crate::group::grouped;
-use crate::human::{
-    ms, {self},
-};
+use crate::human::{self, ms};
 use crate::recording::{Episode, Impact, Incident};
 use crate::results::Report;
 

@@ -15,13 +15,9 @@ use super::{
     Action, Block, Cell, Document, Item, Section, Status, TableBuilder, clients, non_empty,
     sections, skipped,
 };
-use crate::figure::{
-    Figure, {self},
-};
+use crate::figure::{self, Figure};
 use crate::group::grouped;
-use crate::human::{
-    Format, count, ms, {self},
-};
+use crate::human::{self, Format, count, ms};
 use crate::recording::Recording;
 use crate::results::{CellResult, ExpectationResult, Report};
 use crate::stats::{Interval, Moments, wilson_interval};

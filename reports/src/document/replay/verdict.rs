@@ -8,9 +8,7 @@ use itertools::Itertools;
 use super::{expectations_by_statement, finished, lag_rules, max, mean, names};
 use crate::document::{Block, Item, Status, Verdict, sections};
 use crate::group::grouped;
-use crate::human::{
-    count, counted, duration, {self},
-};
+use crate::human::{self, count, counted, duration};
 use crate::recording::Impact;
 use crate::results::{CellResult, CellViolation, Report, violation_facts};
 use crate::stats::wilson_interval;

@@ -7,9 +7,7 @@ mod spans;
 mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use isrlab_runner::VERSION;
 use isrlab_sim::cluster::IsrChangeKind;

@@ -1,9 +1,7 @@
 //! Writes single events of the Trace Event Format, and numbers their processes and threads.
 
 use std::collections::BTreeMap;
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 use std::ops::Range;
 
 use isrlab_sim::engine::SimTime;

@@ -19,9 +19,7 @@ use super::observer::{
 use super::spec::ClusterSpec;
 use super::summary::RunSummary;
 use crate::engine::SimTime;
-use crate::history::{
-    Batch, Cause, HistoryEvent, Span, Stream, {self},
-};
+use crate::history::{self, Batch, Cause, HistoryEvent, Span, Stream};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;

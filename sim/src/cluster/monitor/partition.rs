@@ -6,9 +6,7 @@ use crate::cluster::observer::{
     IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange, Observer,
     ReplicaSample, Sample,
 };
-use crate::cluster::properties::{
-    ReplicaState, {self},
-};
+use crate::cluster::properties::{self, ReplicaState};
 use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{HistoryEvent, Status};

@@ -8,9 +8,7 @@ use crate::cluster::trace::{AppendSource, FetchView, RequestView, TraceEvent};
 use crate::engine::SimTime;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Replica;
-use crate::protocol::node::{
-    Body, ConnectionId, ProduceBatch, {self},
-};
+use crate::protocol::node::{self, Body, ConnectionId, ProduceBatch};
 use crate::protocol::{FollowerLog, Offset, OutOfSyncRule};
 
 /// The latest fetch of a fetcher.

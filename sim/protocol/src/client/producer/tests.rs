@@ -2,9 +2,7 @@
 
 use super::{Producer, ProducerEffects, Timer};
 use crate::Acks;
-use crate::ProduceError::{
-    *, {self},
-};
+use crate::ProduceError::{self, *};
 use crate::client::{
     ClientRules, Leader, NONE, ProducerBatch, ProducerSettings, RequestKind, VersionedLeaders,
 };

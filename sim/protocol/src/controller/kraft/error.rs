@@ -1,8 +1,6 @@
 //! The errors of controller requests.
 
-use std::fmt::{
-    Write, {self},
-};
+use std::fmt::{self, Write};
 
 /// Why the controller refused a request. Displays as Kafka's name for the error, such as
 /// `INELIGIBLE_REPLICA`.
