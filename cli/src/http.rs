@@ -8,13 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
+use hyper::Method;
 pub use hyper::StatusCode;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, mpsc};
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
@@ -22,6 +23,8 @@ const CONNECTIONS_MAX: usize = 64;
 const HEADER_BYTES_MAX: usize = 16 * 1024;
 /// Time limit for receiving the headers, and again for the body.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit for sending the response.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub struct Request {
     pub method: String,
@@ -63,6 +66,8 @@ pub fn serve(
         .timer(TokioTimer::new())
         .header_read_timeout(READ_TIMEOUT);
     server.max_buf_size(HEADER_BYTES_MAX).keep_alive(false);
+    // A client that disconnects must count as a connection until its handler has returned.
+    server.half_close(true);
     listener.set_nonblocking(true)?;
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     runtime
@@ -81,12 +86,24 @@ pub fn serve(
                     continue;
                 };
                 let handler = handler.clone();
-                let service =
-                    service_fn(move |request| respond(request, body_bytes_max, handler.clone()));
-                let connection = server.serve_connection(TokioIo::new(stream), service);
+                let (response_ready, mut on_response) = mpsc::channel(1);
+                let service = service_fn(move |request| {
+                    let response = respond(request, body_bytes_max, handler.clone());
+                    let response_ready = response_ready.clone();
+                    async move {
+                        let response = response.await;
+                        let _ = response_ready.try_send(());
+                        response
+                    }
+                });
+                let mut connection =
+                    tokio::spawn(server.serve_connection(TokioIo::new(stream), service));
                 tokio::spawn(async move {
+                    // This also returns if the connection ends without a request.
+                    on_response.recv().await;
                     // An error only affects this client.
-                    let _ = connection.await;
+                    let _ = timeout(WRITE_TIMEOUT, &mut connection).await;
+                    connection.abort();
                     drop(permit);
                 });
             }
@@ -99,12 +116,19 @@ async fn respond(
     handler: Arc<impl Fn(Request) -> Response + Send + Sync + 'static>,
 ) -> Result<Response, JoinError> {
     let (head, body) = request.into_parts();
+    let path = head.uri.path();
+    if ![Method::GET, Method::POST].contains(&head.method)
+        || !path.starts_with('/')
+        || !path.is_ascii()
+    {
+        return Ok(response(StatusCode::BAD_REQUEST, "text/plain", ""));
+    }
     let status = match timeout(READ_TIMEOUT, Limited::new(body, body_bytes_max).collect()).await {
         Ok(Ok(body)) => {
             let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());
             let request = Request {
                 method: head.method.to_string(),
-                path: head.uri.path().to_owned(),
+                path: path.to_owned(),
                 host: host.unwrap_or_default().to_owned(),
                 body: body.to_bytes(),
             };

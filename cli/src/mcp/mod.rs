@@ -128,7 +128,7 @@ impl Server {
     ) -> Result<String, Error> {
         let arguments = ["show".to_owned(), self.0.scenario(&request.scenario)?];
         let shown = self.0.run(&arguments, None, &context).await?.json;
-        Ok(response::shortened(
+        Ok(shortened(
             shown["text"].as_str().unwrap_or_default(),
             16_000,
         ))

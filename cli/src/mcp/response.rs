@@ -165,8 +165,13 @@ pub fn write(output: &CommandOutput, folder: &Path) -> Result<CallToolResult, Er
 
 /// The sentences of the result, then its most important rows.
 fn findings(json: &Value) -> Vec<String> {
-    let mut claims = items(&json["matrix"]).to_vec();
-    claims.sort_by_key(|claim| (claim["as_expected"] != false, claim["verdict"] == "holds"));
+    let mut properties = items(&json["matrix"]).to_vec();
+    properties.sort_by_key(|property| {
+        (
+            property["as_expected"] != false,
+            property["verdict"] == "holds",
+        )
+    });
     let sentences = items(&json["findings"]).iter().filter_map(text);
     let rows = ["violations", "failures", "what_if", "causes"]
         .into_iter()
@@ -176,7 +181,7 @@ fn findings(json: &Value) -> Vec<String> {
         .flat_map(|variant| items(&variant["expectations"]));
     let failed = expectations.filter(|expectation| expectation["verdict"] == "violated");
     sentences
-        .chain(failed.chain(rows).chain(&claims).map(row))
+        .chain(failed.chain(rows).chain(&properties).map(row))
         .collect()
 }
 

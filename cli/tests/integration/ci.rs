@@ -1,4 +1,4 @@
-//! What continuous integration is told: JUnit XML and GitHub's annotations.
+//! Output for continuous integration: JUnit XML and GitHub's annotations.
 
 use crate::common::*;
 

@@ -11,7 +11,7 @@ pub struct Lab {
     folder: TempDir,
 }
 
-/// What a command came to.
+/// The exit code and output of a command.
 pub struct Got {
     pub command: String,
     pub code: i32,

@@ -245,7 +245,7 @@ fn logs_are_read_with_the_settings_of_the_brokers() {
 
     lab.write("a.log", FENCED);
     run("--to-scenario c.toml").code(0);
-    assert!(lab.read("c.toml").contains("broker = 3\nfor = \"9247ms\""));
+    assert!(lab.read("c.toml").contains("broker = 3\nfor = \"9.247s\""));
     run("--to-scenario one --force")
         .code(2)
         .err_has("is one of the properties files");

@@ -85,6 +85,22 @@ fn the_server_survives_oversized_and_unfinished_requests() {
 }
 
 #[test]
+fn the_server_responds_after_a_half_close_and_refuses_other_methods() {
+    let server = Server::start(&Lab::new());
+    let Server { host, path, .. } = &server;
+    let mut stream = TcpStream::connect(host).unwrap();
+    write!(stream, "GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n").unwrap();
+    stream.shutdown(std::net::Shutdown::Write).unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    assert_eq!(
+        server.status(&format!("PUT {path} HTTP/1.1\r\nHost: {host}\r\n\r\n")),
+        Some(400)
+    );
+}
+
+#[test]
 fn a_missing_module_is_explained() {
     let lab = Lab::new();
     let got = lab

@@ -1,4 +1,4 @@
-//! What the tests share: small clusters, a simulator that follows a script.
+//! Shared fixtures: small clusters, and a simulator that follows a script.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -197,7 +197,7 @@ pub fn violating(property: Property) -> RunStop {
     RunStop::Finished(summary)
 }
 
-/// What [`short_run`] comes to.
+/// The summary of [`short_run`].
 pub fn summary() -> RunSummary {
     let latency = LatencyQuantiles {
         count: 2,

@@ -1,4 +1,4 @@
-//! What a replay finds, and its exit code.
+//! The results of a replay, and its exit code.
 
 use isrlab_reports::Report;
 use isrlab_reports::ci::Outcome;
