@@ -8,6 +8,7 @@ use crate::args::{Format, OutputOptions};
 use crate::output;
 
 impl OutputOptions {
+    /// Prints `document`, and reports `cases` to CI. Returns `code`, or a worse one if that fails.
     pub fn report(
         &self,
         document: &Document,

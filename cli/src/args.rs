@@ -54,7 +54,8 @@ impl RunOptions {
             .map_or_else(isrlab_runner::cores, NonZeroUsize::get)
     }
 
-    /// The plan of a replay with `seeds` seeds and without files.
+    /// Returns the plan of a replay that runs `seeds` seeds and writes no files.
+    /// `reference` is the scenario's name or path, as given on the command line.
     pub fn plan(&self, scenario: Scenario, reference: &str, seeds: u64) -> Plan {
         let mut plan = Plan::replay(scenario, reference);
         if !self.profile.is_empty() {

@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// Catches SIGINT and SIGTERM, and returns the flag that they set. Call it only once.
 pub fn catch() -> Arc<AtomicBool> {
     let stop = Arc::new(AtomicBool::new(false));
-    let set = Arc::clone(&stop);
-    let caught = ctrlc::set_handler(move || {
-        if set.swap(true, Ordering::Relaxed) {
+    let handler_stop = Arc::clone(&stop);
+    let installed = ctrlc::set_handler(move || {
+        if handler_stop.swap(true, Ordering::Relaxed) {
             std::process::exit(isrlab_runner::ExitCode::Inconclusive as i32);
         }
         crate::output::note("stopping; press Ctrl-C again to exit immediately");
     });
-    if let Err(error) = caught {
+    if let Err(error) = installed {
         crate::output::note(&format!("note: Ctrl-C will exit immediately: {error}"));
     }
     stop

@@ -58,7 +58,7 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
         .iter()
         .map(|entry| Scenario::from_library(entry.name));
     let scenarios = scenarios.collect::<Result<Vec<Scenario>, _>>()?;
-    let compared = |scenario: &Scenario| -> Vec<&str> {
+    let profile_names = |scenario: &Scenario| -> Vec<&str> {
         scenario
             .variants()
             .iter()
@@ -72,11 +72,11 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
                     "name": scenario.name(),
                     "title": scenario.title(),
                     "duration_ms": scenario.duration().as_nanos() as f64 / 1e6,
-                    "compare": compared(scenario),
+                    "compare": profile_names(scenario),
                     "expectations": scenario.expectations().len(),
                 })
             };
-            document(&Value::Array(scenarios.iter().map(describe).collect()))
+            pretty_json(&Value::Array(scenarios.iter().map(describe).collect()))
         }
         Format::Text => {
             let width = scenarios
@@ -90,7 +90,7 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
                     scenario.name(),
                     scenario.title(),
                     "",
-                    compared(scenario).join(", ")
+                    profile_names(scenario).join(", ")
                 )
             };
             scenarios.iter().map(line).collect()
@@ -119,7 +119,7 @@ fn profiles(format: Format) -> String {
                     "defaults": profile.defaults.by_name().into_iter().collect::<BTreeMap<_, _>>(),
                 })
             };
-            document(&Value::Array(Profile::all().map(describe).collect()))
+            pretty_json(&Value::Array(Profile::all().map(describe).collect()))
         }
         Format::Text => {
             let width = Profile::all()
@@ -141,7 +141,7 @@ pub fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
             settings => settings,
         },
         Format::Text => scenario.source_text().to_owned(),
-        Format::Json => document(&json!({
+        Format::Json => pretty_json(&json!({
             "name": scenario.name(),
             "title": scenario.title(),
             "about": scenario.about(),
@@ -188,14 +188,14 @@ pub fn validate(args: &ValidateArgs) -> ExitCode {
     }
     let text = match args.format {
         Format::Text => text,
-        Format::Json => document(&Value::Array(findings)),
+        Format::Json => pretty_json(&Value::Array(findings)),
     };
     output::result(&text, code)
 }
 
 /// `isrlab schema`.
 pub fn print_schema() -> ExitCode {
-    output::result(&document(&schema()), ExitCode::Held)
+    output::result(&pretty_json(&schema()), ExitCode::Held)
 }
 
 fn diagnostic_json(diagnostic: &Diagnostic) -> Value {
@@ -210,6 +210,6 @@ fn diagnostic_json(diagnostic: &Diagnostic) -> Value {
     })
 }
 
-fn document(value: &Value) -> String {
+fn pretty_json(value: &Value) -> String {
     format!("{value:#}\n")
 }

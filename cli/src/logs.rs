@@ -20,7 +20,8 @@ use crate::output::{self, Error};
 use crate::progress::with_progress;
 use crate::{interrupt, scenario};
 
-/// The logs do not show the phase of heartbeats and ISR checks, so `--what-if` draws it this many times.
+/// The number of seeds for each `--what-if` trial. The logs do not show the exact timing of
+/// heartbeats and ISR checks, so each seed picks it at random.
 const WHAT_IF_SEEDS: u64 = 50;
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -69,7 +70,7 @@ pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
         scenario::print_unused(properties);
     }
     if let Some(path) = &args.to_scenario {
-        check_new(path, args)?;
+        check_scenario_path(path, args)?;
     }
     if args.follow && args.files.contains(&PathBuf::from("-")) {
         let problem = "--follow: standard input cannot be followed; name the log files";
@@ -216,8 +217,8 @@ fn follow(logs: &mut Logs) -> Result<(), Error> {
     Ok(())
 }
 
-/// A scenario must not replace a log, nor one that somebody has edited.
-fn check_new(path: &Path, args: &LogsArgs) -> Result<(), RunError> {
+/// Fails if `path` is an input file, or if it exists and `--force` is not given.
+fn check_scenario_path(path: &Path, args: &LogsArgs) -> Result<(), RunError> {
     let same = |file: &PathBuf| matches!((file.canonicalize(), path.canonicalize()), (Ok(one), Ok(other)) if one == other);
     let problem = if args.files.iter().any(same) {
         "is one of the logs; choose another file"

@@ -27,7 +27,7 @@ pub fn result(text: &str, code: ExitCode) -> ExitCode {
     }
 }
 
-/// Prints an error. If that fails, too, nothing is left to do.
+/// Prints an error. A failure to write it is ignored.
 pub fn error(message: &str) {
     let _ = writeln!(std::io::stderr(), "error: {message}");
 }

@@ -105,7 +105,7 @@ struct Runs {
 }
 
 impl Runs {
-    /// Returns the stop flag for the next run.
+    /// Asks the current run to stop, and returns a new stop flag for the next run.
     fn stop_current(&self) -> Arc<AtomicBool> {
         let mut flag = self
             .stop_flag

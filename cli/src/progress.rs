@@ -27,7 +27,7 @@ pub struct Bar {
 
 struct State {
     started: Instant,
-    drawn: Option<Instant>,
+    last_drawn: Option<Instant>,
 }
 
 const BAR_DELAY: Duration = Duration::from_secs(1);
@@ -58,7 +58,7 @@ impl Bar {
             line_interval,
             state: Mutex::new(State {
                 started: Instant::now(),
-                drawn: None,
+                last_drawn: None,
             }),
         }
     }
@@ -75,12 +75,16 @@ impl Bar {
         } else {
             (BAR_DELAY, REDRAW_INTERVAL)
         };
-        if !self.is_shown || elapsed < delay || state.drawn.is_some_and(|drawn| now - drawn < every)
+        if !self.is_shown
+            || elapsed < delay
+            || state
+                .last_drawn
+                .is_some_and(|last_drawn| now - last_drawn < every)
         {
             return;
         }
-        state.drawn = Some(now);
-        let share =
+        state.last_drawn = Some(now);
+        let fraction_done =
             (progress.virtual_ns_done as f64 / (progress.virtual_ns as f64).max(1.0)).min(1.0);
         let virtual_s = progress.virtual_ns_done as f64 / 1e9;
         let message = format!(
@@ -90,15 +94,15 @@ impl Bar {
             virtual_s / elapsed.as_secs_f64(),
         );
         if self.bar.is_hidden() {
-            let left = elapsed.as_secs_f64() * (1.0 - share) / share.max(1e-9);
-            let left = if share > 0.0 {
+            let left = elapsed.as_secs_f64() * (1.0 - fraction_done) / fraction_done.max(1e-9);
+            let left = if fraction_done > 0.0 {
                 format!("; about {left:.0} s left")
             } else {
                 String::new()
             };
-            crate::output::note(&format!("{:.0} %: {message}{left}", share * 100.0));
+            crate::output::note(&format!("{:.0} %: {message}{left}", fraction_done * 100.0));
         } else {
-            self.bar.set_position((share * 1e6) as u64);
+            self.bar.set_position((fraction_done * 1e6) as u64);
             self.bar.set_message(message);
         }
     }

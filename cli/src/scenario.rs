@@ -68,7 +68,7 @@ fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, L
 /// Prints the settings of `--properties` that are not used.
 pub fn print_unused(properties: Properties) {
     const NAMES_MAX: usize = 8;
-    let all = properties.used.len() + properties.not_simulated.len();
+    let setting_count = properties.used.len() + properties.not_simulated.len();
     for (names, what) in [
         (properties.not_simulated, "not simulated"),
         (properties.unknown, "not settings of Kafka"),
@@ -85,7 +85,7 @@ pub fn print_unused(properties: Properties) {
         }
     }
     output::note(&format!(
-        "note: --properties: {} of {all} settings are used",
+        "note: --properties: {} of {setting_count} settings are used",
         properties.used.len()
     ));
 }
@@ -93,14 +93,14 @@ pub fn print_unused(properties: Properties) {
 /// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are
 /// replaced.
 pub fn default_folder(scenario: &Scenario) -> PathBuf {
-    let plain = |c: char| {
+    let sanitize = |c: char| {
         if c.is_alphanumeric() || "-_.".contains(c) {
             c
         } else {
             '_'
         }
     };
-    let name: String = scenario.name().chars().map(plain).collect();
+    let name: String = scenario.name().chars().map(sanitize).collect();
     let visible = name.trim_start_matches('.');
     let dots = "_".repeat(name.len() - visible.len());
     Path::new("isrlab-out").join(dots + visible)

@@ -80,7 +80,7 @@ pub fn snapshot(args: &SnapshotArgs) -> Result<ExitCode, Error> {
             RunError::refused(format!("--to-scenario: {} {problem}", path.display())).into(),
         );
     }
-    let writes = !args.no_files && args.can_restart.is_empty();
+    let writes_scenario = !args.no_files && args.can_restart.is_empty();
     let tools = args.bootstrap_server.clone().map(|bootstrap_server| Tools {
         bootstrap_server,
         command_config: args.command_config.clone(),
@@ -89,24 +89,24 @@ pub fn snapshot(args: &SnapshotArgs) -> Result<ExitCode, Error> {
     });
     let snapshot = tools.map_or_else(
         || Snapshot::from_files(&args.files),
-        |tools| tools.snapshot(writes),
+        |tools| tools.snapshot(writes_scenario),
     );
     let mut snapshot = snapshot?;
     snapshot.profile = args.profile.or(snapshot.profile);
-    let together = Vec::from_iter(BTreeSet::from_iter(args.can_restart.iter().copied()));
-    if let Some(id) = together
+    let restarted_brokers = Vec::from_iter(BTreeSet::from_iter(args.can_restart.iter().copied()));
+    if let Some(id) = restarted_brokers
         .iter()
         .find(|id| !snapshot.brokers.contains_key(id))
     {
-        let known = snapshot.brokers.keys();
+        let broker_ids = snapshot.brokers.keys();
         return Err(RunError::refused(format!(
-            "--can-restart: the cluster has no broker {id}; its brokers are {known:?}"
+            "--can-restart: the cluster has no broker {id}; its brokers are {broker_ids:?}"
         ))
         .into());
     }
-    let (report, code) = document::snapshot(&snapshot, &together);
+    let (report, code) = document::snapshot(&snapshot, &restarted_brokers);
     let code = output::result(&args.format.render(&report), code);
-    if writes && !snapshot.partitions.is_empty() {
+    if writes_scenario && !snapshot.partitions.is_empty() {
         let scenario = snapshot.scenario(&args.topic);
         let scenario = scenario
             .map_err(|problem| RunError::refused(format!("no scenario was written: {problem}")))?;
@@ -120,7 +120,8 @@ pub fn snapshot(args: &SnapshotArgs) -> Result<ExitCode, Error> {
     Ok(code)
 }
 
-/// An earlier snapshot cannot be taken again, so it is never replaced.
+/// Returns the first `isrlab-out/snapshot-N.toml` that does not exist. An earlier snapshot cannot
+/// be taken again, so it is never replaced.
 fn free_path() -> Result<PathBuf, RunError> {
     let folder = Path::new("isrlab-out");
     std::fs::create_dir_all(folder).map_err(|error| RunError::io("create", folder, error))?;

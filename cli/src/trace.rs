@@ -57,7 +57,7 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
     }
 }
 
-/// With `--around`, this runs the simulation once to find the window.
+/// Builds the request. With `--around`, this runs the simulation once to find the window.
 fn request(
     args: &TraceArgs,
     scenario: &Scenario,

@@ -78,7 +78,7 @@ fn anchor_parser() -> impl TypedValueParser<Value = AnchorKind> {
     })
 }
 
-/// Other commands accept `json`, so that value gets an explanation.
+/// Parses `--format`. Other commands accept `json`, so it is rejected with an explanation.
 fn format_parser() -> impl TypedValueParser<Value = TraceFormat> {
     let names = ["text", "jsonl", "chrome", "json"]
         .map(|name| PossibleValue::new(name).hide(name == "json"));
@@ -91,6 +91,7 @@ fn format_parser() -> impl TypedValueParser<Value = TraceFormat> {
     })
 }
 
+/// Parses `--limit`. `none` becomes `u64::MAX`.
 fn limit(text: &str) -> Result<u64, &'static str> {
     if text == "none" {
         return Ok(u64::MAX);

@@ -1,4 +1,4 @@
-//! Reads the evidence of a real Kafka cluster, and turns it into a scenario.
+//! Reads the logs and tool output of a real Kafka cluster, and turns them into a scenario.
 //!
 //! - [`logs::Logs`] reads broker logs. It finds the ISR changes, the elections and their causes.
 //! - [`snapshot::Snapshot`] reads the output of Kafka's command-line tools, which [`snapshot::Tools`] runs.

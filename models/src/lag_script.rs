@@ -18,6 +18,7 @@ const STEP_INTERVAL_US: u64 = 20;
 /// Lags are sampled at each step and halfway between two steps.
 const SAMPLE_INTERVAL_US: u64 = STEP_INTERVAL_US / 2;
 
+/// Returns an expectation of this value. `None` expects the value to be unknown.
 pub(crate) fn maybe_known(value: Option<impl Into<i64>>) -> Option<MaybeKnown> {
     Some(MaybeKnown(value.map(Into::into)))
 }
@@ -31,6 +32,7 @@ pub(crate) struct LagScript {
 }
 
 impl LagScript {
+    /// Advances to the start of the next tick.
     pub fn tick(&mut self) {
         self.now_us = (self.now_us / TICK_US + 1) * TICK_US;
     }

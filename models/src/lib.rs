@@ -4,7 +4,7 @@
 //! searches these with [`isrlab_checker`], and compares the results with the expected ones. Most models can convert a
 //! counterexample into a scenario for the simulator.
 //!
-//! Each of the other modules is one model. This crate parses no arguments and prints nothing.
+//! Each other public module is one model. This crate parses no arguments and prints nothing.
 
 pub mod async_isr;
 mod bit_set;

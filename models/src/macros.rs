@@ -9,13 +9,13 @@ macro_rules! actions_from_steps {
         }
 
         fn next_state(&self, state: &Self::State, action: Self::Action) -> Option<Self::State> {
-            let mut found = None;
+            let mut next_state = None;
             self.for_each_step(state, &mut |enabled, next| {
                 if enabled == action {
-                    found = Some(next);
+                    next_state = Some(next);
                 }
             });
-            found
+            next_state
         }
     };
 }

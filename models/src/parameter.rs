@@ -14,7 +14,8 @@ pub struct Parameter {
     pub about: &'static str,
     /// Whether it only applies to exploring a model by hand.
     pub explore_only: bool,
-    /// Whether it selects a variant, a rule or a bound. A check without such parameters is a survey.
+    /// Whether it selects a variant, a rule or a bound. A run in which the user gives no such
+    /// parameter is a [survey](crate::check::Results::survey).
     pub selects: bool,
     pub alias: Option<Alias>,
 }
@@ -88,7 +89,7 @@ impl Parameter {
         }
     }
 
-    /// Clears [`Parameter::selects`].
+    /// Clears [`Parameter::selects`], so a run with this parameter is still a survey.
     pub(crate) const fn keeps_survey(self) -> Self {
         Self {
             selects: false,

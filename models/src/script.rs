@@ -73,7 +73,7 @@ impl ReplayError {
     }
 }
 
-/// The time between two faults in milliseconds, like all times here.
+/// The time between two faults. All times in this module are in milliseconds.
 pub(crate) const TICK: u64 = 100;
 
 /// The size of a record and of a fetch response, so that a fetch returns one record.
@@ -95,10 +95,10 @@ pub(crate) struct ClusterSetup {
 struct ScriptedFault {
     /// The step of the counterexample that caused it.
     step: usize,
-    /// It has no name and no times yet.
+    /// The fault without its name and times, which `Script::timed_faults` adds.
     fault: Fault,
     at: u64,
-    /// Whether it has a length. It then lasts until `end`, or beyond the end of the run.
+    /// Whether the fault has a duration. It then lasts until `end`, or beyond the end of the run.
     lasts: bool,
     end: Option<u64>,
 }
@@ -182,7 +182,7 @@ impl Script {
         self.faults[fault].end.get_or_insert(self.now);
     }
 
-    /// Holds back the broker's messages to the controller, like [`Self::begin`].
+    /// Holds back the broker's messages to the controller. Returns the index for [`Self::end`].
     pub fn cut_off(&mut self, broker: u8) -> usize {
         self.begin(one_way_partition(
             Node::Broker(broker.into()),
@@ -200,7 +200,7 @@ impl Script {
         });
     }
 
-    /// Delivers a decision. The broker skips earlier ones.
+    /// Delivers a withheld controller decision to a broker, which skips the earlier ones.
     pub fn learn(&mut self, broker: u8, decision: usize) {
         self.now += TICK;
         for held in self
@@ -416,15 +416,15 @@ pub(crate) struct Transition<S, A> {
     pub after: S,
 }
 
-/// Calls `save` with the steps in their order. If that fails, it tries each order with one step
-/// moved in which the model reaches the same state. A model can postpone what Kafka does
-/// immediately, such as raising the high watermark.
+/// Calls `save` with the steps in their original order. If that fails, it retries with one step
+/// moved, in each order that leads the model to the same final state. This is needed because a
+/// model can postpone steps that Kafka takes immediately, such as raising the high watermark.
 pub(crate) fn in_some_order<M: Compact>(
     model: &M,
     path: &[PathStep<M::State, M::Action>],
     save: impl Fn(&[Transition<M::State, M::Action>]) -> Result<String, ReplayError>,
 ) -> Result<String, ReplayError> {
-    let take = |order: Vec<usize>| {
+    let run_in_order = |order: Vec<usize>| {
         let (mut state, mut steps) = (path[0].state, Vec::new());
         for number in order {
             let (action, before) = (path[number].action?, state);
@@ -443,10 +443,10 @@ pub(crate) fn in_some_order<M: Compact>(
         let mut order = order.clone();
         let number = order.remove(from);
         order.insert(to, number);
-        save(&take(order)?).ok()
+        save(&run_in_order(order)?).ok()
     };
     let mut moves = (0..order.len()).flat_map(|from| (0..path.len() - 1).map(move |to| (from, to)));
-    let steps = take(order.clone()).ok_or(ReplayError::InvalidTrace)?;
+    let steps = run_in_order(order.clone()).ok_or(ReplayError::InvalidTrace)?;
     save(&steps).or_else(|error| moves.find_map(moved).ok_or(error))
 }
 
@@ -483,7 +483,7 @@ fn replay(text: &str) -> Result<Vec<Expect>, ReplayError> {
             .history
             .violations
             .iter()
-            .map(|found| found.property.name())
+            .map(|violation| violation.property.name())
             .collect();
         expected.extend(names.into_iter().map(|name| Expect {
             that: format!("the run violates {name}"),

@@ -54,6 +54,7 @@ struct FaultTiming {
     at: f64,
     /// 0 for an instantaneous fault; `None` if the broker never restarts.
     length: Option<f64>,
+    /// The TOML key that holds `length`: `for` or `restart.after`.
     length_key: &'static str,
 }
 
@@ -203,7 +204,7 @@ fn push_table(document: &mut DocumentMut, name: &str, table: Value) {
     ) {
         (Item::ArrayOfTables(tables), Value::InlineTable(table)) => tables.push(table.into_table()),
         (Item::Value(Value::Array(array)), table) => array.push(table),
-        // Running the scenario reports the wrong type.
+        // The key has another type. Running the scenario will report that error.
         _ => {}
     }
 }
@@ -228,6 +229,7 @@ fn values(table: &dyn TableLike) -> BTreeMap<String, String> {
         .collect()
 }
 
+/// Sets `key` to `text`, which is TOML or an unquoted string. An empty `text` removes the key.
 fn set(mut table: &mut dyn TableLike, key: &str, text: &str) {
     let existing = table
         .get_values()

@@ -45,7 +45,7 @@ enum Request {
     Run {
         text: String,
         name: String,
-        /// If empty, the first and the last that the scenario compares.
+        /// If empty, the first and the last profile that the scenario compares are run.
         profiles: Vec<String>,
     },
 }
@@ -159,6 +159,7 @@ fn run_scenario(
             plan.profiles = versions;
         }
         let last = plan.profiles.len() - 1;
+        // Keep only the first and the last profile.
         plan.profiles.drain(1.min(last)..last);
     } else {
         let parse = |name: &String| name.parse().map_err(|_| Error::NoSuchProfile(name.clone()));
@@ -298,12 +299,12 @@ mod tests {
     /// Returns the causes of the first event whose summary contains `words`.
     fn causes(name: &str, profile: &str, words: &str) -> String {
         let events = run(name, &[profile])["playbacks"][0]["events"].take();
-        let found = events
+        let matching_event = events
             .as_array()
             .unwrap()
             .iter()
             .find(|event| event["summary"].to_string().contains(words));
-        found.unwrap_or_else(|| panic!("no {words:?} in {events}"))["causes"].to_string()
+        matching_event.unwrap_or_else(|| panic!("no {words:?} in {events}"))["causes"].to_string()
     }
 
     #[test]

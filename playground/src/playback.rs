@@ -34,6 +34,7 @@ pub struct Playback {
 struct Traffic {
     acknowledged: u64,
     errors: u64,
+    /// The longest wait of a record offered in this interval, in milliseconds.
     wait_max: f64,
     consumed: u64,
 }
@@ -80,6 +81,7 @@ struct Replica {
 #[derive(Serialize)]
 struct LinkFault {
     ends: [Vec<String>; 2],
+    /// `cut`, `stalled`, `slow` or `lossy`.
     state: &'static str,
     windows: Vec<(f64, f64)>,
 }
@@ -162,7 +164,7 @@ impl Playback {
 }
 
 impl History {
-    /// Keeps one sample in `stride`.
+    /// Keeps every `stride`th sample. Returns `None` if no replica was recorded.
     fn of(partition: &PartitionRecording, stride: usize) -> Option<History> {
         let PartitionRecording {
             samples,

@@ -10,7 +10,7 @@ isrlab.drawCluster = (() => {
   const ROWS_MAX = 6;
   const BUTTONS_MAX = 4;
 
-  /** Looks up a time in a list of [since, value] pairs. */
+  /** Returns the value in effect at `time`, from a sorted list of [since, value] pairs. */
   const valueAt = (steps, time) => steps.findLast(([since]) => since <= time)?.[1];
   /** Returns a test of whether a [from, until, …] interval contains the time. */
   const contains =
@@ -26,7 +26,7 @@ isrlab.drawCluster = (() => {
       : names.join(", ");
   const withClass = (className, node) => Object.assign(node, { className });
 
-  /** Status and CSS class of a broker after each kind of change. After the others it is running. */
+  /** A broker's status and CSS class after each kind of change. Other changes mean running. */
   const STARTING = ["starting", "unsure"];
   const STATUSES = {
     stopped: ["stopped", "bad"],
@@ -55,7 +55,7 @@ isrlab.drawCluster = (() => {
     };
   }
 
-  /** A card with too many partitions shows those with the highest `priority`. */
+  /** Returns a partition's state at `time`. A full card keeps the highest `priority` rows. */
   function partitionAt({ name, brokers, history }, time) {
     if (!history)
       return {
@@ -76,10 +76,10 @@ isrlab.drawCluster = (() => {
       outage,
       staleLeaders,
       leader: valueAt(history.leaders, time),
-      brokers: brokers.filter((_, slot) => isInIsr[slot] !== null),
-      isr: brokers.filter((_, slot) => isInIsr[slot]),
+      brokers: brokers.filter((_, replicaIndex) => isInIsr[replicaIndex] !== null),
+      isr: brokers.filter((_, replicaIndex) => isInIsr[replicaIndex]),
       offsets: Object.fromEntries(
-        brokers.map((id, slot) => [id, history.replicas[slot].offsets[sample]]),
+        brokers.map((id, replicaIndex) => [id, history.replicas[replicaIndex].offsets[sample]]),
       ),
       priority:
         (outage || staleLeaders.length > 0 ? 4 : 0) +

@@ -9,7 +9,7 @@
   const VERSIONS_MAX = 4;
   /** An entry in the lists of versions that compares with the run before the last change. */
   const PREVIOUS_RUN = "before the last change";
-  /** Times closer than this are equal. */
+  /** Times that differ by fewer milliseconds than this count as equal. */
   const EPSILON = 1e-6;
 
   const $ = (id) => document.getElementById(id);
@@ -33,7 +33,7 @@
     selectedFault: null,
     /** Start of a fault that was just added. */
     newFaultTime: null,
-    /** The first playback of the newest undo step, and of the one before. */
+    /** The first version's playback for the current scenario, and for the one before the edit. */
     currentPlayback: null,
     previousPlayback: null,
     showsPreviousRun: false,
@@ -111,7 +111,7 @@
     await replaceText(state.originalText);
   }
 
-  /** Runs the scenario. All calls during a run share one further run. */
+  /** Runs the scenario. Calls made during a run are merged into one follow-up run. */
   async function run() {
     isRunQueued = true;
     if (isRunning) return;
@@ -263,7 +263,7 @@
 
   /** Describes the first event that only one of two playbacks has. */
   function firstDifference(left, right) {
-    // Heartbeats start at random times, so the controller may act this much earlier or later.
+    // Heartbeats start at random times, so the controller may act this many ms earlier or later.
     const TOLERANCE = 2000;
     const withoutDetails = ({ summary }) => summary.replace(/, after .*| \(.*/, "");
     const similar = ({ events }, event) =>
@@ -569,6 +569,7 @@
 
   /** Moves a fault, or changes its length if the pointer is on its right end. */
   function dragFault({ clientX: startX, currentTarget: bar }, index) {
+    // Dragging snaps to multiples of this many milliseconds.
     const STEP = 100;
     const { at, length, length_key } = state.run.faults[index];
     const isResize = length > 0 && bar.getBoundingClientRect().right - startX < 8;

@@ -6,7 +6,7 @@ isrlab.figure = (() => {
   // Heights in pixels.
   const TITLE_HEIGHT = 15,
     AXIS_HEIGHT = 30;
-  // With more steps in view, a panel counts as zoomed out.
+  // A panel with more than this many steps in view counts as zoomed out.
   const STEPS_MAX = 5000;
   // The most steps that are drawn one by one, and the most that the table of steps lists.
   const DRAWN_STEPS_MAX = 400,
@@ -77,10 +77,10 @@ isrlab.figure = (() => {
   /** Returns the scale's fixed ticks, or else round ones, as pairs of value and label. */
   function ticks(scale, countMax) {
     if (scale.ticks.length > 0) return scale.ticks;
-    const reach = Math.max(Math.abs(scale.low), Math.abs(scale.high));
+    const magnitude = Math.max(Math.abs(scale.low), Math.abs(scale.high));
     const [, divisor, unit] =
       scale.unit === "time"
-        ? unitOf(reach, 2)
+        ? unitOf(magnitude, 2)
         : scale.unit === "share"
           ? [0, 0.01, " %"]
           : [0, 1, ""];
@@ -93,20 +93,20 @@ isrlab.figure = (() => {
       step = [2, 5, 10, 15, 30].find((round) => round >= smallest);
     if (scale.unit === "count") step = Math.max(1, step);
     const decimals = Math.max(0, -Math.floor(Math.log10(step) + 1e-9)),
-      found = [];
+      roundTicks = [];
     for (
       let i = Math.ceil(scale.low / divisor / step - 1e-9);
       i * step * divisor <= scale.high * (1 + 1e-12) + 1e-12;
       i++
     ) {
-      found.push([
+      roundTicks.push([
         i * step * divisor,
         (i < 0 ? "−" : "") +
           groupDigits(Math.abs(i * step).toFixed(decimals)) +
           (i === 0 ? "" : unit),
       ]);
     }
-    return found;
+    return roundTicks;
   }
 
   const dashOf = ({ dash }) => dash.map((length) => length * PIXELS_PER_POINT);
@@ -424,24 +424,24 @@ isrlab.figure = (() => {
           [right, y(data.y)],
         ]);
       if (data.kind === "spans") {
-        const [above, high] =
+        const [spanTop, spanHeight] =
           data.lane === null ? [top, height] : [top + lane * data.lane + 2, lane - 4];
         for (const [start, end] of data.spans) {
           if (end < from || start > to) continue;
           const [a, b] = [Math.max(left - 20, x(start)), Math.min(right + 20, x(end))];
           if (style.shape === "bar")
             stroke(ctx, style, [
-              [a, above + high / 2],
-              [b, above + high / 2],
+              [a, spanTop + spanHeight / 2],
+              [b, spanTop + spanHeight / 2],
             ]);
           else
             drawSpan(
               ctx,
               style,
               a,
-              above,
+              spanTop,
               Math.max(style.shape === "hatch" ? 1.5 : 0, b - a),
-              high,
+              spanHeight,
             );
         }
       }
@@ -507,12 +507,12 @@ isrlab.figure = (() => {
       for (let i = first; i < end; i++) {
         const [name, row, tint] = steps.kinds[steps.kind[i]],
           at = x(steps.x[i]),
-          above = top + lane * row;
+          laneTop = top + lane * row;
         ctx.strokeStyle = colour(tint);
         ctx.lineWidth = 1.2;
         ctx.beginPath();
-        ctx.moveTo(at, above + 1);
-        ctx.lineTo(at, above + lane - 1);
+        ctx.moveTo(at, laneTop + 1);
+        ctx.lineTo(at, laneTop + lane - 1);
         ctx.stroke();
         const text = name.startsWith("fetch")
           ? String(steps.columns[0].values[i])
@@ -523,10 +523,10 @@ isrlab.figure = (() => {
         const size = ctx.measureText(text).width;
         ctx.globalAlpha = 0.85;
         ctx.fillStyle = colour("paper");
-        ctx.fillRect(at + 1.5, above + lane / 2 - 6, size + 4, 12);
+        ctx.fillRect(at + 1.5, laneTop + lane / 2 - 6, size + 4, 12);
         ctx.globalAlpha = 1;
         ctx.fillStyle = colour("ink");
-        ctx.fillText(text, at + 3, above + lane / 2);
+        ctx.fillText(text, at + 3, laneTop + lane / 2);
         freeFrom[row] = at + size + 8;
       }
     }
@@ -541,6 +541,7 @@ isrlab.figure = (() => {
           values[i] < 0 || (!isFetch && (n === 0 || n === 4)) ? "" : formatValue(values[i], unit),
       }));
     }
+    // Returns the index of the step in view that is closest to the time `at`.
     nearest(at) {
       const { x } = this.panel.steps,
         { first, end } = this.stepsInView;
@@ -608,7 +609,7 @@ isrlab.figure = (() => {
             lanes.set(name, [...(lanes.get(name) ?? []), subplot.y.ticks[data.lane][1]]);
           }
         lines.push(
-          ...[...lanes].map(([name, of]) => el("p", { text: `${name}: ${of.join(", ")}` })),
+          ...[...lanes].map(([name, labels]) => el("p", { text: `${name}: ${labels.join(", ")}` })),
         );
         if (readings.length > 0 && subplot.title && step === null)
           lines.push(el("i", { text: subplot.title }));
@@ -796,12 +797,12 @@ isrlab.figure = (() => {
       const { legend: entries, panels } = this.figure,
         subplots = panels.flatMap(({ subplots }) => subplots),
         lines = new Map();
-      const known = [
+      const existingLabels = [
         ...entries.map(({ text }) => text),
         ...subplots.flatMap(({ y }) => y.ticks.map(([, label]) => label)),
       ];
       for (const { name, style, data } of subplots.flatMap(({ marks }) => marks)) {
-        if (data.kind === "line" && name && !known.some((text) => text.startsWith(name)))
+        if (data.kind === "line" && name && !existingLabels.some((text) => text.startsWith(name)))
           lines.set(name, style);
       }
       return renderLegend([...entries, ...[...lines].map(([text, style]) => ({ text, style }))]);
@@ -897,8 +898,8 @@ isrlab.figure = (() => {
     /** Moves the cursor to the next step if steps are visible, and otherwise by 1 % of the view. */
     moveCursor(direction) {
       const at = this.cursor ?? (this.from + this.to) / 2,
-        exact = this.visiblePanels.find(({ stepsInView }) => stepsInView)?.panel.steps.x;
-      const next = exact?.[lastIndexAtMost(exact, at + direction * 1e-7) + (direction > 0 ? 1 : 0)];
+        stepTimes = this.visiblePanels.find(({ stepsInView }) => stepsInView)?.panel.steps.x;
+      const next = stepTimes?.[lastIndexAtMost(stepTimes, at + direction * 1e-7) + (direction > 0 ? 1 : 0)];
       const target = Math.max(
         this.fullRange[0],
         Math.min(next ?? at + (direction * (this.to - this.from)) / 100, this.fullRange[1]),

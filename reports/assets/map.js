@@ -11,6 +11,7 @@ for (const host of document.querySelectorAll("[data-map]"))
       SERIES = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7"];
     const lengths = keys.map(({ values }) => values.length),
       indexByCell = new Map(cells.map((cell, at) => [cell, at]));
+    // Returns a cell's index into the metrics' arrays. `point` has one value index per varied key.
     const indexOf = (point, profile) =>
       indexByCell.get(
         point.reduce((sum, value, key) => sum * lengths[key] + value, 0) * profiles.length +
@@ -52,18 +53,18 @@ for (const host of document.querySelectorAll("[data-map]"))
     /** Groups the profiles whose values are equal in every cell. They share a map. */
     function groups() {
       const { mean, low, high } = metric(),
-        found = new Map();
+        groupsByValues = new Map();
       profiles.forEach((name, profile) => {
-        const own = cells
+        const profileCells = cells
           .map((cell, i) => [cell, i])
           .filter(([cell]) => cell % profiles.length === profile);
-        const text = own
+        const text = profileCells
           .map(([cell, i]) => [(cell - profile) / profiles.length, mean[i], low[i], high[i]].join())
           .join(";");
-        if (!found.has(text)) found.set(text, { names: [], profile });
-        found.get(text).names.push(name);
+        if (!groupsByValues.has(text)) groupsByValues.set(text, { names: [], profile });
+        groupsByValues.get(text).names.push(name);
       });
-      return [...found.values()];
+      return [...groupsByValues.values()];
     }
     function range() {
       const values = metric().mean.filter((value) => value !== null);
@@ -73,11 +74,11 @@ for (const host of document.querySelectorAll("[data-map]"))
     }
     const channels = (name) => [1, 3, 5].map((i) => parseInt(colour(name).slice(i, i + 2), 16));
     function heatStyle(share) {
-      const place = Math.max(0, Math.min(1, share)) * 4,
-        i = Math.min(3, Math.floor(place)),
+      const position = Math.max(0, Math.min(1, share)) * 4,
+        i = Math.min(3, Math.floor(position)),
         to = channels("m" + (i + 1));
       const mixed = channels("m" + i).map((from, n) =>
-        Math.round(from + (to[n] - from) * (place - i)),
+        Math.round(from + (to[n] - from) * (position - i)),
       );
       const isLight = 0.299 * mixed[0] + 0.587 * mixed[1] + 0.114 * mixed[2] > 130;
       return `background:rgb(${mixed});color:${isLight ? "#101418" : "#fff"}`;
@@ -193,7 +194,7 @@ for (const host of document.querySelectorAll("[data-map]"))
     function showSelection() {
       const { point, profile } = state,
         i = indexOf(point, profile),
-        found = metric();
+        current = metric();
       const where = keys
         .map(({ title, values }, key) => `${title}: ${values[point[key]]}`)
         .join(" · ");
@@ -202,20 +203,20 @@ for (const host of document.querySelectorAll("[data-map]"))
         return;
       }
       const interval =
-        found.low[i] === null || found.low[i] === found.high[i]
+        current.low[i] === null || current.low[i] === current.high[i]
           ? ""
-          : `, 95 % interval ${format(found.low[i])} to ${format(found.high[i])}`;
+          : `, 95 % interval ${format(current.low[i])} to ${format(current.high[i])}`;
       const spread =
-        found.min[i] === null || found.min[i] === found.max[i]
+        current.min[i] === null || current.min[i] === current.max[i]
           ? ""
-          : `, from ${format(found.min[i])} to ${format(found.max[i])}`;
+          : `, from ${format(current.min[i])} to ${format(current.max[i])}`;
       const line = command(point, profile);
       selection.replaceChildren(
         el(
           "p",
           {},
-          el("b", { text: `${profiles[profile]}: ${found.name} ${format(found.mean[i])}` }),
-          `${interval}${spread}, ${formatValue(found.runs[i], "count")} runs`,
+          el("b", { text: `${profiles[profile]}: ${current.name} ${format(current.mean[i])}` }),
+          `${interval}${spread}, ${formatValue(current.runs[i], "count")} runs`,
           keys.length > 0 ? ` · ${where}` : "",
         ),
         el(
@@ -242,7 +243,7 @@ for (const host of document.querySelectorAll("[data-map]"))
       const value = (column, profile) =>
         order.map((value) => {
           const i = indexOf(
-            state.point.map((own, key) => (key === state.x ? value : own)),
+            state.point.map((selected, key) => (key === state.x ? value : selected)),
             profile,
           );
           return i === undefined ? null : column[i];
@@ -253,9 +254,9 @@ for (const host of document.querySelectorAll("[data-map]"))
           shape: "line",
           dash: [[], [4, 1.4], [1.4, 1.2], [5, 1.2, 1.2, 1.2]][i % 4],
         };
-        const known = x
-          .map((place, i) => [
-            place,
+        const intervals = x
+          .map((position, i) => [
+            position,
             value(metric().low, profile)[i],
             value(metric().high, profile)[i],
           ])
@@ -266,9 +267,9 @@ for (const host of document.querySelectorAll("[data-map]"))
             style,
             data: {
               kind: "between",
-              x: known.map(([x]) => x),
-              low: known.map(([, low]) => low),
-              high: known.map(([, , high]) => high),
+              x: intervals.map(([x]) => x),
+              low: intervals.map(([, low]) => low),
+              high: intervals.map(([, , high]) => high),
             },
           },
           {
@@ -291,7 +292,7 @@ for (const host of document.querySelectorAll("[data-map]"))
           kind: x[0] > 0 && x.at(-1) / x[0] > 20 ? "log" : "linear",
           low: x[0],
           high: x.at(-1),
-          ticks: x.map((place, i) => [place, values[order[i]]]),
+          ticks: x.map((position, i) => [position, values[order[i]]]),
         },
         panels: [
           {
@@ -377,10 +378,10 @@ for (const host of document.querySelectorAll("[data-map]"))
             .filter((cell) => cell % profiles.length === profile)
             .map((cell) => metric().mean[indexByCell.get(cell)]),
         ).size < 2;
-      const found = groups(),
-        flat = found.length > 1 ? found.filter(isFlat) : [];
+      const allGroups = groups(),
+        flat = allGroups.length > 1 ? allGroups.filter(isFlat) : [];
       maps.replaceChildren(
-        ...found.filter((group) => !flat.includes(group)).map((group) => table(group, colours)),
+        ...allGroups.filter((group) => !flat.includes(group)).map((group) => table(group, colours)),
       );
       flatNote.textContent = flat
         .map(

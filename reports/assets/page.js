@@ -29,7 +29,7 @@ const isrlab = (() => {
     try {
       localStorage.setItem("isrlab-theme", root.dataset.theme);
     } catch {
-      /* The choice onChange applies only to this page. */
+      /* The choice then applies only to this page. */
     }
     repaint();
   });
@@ -95,12 +95,12 @@ const isrlab = (() => {
 
   // A link opens the collapsed part that it points to. In a counterexample, the arrow keys select a step.
   function open() {
-    const found =
+    const target =
       location.hash.length > 1 &&
       document.getElementById(decodeURIComponent(location.hash.slice(1)));
-    if (found?.tagName !== "DETAILS") return;
-    found.open = true;
-    found.scrollIntoView();
+    if (target?.tagName !== "DETAILS") return;
+    target.open = true;
+    target.scrollIntoView();
   }
   addEventListener("hashchange", open);
   open();

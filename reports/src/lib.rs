@@ -1,4 +1,4 @@
-//! Turns results into bytes: tables, figures, documents and traces.
+//! Writes results as tables, figures, documents and traces.
 //!
 //! [`output`] writes the folder of a replay or sweep. Tables are written during a run. Figures and
 //! documents are made afterwards, from a [`Recording`](recording::Recording) or from the tables.

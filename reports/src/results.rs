@@ -20,8 +20,8 @@ pub struct MetricStats {
     pub quantiles: Quantiles,
 }
 
-/// The runs of a scenario with the same values under one profile. Its memory does not grow with
-/// the number of runs.
+/// The combined results of one cell: all runs with the same profile and the same varied values.
+/// Its memory does not grow with the number of runs.
 #[derive(Clone, Debug)]
 pub struct CellResult {
     /// The profile or criterion.
@@ -37,14 +37,15 @@ pub struct CellResult {
     pub runs_finished: u64,
     /// In the order of [`METRICS`].
     pub metrics: Vec<MetricStats>,
-    /// Runs in which each of [`SHARES`] happened.
+    /// For each of [`SHARES`], the number of runs in which its metric was above 0.
     pub hits: [u64; SHARES.len()],
     /// In the order of the scenario.
     pub expectations: Vec<ExpectationResult>,
     /// Sums over all runs.
     pub exercised: Exercised,
-    /// The incidents and broker events are those of the first run of a replay.
+    /// The incidents of the first run. Empty in a sweep.
     pub incidents: Vec<Incident>,
+    /// The broker events of the first run. Empty in a sweep.
     pub broker_events: Vec<BrokerEvent>,
 }
 
@@ -53,12 +54,13 @@ pub struct CellResult {
 pub struct ExpectationResult {
     /// The number of the `[[expect]]` block in the scenario, from 0.
     pub index: usize,
-    /// The `that` sentence of the table.
+    /// The sentence in the `that` key of the block.
     pub expectation: String,
-    /// `file:line`.
+    /// The location of the block, as `file:line`.
     pub place: String,
     /// The share of runs in which it must hold; `None` for all runs.
     pub share: Option<ShareRule>,
+    /// The number of runs with this verdict, as in the next three fields.
     pub held: u64,
     pub premise_never_met: u64,
     pub violated: u64,
@@ -174,19 +176,19 @@ impl CellResult {
             self.untested.clone_from(untested);
         }
         self.untested
-            .retain(|(property, _)| untested.iter().any(|(own, _)| own == property));
+            .retain(|(property, _)| untested.iter().any(|(other, _)| other == property));
         self.unhealthy_at_end = self.unhealthy_at_end.max(*unhealthy_at_end);
-        for found in violations {
+        for violation in violations {
             match self
                 .violations
                 .iter_mut()
-                .find(|known| known.first.is_like(found))
+                .find(|existing| existing.first.is_like(violation))
             {
-                Some(known) => known.runs += 1,
+                Some(existing) => existing.runs += 1,
                 None => {
                     let command = plan.repeat_command(cell, seed);
                     self.violations.push(CellViolation {
-                        first: found.clone(),
+                        first: violation.clone(),
                         seed,
                         runs: 1,
                         command,
@@ -206,11 +208,11 @@ impl CellResult {
             }
         }
         for verdict in verdicts {
-            let at = self
+            let position = self
                 .expectations
                 .iter()
-                .position(|known| known.index == verdict.index);
-            let at = at.unwrap_or_else(|| {
+                .position(|existing| existing.index == verdict.index);
+            let position = position.unwrap_or_else(|| {
                 self.expectations.push(empty_result(plan, verdict.index));
                 self.expectations.len() - 1
             });
@@ -221,7 +223,7 @@ impl CellResult {
                 premise: verdict.premise.clone(),
                 command: plan.repeat_command(cell, seed),
             };
-            self.expectations[at].add(verdict.kind, case);
+            self.expectations[position].add(verdict.kind, case);
         }
         let sum = &mut self.exercised;
         add_counts(&mut sum.events, &exercised.events);
@@ -236,17 +238,19 @@ impl CellResult {
 
 /// The result of an expectation before the first run.
 fn empty_result(plan: &Plan, index: usize) -> ExpectationResult {
-    let known = plan
+    let expectation = plan
         .scenario
         .expectations()
         .iter()
-        .find(|known| known.index() == index);
+        .find(|expectation| expectation.index() == index);
     let [got, wanted, premise, command] = Default::default();
     ExpectationResult {
         index,
-        expectation: known.map_or(String::new(), |known| known.that().to_owned()),
-        place: known.map_or(String::new(), |known| plan.scenario.location_of(known)),
-        share: known.and_then(|known| known.share()),
+        expectation: expectation.map_or(String::new(), |expectation| expectation.that().to_owned()),
+        place: expectation.map_or(String::new(), |expectation| {
+            plan.scenario.location_of(expectation)
+        }),
+        share: expectation.and_then(|expectation| expectation.share()),
         held: 0,
         premise_never_met: 0,
         violated: 0,
@@ -264,7 +268,7 @@ fn empty_result(plan: &Plan, index: usize) -> ExpectationResult {
 /// Adds counts by name; names keep the order in which they first came.
 fn add_counts<N: PartialEq + Clone>(sums: &mut Vec<(N, u64)>, counts: &[(N, u64)]) {
     for (name, count) in counts {
-        match sums.iter_mut().find(|(known, _)| known == name) {
+        match sums.iter_mut().find(|(existing, _)| existing == name) {
             Some((_, sum)) => *sum += count,
             None => sums.push((name.clone(), *count)),
         }
@@ -329,10 +333,12 @@ impl Report {
         let is_untested = !self.not_exercised().is_empty() || !self.manifest.skipped.is_empty();
         let is_incomplete = self.missing_total > 0 || strict && is_untested;
         let expectations = self.cells.iter().flat_map(|cell| &cell.expectations);
-        let codes = (self.violations().map(|found| found.first.exit_code(strict)))
-            .chain(expectations.map(|found| found.kind().exit_code(strict)))
-            .chain(is_incomplete.then_some(ExitCode::Inconclusive))
-            .chain(self.nothing_ran().then_some(ExitCode::NothingRan));
+        let codes = (self
+            .violations()
+            .map(|violation| violation.first.exit_code(strict)))
+        .chain(expectations.map(|result| result.kind().exit_code(strict)))
+        .chain(is_incomplete.then_some(ExitCode::Inconclusive))
+        .chain(self.nothing_ran().then_some(ExitCode::NothingRan));
         ExitCode::worst(codes)
     }
 
@@ -354,9 +360,9 @@ impl Report {
             let premises = cell
                 .expectations
                 .iter()
-                .filter(|known| known.kind() == VerdictKind::PremiseNeverMet);
+                .filter(|result| result.kind() == VerdictKind::PremiseNeverMet);
             let premises = premises
-                .map(|known| format!("expectation '{}' was never tested", known.expectation));
+                .map(|result| format!("expectation '{}' was never tested", result.expectation));
             faults.chain(premises).map(|what| NotExercised {
                 criterion: cell.name.clone(),
                 what,
@@ -372,7 +378,7 @@ impl From<&Cell> for CellResult {
     }
 }
 
-/// `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
+/// Describes a violation: `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
 pub fn violation_facts(violation: &RunViolation) -> String {
     let records = match violation.records {
         0 => String::new(),

@@ -19,6 +19,7 @@ pub struct Interval {
 pub struct Moments {
     count: u64,
     mean: f64,
+    /// The sum of squared differences from the mean.
     squares: f64,
     min: f64,
     max: f64,
@@ -61,10 +62,10 @@ impl Moments {
     /// The 95 % interval of the mean by Student's t.
     pub fn mean_interval(&self) -> Option<Interval> {
         let deviation = self.standard_deviation()?;
-        let half = t_quantile_975(self.count - 1) * deviation / (self.count as f64).sqrt();
+        let half_width = t_quantile_975(self.count - 1) * deviation / (self.count as f64).sqrt();
         Some(Interval {
-            low: self.mean - half,
-            high: self.mean + half,
+            low: self.mean - half_width,
+            high: self.mean + half_width,
         })
     }
 }
@@ -94,17 +95,17 @@ pub fn wilson_interval(hits: u64, total: u64) -> Option<Interval> {
     let share = hits as f64 / n;
     let scale = 1.0 + z * z / n;
     let middle = (share + z * z / (2.0 * n)) / scale;
-    let half = z / scale * (share * (1.0 - share) / n + z * z / (4.0 * n * n)).sqrt();
-    // The ends are exactly 0 and 1 there; rounding must not take them below or above.
+    let half_width = z / scale * (share * (1.0 - share) / n + z * z / (4.0 * n * n)).sqrt();
+    // With no hits or only hits, the bound is exactly 0 or 1. Avoid rounding errors there.
     let low = if hits == 0 {
         0.0
     } else {
-        (middle - half).max(0.0)
+        (middle - half_width).max(0.0)
     };
     let high = if hits == total {
         1.0
     } else {
-        (middle + half).min(1.0)
+        (middle + half_width).min(1.0)
     };
     Some(Interval { low, high })
 }
@@ -138,7 +139,7 @@ const BINNED_BITS: u32 = 42;
 
 /// Quantiles in bounded memory. They are exact up to 10,000 distinct values, and binned beyond.
 ///
-/// An HDR histogram does not fit: it takes only non-negative integers, and is never exact for large ones.
+/// An HDR histogram is unsuitable: it takes only non-negative integers, and is never exact for large ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Quantiles {
     /// The key is a bit pattern that sorts like the value.
@@ -170,26 +171,26 @@ impl Quantiles {
     pub fn at(&self, share: f64) -> Option<f64> {
         let last = self.total.checked_sub(1)?;
         let rank = share.clamp(0.0, 1.0) * last as f64;
-        let below = rank.floor();
+        let rank_floor = rank.floor();
         let (low, high) = (
-            self.observation(below as u64)?,
-            self.observation((below as u64 + 1).min(last))?,
+            self.observation(rank_floor as u64)?,
+            self.observation((rank_floor as u64 + 1).min(last))?,
         );
-        Some(low + (high - low) * (rank - below))
+        Some(low + (high - low) * (rank - rank_floor))
     }
 
     /// The observation with this rank, counted from 0.
     fn observation(&self, rank: u64) -> Option<f64> {
         let mut seen = 0;
-        let found = self.counts.iter().find(|(_, count)| {
+        let entry = self.counts.iter().find(|(_, count)| {
             seen += **count;
             seen > rank
         });
-        found.map(|(key, _)| self.value(*key))
+        entry.map(|(key, _)| self.value(*key))
     }
 
     fn key(&self, value: f64) -> u64 {
-        // Both zeros are one value.
+        // Adding 0.0 turns −0.0 into 0.0, so that both get the same key.
         let bits = (value + 0.0).to_bits();
         let ordered = if bits >> 63 == 1 {
             !bits
@@ -203,8 +204,9 @@ impl Quantiles {
         }
     }
 
+    /// Returns the value of a key, or the middle of its bin. The inverse of `key`.
     fn value(&self, key: u64) -> f64 {
-        // The bin of the smallest numbers is that of 0, which is far more common.
+        // This bin holds 0 and the tiniest positive numbers. Return 0, which is far more common.
         if self.is_binned && key == 1 << (63 - BINNED_BITS) {
             return 0.0;
         }
@@ -225,10 +227,10 @@ impl Quantiles {
 mod tests {
     use super::*;
 
-    fn close(found: f64, expected: f64, within: f64) {
+    fn close(actual: f64, expected: f64, within: f64) {
         assert!(
-            (found - expected).abs() <= within,
-            "{found} is not {expected} within {within}"
+            (actual - expected).abs() <= within,
+            "{actual} is not {expected} within {within}"
         );
     }
 
@@ -341,10 +343,10 @@ mod tests {
         assert_eq!(zeros.at(0.5), Some(0.0));
         for share in [0.05, 0.25, 0.6, 0.95] {
             let exact = share * 199_999.0 - 100_000.0;
-            let found = seen.at(share).unwrap();
+            let actual = seen.at(share).unwrap();
             assert!(
-                (found - exact).abs() <= exact.abs() * 0.001,
-                "{found} is not near {exact}"
+                (actual - exact).abs() <= exact.abs() * 0.001,
+                "{actual} is not near {exact}"
             );
         }
     }

@@ -1,7 +1,7 @@
 //! Runs a plan on a thread pool and delivers the runs in order.
 //!
-//! A run that finishes early waits in a reorder buffer. A run starts only within a window after the
-//! oldest unfinished run, so the buffer stays small.
+//! A run that finishes early waits in a reorder buffer. A run may start only a limited number of
+//! runs ahead of the oldest unfinished one, so the buffer stays small.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -128,7 +128,7 @@ impl<O: Output> RunQueue<O> {
         }
     }
 
-    /// Delivers the buffered runs despite the gaps between them.
+    /// Delivers the buffered runs in order, although some earlier runs are missing.
     pub fn deliver_rest(mut self) -> Result<O, RunError> {
         self.buffer
             .into_values()
@@ -152,7 +152,7 @@ pub struct Driver<'a, O: Output> {
 }
 
 impl<O: Output> Driver<'_, O> {
-    /// Does the runs that `queue` lacks.
+    /// Simulates the runs of `queue` that are not finished yet.
     pub fn run(&self, queue: RunQueue<O>) -> Result<RunQueue<O>, RunError> {
         let shared = Shared {
             driver: self,
@@ -226,13 +226,15 @@ impl<O: Output> Shared<'_, O> {
 
     /// Waits until a run may start and returns its number; `None` if no more will start.
     fn claim(&self) -> Option<usize> {
-        let window = 16 + 16 * self.driver.plan.threads.clamp(1, THREADS_MAX);
+        let runs_ahead_max = 16 + 16 * self.driver.plan.threads.clamp(1, THREADS_MAX);
         let mut queue = self.lock();
         while !queue.has_failed() && !self.is_stopped() {
             while queue.is_finished(queue.unstarted.start) {
                 queue.unstarted.start += 1;
             }
-            if queue.unstarted.is_empty() || queue.unstarted.start < queue.next_delivery + window {
+            if queue.unstarted.is_empty()
+                || queue.unstarted.start < queue.next_delivery + runs_ahead_max
+            {
                 return queue.unstarted.next();
             }
             let woken = self
@@ -334,6 +336,7 @@ impl<O: Output> Shared<'_, O> {
     }
 }
 
+/// The handle through which a run's observer reaches the output during the run.
 struct ActiveRun<'a, O: Output> {
     shared: &'a Shared<'a, O>,
     run: usize,

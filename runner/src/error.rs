@@ -26,7 +26,7 @@ pub enum RunError {
     /// The request is invalid, so a retry would fail again.
     #[error("{0}")]
     Refused(String),
-    /// Work on a cluster ended early. A retry may succeed.
+    /// A sweep on Slurm or Dask, or one of its shards, ended early. A retry may succeed.
     #[error("{0}")]
     Incomplete(String),
     #[error("interrupted before there was a result")]
@@ -48,7 +48,8 @@ impl RunError {
         }
     }
 
-    /// An error while results were written to their folder.
+    /// Creates an I/O error for a write to the result folder, with advice if the disk is full or
+    /// the folder is not writable.
     pub fn results(action: &'static str, path: &Path, source: io::Error) -> Self {
         let advice = match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {

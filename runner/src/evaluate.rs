@@ -91,7 +91,7 @@ pub fn verdicts(
     verdicts.collect()
 }
 
-/// The rows of the table of verdicts in docs/reference/verdicts.md, the most serious first.
+/// How serious a violation is, the most serious first. See docs/reference/verdicts.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ViolationKind {
@@ -161,22 +161,23 @@ impl RunViolation {
         Property::ALL
             .iter()
             .find(|property| property.name() == self.property)
-            .map_or("", |found| found.sentence())
+            .map_or("", |candidate| candidate.sentence())
     }
 
     /// Returns the explanation of the cause, in complete sentences.
     pub fn explanation(&self) -> &'static str {
         Cause::all()
             .find(|cause| cause.name() == self.cause)
-            .map_or("", |found| found.describe().1)
+            .map_or("", |candidate| candidate.describe().1)
     }
 }
 
-/// Returns the violations of a run that reached its end, merged over partitions, the most serious first.
+/// Returns the violations of a run that reached its end, merged over partitions.
+/// Unexpected ones come first, and among them the most serious.
 pub fn violations(cell: &Cell, findings: &Findings) -> Vec<RunViolation> {
     let mut merged: Vec<RunViolation> = Vec::new();
     for violation in &findings.violations {
-        let found = RunViolation {
+        let current = RunViolation {
             kind: match violation.allowed_by {
                 _ if violation.property.is_self_check() => ViolationKind::SelfCheck,
                 None => ViolationKind::Guarantee,
@@ -193,14 +194,17 @@ pub fn violations(cell: &Cell, findings: &Findings) -> Vec<RunViolation> {
             partitions: 1,
             records: violation.records,
         };
-        match merged.iter_mut().find(|known| known.is_like(&found)) {
-            Some(known) => {
-                (known.partitions, known.records) =
-                    (known.partitions + 1, known.records + found.records)
+        match merged
+            .iter_mut()
+            .find(|existing| existing.is_like(&current))
+        {
+            Some(existing) => {
+                (existing.partitions, existing.records) =
+                    (existing.partitions + 1, existing.records + current.records)
             }
-            None => merged.push(found),
+            None => merged.push(current),
         }
     }
-    merged.sort_by_key(|found| (found.expected, found.kind, found.records == 0));
+    merged.sort_by_key(|entry| (entry.expected, entry.kind, entry.records == 0));
     merged
 }

@@ -23,7 +23,7 @@ impl ExitCode {
         let rank = |code: &ExitCode| {
             [Held, Inconclusive, NothingRan, BadInput, Violated, Bug]
                 .iter()
-                .position(|own| own == code)
+                .position(|ranked| ranked == code)
         };
         codes.into_iter().max_by_key(rank).unwrap_or(Held)
     }

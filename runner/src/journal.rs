@@ -75,10 +75,10 @@ impl Journal {
             return Ok(None);
         };
         let failed = |source| RunError::io("read", path, source);
-        let (length, mut window) = (file.metadata().map_err(failed)?.len(), 4_096);
+        let (length, mut tail_bytes) = (file.metadata().map_err(failed)?.len(), 4_096);
         loop {
             let mut end = Vec::new();
-            file.seek(SeekFrom::Start(length.saturating_sub(window)))
+            file.seek(SeekFrom::Start(length.saturating_sub(tail_bytes)))
                 .map_err(failed)?;
             file.read_to_end(&mut end).map_err(failed)?;
             if let [_unfinished, line, _earlier] =
@@ -89,10 +89,10 @@ impl Journal {
                     Err(_) => Err(damaged(path, count_lines(path)? as u64)),
                 };
             }
-            if window >= length {
+            if tail_bytes >= length {
                 return Ok(None);
             }
-            window *= 8;
+            tail_bytes *= 8;
         }
     }
 
@@ -160,6 +160,7 @@ impl Journal {
     }
 }
 
+/// Returns the error for an invalid line of a journal. `line` counts from 1.
 pub fn damaged(path: &Path, line: u64) -> RunError {
     let problem = "is not as isrlab wrote it for this sweep; nothing was changed. Delete the file from this line on to \
                    keep the runs above it, or start again with --restart";
@@ -212,18 +213,18 @@ mod tests {
     }
 
     fn resumed(folder: &Folder) -> Result<(Journal, Vec<RunRecord>), RunError> {
-        let mut known = Vec::new();
+        let mut recovered = Vec::new();
         let journal = Journal::resume(folder, "{}", |record| {
-            known.push(record);
+            recovered.push(record);
             true
         })?;
-        Ok((journal, known))
+        Ok((journal, recovered))
     }
 
     #[test]
     fn a_journal_cut_anywhere_keeps_its_whole_lines() {
-        let lab = tempfile::tempdir().unwrap();
-        let folder = Folder::open(lab.path()).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let folder = Folder::open(directory.path()).unwrap();
         let journal = Journal::create(&folder, "{}").unwrap();
         let records: Vec<RunRecord> = [2, 0, 1].map(record).to_vec();
         records
@@ -234,26 +235,26 @@ mod tests {
         for cut in 0..=bytes.len() {
             std::fs::write(&path, &bytes[..cut]).unwrap();
             let lines = bytes[..cut].iter().filter(|byte| **byte == b'\n').count();
-            let whole = lines.saturating_sub(1);
-            let last = records[..whole].last().map(|record| record.run);
+            let complete_runs = lines.saturating_sub(1);
+            let last = records[..complete_runs].last().map(|record| record.run);
             assert_eq!(Journal::last_run(&path).unwrap(), last, "cut at {cut}");
-            let (journal, known) = resumed(&folder).unwrap();
-            assert_eq!(known, records[..whole], "cut at {cut}");
+            let (journal, recovered) = resumed(&folder).unwrap();
+            assert_eq!(recovered, records[..complete_runs], "cut at {cut}");
             journal.append(&record(9)).unwrap();
-            let (_, known) = resumed(&folder).unwrap();
+            let (_, recovered) = resumed(&folder).unwrap();
             assert_eq!(
-                (known.len(), known.last()),
-                (whole + 1, Some(&record(9))),
+                (recovered.len(), recovered.last()),
+                (complete_runs + 1, Some(&record(9))),
                 "cut at {cut}"
             );
-            assert_eq!(Journal::count(lab.path()).unwrap(), whole + 1);
+            assert_eq!(Journal::count(directory.path()).unwrap(), complete_runs + 1);
         }
     }
 
     #[test]
     fn a_damaged_line_is_reported_and_nothing_is_lost() {
-        let lab = tempfile::tempdir().unwrap();
-        let folder = Folder::open(lab.path()).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let folder = Folder::open(directory.path()).unwrap();
         for (text, wanted) in [
             ("{}\n{\"run\":\nnot whole\n", "line 2"),
             ("another sweep\n", "line 1"),

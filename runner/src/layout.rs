@@ -11,12 +11,12 @@ pub struct PartitionName {
     pub topic: String,
     /// The partition's number within the topic.
     pub number: usize,
-    /// The replicas' brokers by slot, the first leader first.
+    /// The broker id of each replica, by slot (position in the assignment). Slot 0 leads at first.
     pub brokers: Vec<i32>,
 }
 
 impl PartitionName {
-    /// The brokers of a set of slots, `1;2;3`: in the order of the assignment.
+    /// Formats the broker ids of a set of slots as `1;2;3`, in the order of the assignment.
     pub fn brokers_of(&self, set: ReplicaSet) -> String {
         let mut text = String::new();
         for slot in set.iter() {
@@ -31,7 +31,7 @@ impl PartitionName {
     }
 }
 
-/// `orders-0`.
+/// Formats the name as `orders-0`.
 impl std::fmt::Display for PartitionName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}-{}", self.topic, self.number)
@@ -41,7 +41,7 @@ impl std::fmt::Display for PartitionName {
 /// All partitions of a cluster, numbered as in [`isrlab_sim::cluster::Observer`].
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Layout {
-    /// The partitions through all topics, in the order of the specification.
+    /// The partitions of all topics, in the order of the `ClusterSpec`.
     pub partitions: Vec<PartitionName>,
 }
 

@@ -84,7 +84,8 @@ pub trait SweepReporter: Sync {
     fn finish(&self, plan: &Plan, folder: &Folder, manifest: &mut Manifest)
     -> Result<(), RunError>;
 
-    /// Writes `runs` into `target` as a partitioned data set. `records` passes them to its argument.
+    /// Writes `runs` into `target` as a partitioned data set.
+    /// `records` calls the given visitor once for each of these runs.
     fn write_dataset(
         &self,
         plan: &Plan,

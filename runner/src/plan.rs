@@ -46,7 +46,7 @@ pub struct Plan {
 /// One combination of values under one profile, ready to run.
 pub struct Cell {
     pub number: usize,
-    /// With the cell's values, and only the expectations about this cell apply.
+    /// The scenario with the cell's values set. Only the expectations about this cell apply.
     pub scenario: Scenario,
     pub spec: ClusterSpec,
     pub layout: Arc<Layout>,
@@ -74,7 +74,7 @@ impl Plan {
         }
     }
 
-    /// Combinations of values.
+    /// The number of combinations of the varied values.
     pub fn points(&self) -> usize {
         self.axes
             .iter()
@@ -82,19 +82,19 @@ impl Plan {
             .fold(1, usize::saturating_mul)
     }
 
-    /// Cells of the whole sweep: points × profiles.
+    /// The number of cells in the whole sweep: points × profiles.
     pub fn cells_in_all(&self) -> usize {
         self.points().saturating_mul(self.profiles.len())
     }
 
-    /// Cells of this shard.
+    /// The number of cells in this shard.
     pub fn cells(&self) -> usize {
         self.cells_in_all()
             .saturating_sub(self.shard.index - 1)
             .div_ceil(self.shard.count)
     }
 
-    /// Runs of this shard.
+    /// The number of runs in this shard.
     pub fn runs(&self) -> usize {
         self.cells().saturating_mul(self.seeds.count as usize)
     }
@@ -107,12 +107,12 @@ impl Plan {
         (cell, self.seeds.first + (run % seeds) as u64)
     }
 
-    /// Profiles vary faster than any key.
+    /// Returns the profile of a cell. From cell to cell, profiles vary faster than any key.
     pub fn profile(&self, cell: usize) -> &Profile {
         &self.profiles[cell % self.profiles.len()]
     }
 
-    /// The varied keys of a cell, each with the number of its value.
+    /// The varied keys of a cell, each with the index of its value.
     pub fn point(&self, cell: usize) -> Vec<(&Axis, usize)> {
         let lengths: Vec<usize> = self.axes.iter().map(|axis| axis.values().len()).collect();
         self.axes
@@ -213,28 +213,31 @@ impl Plan {
     fn skipped(&self) -> Vec<Skipped> {
         let is_sweep = self.kind == FolderKind::Sweep;
         let mut skipped: Vec<&Expectation> = self.scenario.expectations().iter().collect();
-        skipped.retain(|known| is_sweep || !known.is_only_for_sweeps());
-        let is_run =
-            |known: &&Expectation| self.profiles.iter().any(|profile| known.is_under(profile));
+        skipped.retain(|expectation| is_sweep || !expectation.is_only_for_sweeps());
+        let is_under_a_profile = |expectation: &&Expectation| {
+            self.profiles
+                .iter()
+                .any(|profile| expectation.is_under(profile))
+        };
         for point in 0..self.points() {
-            if !skipped.iter().any(is_run) {
+            if !skipped.iter().any(is_under_a_profile) {
                 break;
             }
             let Ok(cell) = self.prepare(point * self.profiles.len()) else {
                 continue;
             };
             let in_cell = cell.scenario.expectations();
-            skipped.retain(|known| {
+            skipped.retain(|expectation| {
                 !self
                     .profiles
                     .iter()
-                    .any(|profile| in_cell[known.index()].applies_to(profile))
+                    .any(|profile| in_cell[expectation.index()].applies_to(profile))
             });
         }
-        let skipped = skipped.into_iter().map(|known| Skipped {
-            expectation: known.that().to_owned(),
-            place: self.scenario.location_of(known),
-            reason: known.skip_reason(&self.profiles),
+        let skipped = skipped.into_iter().map(|expectation| Skipped {
+            expectation: expectation.that().to_owned(),
+            place: self.scenario.location_of(expectation),
+            reason: expectation.skip_reason(&self.profiles),
         });
         skipped.collect()
     }
@@ -295,7 +298,10 @@ impl Plan {
         let refuse = |message: String| Err(RunError::refused(message));
         for (index, axis) in self.axes.iter().enumerate() {
             let key = axis.key();
-            if self.axes[..index].iter().any(|known| known.key() == key) {
+            if self.axes[..index]
+                .iter()
+                .any(|earlier| earlier.key() == key)
+            {
                 return refuse(format!(
                     "{key} is varied twice; use --vary once for each key"
                 ));
@@ -431,11 +437,11 @@ impl Plan {
         let overrides: Vec<(String, String)> =
             manifest.overrides.iter().filter_map(split).collect();
         let scenario = scenario
-            .and_then(|known| {
+            .and_then(|loaded| {
                 if overrides.is_empty() {
-                    Ok(known)
+                    Ok(loaded)
                 } else {
-                    known.with_overrides(&overrides)
+                    loaded.with_overrides(&overrides)
                 }
             })
             .map_err(|diagnostics| refuse(format!("its scenario is invalid:\n{diagnostics}")))?;
@@ -487,7 +493,7 @@ impl Plan {
         let folder = Path::new(&self.reference).parent().unwrap_or(Path::new(""));
         for input in inputs {
             let path = folder.join(&input.file);
-            if std::fs::read(&path).is_ok_and(|now| digest(&now) != input.sha256) {
+            if std::fs::read(&path).is_ok_and(|content| digest(&content) != input.sha256) {
                 let problem =
                     "was changed since the sweep began: restore it, or start again with --restart";
                 return Err(RunError::input(&path, None, problem));
@@ -510,14 +516,16 @@ pub fn plottable(name: &str) -> Result<String, RunError> {
             .map(|share| share.name)
             .chain(METRICS.iter().map(|metric| metric.name))
     };
-    if names().any(|known| known == name) {
+    if names().any(|candidate| candidate == name) {
         Ok(name.to_owned())
     } else {
         Err(RunError::Refused(similar_metrics(name, names())))
     }
 }
 
-/// The number of the value of each key in a cell. `lengths` are the numbers of values.
+/// Returns the index of each varied key's value in a cell.
+///
+/// `profiles` is the number of profiles, and `lengths` has the number of values of each key.
 pub fn point_of(cell: usize, profiles: usize, lengths: &[usize]) -> Vec<usize> {
     let mut rest = cell / profiles.max(1);
     let mut point = vec![0; lengths.len()];
@@ -558,7 +566,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_axis_varies_fastest_and_criteria_faster() {
+    fn profiles_vary_fastest_and_then_the_last_axis() {
         let plan = plan("1/1");
         assert_eq!((plan.points(), plan.cells(), plan.runs()), (24, 48, 144));
         assert_eq!((plan.run(0), plan.run(5)), ((0, 7), (1, 9)));
@@ -583,7 +591,7 @@ mod tests {
     }
 
     #[test]
-    fn shards_share_the_cells_out() {
+    fn each_cell_is_in_exactly_one_shard() {
         for count in [1, 2, 5, 48, 60] {
             let cells = |index| {
                 let plan = plan(&format!("{index}/{count}"));

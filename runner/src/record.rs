@@ -16,7 +16,7 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// Whether a journal of `runs` runs can have the run.
+    /// Whether the record is valid in a sweep of `runs` runs: finished, with all metrics, in range.
     pub(super) fn belongs_to(&self, runs: usize) -> bool {
         let is_complete = match &self.outcome {
             RunOutcome::Finished { metrics, .. } => metrics.len() == METRICS.len(),
@@ -48,7 +48,7 @@ pub struct RunDetails {
     pub exercised: Exercised,
     /// Each property that the run did not test, with the reason.
     pub untested: Vec<(Property, String)>,
-    /// A number of partitions.
+    /// The number of partitions that are unhealthy at the end of the run.
     pub unhealthy_at_end: u32,
 }
 

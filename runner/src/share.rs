@@ -1,6 +1,6 @@
-//! Shares of runs, which a sweep reports beside its metrics.
+//! Shares (fractions) of runs, which a sweep reports beside its metrics. Unrelated to share groups.
 
-/// The share of runs in which something happened, that is, in which a metric is above 0.
+/// The fraction of runs in which something happened, that is, in which a metric is above 0.
 pub struct Share {
     pub name: &'static str,
     pub doc: &'static str,

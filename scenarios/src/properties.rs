@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::kafka::{is_not_simulated, is_setting};
 use crate::schema::SchemaNode;
 
-/// The broker settings of `server.properties` files, sorted by whether isrlab uses them.
+/// The broker settings of `server.properties` files, grouped by whether isrlab uses them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Properties {
     /// Names and values of the settings that are keys of `[settings]`.
@@ -56,7 +56,7 @@ impl Properties {
                 }
                 continue;
             }
-            match self.used.iter().find(|(known, _)| *known == name) {
+            match self.used.iter().find(|(used_name, _)| *used_name == name) {
                 None => self.used.push((name, value)),
                 Some((_, earlier)) if *earlier == value => {}
                 Some((_, earlier)) => {
@@ -80,6 +80,7 @@ pub(crate) struct KafkaSettings {
     pub other_keys: Vec<String>,
 }
 
+/// Converts a table to Java properties, with durations in milliseconds.
 pub(crate) fn to_kafka_settings(table: Option<impl Serialize>) -> KafkaSettings {
     let table = table
         .and_then(|table| toml::Table::try_from(table).ok())

@@ -28,12 +28,12 @@ FILE` checks a file, and `isrlab schema` prints a JSON Schema for editors.
 /// Returns the reference of the format as Markdown: every table, key and metric.
 pub fn reference() -> String {
     let mut page = INTRODUCTION.to_owned();
-    SchemaNode::tables().for_each(|schema| table(&mut page, schema));
-    metrics(&mut page);
+    SchemaNode::tables().for_each(|schema| append_table(&mut page, schema));
+    append_metrics(&mut page);
     page
 }
 
-fn table(page: &mut String, table: SchemaNode) {
+fn append_table(page: &mut String, table: SchemaNode) {
     let title = table.text("title");
     let heading = if title.starts_with('[') {
         code(title)
@@ -87,7 +87,7 @@ pub fn keys_of(title: &str) -> Vec<(&'static str, String)> {
         .collect()
 }
 
-fn metrics(page: &mut String) {
+fn append_metrics(page: &mut String) {
     page.push_str(
         "\n## Metrics\n\nThe numbers that an `[[expect]]` table can check; they are also columns of `summary.csv`. The \
          premise is what must have happened in a run for the number to mean anything.\n\n\
@@ -112,6 +112,7 @@ pub(crate) fn row(page: &mut String, cells: &[&str]) {
     *page += &format!("| {} |\n", escaped.join(" | "));
 }
 
+/// Formats a text as inline code in Markdown.
 pub(crate) fn code(text: &str) -> String {
     format!("`{text}`")
 }

@@ -38,6 +38,7 @@ const RUN_KEYS: [&str; 5] = [
 pub struct Scenario {
     input: Input,
     overrides: Vec<(String, String)>,
+    /// Warnings about the overrides; see [`Scenario::notes`].
     notes: Vec<String>,
     sources: Sources,
     blueprint: Blueprint,
@@ -77,7 +78,7 @@ impl Scenario {
         .load(&[], Scope::FILE)
     }
 
-    /// Reads a scenario file. Recorded files must be in its folder.
+    /// Reads a scenario file. CSV files with recorded arrivals must be in its folder.
     ///
     /// # Errors
     /// If the file cannot be read, is too large, is not UTF-8, or has mistakes.
@@ -170,6 +171,7 @@ impl Scenario {
     pub fn with_overrides(&self, overrides: &[(String, String)]) -> Result<Scenario, LoadError> {
         let all: Vec<(String, String)> = self.overrides.iter().chain(overrides).cloned().collect();
         let mut scenario = self.reload(&all, None)?;
+        // Warn about each new override that can be left out without changing the runs.
         for left_out in self.overrides.len()..all.len() {
             let mut others = all.clone();
             let (key, value) = others.remove(left_out);
@@ -185,7 +187,7 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// Whether both scenarios make the same runs and apply their expectations to the same ones.
+    /// Whether both scenarios produce the same runs and have the same `expectations.scope`.
     fn runs_like(&self, other: &Scenario) -> bool {
         let as_written = |scenario: &Scenario| {
             scenario.file().expectations_scope == Some(ExpectationScope::AsWritten)
@@ -257,18 +259,20 @@ impl Scenario {
                 ..scenario
             })
         };
-        let mut run_only = overrides.to_vec();
-        run_only.retain(|(key, _)| RUN_KEYS.contains(&key.trim()));
-        if run_only.len() == overrides.len() {
+        let mut run_overrides = overrides.to_vec();
+        run_overrides.retain(|(key, _)| RUN_KEYS.contains(&key.trim()));
+        if run_overrides.len() == overrides.len() {
             return read(overrides, true);
         }
         let changed = read(overrides, false)?;
         // Overrides that repeat the values of the file leave the cluster as written.
-        let matters = changed
+        let needs_as_written = changed
             .expectations()
             .iter()
-            .any(|known| known.cells == Cells::AsWritten);
-        if matters && read(&run_only, false).is_ok_and(|written| written.runs_like(&changed)) {
+            .any(|expectation| expectation.cells == Cells::AsWritten);
+        if needs_as_written
+            && read(&run_overrides, false).is_ok_and(|written| written.runs_like(&changed))
+        {
             return read(overrides, true);
         }
         Ok(changed)
@@ -323,8 +327,8 @@ impl Scenario {
                 notes.push(format!("{key} has no effect under {}", ignoring.join(", ")));
             }
         }
-        let mut known = HashSet::new();
-        notes.retain(|note| known.insert(note.clone()));
+        let mut seen = HashSet::new();
+        notes.retain(|note| seen.insert(note.clone()));
         notes
     }
 
@@ -417,30 +421,31 @@ impl Scenario {
 
     /// Whether an expectation that applies to `profile` expects a violation among `findings`.
     ///
-    /// One defect often violates several properties. So a violation also counts as expected if another one
-    /// with the same known cause is expected, unless the settings allow only the other one.
+    /// One defect often violates several properties. So a violation also counts as expected if an
+    /// expected violation has the same known cause. The exception: the settings allow the expected
+    /// violation (`allowed_by`), but not this one.
     pub fn expects(&self, profile: &Profile, violation: &Violation, findings: &Findings) -> bool {
-        let is_named = |violation: &Violation| {
+        let is_expected = |violation: &Violation| {
             self.expectations()
                 .iter()
-                .any(|own| own.applies_to(profile) && own.expects(violation))
+                .any(|expect| expect.applies_to(profile) && expect.expects(violation))
         };
         let implies = |other: &Violation| {
             other.cause == violation.cause
                 && (other.allowed_by.is_none() || violation.allowed_by.is_some())
         };
-        is_named(violation)
+        is_expected(violation)
             || violation.cause != Cause::Unknown
                 && findings
                     .violations
                     .iter()
-                    .any(|other| implies(other) && is_named(other))
+                    .any(|other| implies(other) && is_expected(other))
     }
 
     /// Checks the expectations that apply to `profile` after a run that `observer` watched.
     ///
-    /// An expectation is about a run as long as in the file. If an override changed the length, and
-    /// that alone can explain a difference, the premise did not hold.
+    /// Expectations assume the `duration` in the file. If an override changed it, and that alone
+    /// can explain a mismatch, the verdict is "premise did not hold" instead of a failure.
     pub fn evaluate(
         &self,
         profile: &Profile,

@@ -34,6 +34,7 @@ const TABLES: [&str; 15] = [
     "Sweep",
 ];
 
+/// The schema of [`ScenarioFile`], still with the `x-` keywords that [`schema`] removes.
 static DERIVED: LazyLock<Schema> = LazyLock::new(|| {
     let mut schema = schema_for!(ScenarioFile);
     RecursiveTransform(adapt_to_toml).transform(&mut schema);
@@ -130,6 +131,7 @@ impl SchemaNode {
             .map(Self)
     }
 
+    /// Returns the schema of one key of this table.
     pub fn key(self, name: &str) -> Option<Self> {
         self.get("properties").get(name).map(Self)
     }
@@ -170,6 +172,7 @@ impl SchemaNode {
             .collect()
     }
 
+    /// Returns the `oneOf` alternatives of an enumeration whose variants have descriptions.
     pub fn variants(self) -> impl Iterator<Item = Self> {
         self.get("oneOf").as_array().into_iter().flatten().map(Self)
     }
@@ -285,7 +288,8 @@ pub fn schema() -> Value {
     schema
 }
 
-/// Expresses `x-requires` and `x-allows` in standard keywords.
+/// Expresses `x-requires` and `x-allows` in standard keywords. The rule of the first kind also
+/// applies to a table without `kind`.
 fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
     let mut names = table.keys_for(kind);
     names.extend(
@@ -324,10 +328,10 @@ fn add_short_forms(schema: &mut Schema) {
         schema.insert("enum".into(), json!(["true", "false"]));
     }
     if let Some(Value::Array(names)) = schema.get_mut("enum") {
-        let bare = names
+        let unquoted = names
             .iter()
             .filter_map(|name| name.as_str()?.parse::<Value>().ok());
-        names.extend(bare.filter(|value| !value.is_f64()).collect::<Vec<_>>());
+        names.extend(unquoted.filter(|value| !value.is_f64()).collect::<Vec<_>>());
         schema.remove("type");
     }
     let default = schema

@@ -1,7 +1,7 @@
 //! Wording for error messages: "did you mean" suggestions, lists and excerpts.
 
 /// Returns the most similar known name, if `name` could be a misspelling or a part of it.
-fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     // Nobody misspells such a long name, and comparing it is slow.
     if name.len() > 300 {
         return None;
@@ -15,13 +15,14 @@ fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a s
         (misspelt || has_words_of(&candidate, &wanted) || has_words_of(&wanted, &candidate))
             .then_some(distance)
     };
-    known
+    names
         .filter_map(|candidate| Some((distance(candidate)?, candidate)))
         .min_by_key(|near| near.0)
         .map(|near| near.1)
 }
 
-/// Whether `long` has all words of `short`, of which there are at least two, in their order.
+/// Whether `short` has at least two words, and `long` contains them all in the same order. Dots
+/// separate the words.
 fn has_words_of(long: &str, short: &str) -> bool {
     let mut words = long.split('.');
     short.split('.').count() > 1
@@ -31,23 +32,23 @@ fn has_words_of(long: &str, short: &str) -> bool {
 }
 
 /// Returns `did you mean "x"?` if there is a similar name.
-pub(crate) fn did_you_mean<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
-    nearest(name, known).map(|near| format!("did you mean \"{near}\"?"))
+pub(crate) fn did_you_mean<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<String> {
+    nearest(name, names).map(|near| format!("did you mean \"{near}\"?"))
 }
 
 /// Suggests up to three known metrics for an unknown name, and says where all are listed.
-pub fn similar_metrics<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> String {
-    let similarity = |known: &str| {
-        if known.contains(name) {
+pub fn similar_metrics<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> String {
+    let similarity = |metric: &str| {
+        if metric.contains(name) {
             1.0
         } else {
-            strsim::jaro_winkler(name, known)
+            strsim::jaro_winkler(name, metric)
         }
     };
-    let mut near: Vec<(f64, &str)> = known.map(|known| (similarity(known), known)).collect();
+    let mut near: Vec<(f64, &str)> = names.map(|metric| (similarity(metric), metric)).collect();
     near.retain(|(similarity, _)| (4..300).contains(&name.len()) && *similarity > 0.85);
     near.sort_by(|a, b| b.0.total_cmp(&a.0));
-    let near: Vec<&str> = near.iter().take(3).map(|(_, known)| *known).collect();
+    let near: Vec<&str> = near.iter().take(3).map(|(_, metric)| *metric).collect();
     let hint = if near.is_empty() {
         String::new()
     } else {
@@ -106,7 +107,7 @@ mod tests {
         );
         assert_eq!(near("replica.lag.ms"), Some("replica.lag.time.max.ms"));
         assert_eq!(near("Duration"), Some("duration"));
-        for stranger in [
+        for unrelated in [
             "replica.socket.timeout.ms",
             "message.max.bytes",
             "log.retention.ms",
@@ -114,7 +115,7 @@ mod tests {
             "x",
             "",
         ] {
-            assert_eq!(near(stranger), None, "{stranger}");
+            assert_eq!(near(unrelated), None, "{unrelated}");
         }
         assert_eq!(near(&"x".repeat(1_000_000)), None);
     }

@@ -38,14 +38,14 @@ pub fn versions() -> String {
             ],
         );
     }
-    defaults(&mut page);
-    defects(&mut page);
-    criteria(&mut page);
-    clients(&mut page);
+    append_defaults(&mut page);
+    append_defects(&mut page);
+    append_criteria(&mut page);
+    append_clients(&mut page);
     page
 }
 
-fn defaults(page: &mut String) {
+fn append_defaults(page: &mut String) {
     page.push_str(
         "\n## Default settings\n\n`broker.` settings are for KRaft, `zookeeper.` settings for clusters with ZooKeeper.\n\n\
          | setting | default |\n| --- | --- |\n",
@@ -71,15 +71,15 @@ fn format_default(value: &str) -> String {
     }
 }
 
-fn defects(page: &mut String) {
+fn append_defects(page: &mut String) {
     page.push_str(
         "\n## Known defects\n\nA profile has the defects of its version. A scenario can change them: \
          `defects = [\"KAFKA-13141\"]` adds one, and `fixed = [\"KAFKA-15021\"]` removes one.\n\n\
          | defect | profiles | effect |\n| --- | --- | --- |\n",
     );
     for defect in Defect::ALL {
-        let has = |profile: &&Profile| profile.defects.contains(defect);
-        let profiles: Vec<&Profile> = Profile::VERSIONS.iter().filter(has).collect();
+        let has_defect = |profile: &&Profile| profile.defects.contains(defect);
+        let profiles: Vec<&Profile> = Profile::VERSIONS.iter().filter(has_defect).collect();
         let range = match (profiles.first(), profiles.last()) {
             (Some(first), Some(last)) if first == last => code(first.name),
             (Some(first), Some(last)) => format!("{} to {}", code(first.name), code(last.name)),
@@ -89,7 +89,7 @@ fn defects(page: &mut String) {
     }
 }
 
-fn criteria(page: &mut String) {
+fn append_criteria(page: &mut String) {
     page.push_str(
         "\n## ISR rules\n\nAn ISR rule decides when a follower leaves the ISR and when it returns. To compare only the \
          rules, name them instead of versions: all of them then run with the default settings of 0.11.\n\n\
@@ -100,7 +100,7 @@ fn criteria(page: &mut String) {
     }
 }
 
-fn clients(page: &mut String) {
+fn append_clients(page: &mut String) {
     page.push_str(
         "\n## Clients\n\nProducers and consumers have their own version, apart from the brokers'. A version that is not \
          listed behaves like the last one before it.\n\n| clients | changes |\n| --- | --- |\n",

@@ -48,11 +48,11 @@ impl Simulation {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
-        let mut both = Tee {
+        let mut tee = Tee {
             checker: &mut self.checker,
             observer,
         };
-        let (end, mut summary) = self.cluster.run(options, &mut both, keep_going);
+        let (end, mut summary) = self.cluster.run(options, &mut tee, keep_going);
         summary.history = self
             .checker
             .clone()

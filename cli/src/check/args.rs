@@ -117,7 +117,8 @@ pub struct Listen {
     pub port: u16,
 }
 
-/// A subcommand for each check, with the check's parameters and `options` as its options.
+/// The selected check, the values of its parameters, and the options that all checks share.
+/// Each check is a subcommand.
 #[derive(Clone, Debug)]
 pub struct ModelArgs<T> {
     pub check: &'static Check,
@@ -192,6 +193,7 @@ impl SharedOptions for Listen {
     }
 }
 
+/// Returns the names that the check's first parameter accepts. They select a variant of the model.
 fn variants(check: &Check) -> Vec<&'static str> {
     if let ParameterKind::Names(names) = check.parameters[0].kind {
         names()
@@ -207,6 +209,7 @@ fn find_check(name: &str) -> Option<&'static Check> {
         .find(|check| check.name == name || variants(check).contains(&name))
 }
 
+/// Returns the command-line option for a parameter of a check.
 fn option(
     Parameter {
         name,

@@ -56,10 +56,10 @@ pub fn serve(args: &ExploreArgs) -> Result<(), RunError> {
 
 /// Buffers the whole response, so that a slow client does not block the server.
 fn forward(request: &Request, server: SocketAddr) -> io::Result<Response> {
-    let end = Instant::now() + START_TIMEOUT;
+    let deadline = Instant::now() + START_TIMEOUT;
     let mut stream = loop {
         match TcpStream::connect(server) {
-            Err(_) if Instant::now() < end => std::thread::sleep(Duration::from_millis(20)),
+            Err(_) if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(20)),
             stream => break stream?,
         }
     };

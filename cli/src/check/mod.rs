@@ -43,7 +43,7 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         printer.print(&mut std::io::stderr(), event)
     });
     let mut results = results.map_err(|error| RunError::refused(error.to_string()))?;
-    let written = write_counterexamples(common, &results);
+    let write_result = write_counterexamples(common, &results);
     results.drop_similar_counterexamples();
 
     let check_code = exit_code(&results, common.strict);
@@ -53,18 +53,18 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     data["counterexample_command"] = json!(counterexample_command(args, &results));
     let report = CheckResults::deserialize(&data).expect("reports read what models write");
     let mut document = report.document(&view(common));
-    let stored = format!("{data}\n");
+    let results_json = format!("{data}\n");
     document.data = data;
-    let wanted = OutputOptions {
+    let output_options = OutputOptions {
         junit: common.junit.clone(),
         format: common.format,
         quiet: false,
     };
-    let code = wanted.report(&document, Ok(report.cases()), check_code);
+    let code = output_options.report(&document, Ok(report.cases()), check_code);
 
     if let Some(folder) = folder {
         let tables = [
-            (CheckResults::FILE, stored.into_bytes()),
+            (CheckResults::FILE, results_json.into_bytes()),
             ("results.csv", report.csv()),
         ];
         let files = tables
@@ -86,11 +86,11 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
             "Wrote {path}; `isrlab report {path}` makes a page of it"
         ));
     }
-    Ok(match written {
+    Ok(match write_result {
         Ok(()) => code,
         Err(error) => {
             output::error(&error.to_string());
-            // A violation was still found.
+            // A violation takes precedence over the failure to write its counterexample.
             if code == ExitCode::Violated {
                 code
             } else {
@@ -170,7 +170,8 @@ fn view(common: &Common) -> CheckView {
     }
 }
 
-/// Returns the cells for these properties, or all cells if there are none. Violations come first.
+/// Returns the cells for `properties`, or all cells if it is empty. Failures and violations come
+/// first.
 fn selected_cells<'a>(results: &'a Results, properties: &[String]) -> Vec<&'a Cell> {
     let is_selected =
         |cell: &&Cell| properties.is_empty() || properties.iter().any(|name| name == cell.property);
@@ -260,10 +261,10 @@ fn command_line() -> String {
     let args = std::env::args_os()
         .skip(1)
         .map(|arg| arg.to_string_lossy().into_owned());
-    command_of(args)
+    command_without_neutral_options(args)
 }
 
-fn command_of(args: impl IntoIterator<Item = String>) -> String {
+fn command_without_neutral_options(args: impl IntoIterator<Item = String>) -> String {
     const WITH_VALUE: [&str; 7] = [
         "--out",
         "--resume",
@@ -297,7 +298,7 @@ mod tests {
     #[test]
     fn the_stored_command_omits_options_that_do_not_affect_results() {
         let words = "check isr --rule pre-4485 --out a --threads=2 -q --strict --format json";
-        let command = command_of(words.split(' ').map(str::to_owned));
+        let command = command_without_neutral_options(words.split(' ').map(str::to_owned));
         assert_eq!(command, "isrlab check isr --rule pre-4485 --strict");
     }
 }

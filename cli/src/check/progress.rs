@@ -6,7 +6,7 @@ use std::time::Duration;
 use isrlab_checker::{Progress, SaveEvent};
 use isrlab_models::check::Event;
 
-const PERIOD: Duration = Duration::from_secs(1);
+const PRINT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Prints one line for each report. On a terminal each line overwrites the previous one. Write errors are ignored.
 #[derive(Default)]
@@ -17,7 +17,7 @@ pub struct ProgressPrinter {
     /// The latest report of the current search.
     last: Option<Progress>,
     /// The time of the last line, from the start of the current search.
-    written: Duration,
+    last_line_at: Duration,
 }
 
 impl ProgressPrinter {
@@ -40,7 +40,7 @@ impl ProgressPrinter {
                 let outcome =
                     stopped.map_or("done".to_owned(), |reason| format!("stopped by {reason}"));
                 self.write(out, &format!("{search}: {outcome}, {states} states"), true);
-                (self.last, self.written) = (None, Duration::ZERO);
+                (self.last, self.last_line_at) = (None, Duration::ZERO);
                 return;
             }
             Event::Note(note) => format!("note: {note}"),
@@ -65,8 +65,8 @@ impl ProgressPrinter {
 
     fn update(&mut self, out: &mut dyn Write, name: &str, progress: &Progress) {
         self.last = Some(*progress);
-        if progress.elapsed.saturating_sub(self.written) >= PERIOD {
-            self.written = progress.elapsed;
+        if progress.elapsed.saturating_sub(self.last_line_at) >= PRINT_INTERVAL {
+            self.last_line_at = progress.elapsed;
             let pending = progress
                 .pending
                 .map_or(String::new(), |n| format!(", {n} in the queue"));
@@ -82,7 +82,7 @@ impl ProgressPrinter {
         }
     }
 
-    fn write(&self, out: &mut dyn Write, line: &str, last: bool) {
+    fn write(&self, out: &mut dyn Write, line: &str, is_final: bool) {
         if self.quiet {
             return;
         }
@@ -104,7 +104,7 @@ impl ProgressPrinter {
         let _ = if self.terminal {
             // Return to the start of the line, write, and erase the rest of it.
             // A line that wraps cannot be overwritten, so only the last one may wrap.
-            let (start, end) = if last {
+            let (start, end) = if is_final {
                 ("", "\n")
             } else {
                 ("\u{1b}[?7l", "\u{1b}[?7h")

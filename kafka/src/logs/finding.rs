@@ -14,11 +14,11 @@ const ONE_CHECK_MS: i64 = 1_000;
 const QUICK_REJOIN_MS: i64 = 1_000;
 /// A controller that wakes from a pause reads the waiting heartbeats within this time.
 const WAKE_UP_MS: i64 = 500;
-/// This many occurrences are a pattern.
+/// The minimum number of occurrences that counts as a pattern.
 const PATTERN_MIN: usize = 3;
 /// A broker that restarts within this time after a removal had crashed.
 const RESTART_MS: i64 = 600_000;
-/// The number of lines of evidence for a finding.
+/// The maximum number of lines of evidence for a finding.
 const LINES_MAX: usize = 3;
 
 /// The cause of a finding.
@@ -40,6 +40,7 @@ pub enum Cause {
     BelowMinimum,
     /// A follower flaps for another reason.
     TooSlow,
+    /// A leader removed all its followers in one check, and they rejoined soon after.
     LeaderPaused,
     /// The session of a broker timed out.
     Fenced,
@@ -47,7 +48,7 @@ pub enum Cause {
     ControllerPaused,
     /// A follower or its network was slow.
     Follower,
-    /// The same, in a version that has KAFKA-4485.
+    /// Like `Follower`, but the version has KAFKA-4485, which may also be the cause.
     FollowerOrSmallRequests,
     Unknown,
     ShutDown,
@@ -94,7 +95,7 @@ impl Cause {
 pub struct Finding {
     pub cause: Cause,
     pub broker: Option<i32>,
-    /// The start of each occurrence, and its end if that is known. Never empty.
+    /// The start of each occurrence, and its end if known, in milliseconds since 1970. Never empty.
     pub times: Vec<(i64, Option<i64>)>,
     /// The indexes in [`Entries::all`] of up to three lines of evidence.
     pub lines: Vec<usize>,
@@ -146,17 +147,17 @@ struct Analysis<'a> {
     history: &'a History,
     entries: &'a Entries,
     /// Whether the lines have the wording of Kafka 0.10.1 or older, which has KAFKA-4485.
-    has_old_rule: bool,
+    has_kafka_4485: bool,
     episodes: Vec<Episode<'a>>,
 }
 
 pub fn findings(history: &History, entries: &Entries) -> Vec<Finding> {
     let is_old = |text: &str| text.contains("Expanding ISR for partition [");
-    let has_old_rule = entries.all.iter().any(|entry| is_old(&entry.text));
+    let has_kafka_4485 = entries.all.iter().any(|entry| is_old(&entry.text));
     let mut analysis = Analysis {
         history,
         entries,
-        has_old_rule,
+        has_kafka_4485,
         episodes: Vec::new(),
     };
     let removals = history.changes.iter().filter(|change| !change.joined);
@@ -165,9 +166,9 @@ pub fn findings(history: &History, entries: &Entries) -> Vec<Finding> {
     for (broker, removals) in grouped(unknown.into_iter().map(|change| (change.replica, change))) {
         analysis.add(Cause::Unknown, broker, removals);
     }
-    let rest = analysis.paused_leaders(removals);
+    let rest = analysis.explain_paused_leaders(removals);
     for (broker, removals) in grouped(rest.into_iter().map(|change| (change.replica, change))) {
-        analysis.followers(broker, &removals);
+        analysis.explain_follower_removals(broker, &removals);
     }
     let episodes = std::mem::take(&mut analysis.episodes);
     let episodes = grouped(
@@ -208,9 +209,9 @@ fn split<'a>(changes: &[&'a Change], gap: i64) -> Vec<Vec<&'a Change>> {
     let mut parts: Vec<Vec<&Change>> = Vec::new();
     let mut seen = BTreeSet::new();
     for change in changes {
-        let is_again = !seen.insert((change.partition, change.replica));
+        let is_repeat = !seen.insert((change.partition, change.replica));
         match parts.last_mut() {
-            Some(part) if !is_again && change.at - part[part.len() - 1].at <= gap => {
+            Some(part) if !is_repeat && change.at - part[part.len() - 1].at <= gap => {
                 part.push(change)
             }
             _ => {
@@ -222,6 +223,7 @@ fn split<'a>(changes: &[&'a Change], gap: i64) -> Vec<Vec<&'a Change>> {
     parts
 }
 
+/// Returns the first `LINES_MAX` distinct entry indexes.
 fn first_lines(all: impl IntoIterator<Item = usize>) -> Vec<usize> {
     let mut lines = Vec::new();
     for line in all {
@@ -244,7 +246,7 @@ impl<'a> Analysis<'a> {
 
     /// A leader that was paused checks its followers before it reads their fetches: it removes all of them
     /// in one check, and they are back shortly after. Returns the removals with another cause.
-    fn paused_leaders(&mut self, removals: Vec<&'a Change>) -> Vec<&'a Change> {
+    fn explain_paused_leaders(&mut self, removals: Vec<&'a Change>) -> Vec<&'a Change> {
         let end = self.entries.span.unwrap_or_default().1;
         let mut rest = Vec::new();
         for (by, removals) in grouped(removals.into_iter().map(|change| (change.by, change))) {
@@ -256,10 +258,16 @@ impl<'a> Analysis<'a> {
                 let followers: BTreeSet<i32> = check.iter().map(|change| change.replica).collect();
                 let is_alone = check.iter().all(|change| change.new_isr == [leader]);
                 // Near the end of the logs, the replicas had no time to rejoin.
-                let back_after =
+                let rejoin_ms =
                     median_rejoin_ms(check.iter().copied()).unwrap_or(end - check[0].at);
-                let is_new = check.iter().all(|change| self.is_unknown_to_leader(change));
-                if followers.len() > 1 && is_alone && back_after <= 5 * QUICK_REJOIN_MS && !is_new {
+                let is_new_leader = check
+                    .iter()
+                    .all(|change| self.is_before_first_fetch(change));
+                if followers.len() > 1
+                    && is_alone
+                    && rejoin_ms <= 5 * QUICK_REJOIN_MS
+                    && !is_new_leader
+                {
                     self.add(Cause::LeaderPaused, leader, check);
                 } else {
                     rest.extend(check);
@@ -271,7 +279,7 @@ impl<'a> Analysis<'a> {
     }
 
     /// Whether a new leader removed a replica that had not fetched from it yet.
-    fn is_unknown_to_leader(&self, change: &Change) -> bool {
+    fn is_before_first_fetch(&self, change: &Change) -> bool {
         let late = self.entries.all[change.entry]
             .observation
             .event
@@ -284,12 +292,12 @@ impl<'a> Analysis<'a> {
     }
 
     /// Finds the causes of the remaining removals of one broker.
-    fn followers(&mut self, broker: i32, removals: &[&'a Change]) {
+    fn explain_follower_removals(&mut self, broker: i32, removals: &[&'a Change]) {
         let history = self.history;
         let mut unexplained = Vec::new();
         for removals in split(removals, SAME_CAUSE_MS) {
             let (first, last) = (removals[0].at, removals[removals.len() - 1].at);
-            let named = |event: BrokerEvent, before: i64, cause: Cause| {
+            let logged_cause = |event: BrokerEvent, before: i64, cause: Cause| {
                 let near = first - before..=last + SAME_CAUSE_MS / 4;
                 let matches = |change: &&BrokerChange| {
                     (change.broker, change.event) == (broker, event) && near.contains(&change.at)
@@ -300,9 +308,10 @@ impl<'a> Analysis<'a> {
                     .find(matches)
                     .map(|change| (cause, change))
             };
-            let named = named(BrokerEvent::ShutsDown, 3 * SAME_CAUSE_MS, Cause::ShutDown)
-                .or_else(|| named(BrokerEvent::Fenced, SAME_CAUSE_MS, Cause::Fenced));
-            if let Some((cause, change)) = named {
+            let logged_cause =
+                logged_cause(BrokerEvent::ShutsDown, 3 * SAME_CAUSE_MS, Cause::ShutDown)
+                    .or_else(|| logged_cause(BrokerEvent::Fenced, SAME_CAUSE_MS, Cause::Fenced));
+            if let Some((cause, change)) = logged_cause {
                 // A leader's removal shows that the broker itself was late.
                 let was_late = removals
                     .iter()
@@ -320,7 +329,7 @@ impl<'a> Analysis<'a> {
                 });
             } else if removals
                 .iter()
-                .all(|change| self.is_unknown_to_leader(change))
+                .all(|change| self.is_before_first_fetch(change))
             {
                 self.add(Cause::NewLeader, broker, removals);
             } else if removals
@@ -334,7 +343,7 @@ impl<'a> Analysis<'a> {
         }
         let all = || unexplained.iter().flatten().copied();
         let is_brief = median_rejoin_ms(all()).is_some_and(|time| time <= QUICK_REJOIN_MS);
-        let is_below = |change: &Change| {
+        let was_under_min_isr = |change: &Change| {
             history.partitions[change.partition]
                 .under_min
                 .iter()
@@ -342,12 +351,12 @@ impl<'a> Analysis<'a> {
         };
         let cause = match (
             unexplained.len() >= PATTERN_MIN && is_brief,
-            self.has_old_rule,
+            self.has_kafka_4485,
         ) {
             (false, false) => Cause::Follower,
             (false, true) => Cause::FollowerOrSmallRequests,
             (true, true) => Cause::SmallRequests,
-            (true, false) if all().all(is_below) => Cause::BelowMinimum,
+            (true, false) if all().all(was_under_min_isr) => Cause::BelowMinimum,
             (true, false) => Cause::TooSlow,
         };
         unexplained
@@ -412,7 +421,7 @@ impl<'a> Analysis<'a> {
         starts.into_iter().any(|change| follows(change.at))
     }
 
-    /// Brokers that failed or shut down while no line names a partition.
+    /// Returns findings for the fencings and shutdowns that `findings` does not cover yet.
     fn broker_findings(&self, findings: &[Finding]) -> Vec<Finding> {
         let all = &self.history.brokers;
         let ends_shutdown = |change: &BrokerChange| {
@@ -429,11 +438,11 @@ impl<'a> Analysis<'a> {
                 }
                 _ => return None,
             };
-            let is_known = |finding: &Finding| {
+            let is_already_reported = |finding: &Finding| {
                 (finding.cause, finding.broker) == (cause, Some(change.broker))
                     || finding.lines.contains(&change.entry)
             };
-            (!findings.iter().any(is_known)).then_some(((cause, change.broker), change))
+            (!findings.iter().any(is_already_reported)).then_some(((cause, change.broker), change))
         });
         let finding = |((cause, broker), changes): ((Cause, i32), Vec<&BrokerChange>)| {
             let times = changes.iter().map(|change| (change.at, None)).collect();
@@ -496,10 +505,10 @@ fn fencing_cause(fenced: &BrokerChange, entries: &Entries) -> Cause {
     let mut soon = entries.all[fenced.entry..]
         .iter()
         .take_while(|entry| entry.at - fenced.at <= WAKE_UP_MS);
-    let is_back = soon.any(|entry| {
+    let is_unfenced = soon.any(|entry| {
         entry.observation.broker == Some(fenced.broker) && entry.text.contains("to unfence")
     });
-    if is_back {
+    if is_unfenced {
         Cause::ControllerPaused
     } else {
         Cause::Fenced

@@ -22,6 +22,7 @@ pub enum Author {
 /// A replica that left an ISR or joined it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Change {
+    /// Milliseconds since 1970, like all times in the history.
     pub at: i64,
     /// Index in [`History::partitions`].
     pub partition: usize,
@@ -34,6 +35,7 @@ pub struct Change {
     pub entry: usize,
     /// The time at which a removed replica rejoined.
     pub rejoined_at: Option<i64>,
+    /// The change was proposed but rejected. It is dropped once all lines are applied.
     is_refused: bool,
 }
 
@@ -57,6 +59,7 @@ pub struct Partition {
     /// The ISR at the beginning of the logs.
     pub first_isr: Option<Ids>,
     pub leader: Option<i32>,
+    /// The leader epoch; -1 until the logs show an election.
     epoch: i32,
     /// The leader changed, and no line says when.
     has_moved: bool,
@@ -64,6 +67,7 @@ pub struct Partition {
     unconfirmed: Option<usize>,
     /// The number of ISR expansions for which neither the replica nor its removal is logged.
     pub unattributed_expansions: u64,
+    /// The number of rejected ISR changes.
     pub refusals: u64,
     /// Each time at which Kafka reported a change of "under min ISR", with the new value.
     pub under_min: Vec<(i64, bool)>,
@@ -74,6 +78,7 @@ pub struct BrokerChange {
     pub at: i64,
     pub broker: i32,
     pub event: BrokerEvent,
+    /// Index of the line in [`Entries::all`].
     pub entry: usize,
 }
 
@@ -88,7 +93,7 @@ impl BrokerChange {
 pub struct History {
     /// The first time in the logs.
     start: i64,
-    /// Leaders confirm each change, as from 2.4 on.
+    /// Whether leaders log a confirmation of each ISR change, as they do since Kafka 2.4.
     has_commits: bool,
     pub partitions: Vec<Partition>,
     pub changes: Vec<Change>,
@@ -118,12 +123,12 @@ impl History {
         history
             .changes
             .sort_by_key(|change| (change.at, change.by != Author::Unknown));
-        history.record_returns();
+        history.record_rejoins();
         history
     }
 
-    fn record_returns(&mut self) {
-        let mut out = BTreeMap::new();
+    fn record_rejoins(&mut self) {
+        let mut pending_removals = BTreeMap::new();
         for index in 0..self.changes.len() {
             let Change {
                 at,
@@ -133,8 +138,8 @@ impl History {
                 ..
             } = self.changes[index];
             if !joined {
-                out.insert((partition, replica), index);
-            } else if let Some(left) = out.remove(&(partition, replica)) {
+                pending_removals.insert((partition, replica), index);
+            } else if let Some(left) = pending_removals.remove(&(partition, replica)) {
                 self.changes[left].rejoined_at = Some(at);
             }
         }
@@ -175,9 +180,9 @@ impl History {
                 // From 2.8 on there is no other line about a replica's return.
                 if state.isr.is_none()
                     && !is_confirmed
-                    && let Some(back) = self.last_failed_of(isr)
+                    && let Some(rejoined) = self.last_failed_of(isr)
                 {
-                    let others: Ids = isr.iter().copied().filter(|&id| id != back).collect();
+                    let others: Ids = isr.iter().copied().filter(|&id| id != rejoined).collect();
                     self.set_isr(index, &others, at, by, entry);
                 }
                 let state = &mut self.partitions[index];
@@ -221,12 +226,18 @@ impl History {
                 if let Some(isr) = isr
                     && epoch >= self.partitions[index].epoch
                 {
-                    // The former leader is out since it failed.
+                    // This is the first ISR in the logs. Record that the former leader left it.
                     if let Some(before) = before
                         && self.partitions[index].isr.is_none()
                         && !isr.contains(before)
                     {
-                        self.set_isr(index, &with(isr, *before), at, Author::Controller, entry);
+                        self.set_isr(
+                            index,
+                            &with_member(isr, *before),
+                            at,
+                            Author::Controller,
+                            entry,
+                        );
                     }
                     self.set_isr(index, isr, at, Author::Controller, entry);
                     self.partitions[index].unconfirmed = Some(self.changes.len());
@@ -262,7 +273,7 @@ impl History {
         self.partitions.len() - 1
     }
 
-    /// From now on the ISR is `isr`. Each replica that left or joined is a change.
+    /// Sets the ISR of a partition, and records a change for each replica that left or joined.
     fn set_isr(&mut self, index: usize, isr: &Ids, at: i64, by: Author, entry: usize) {
         let partition = &mut self.partitions[index];
         let mut new = Ids::new();
@@ -313,7 +324,7 @@ impl History {
             Some(change) => (change.at, change.entry, Author::Controller),
             None => (self.start, joined, Author::Unknown),
         };
-        let before = with(isr, replica);
+        let before = with_member(isr, replica);
         let partition = &mut self.partitions[index];
         if partition.first_isr.as_ref() == Some(isr) {
             partition.first_isr = Some(before.clone());
@@ -332,18 +343,18 @@ impl History {
         self.changes.push(removal);
     }
 
-    /// The member that failed last.
+    /// Returns the member of `isr` that was most recently fenced or shut down.
     fn last_failed_of(&self, isr: &Ids) -> Option<i32> {
         let mut failures = self.brokers.iter().rev();
-        let found = failures.find(|change| isr.iter().any(|&id| change.is_failure_of(id)));
-        found.map(|change| change.broker)
+        let last_failure = failures.find(|change| isr.iter().any(|&id| change.is_failure_of(id)));
+        last_failure.map(|change| change.broker)
     }
 
     fn is_unconfirmed_by(&self, index: usize, leader: Option<i32>) -> bool {
-        let own = self.partitions[index]
+        let proposal = self.partitions[index]
             .unconfirmed
             .and_then(|first| self.changes.get(first));
-        own.is_some_and(|change| {
+        proposal.is_some_and(|change| {
             change.partition == index && leader.map(Author::Leader) == Some(change.by)
         })
     }
@@ -366,12 +377,13 @@ impl History {
             .rev()
             .take_while(|change| is_of_line(change))
             .count();
-        let own = self.changes.iter_mut().skip(first - inferred);
+        let candidates = self.changes.iter_mut().skip(first - inferred);
         let mut before = None;
-        for change in own.filter(|change| change.partition == index && at - change.at <= LOGGED_MS)
+        for change in
+            candidates.filter(|change| change.partition == index && at - change.at <= LOGGED_MS)
         {
-            let is_own = matches!(change.by, Author::Leader(_)) || is_of_line(change);
-            if is_own && !change.is_refused {
+            let is_from_proposal = matches!(change.by, Author::Leader(_)) || is_of_line(change);
+            if is_from_proposal && !change.is_refused {
                 change.is_refused = true;
                 before.get_or_insert_with(|| change.old_isr.clone());
             }
@@ -394,10 +406,10 @@ impl History {
         if epoch < partition.epoch || (epoch == partition.epoch && partition.leader == leader) {
             return;
         }
-        let is_known = partition.epoch >= 0 || before.is_some();
+        let has_earlier_state = partition.epoch >= 0 || before.is_some();
         partition.epoch = epoch;
         let from = std::mem::replace(&mut partition.leader, leader).or(before);
-        if is_known && from != leader {
+        if has_earlier_state && from != leader {
             self.elections.push(Election {
                 at,
                 partition: index,
@@ -430,11 +442,11 @@ impl History {
             event,
             entry,
         } = change;
-        let is_known = |known: &BrokerChange| {
-            (known.broker, known.event) == (broker, event) && at - known.at <= LOGGED_MS
+        let is_duplicate = |earlier: &BrokerChange| {
+            (earlier.broker, earlier.event) == (broker, event) && at - earlier.at <= LOGGED_MS
         };
-        // The controller and the broker both log a shutdown, the former twice.
-        if event == BrokerEvent::ShutsDown && self.brokers.iter().any(is_known) {
+        // The controller and the broker both log a shutdown. The controller logs it twice.
+        if event == BrokerEvent::ShutsDown && self.brokers.iter().any(is_duplicate) {
             return;
         }
         self.brokers.push(change);
@@ -445,7 +457,7 @@ impl History {
 
     /// For each partition, the milliseconds during which its ISR had fewer than `minimum` members.
     pub fn times_below(&self, minimum: impl Fn(&Partition) -> usize, end: i64) -> Vec<i64> {
-        let mut below = vec![0; self.partitions.len()];
+        let mut below_minimum_ms = vec![0; self.partitions.len()];
         let mut last: Vec<Option<(i64, usize)>> = vec![None; self.partitions.len()];
         let ends = (0..self.partitions.len()).map(|index| (index, end, usize::MAX));
         let changes = self
@@ -456,14 +468,14 @@ impl History {
             if let Some((since, members)) = last[index].replace((at, members))
                 && members < minimum(&self.partitions[index])
             {
-                below[index] += at - since;
+                below_minimum_ms[index] += at - since;
             }
         }
-        below
+        below_minimum_ms
     }
 }
 
-fn with(isr: &Ids, broker: i32) -> Ids {
+fn with_member(isr: &Ids, broker: i32) -> Ids {
     let mut ids = isr.clone();
     ids.push(broker);
     ids.sort_unstable();
@@ -471,10 +483,10 @@ fn with(isr: &Ids, broker: i32) -> Ids {
 }
 
 impl Partition {
-    /// A leader logs a change. There may be no line about its election.
+    /// Infers the leader from the broker that logged an ISR change, if no election was logged.
     fn record_leader(&mut self, leader: i32) {
         if self.epoch < 0 && !self.has_moved {
-            self.has_moved = self.leader.is_some_and(|known| known != leader);
+            self.has_moved = self.leader.is_some_and(|earlier| earlier != leader);
             self.leader = (!self.has_moved).then_some(leader);
         }
     }

@@ -23,11 +23,11 @@ const TEXT_MAX: usize = 500;
 /// An event in a log line.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// Milliseconds since 1970, in the time zone of the log.
+    /// Milliseconds since 1970. A timestamp without a zone offset is read as UTC.
     pub at: i64,
     /// An index into [`Entries::files`].
     pub file: usize,
-    /// From 1.
+    /// The line number in the file, starting at 1.
     pub line: u64,
     /// The start of the line; empty after the first 100,000 entries.
     pub text: Box<str>,
@@ -39,15 +39,17 @@ pub struct Entry {
 pub struct Entries {
     pub files: Vec<PathBuf>,
     pub all: Vec<Entry>,
+    /// The number of lines read from all files.
     pub lines: u64,
     /// The number of lines that look relevant but cannot be parsed.
     pub unreadable: u64,
     /// The file index and line number of the first such line.
     pub first_unreadable: Option<(usize, u64)>,
-    /// Entries without a time of their line_time.
+    /// The number of relevant lines without a timestamp. They get the last time seen in the file.
     pub without_time: u64,
-    /// The first and the last time in the logs.
+    /// The first and the last time in the logs, in milliseconds since 1970.
     pub span: Option<(i64, i64)>,
+    /// The position in each file at which `read_appended` continues.
     bytes_read: Vec<u64>,
     lines_read: Vec<u64>,
 }
@@ -72,7 +74,7 @@ impl Entries {
 
     /// Reads the appended lines, and returns whether any was relevant. A file that shrank was rotated.
     pub(super) fn read_appended(&mut self) -> Result<bool, Error> {
-        let known = self.all.len();
+        let previous_count = self.all.len();
         for index in 0..self.files.len() {
             let path = self.files[index].clone();
             let failed = |source| Error::Read {
@@ -95,7 +97,7 @@ impl Entries {
             }
             self.bytes_read[index] = end;
         }
-        let has_new_entries = self.all.len() > known;
+        let has_new_entries = self.all.len() > previous_count;
         if has_new_entries {
             self.sort();
         }
@@ -141,7 +143,7 @@ impl Entries {
         self.all.sort_by_key(|entry| entry.at);
     }
 
-    /// `server.log:12`.
+    /// Formats a position, such as `server.log:12`.
     pub fn location(&self, file: usize, line: u64) -> String {
         format!("{}:{line}", self.files[file].display())
     }
@@ -202,7 +204,8 @@ struct Reader<'a> {
     line: u64,
     /// The last time in this file.
     last: Option<i64>,
-    /// The kind and text of a line that could not be parsed. It may continue in the next line.
+    /// The index in `KINDS` and the text of a line that could not be parsed. It may continue in
+    /// the next line.
     partial: Option<(usize, String)>,
 }
 
@@ -247,7 +250,7 @@ impl Reader<'_> {
                 previous.trim_end(),
                 String::from_utf8_lossy(line).trim()
             );
-            // A line with a time is a new one.
+            // A line with a timestamp does not continue the previous one.
             let is_new = parse_time(&String::from_utf8_lossy(line), 0).is_some();
             if !is_new && let Some(observations) = KINDS[kind].1(&joined) {
                 return self.add(kind, observations, &joined, self.line - 1);
@@ -269,6 +272,7 @@ impl Reader<'_> {
         }
     }
 
+    /// Parses and stores the time of a line. `at` is a byte position; see [`parse_time`].
     fn record_time(&mut self, text: &str, at: usize) -> Option<i64> {
         let time = parse_time(text, at)?;
         self.last = Some(time);
@@ -284,17 +288,17 @@ impl Reader<'_> {
         self.entries.without_time += u64::from(line_time.is_none());
         let at = line_time.or(self.last).unwrap_or(0);
         for observation in observations {
-            let kept = if self.entries.all.len() < TEXTS_MAX {
+            let kept_text = if self.entries.all.len() < TEXTS_MAX {
                 text
             } else {
                 ""
             };
-            let end = kept.floor_char_boundary(TEXT_MAX);
+            let end = kept_text.floor_char_boundary(TEXT_MAX);
             self.entries.all.push(Entry {
                 at,
                 file: self.file,
                 line,
-                text: kept[..end].into(),
+                text: kept_text[..end].into(),
                 observation,
             });
         }

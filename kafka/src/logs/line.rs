@@ -143,6 +143,7 @@ fn partition_and_leader(line: &str) -> Option<((String, u32), i32)> {
     Some((partition(name)?, number(rest)? as i32))
 }
 
+/// Returns the result of a parser for a line with a single observation.
 fn one(
     event: Event,
     partition: Option<(String, u32)>,
@@ -155,6 +156,7 @@ fn one(
     }])
 }
 
+/// A leader shrinks or expands an ISR.
 fn change(line: &str) -> Option<Vec<Observation>> {
     let (name, leader) = partition_and_leader(line)?;
     let rest = after(line, "ing ISR ")?;
@@ -196,6 +198,7 @@ fn isr_updated(line: &str) -> Option<Vec<Observation>> {
     )
 }
 
+/// A leader skips an ISR update, because its cached ZooKeeper version is stale.
 fn stale(line: &str) -> Option<Vec<Observation>> {
     let (name, leader) = partition_and_leader(line)?;
     one(
@@ -207,6 +210,7 @@ fn stale(line: &str) -> Option<Vec<Observation>> {
     )
 }
 
+/// A leader reports that its ISR change failed.
 fn refused(line: &str) -> Option<Vec<Observation>> {
     let (name, leader) = partition_and_leader(line)?;
     let rest = after(line, "Failed to ")?;
@@ -226,6 +230,7 @@ fn refused(line: &str) -> Option<Vec<Observation>> {
     )
 }
 
+/// A controller reports that it rejected an ISR change.
 fn rejected(line: &str) -> Option<Vec<Observation>> {
     let rest = after(line, "from node ")?;
     let leader = number(rest)? as i32;
@@ -298,7 +303,7 @@ fn zookeeper_election(line: &str) -> Option<Vec<Observation>> {
     one(event, Some(name), None)
 }
 
-/// A request of a controller of 0.8 to 1.x.
+/// A `LeaderAndIsr` request, as Kafka 0.8 to 1.x logs it.
 fn leader_and_isr_request(line: &str) -> Option<Vec<Observation>> {
     let rest = after(line, "(Leader:")?;
     let leader = number(rest).map(|id| id as i32).filter(|&id| id >= 0);
@@ -440,24 +445,24 @@ fn restarted(line: &str) -> Option<Vec<Observation>> {
     )
 }
 
-/// The controller with ZooKeeper sees sessions end and begin.
+/// A ZooKeeper-based controller lists the brokers whose sessions ended or began.
 fn brokers(line: &str) -> Option<Vec<Observation>> {
     let list = |from: &str, to: &str| {
         ids(between(line, from, to)?.trim_end_matches(' ')).map(|(ids, _)| ids)
     };
-    let found = |ids: Option<Ids>, event: BrokerEvent| {
-        let found = move |id| Observation {
+    let observations = |ids: Option<Ids>, event: BrokerEvent| {
+        let observation = move |id| Observation {
             event: Event::Broker(event),
             partition: None,
             broker: Some(id),
         };
-        ids.into_iter().flatten().map(found)
+        ids.into_iter().flatten().map(observation)
     };
     let deleted = list("deleted brokers: ", ", ");
     let added = list("added brokers: ", ", ");
     Some(
-        found(deleted, BrokerEvent::Fenced)
-            .chain(found(added, BrokerEvent::Returned))
+        observations(deleted, BrokerEvent::Fenced)
+            .chain(observations(added, BrokerEvent::Returned))
             .collect(),
     )
 }

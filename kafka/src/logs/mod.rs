@@ -3,7 +3,7 @@
 //! Lines become [`Entries`]. Entries become a [`History`] of ISRs and leaders. The history yields
 //! [`Finding`]s, which name the cause of each removal from an ISR.
 //!
-//! All times are milliseconds since 1970, in the time zone of the log.
+//! All times are milliseconds since 1970. A timestamp without a zone offset is read as UTC.
 
 mod finding;
 mod history;

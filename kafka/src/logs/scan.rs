@@ -10,6 +10,7 @@ pub fn after<'a>(text: &'a str, mark: &str) -> Option<&'a str> {
     text.find(mark).map(|at| &text[at + mark.len()..])
 }
 
+/// The text between `from` and the next `to`, or up to the end if no `to` follows.
 pub fn between<'a>(text: &'a str, from: &str, to: &str) -> Option<&'a str> {
     let rest = after(text, from)?;
     Some(&rest[..rest.find(to).unwrap_or(rest.len())])
@@ -27,7 +28,7 @@ pub fn id_after(text: &str, mark: &str) -> Option<i32> {
     after(text, mark).and_then(number).map(|id| id as i32)
 }
 
-/// `topic-0`, or `topic,0` up to 0.11. A topic's name may have dashes and dots.
+/// Parses `topic-0`, or `topic,0` up to Kafka 0.11. A topic's name may have dashes and dots.
 pub fn partition(name: &str) -> Option<(String, u32)> {
     let name = name.trim_matches(['[', ']']);
     let (topic, number) = name.rsplit_once(',').or_else(|| name.rsplit_once('-'))?;
@@ -49,18 +50,18 @@ pub fn ids(text: &str) -> Option<(Ids, &str)> {
             let list = &inner[..inner.find(|c| !is_list(c)).unwrap_or(inner.len())];
             // `1,2 and version …`: the space is not part of the list.
             let list = list.trim_end_matches([' ', ',']);
-            return Some((sorted(list)?, &inner[list.len()..]));
+            return Some((parse_sorted_ids(list)?, &inner[list.len()..]));
         }
     };
     let (list, rest) = inner[1..].split_once(closing)?;
     if list.trim().is_empty() {
         Some((Ids::new(), rest))
     } else {
-        Some((sorted(list)?, rest))
+        Some((parse_sorted_ids(list)?, rest))
     }
 }
 
-fn sorted(list: &str) -> Option<Ids> {
+fn parse_sorted_ids(list: &str) -> Option<Ids> {
     let mut ids: Ids = list
         .split(',')
         .map(|id| id.trim().parse().ok())
@@ -71,12 +72,12 @@ fn sorted(list: &str) -> Option<Ids> {
 }
 
 /// The years 2000 to 2099. A date outside them is not the time of the line.
-const TIMES: std::ops::Range<i64> = 946_684_800_000..4_102_444_800_000;
+const PLAUSIBLE_TIMES_MS: std::ops::Range<i64> = 946_684_800_000..4_102_444_800_000;
 
 /// The time of a line in milliseconds since 1970. It is the last date before byte `at`, so Kafka's own
 /// time wins over a prefix from a log collector. Without one, it is the first date after `at`.
 pub fn parse_time(line: &str, at: usize) -> Option<i64> {
-    any_time(line, at).filter(|time| TIMES.contains(time))
+    any_time(line, at).filter(|time| PLAUSIBLE_TIMES_MS.contains(time))
 }
 
 fn any_time(line: &str, at: usize) -> Option<i64> {
@@ -120,17 +121,21 @@ fn any_time(line: &str, at: usize) -> Option<i64> {
     } else {
         rest
     };
-    let zone = match rest.as_bytes() {
+    let zone_offset_minutes = match rest.as_bytes() {
         [sign @ (b'+' | b'-'), tail @ ..] if tail.len() >= 4 && tail[0].is_ascii_digit() => {
             let minutes = rest
                 .get(3..)
                 .and_then(|rest| number(rest.trim_start_matches(':')));
-            let zone = number(rest.get(1..3)?)? * 60 + minutes.unwrap_or(0) % 100;
-            if *sign == b'-' { -zone } else { zone }
+            let zone_offset_minutes = number(rest.get(1..3)?)? * 60 + minutes.unwrap_or(0) % 100;
+            if *sign == b'-' {
+                -zone_offset_minutes
+            } else {
+                zone_offset_minutes
+            }
         }
         _ => 0,
     };
-    let time = time.checked_sub_signed(TimeDelta::minutes(zone))?;
+    let time = time.checked_sub_signed(TimeDelta::minutes(zone_offset_minutes))?;
     Some(time.and_utc().timestamp_millis() + millis)
 }
 

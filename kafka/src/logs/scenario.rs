@@ -32,7 +32,9 @@ const LEADER_FENCED: &str = "The simulation assumes that the leader paused for l
 struct Fault {
     kind: FaultKind,
     broker: i32,
+    /// The start, in milliseconds since 1970.
     from: i64,
+    /// The end; `None` if the logs show none.
     until: Option<i64>,
     /// The evidence, as a comment for the scenario.
     why: &'static str,
@@ -99,19 +101,19 @@ impl Fault {
 
 /// Shortens the time between failures: a month of logs need not be simulated in full.
 fn shorten_quiet_times(faults: &mut [Fault]) {
-    let mut left_out = 0;
+    let mut skipped_ms = 0;
     let mut busy_until: Option<i64> = None;
     for fault in faults {
-        let from = fault.from - left_out;
+        let from = fault.from - skipped_ms;
         let excess = busy_until.map_or(0, |busy| (from - busy - QUIET_MS_MAX).max(0));
-        left_out += excess;
+        skipped_ms += excess;
         fault.from = from - excess;
-        fault.until = fault.until.map(|until| until - left_out);
+        fault.until = fault.until.map(|until| until - skipped_ms);
         busy_until = busy_until.max(Some(fault.until.unwrap_or(fault.from)));
     }
 }
 
-/// The name of the session timeout, and its default.
+/// The name of the session timeout setting, and its default in milliseconds.
 fn session_timeout(profile: &Profile) -> (&'static str, i64) {
     match profile.controller.has_zookeeper() {
         true => (
@@ -126,13 +128,13 @@ fn session_timeout(profile: &Profile) -> (&'static str, i64) {
 }
 
 impl Logs {
-    /// The choices that the scenario makes where the logs allow more than one failure.
+    /// Returns the assumptions that the scenario makes where the logs fit several kinds of failure.
     pub fn assumptions(&self, profile: &Profile) -> Vec<&'static str> {
         let faults = self.faults(profile);
-        let is_made = |why: &&str| faults.iter().any(|fault| fault.why == *why);
+        let is_assumed = |why: &&str| faults.iter().any(|fault| fault.why == *why);
         [CONTROLLER_PAUSED, FETCHES_STALLED, LEADER_FENCED]
             .into_iter()
-            .filter(is_made)
+            .filter(is_assumed)
             .collect()
     }
 
@@ -213,7 +215,7 @@ impl Logs {
         Ok(document.to_string())
     }
 
-    /// Also returns the key of the session timeout if it had to be raised.
+    /// Returns the scenario's settings, and the key of the session timeout if it had to be raised.
     fn scenario_settings(
         &self,
         profile: &Profile,
@@ -224,7 +226,7 @@ impl Logs {
         settings.extend(min_isr.map(|minimum| (MIN_ISR.to_owned(), minimum.to_string())));
         // A broker was paused, and its session did not end: the timeout must have been longer.
         let pauses = faults.iter().filter(|fault| fault.kind == FaultKind::Pause);
-        let longest = pauses
+        let longest_pause_ms = pauses
             .map(|fault| fault.until.unwrap_or(0) - fault.from)
             .max()
             .unwrap_or(0);
@@ -234,11 +236,11 @@ impl Logs {
             .iter()
             .any(|change| change.event == BrokerEvent::Fenced);
         let (key, default) = session_timeout(profile);
-        let is_raised = !is_fenced && !settings.contains_key(key) && longest >= default;
+        let is_raised = !is_fenced && !settings.contains_key(key) && longest_pause_ms >= default;
         if is_raised {
             settings.insert(
                 key.to_owned(),
-                ((longest / 1_000 + 5) * 1_000)
+                ((longest_pause_ms / 1_000 + 5) * 1_000)
                     .min(i32::MAX.into())
                     .to_string(),
             );
@@ -250,18 +252,18 @@ impl Logs {
 
     fn faults(&self, profile: &Profile) -> Vec<Fault> {
         let (key, default) = session_timeout(profile);
-        let session = self.settings.number(key);
-        let lag = self
+        let session_timeout_ms = self.settings.number(key);
+        let lag_time_ms = self
             .settings
             .lag_time_ms()
             .unwrap_or(profile.defaults.replica_lag_time_max_ms);
-        let mut faults = self.logged_faults(session.unwrap_or(default));
-        faults.extend(self.inferred_faults(lag, session));
+        let mut faults = self.logged_faults(session_timeout_ms.unwrap_or(default));
+        faults.extend(self.inferred_faults(lag_time_ms, session_timeout_ms));
         faults
     }
 
     /// Shutdowns and sessions that timed out.
-    fn logged_faults(&self, session: i64) -> Vec<Fault> {
+    fn logged_faults(&self, session_timeout_ms: i64) -> Vec<Fault> {
         let mut faults: Vec<Fault> = Vec::new();
         for change in &self.history.brokers {
             let BrokerChange {
@@ -289,7 +291,7 @@ impl Logs {
                 ),
                 BrokerEvent::Fenced if was_restarted => (
                     FaultKind::Crash,
-                    at - session,
+                    at - session_timeout_ms,
                     "Its session timed out, and its process was started again.",
                 ),
                 BrokerEvent::Fenced
@@ -300,13 +302,13 @@ impl Logs {
                 {
                     (
                         FaultKind::ControllerFailover,
-                        at - session,
+                        at - session_timeout_ms,
                         CONTROLLER_PAUSED,
                     )
                 }
                 BrokerEvent::Fenced => (
                     FaultKind::Pause,
-                    at - session,
+                    at - session_timeout_ms,
                     "Its session timed out: it was silent for about the session timeout.",
                 ),
             };
@@ -335,8 +337,9 @@ impl Logs {
         faults
     }
 
-    /// Delays that made leaders remove followers. `session` is the session timeout, if it is known.
-    fn inferred_faults(&self, lag: i64, session: Option<i64>) -> Vec<Fault> {
+    /// Delays that made leaders remove followers.
+    /// `session_timeout_ms` is `None` if the settings do not have it.
+    fn inferred_faults(&self, lag_time_ms: i64, session_timeout_ms: Option<i64>) -> Vec<Fault> {
         let mut faults = Vec::new();
         for finding in &self.findings {
             let why = match finding.cause {
@@ -351,15 +354,16 @@ impl Logs {
             let Some(broker) = finding.broker else {
                 continue;
             };
-            faults.extend(finding.times.iter().map(|&(at, back)| {
+            faults.extend(finding.times.iter().map(|&(at, rejoined_at)| {
                 let until = if finding.cause == Cause::LeaderPaused {
                     Some(at)
                 } else {
-                    back
+                    rejoined_at
                 };
-                let from = at - lag - lag / 4;
-                let ends_session =
-                    session.is_some_and(|session| until.unwrap_or(at) - from >= session);
+                let from = at - lag_time_ms - lag_time_ms / 4;
+                let ends_session = session_timeout_ms.is_some_and(|session_timeout_ms| {
+                    until.unwrap_or(at) - from >= session_timeout_ms
+                });
                 let (kind, why) = match finding.cause {
                     _ if !ends_session => (FaultKind::Pause, why),
                     Cause::LeaderPaused => (FaultKind::Pause, LEADER_FENCED),

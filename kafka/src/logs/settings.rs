@@ -9,7 +9,7 @@ use isrlab_scenarios::{LoadError, Properties, Scenario, property_entries};
 
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 
-/// Checked values by name. Durations are in milliseconds.
+/// Validated broker settings, by name. Durations are in milliseconds.
 #[derive(Clone, Debug, Default)]
 pub struct Settings(pub(super) BTreeMap<String, String>);
 
@@ -19,7 +19,7 @@ impl Settings {
     /// # Errors
     /// If a file cannot be read, if two have different values, or if a value is wrong.
     pub fn read(files: &[PathBuf], profile: &Profile) -> Result<(Settings, Properties), LoadError> {
-        // The smallest scenario checks the values, even if the logs show no failure.
+        // Validate the values with a minimal scenario. That works even if the logs show no failure.
         let smallest = ScenarioFile {
             title: "Settings".to_owned(),
             duration: Duration::from_millis(1_000),

@@ -10,7 +10,7 @@ use isrlab_scenarios::Properties;
 use super::{Broker, Error, Partition, Snapshot, State};
 
 const MIN_ISR: &str = "min.insync.replicas";
-const ELR: &str = "eligible.leader.replicas.version";
+const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 
 type Settings = BTreeMap<String, String>;
 type PartitionName = (String, i32);
@@ -36,7 +36,7 @@ pub(super) struct Outputs {
 #[derive(Clone, Copy, Debug)]
 struct MinIsr {
     value: usize,
-    /// It is the topic's own. Otherwise it is the default of the broker that happened to respond.
+    /// Whether the topic sets the value. Otherwise it is the default of the broker that responded.
     is_override: bool,
 }
 
@@ -126,9 +126,13 @@ impl Outputs {
         let topic = field(line, "Topic:")?.to_owned();
         if let Some(count) = field(line, "PartitionCount:") {
             let mut settings = field(line, "Configs:").unwrap_or_default().split(',');
-            if let Some(value) =
-                settings.find_map(|own| own.strip_prefix(MIN_ISR)?.strip_prefix('=')?.parse().ok())
-            {
+            if let Some(value) = settings.find_map(|setting| {
+                setting
+                    .strip_prefix(MIN_ISR)?
+                    .strip_prefix('=')?
+                    .parse()
+                    .ok()
+            }) {
                 // This list also has the broker's settings, if they are not Kafka's defaults.
                 self.min_insync_replicas
                     .entry(topic.clone())
@@ -189,11 +193,11 @@ impl Outputs {
     fn add_feature(&mut self, line: &str) -> Option<()> {
         let level = field(line, "FinalizedVersionLevel:")?.to_owned();
         match field(line, "Feature:")? {
-            // Brokers with ZooKeeper also support this feature, but have no level of it in force.
+            // Brokers with ZooKeeper also support this feature, but have no finalized level.
             "metadata.version" if level.contains("-IV") => {
                 self.metadata_version = Some(field(line, "SupportedMaxVersion:")?.to_owned());
             }
-            ELR => self.elr_level = Some(level),
+            ELR_FEATURE => self.elr_level = Some(level),
             _ => {}
         }
         Some(())
@@ -270,7 +274,7 @@ impl Outputs {
         Ok(snapshot)
     }
 
-    /// Brokers can have different defaults. The leader's counts.
+    /// Returns the topic's override, or else the leader's default. Defaults can differ by broker.
     fn min_isr_of(&self, partition: &Partition) -> Option<usize> {
         let topic = self.min_insync_replicas.get(&partition.topic)?;
         let leader = partition
@@ -283,9 +287,9 @@ impl Outputs {
         for partition in &snapshot.partitions {
             for id in &partition.replicas {
                 // The last member of an ISR can stay in it while it is down.
-                let is_counted_on = partition.leader.is_some() && partition.isr.contains(id);
+                let is_active_isr_member = partition.leader.is_some() && partition.isr.contains(id);
                 let broker = snapshot.brokers.entry(*id).or_default();
-                if is_counted_on || self.brokers.is_empty() {
+                if is_active_isr_member || self.brokers.is_empty() {
                     broker.state = State::Unknown;
                 }
             }
@@ -325,17 +329,19 @@ impl Outputs {
                 }));
             }
         }
-        snapshot
-            .settings
-            .extend(self.elr_level.clone().map(|level| (ELR.to_owned(), level)));
+        snapshot.settings.extend(
+            self.elr_level
+                .clone()
+                .map(|level| (ELR_FEATURE.to_owned(), level)),
+        );
     }
 
     /// No tool prints the version of a broker. It follows from `metadata.version` or `inter.broker.protocol.version`.
     fn profile(&self) -> Option<Profile> {
         let settings = self.broker_settings.values().next();
         let has_zookeeper = settings
-            .and_then(|own| own.get("zookeeper.connect"))
-            .is_some_and(|own| !own.is_empty());
+            .and_then(|settings| settings.get("zookeeper.connect"))
+            .is_some_and(|address| !address.is_empty());
         let version = if has_zookeeper {
             settings?.get("inter.broker.protocol.version")?
         } else {
@@ -373,7 +379,7 @@ fn field<'a>(line: &'a str, name: &str) -> Option<&'a str> {
             .filter(|word| !word.ends_with(':') && !["Adding", "Removing"].contains(word))
     };
     Some(attached)
-        .filter(|own| !own.is_empty())
+        .filter(|value| !value.is_empty())
         .or_else(next)
         .or(Some(""))
 }

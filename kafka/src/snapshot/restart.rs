@@ -27,7 +27,7 @@ pub struct Restart<'a> {
 }
 
 impl Snapshot {
-    /// Judges a restart of these brokers at the same time.
+    /// Returns whether these brokers can be restarted at the same time.
     pub fn restart(&self, brokers: &[i32]) -> Restart<'_> {
         let answers = || {
             self.partitions
@@ -39,7 +39,8 @@ impl Snapshot {
             .map(|(answer, _)| answer)
             .max()
             .unwrap_or(Answer::Unknown);
-        let reasons = answers().filter(|(own, _)| *own == answer && answer != Answer::Yes);
+        let reasons = answers()
+            .filter(|(partition_answer, _)| *partition_answer == answer && answer != Answer::Yes);
         Restart {
             answer,
             partitions: reasons.map(|(_, partition)| partition).collect(),
@@ -52,6 +53,7 @@ impl Snapshot {
             .map_or(State::Down, |broker| broker.state)
     }
 
+    /// Returns whether `partition` keeps `min.insync.replicas` in-sync replicas without `brokers`.
     fn can_spare(&self, partition: &Partition, brokers: &[i32]) -> Answer {
         // The last member of an ISR can stay in it while it is down.
         if !partition
@@ -61,17 +63,19 @@ impl Snapshot {
         {
             return Answer::Yes;
         }
-        let left = |state| {
+        let remaining = |state| {
             partition
                 .isr
                 .iter()
                 .filter(|&&id| !brokers.contains(&id) && self.state(id) == state)
                 .count()
         };
-        let least = partition.min_insync_replicas;
-        if left(State::Up) + left(State::Unreachable) + left(State::Unknown) < least.unwrap_or(1) {
+        let min_isr = partition.min_insync_replicas;
+        if remaining(State::Up) + remaining(State::Unreachable) + remaining(State::Unknown)
+            < min_isr.unwrap_or(1)
+        {
             Answer::No
-        } else if least.is_some_and(|least| left(State::Up) >= least) {
+        } else if min_isr.is_some_and(|min_isr| remaining(State::Up) >= min_isr) {
             Answer::Yes
         } else {
             Answer::Unknown

@@ -10,8 +10,8 @@ use super::{Error, Snapshot};
 
 /// Each tool is a Java process, so only this many run at a time.
 const PROCESSES_MAX: usize = 4;
-/// The least time between the two readings of the offsets.
-const LOAD_TIME: Duration = Duration::from_secs(2);
+/// The minimum time between the two readings of the offsets.
+const OFFSET_SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How to run the tools against a cluster.
 #[derive(Clone, Debug)]
@@ -27,14 +27,16 @@ pub struct Tools {
 }
 
 /// The standard output of a tool. It can be incomplete if the tool has failed.
-struct Finished {
+struct ToolOutput {
     text: String,
+    /// When the tool exited or was killed.
     at: SystemTime,
     failure: Option<Error>,
 }
 
 impl Tools {
-    /// Reads the cluster, and changes nothing in it. With `measures_load` it also measures the rate of each partition.
+    /// Reads the cluster, and changes nothing in it. With `measures_load` it reads the end offsets
+    /// twice, to measure each partition's records per second.
     ///
     /// # Errors
     /// If a tool is missing, or if the brokers or topics cannot be listed. Other failures become warnings.
@@ -48,16 +50,16 @@ impl Tools {
             failure => warnings.extend(failure),
         }
         let configs = "kafka-configs --describe --all --entity-type";
-        let mut lines = vec![
+        let mut commands = vec![
             "kafka-features describe".to_owned(),
             format!("{configs} topics"),
         ];
-        lines.extend(
+        commands.extend(
             outputs
                 .answering_brokers()
                 .map(|id| format!("{configs} brokers --entity-name {id}")),
         );
-        let mut add = |finished: Finished| {
+        let mut add = |finished: ToolOutput| {
             outputs.add(&finished.text, finished.at);
             warnings.extend(finished.failure);
         };
@@ -65,9 +67,9 @@ impl Tools {
         if measures_load {
             add(self.run("kafka-get-offsets")?);
         }
-        for lines in lines.chunks(PROCESSES_MAX) {
-            let all: Vec<_> = std::thread::scope(|scope| {
-                let threads: Vec<_> = lines
+        for chunk in commands.chunks(PROCESSES_MAX) {
+            let results: Vec<_> = std::thread::scope(|scope| {
+                let threads: Vec<_> = chunk
                     .iter()
                     .map(|line| scope.spawn(|| self.run(line)))
                     .collect();
@@ -76,11 +78,12 @@ impl Tools {
                     .map(|thread| thread.join().expect("running a tool does not panic"))
                     .collect()
             });
-            all.into_iter()
+            results
+                .into_iter()
                 .try_for_each(|finished| finished.map(&mut add))?;
         }
         if measures_load {
-            std::thread::sleep(LOAD_TIME.saturating_sub(start.elapsed()));
+            std::thread::sleep(OFFSET_SAMPLE_INTERVAL.saturating_sub(start.elapsed()));
             add(self.run("kafka-get-offsets")?);
         }
         // The ISRs come last, because they may have changed in the meantime.
@@ -121,7 +124,7 @@ impl Tools {
     }
 
     /// `line` is the name of a tool, and its arguments other than those for the connection.
-    fn run(&self, line: &str) -> Result<Finished, Error> {
+    fn run(&self, line: &str) -> Result<ToolOutput, Error> {
         let mut words = line.split(' ');
         let mut command = Command::new(self.find(words.next().unwrap_or_default())?);
         command.args(["--bootstrap-server", &self.bootstrap_server]);
@@ -135,7 +138,7 @@ impl Tools {
         let (text, reason) = self
             .execute(command.args(words))
             .map_err(|error| failed(error.to_string()))?;
-        Ok(Finished {
+        Ok(ToolOutput {
             text,
             at: SystemTime::now(),
             failure: reason.map(failed),

@@ -10,6 +10,7 @@ use crate::kafka::{Kafka, run_tool};
 use crate::proxy::{Gate, Proxy};
 use crate::{Action, Error, Plan, Result, read, write};
 
+/// The longest wait for a line in a node's log.
 const LOG_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// One controller or ZooKeeper server, and the scenario's brokers. Their processes are killed when it is dropped.

@@ -33,7 +33,7 @@ fn read(path: &Path) -> Result<String> {
 /// Writes a file, and creates its folder if needed.
 ///
 /// # Errors
-/// [`Error::File`] if either event fails.
+/// [`Error::File`] if the folder cannot be created or the file cannot be written.
 pub fn write(path: &Path, text: &str) -> Result<()> {
     let folder = path.parent().unwrap_or(Path::new("."));
     std::fs::create_dir_all(folder)

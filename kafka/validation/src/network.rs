@@ -16,17 +16,17 @@ pub fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
         ("producer", &spec.links.producer, 500),
         ("controller", &spec.controller_link, 1_000),
     ];
-    let changed = defaults
-        .into_iter()
-        .filter(|(_, link, us)| **link != LinkSpec::constant(SimDuration::from_micros(*us)));
-    let others = spec
+    let changed = defaults.into_iter().filter(|(_, link, latency_us)| {
+        **link != LinkSpec::constant(SimDuration::from_micros(*latency_us))
+    });
+    let overrides = spec
         .links
         .overrides
         .iter()
         .map(|other| (other.name.as_str(), &other.link));
     changed
         .map(|(name, link, _)| (name, link))
-        .chain(others)
+        .chain(overrides)
         .collect()
 }
 

@@ -36,6 +36,8 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Translates `scenario` for a real cluster of this Kafka version.
+    ///
     /// # Errors
     /// [`Error::Unsupported`] names the first feature that cannot be applied to a real cluster.
     pub fn new(scenario: &Scenario, version: &Version) -> Result<Plan> {
@@ -120,8 +122,8 @@ impl Plan {
 
 /// Fails with the first feature that is marked as used. The error names it with `prefix` in front.
 fn reject(prefix: &str, features: &[(&str, bool)]) -> Result<()> {
-    let found = features.iter().find(|(_, is_used)| *is_used);
-    found.map_or(Ok(()), |(feature, _)| {
+    let used = features.iter().find(|(_, is_used)| *is_used);
+    used.map_or(Ok(()), |(feature, _)| {
         unsupported(format!("{prefix}{feature}"))
     })
 }

@@ -145,7 +145,7 @@ fn read_frame(mut stream: &TcpStream) -> io::Result<Vec<u8>> {
 fn parse_header(frame: &[u8]) -> Option<(i16, String)> {
     let read_i16 = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
     let client = frame.get(14..14 + usize::try_from(read_i16(12)?).ok()?)?;
-    // Old fetchers do not name their broker. The first field of a fetch does.
+    // The client id of an old fetcher lacks its broker id. The first field of the fetch has it.
     if client.starts_with(b"ReplicaFetcherThread") && read_i16(4)? == FETCH {
         let broker = i32::from_be_bytes(*frame[14 + client.len()..].first_chunk()?);
         return Some((FETCH, format!("broker-{broker}-fetcher-0")));

@@ -46,11 +46,11 @@ impl Recording {
 
     /// Returns the first time that `action` was applied to a broker, or to the controller if `broker` is `None`.
     pub fn action_ms(&self, action: Action, broker: Option<i32>) -> Option<i64> {
-        let found = self
+        let first = self
             .actions
             .iter()
             .find(|other| other.action == action && other.broker() == broker);
-        found.map(|found| found.at_ms)
+        first.map(|recorded| recorded.at_ms)
     }
 
     /// Returns the last time that a restarted controller became active.

@@ -119,7 +119,7 @@ fn broker_event(line: &str) -> Option<EventKind> {
 }
 
 impl Recorder<'_> {
-    /// Ignores an event outside the scenario. `at` is in milliseconds since 1970.
+    /// Adds an event, unless it is outside the scenario. `at` is in milliseconds since 1970.
     fn add_event(&mut self, at: i64, kind: EventKind) {
         if self.window.contains(&at) {
             self.recording.events.push(Event {
@@ -133,12 +133,12 @@ impl Recorder<'_> {
     fn add_partition_changes(&mut self, logs: &Logs) {
         let (history, topic) = (&logs.history, &self.plan.topic().name);
         let number = |partition: usize| history.partitions[partition].number as usize;
-        let is_own = |partition: usize| history.partitions[partition].topic == *topic;
+        let is_scenario_topic = |partition: usize| history.partitions[partition].topic == *topic;
         let mut isrs: BTreeMap<_, BTreeSet<usize>> = BTreeMap::new();
         for change in history
             .changes
             .iter()
-            .filter(|change| is_own(change.partition))
+            .filter(|change| is_scenario_topic(change.partition))
         {
             let by = match change.by {
                 Author::Leader(leader) => format!("leader {leader}"),
@@ -162,7 +162,7 @@ impl Recorder<'_> {
         for election in history
             .elections
             .iter()
-            .filter(|election| is_own(election.partition))
+            .filter(|election| is_scenario_topic(election.partition))
         {
             let key = (election.at, election.to.unwrap_or(-1), election.epoch);
             leaders

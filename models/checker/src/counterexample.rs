@@ -6,8 +6,8 @@ use crate::trace::{Change, Message, PathStep, PropertyValue, Step, Trace, Violat
 /// Returns a path of the model through `states`, with the actions between them.
 ///
 /// `same` compares a state with an element of `states`. With symmetry these are representatives, in
-/// which names can change from step to step. The result is a path of the model itself through the
-/// same classes.
+/// which names can change from step to step. The result is a real path of the model through
+/// equivalent states.
 ///
 /// # Panics
 /// If there is no such path. The model is then not deterministic.
@@ -27,9 +27,9 @@ pub(super) fn walk<M: Describe, S>(
     }];
     for wanted in &states[1..] {
         let mut steps = model.next_steps(&path[path.len() - 1].state).into_iter();
-        let found = steps.find(|(_, next)| same(next, wanted));
+        let matching_step = steps.find(|(_, next)| same(next, wanted));
         let (action, state) =
-            found.expect("each state of a path is a step away from the one before");
+            matching_step.expect("each state of a path is a step away from the one before");
         path.push(PathStep {
             action: Some(action),
             state,

@@ -29,6 +29,7 @@ struct StateTable<M: Describe> {
 }
 
 impl<M: Describe> StateTable<M> {
+    /// Stores a state and returns its number, which is its hash.
     fn number(&self, state: M::State) -> usize {
         let number = BuildHasherDefault::<DefaultHasher>::default().hash_one(&state) as usize;
         self.states

@@ -31,8 +31,10 @@ fn increment(counter: &AtomicU64) -> u64 {
     old
 }
 
-/// Each property of this model is false only in the first state that violates the real one. stateright overwrites the
-/// path of a violation with later ones, and the first path of a breadth-first search on one thread is a shortest one.
+/// Wraps a model so that each property is false only in the first state that violates it.
+///
+/// stateright would otherwise overwrite the path of that violation with a later one. The first path
+/// of a breadth-first search on one thread is a shortest one.
 pub(super) struct Instrumented<M: Describe> {
     pub model: M,
     pub evaluator: Evaluator<M>,

@@ -1,7 +1,7 @@
 //! Adds limits, shortest counterexamples and coverage to any [`stateright::Model`].
 //!
 //! stateright counts a search that was cut short as passed, and its paths are not always the shortest. A [`Checker`]
-//! runs stateright's search and returns a [`Report`] without those traps.
+//! runs stateright's search and returns a [`Report`] that avoids both problems.
 //!
 //! ```
 //! use isrlab_checker::{Checker, Engine, Options, Verdict};
@@ -107,7 +107,7 @@ impl Checker {
         }
     }
 
-    /// Wraps a model with its own texts.
+    /// Wraps a model that implements [`Describe`].
     pub fn described(model: impl Describe) -> Self {
         Self {
             title: model.title(),

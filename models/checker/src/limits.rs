@@ -62,7 +62,7 @@ pub enum StopReason {
 /// a Linux control group, so that a search stops before the kernel kills it.
 pub fn default_memory_limit() -> u64 {
     let free = [
-        size_in("/proc/meminfo", "MemAvailable:"),
+        read_proc_bytes("/proc/meminfo", "MemAvailable:"),
         available_in_control_group(),
     ];
     free.into_iter()
@@ -72,7 +72,7 @@ pub fn default_memory_limit() -> u64 {
 }
 
 /// Reads a size in kB from a file in `/proc`, and returns it in bytes.
-fn size_in(file: &str, name: &str) -> Option<u64> {
+fn read_proc_bytes(file: &str, name: &str) -> Option<u64> {
     let text = std::fs::read_to_string(file).ok()?;
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     let kibibytes: u64 = line.trim().trim_end_matches("kB").trim().parse().ok()?;
@@ -89,5 +89,5 @@ fn available_in_control_group() -> Option<u64> {
 
 /// Returns the resident memory of this process in bytes; `None` on systems other than Linux.
 pub fn resident_memory() -> Option<u64> {
-    size_in("/proc/self/status", "VmRSS:")
+    read_proc_bytes("/proc/self/status", "VmRSS:")
 }

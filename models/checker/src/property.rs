@@ -22,7 +22,8 @@ pub struct PropertyInfo {
     pub name: &'static str,
     /// The property as a sentence, in lower case and without a full stop.
     pub statement: &'static str,
-    /// The name of the `sometimes` property that is true in the states that test it. Empty if every state does.
+    /// The name of the premise: a `sometimes` property that is true in the states that test this
+    /// property. Empty if every state tests it.
     pub premise: &'static str,
     pub kind: PropertyKind,
 }

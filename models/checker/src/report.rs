@@ -6,7 +6,7 @@ use strum::IntoStaticStr;
 use crate::trace::Trace;
 use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, Options, PropertyKind, StopReason};
 
-/// The result for one property. The largest of several verdicts summarizes them.
+/// The result for one property. To combine several verdicts, take their maximum.
 #[derive(
     Clone,
     Copy,

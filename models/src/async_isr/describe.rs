@@ -165,7 +165,7 @@ impl Describe for AsyncIsr {
             return Vec::new();
         };
         let offset = last.offsets[usize::from(replica)];
-        let since = path.len()
+        let committed_at_step = path.len()
             - path
                 .iter()
                 .rev()
@@ -174,7 +174,7 @@ impl Describe for AsyncIsr {
         vec![
             format!(
                 "The record at offset {offset} is acknowledged to producers with acks=all and visible to \
-                 consumers since step {since}: below the leader's high watermark."
+                 consumers since step {committed_at_step}: below the leader's high watermark."
             ),
             format!(
                 "Follower {} is in the controller's ISR, so that it can be elected, and does not have it: its log \

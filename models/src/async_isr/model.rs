@@ -93,7 +93,8 @@ impl AsyncIsr {
         Some(next)
     }
 
-    /// The leader requests `isr`. Until the next update, each of its members may be in the ISR.
+    /// The leader requests `isr`. Until the next update, it must assume that any replica in `isr`
+    /// may be in the ISR.
     fn leader_requests(state: &AsyncIsrState, isr: u8) -> AsyncIsrState {
         let mut next = *state;
         // `isr >> 1` drops the leader's bit. The remaining set of followers is used as a bit index.

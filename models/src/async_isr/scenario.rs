@@ -6,6 +6,7 @@ use isrlab_checker::trace::Trace;
 use super::model::{AsyncIsr, AsyncIsrAction, AsyncIsrVariant};
 use crate::script::{ClusterSetup, Replay, ReplayError, Script};
 
+/// The leader's broker id in the scenario. Replica `n` of the model is broker `n + 1`.
 const LEADER: u8 = 1;
 
 impl Replay for AsyncIsr {

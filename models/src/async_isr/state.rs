@@ -21,8 +21,8 @@ pub struct AsyncIsrState {
     pub pending_isr: u8,
     /// Each replica's log end offset, as the leader knows it.
     pub offsets: [u8; AsyncIsrConstants::MAX_REPLICAS],
-    /// The ISRs that the leader has requested, by version. Bit *n* stands for the set of followers *n*. The leader is
-    /// in every ISR, so its bit is left out.
+    /// The ISRs that the leader has requested, indexed by version. Each entry is a set of ISRs: bit
+    /// `isr >> 1` is set if `isr` was requested. The shift drops the leader, which is in every ISR.
     pub requests: [u8; VERSIONS],
     /// The ISR that the controller has sent, by version. Future versions are 0.
     pub updates: [u8; VERSIONS],

@@ -1,7 +1,7 @@
 //! The expected results: the tables in `models/expected`.
 //!
-//! A row is about one property of one model within one bound. Any change fails a survey, even a
-//! violation that is no longer found.
+//! A row is about one property of one model within one bound. Any change fails a
+//! [survey](super::Results::survey), even a violation that is no longer found.
 
 use isrlab_checker::{PropertyReport, Report, Verdict};
 
@@ -19,6 +19,7 @@ pub struct Expectation {
     pub model: String,
     /// Distinct states of the whole space.
     pub distinct_states: u64,
+    /// The depth of the complete search: see [`Report::depth`].
     pub depth: u32,
     pub property: String,
     pub verdict: Verdict,
@@ -53,11 +54,11 @@ pub fn table() -> Vec<Expectation> {
     TABLES
         .iter()
         .flat_map(|table| table.lines().skip(1))
-        .map(row)
+        .map(parse_row)
         .collect()
 }
 
-fn row(line: &str) -> Expectation {
+fn parse_row(line: &str) -> Expectation {
     let cells: Vec<&str> = line.split(';').map(str::trim).collect();
     let [
         model,
@@ -101,7 +102,7 @@ pub fn compare(table: &[Expectation], report: &Report, property: &PropertyReport
         return Comparison::NotInTable;
     };
     let mut differences = Vec::new();
-    let mut differ = |what: &str, expected: String, actual: String| {
+    let mut record_if_different = |what: &str, expected: String, actual: String| {
         if expected != actual {
             differences.push(format!("{what}: expected {expected}, got {actual}"));
         }
@@ -109,14 +110,14 @@ pub fn compare(table: &[Expectation], report: &Report, property: &PropertyReport
     let length =
         |states: Option<usize>| states.map_or("none".to_owned(), |n| format!("{n} states"));
     if report.is_complete() || property.verdict == Verdict::Violated {
-        differ(
+        record_if_different(
             "verdict",
             expected.verdict.name().to_owned(),
             property.verdict.name().to_owned(),
         );
         if property.counterexample.is_some() || report.is_complete() {
             let actual = length(property.counterexample_states());
-            differ(
+            record_if_different(
                 "shortest counterexample",
                 length(expected.counterexample_states),
                 actual,
@@ -126,14 +127,14 @@ pub fn compare(table: &[Expectation], report: &Report, property: &PropertyReport
     if report.is_complete() {
         if !report.symmetry {
             let actual = report.distinct_states.to_string();
-            differ(
+            record_if_different(
                 "distinct states",
                 expected.distinct_states.to_string(),
                 actual,
             );
         }
         if let Some(depth) = report.depth {
-            differ("depth", expected.depth.to_string(), depth.to_string());
+            record_if_different("depth", expected.depth.to_string(), depth.to_string());
         }
     }
     match (differences.is_empty(), report.is_complete()) {

@@ -35,7 +35,7 @@ pub struct Check {
     pub(crate) summarize: fn(&Results) -> Vec<String>,
     /// Builds the models, in the order of the results.
     pub(crate) models: fn(&Values) -> Result<Vec<StateSpace>, ParameterError>,
-    /// Replaces the search of each model.
+    /// If present, runs instead of the default search of each model. It cannot be resumed.
     pub(crate) custom_search: Option<CustomSearch>,
 }
 
@@ -64,10 +64,10 @@ pub struct Request {
 pub enum CheckError {
     #[error(transparent)]
     Parameter(#[from] ParameterError),
-    #[error("--property {name}: accepted are {}", .known.join(", "))]
+    #[error("--property {name}: accepted are {}", .accepted.join(", "))]
     UnknownProperty {
         name: String,
-        known: Vec<&'static str>,
+        accepted: Vec<&'static str>,
     },
     #[error("--resume: `check {0}` cannot be resumed; all other checks can")]
     CheckNotResumable(&'static str),
@@ -154,6 +154,7 @@ impl StateSpace {
         }
     }
 
+    /// Labels the model with the name and the phrase of its [`Condition`].
     pub(crate) fn under(self, condition: &'static str, when: &str) -> Self {
         Self {
             condition: Some(condition),

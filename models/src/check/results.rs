@@ -17,10 +17,13 @@ use crate::script::ReplayError;
 pub struct Results {
     pub check: &'static str,
     pub about: &'static str,
-    /// Whether no variant, rule or bound was selected. Only a survey expects the documented violations.
+    /// Whether the user selected no variant, rule or bound. Such a run is called a survey. It
+    /// passes if its violations are the ones in `models/expected`. Any other run fails on each
+    /// violated guarantee.
     pub survey: bool,
     /// The result in a few sentences, the most important first.
     pub summary: Vec<String>,
+    /// Each property as a sentence, with its result under each variant.
     pub sentences: Vec<Sentence>,
     /// The engine and the bounds, in sentences.
     pub searched: Vec<String>,
@@ -162,7 +165,8 @@ impl Results {
         let mut seen = BTreeSet::new();
         for (space, report) in spaces.iter().zip(reports) {
             for property in &report.properties {
-                // A model may come twice, the second time with a history in its states, for one more property.
+                // A model may be searched a second time with a history in its states, to check one
+                // more property. Keep only the first result of each property.
                 if !seen.insert((&space.variant, report.bound.clone(), property.name)) {
                     continue;
                 }
@@ -234,8 +238,8 @@ impl Results {
         (cell.scenario)(self.trace(cell))
     }
 
-    /// Keeps one counterexample for each property, variant and verdict if the results are [`Results::detailed`].
-    /// These have hundreds of conditions.
+    /// Keeps one counterexample for each property, variant and verdict. It only changes
+    /// [`Results::detailed`] results, which have hundreds of conditions.
     pub fn drop_similar_counterexamples(&mut self) {
         let mut seen = BTreeSet::new();
         for cell in self.matrix.iter().filter(|_| self.detailed) {

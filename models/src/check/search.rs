@@ -39,7 +39,7 @@ pub(crate) struct Search<'a> {
 impl<'a> Search<'a> {
     pub fn new(
         request: &'a Request,
-        default: Engine,
+        default_engine: Engine,
         on_event: &'a mut dyn FnMut(Event<'_>),
     ) -> Self {
         let mut limits = request.limits.clone();
@@ -48,7 +48,7 @@ impl<'a> Search<'a> {
             engine: request.engine.unwrap_or(if request.resume.is_some() {
                 Engine::Fast
             } else {
-                default
+                default_engine
             }),
             threads: request
                 .threads
@@ -67,26 +67,27 @@ impl<'a> Search<'a> {
 
     /// Returns the options of a search that starts now.
     pub fn options(&self) -> Options {
-        remaining(&self.options, self.started)
+        with_remaining_timeout(&self.options, self.started)
     }
 
-    /// Checks that each requested property is one of `known`.
-    pub fn validate_properties(&self, known: Vec<&'static str>) -> Result<(), CheckError> {
+    /// Checks that each requested property is one of `accepted`.
+    pub fn validate_properties(&self, accepted: Vec<&'static str>) -> Result<(), CheckError> {
         match self
             .request
             .properties
             .iter()
-            .find(|name| !known.contains(&name.as_str()))
+            .find(|name| !accepted.contains(&name.as_str()))
         {
             Some(name) => Err(CheckError::UnknownProperty {
                 name: name.clone(),
-                known,
+                accepted,
             }),
             None => Ok(()),
         }
     }
 
-    /// Searches each model. The fast engine uses all threads for one model, and stateright one for each.
+    /// Searches each model. The fast engine searches one model at a time with all threads.
+    /// stateright searches several models in parallel, with one thread each.
     pub fn run(&mut self, spaces: &[StateSpace]) -> Result<Vec<Report>, CheckError> {
         if self.options.engine == Engine::Stateright {
             if self.request.resume.is_some() {
@@ -137,7 +138,7 @@ impl<'a> Search<'a> {
     }
 
     /// Calls `search` for each item on one of several threads, and returns the results in the order of the items.
-    /// `search` stores the number of states that it has visited.
+    /// `search` reports progress by storing its number of visited states in the `AtomicU64`.
     pub fn in_parallel<T: Sync, R: Send + Sync>(
         &mut self,
         items: &[T],
@@ -154,7 +155,13 @@ impl<'a> Search<'a> {
             let indices = std::iter::repeat_with(|| next.fetch_add(1, Relaxed));
             for index in indices.take_while(|&index| index < items.len()) {
                 let (states, result) = &slots[index];
-                result.get_or_init(|| search(&items[index], &remaining(&options, started), states));
+                result.get_or_init(|| {
+                    search(
+                        &items[index],
+                        &with_remaining_timeout(&options, started),
+                        states,
+                    )
+                });
             }
         };
         let total_states = || slots.iter().map(|(states, _)| states.load(Relaxed)).sum();
@@ -193,7 +200,7 @@ impl<'a> Search<'a> {
 }
 
 /// Reduces the timeout by the time since `started`.
-fn remaining(options: &Options, started: Instant) -> Options {
+fn with_remaining_timeout(options: &Options, started: Instant) -> Options {
     let mut options = options.clone();
     options.limits.timeout = options
         .limits

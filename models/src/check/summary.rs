@@ -5,7 +5,7 @@ use itertools::Itertools;
 
 use super::results::{Cell, Results, Sentence, VariantResult};
 
-/// The property of both lag models that says that lag is monotone.
+/// The name of the property "lag is monotone" in both `mirror_lag` and `share_lag`.
 pub(crate) const MONOTONE: &str = "quiet-does-not-rise";
 /// The circumstances of a model without faults.
 pub(crate) const NO_FAULTS: &str = "without faults";
@@ -92,15 +92,18 @@ pub(crate) fn guarantees(results: &Results) -> Vec<String> {
             .iter()
             .filter(|sentence| sentence.kind == PropertyKind::Guarantee)
     };
-    let with = |verdict| {
+    let variants_with = |verdict| {
         guarantees()
             .flat_map(|sentence| sentence.variants_with(verdict))
             .unique()
             .collect_vec()
     };
-    let (violating, unfinished) = (with(Verdict::Violated), with(Verdict::Inconclusive));
-    let mut keeping = with(Verdict::Holds);
-    keeping.retain(|variant| !violating.contains(variant) && !unfinished.contains(variant));
+    let (violating, unfinished) = (
+        variants_with(Verdict::Violated),
+        variants_with(Verdict::Inconclusive),
+    );
+    let mut passing = variants_with(Verdict::Holds);
+    passing.retain(|variant| !violating.contains(variant) && !unfinished.contains(variant));
     let mut summary = Vec::new();
     if let [variant] = violating[..] {
         let violated =
@@ -113,10 +116,10 @@ pub(crate) fn guarantees(results: &Results) -> Vec<String> {
             listed(&violating, "and")
         ));
     }
-    if !keeping.is_empty() {
+    if !passing.is_empty() {
         let sentence = format!(
             "No guarantee is violated under {}, within the bounds searched.",
-            listed(&keeping, "or")
+            listed(&passing, "or")
         );
         summary.push(sentence);
     }

@@ -22,6 +22,7 @@ pub enum Extent {
     Unbounded(Cycle),
 }
 
+/// The result of [`exact_bound`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bound {
     pub extent: Extent,
@@ -83,6 +84,7 @@ fn more_extreme(extreme: Extreme, one: u8, other: u8) -> u8 {
 /// The effect of each edge on a measure, in the order of [`Graph::all_edges`].
 struct EdgeEffects {
     updates: Vec<[Update; 2]>,
+    /// Whether the measure's premise is true after the edge: see [`Measure::observes`].
     observed: Vec<bool>,
 }
 
@@ -103,11 +105,11 @@ impl EdgeEffects {
 /// Returns for each state the extreme value of each counter over all runs that end there.
 fn fixed_point(graph: &Graph, measure: Measure, effects: &EdgeEffects) -> Vec<Counters> {
     let extreme = measure.extreme();
-    let events_only = effects
+    let always_overwritten = effects
         .updates
         .iter()
         .all(|updates| matches!(updates[0], Update::Set(_)));
-    if events_only {
+    if always_overwritten {
         // No value depends on an earlier one.
         return vec![Counters::default(); graph.states().len()];
     }

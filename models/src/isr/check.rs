@@ -155,7 +155,8 @@ fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
         (false, _) => custom_settings(values),
     };
     if !detailed {
-        // The promises about a follower that keeps up need the longest gap at which it does, and unlimited reads.
+        // Some promises are about a follower that keeps up. Add settings for them, with unlimited
+        // reads and the longest fetch gap that still keeps up (half the lag time).
         let keeping_up = settings
             .iter()
             .filter(|setting| setting.behaviour == Behaviour::Diligent && setting.lag > 1);
@@ -196,14 +197,14 @@ fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
 }
 
 /// Returns the one model to explore. By default it has a diligent follower, an established leader
-/// and the old rule.
+/// and the rule `pre-4485`.
 fn model_to_explore(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
-    let is =
+    let is_selected =
         |name, value: &str, default: &str| value == *values.names(name).first().unwrap_or(&default);
     let chosen = custom_settings(values).into_iter().find(|setting| {
-        is("rule", setting.criterion.name(), "pre-4485")
-            && is("behaviour", setting.behaviour.name(), "diligent")
-            && is("start", setting.start.name(), "established")
+        is_selected("rule", setting.criterion.name(), "pre-4485")
+            && is_selected("behaviour", setting.behaviour.name(), "diligent")
+            && is_selected("start", setting.start.name(), "established")
     });
     let setting = chosen.expect("there is a setting for each rule, behaviour and start");
     setting.validate()?;
@@ -304,17 +305,17 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     }
     (results.tables, results.detailed) = (Tables::Property, detailed);
     results.sentences = promises::sentences(&rows, &measures);
-    let (engine, others) = (options.engine.name(), rows.len() - confirmed - cycles);
+    let (engine, unconfirmed) = (options.engine.name(), rows.len() - confirmed - cycles);
     let mut method = format!(
         "Graph analysis found the exact bounds: {engine} confirmed {confirmed}, and {cycles} are infinite (a cycle)."
     );
-    if others > 0 {
+    if unconfirmed > 0 {
         let advice = if values.is_given("verify") || verify_up_to == u32::MAX {
             ""
         } else {
             "; add --engine stateright"
         };
-        method += &format!(" {others} are not confirmed{advice}.");
+        method += &format!(" {unconfirmed} are not confirmed{advice}.");
     }
     results.searched = vec![describe(&settings), method];
     Ok(())
@@ -388,10 +389,11 @@ fn analyse(
     (report.distinct_states, report.transitions) =
         (graph.states().len() as u64, graph.edge_count() as u64);
     (report.depth, report.actions) = (Some(graph.depth()), ActionCount::of(&model, taken));
-    let confirms = report.distinct_states <= verify_up_to;
+    let should_cross_check = report.distinct_states <= verify_up_to;
     let finding = |&measure| {
         let bound = exact_bound(&graph, measure);
-        let cross_check = confirms.then(|| verify(setting, measure, &bound.extent, options));
+        let cross_check =
+            should_cross_check.then(|| verify(setting, measure, &bound.extent, options));
         Finding {
             measure,
             bound: Some(bound),
@@ -400,7 +402,7 @@ fn analyse(
     };
     let findings: Vec<Finding> = measures.iter().map(finding).collect();
     report.stopped = findings.iter().find_map(Finding::stopped);
-    report.engine = if confirms {
+    report.engine = if should_cross_check {
         options.engine.name()
     } else {
         report.engine
@@ -440,7 +442,7 @@ fn property(setting: &Setting, finding: &Finding) -> PropertyReport {
             Some(CrossCheck::Agrees(evidence)) => evidence
                 .counterexample
                 .as_ref()
-                .map(|found| found.trace.clone()),
+                .map(|counterexample| counterexample.trace.clone()),
             _ => None,
         },
     }
@@ -482,9 +484,9 @@ fn cell(
         let Some(extent) = &extent else {
             return Ok(None);
         };
-        let found = Refutation::of_extent(&setting, measure, extent, &options)
+        let refutation = Refutation::of_extent(&setting, measure, extent, &options)
             .map_err(ReplayError::Stopped)?;
-        found.as_ref().map(scenario).transpose()
+        refutation.as_ref().map(scenario).transpose()
     };
     Cell {
         variant: variant(&setting),

@@ -75,10 +75,11 @@ pub(super) fn growing_cycle(
             .into_iter()
             .for_each(|node| component[node.index()] = number);
     }
-    let inside = |from: NodeIndex, to: NodeIndex| component[from.index()] == component[to.index()];
+    let same_component =
+        |from: NodeIndex, to: NodeIndex| component[from.index()] == component[to.index()];
     let growing = |node| {
         flow.edges(node)
-            .find(|link| link.weight().grows && inside(node, link.target()))
+            .find(|link| link.weight().grows && same_component(node, link.target()))
     };
     let growing: Vec<_> = flow.node_indices().filter_map(growing).collect();
     if growing.is_empty() {
@@ -100,9 +101,12 @@ pub(super) fn growing_cycle(
     let node = growing.source();
     let (start, prefix) = graph.path_to(node.index() as u32 / counters);
     let mut round = vec![growing.weight().action];
-    round.extend(shortest_path(&flow, growing.target(), inside, |at, _| {
-        at == node
-    })?);
+    round.extend(shortest_path(
+        &flow,
+        growing.target(),
+        same_component,
+        |at, _| at == node,
+    )?);
     let tail = shortest_path(
         &flow,
         node,
@@ -127,7 +131,7 @@ fn data_flow(graph: &Graph, updates: &[[Update; 2]], observed: &[bool], counters
         for (offset, edge) in graph.edges(state).iter().enumerate().rev() {
             let step = graph.first_edge(state) + offset;
             for counter in (0..counters).rev() {
-                let [own, other] =
+                let [this_update, other_update] =
                     [counter, 1 - counter].map(|counter| updates[step][counter as usize]);
                 let mut link = |to_counter: u32, grows: bool| {
                     let observed = to_counter == 0 && observed[step];
@@ -142,11 +146,11 @@ fn data_flow(graph: &Graph, updates: &[[Update; 2]], observed: &[bool], counters
                         },
                     );
                 };
-                if counters == 2 && other == Update::CopyOther {
+                if counters == 2 && other_update == Update::CopyOther {
                     link(1 - counter, false);
                 }
-                if matches!(own, Update::Keep | Update::Grow) {
-                    link(counter, own == Update::Grow);
+                if matches!(this_update, Update::Keep | Update::Grow) {
+                    link(counter, this_update == Update::Grow);
                 }
             }
         }

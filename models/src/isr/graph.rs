@@ -12,6 +12,7 @@ use super::step::{Action, Effect, for_each_step, initial_states};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edge {
+    /// The next state, as an index into [`Graph::states`].
     pub to: u32,
     pub action: Action,
     pub effect: Effect,
@@ -26,6 +27,8 @@ pub struct Graph {
     /// For each state, the index of its first edge; then the number of edges.
     first_edge: Vec<u32>,
     edges: Vec<Edge>,
+    /// For each state, its predecessor on a shortest path and the action from there. The entries of
+    /// initial states are placeholders.
     parents: Vec<(u32, Action)>,
     depth: u32,
 }
@@ -38,14 +41,14 @@ impl Graph {
     /// only.
     pub fn explore(setting: &Setting, limits: &Limits) -> Result<Graph, StopReason> {
         let started = std::time::Instant::now();
-        let mut numbers: AHashMap<State, u32> = AHashMap::default();
+        let mut index_of: AHashMap<State, u32> = AHashMap::default();
         let mut graph = Graph {
             first_edge: vec![0],
             depth: 1,
             ..Graph::default()
         };
         for state in initial_states(setting) {
-            numbers.insert(state, graph.states.len() as u32);
+            index_of.insert(state, graph.states.len() as u32);
             graph.parents.push((u32::MAX, Action::Tick));
             graph.states.push(state);
         }
@@ -59,7 +62,7 @@ impl Graph {
             }
             if limits
                 .max_states
-                .is_some_and(|most| graph.states.len() as u64 > most)
+                .is_some_and(|max_states| graph.states.len() as u64 > max_states)
             {
                 return Err(StopReason::MaxStates);
             }
@@ -70,9 +73,9 @@ impl Graph {
             }
             let state = graph.states[at];
             for_each_step(setting, &state, |action, effect, next| {
-                let found = graph.states.len() as u32;
-                let to = *numbers.entry(next).or_insert(found);
-                if to == found {
+                let new_index = graph.states.len() as u32;
+                let to = *index_of.entry(next).or_insert(new_index);
+                if to == new_index {
                     graph.states.push(next);
                     graph.parents.push((at as u32, action));
                 }

@@ -95,8 +95,8 @@ fn loads(criterion: IsrCriterion, followers: u8) -> Vec<(u8, u8)> {
     }
 }
 
-/// Returns all starts and behaviours. [`Behaviour::Any`] ignores F, so it is only included
-/// `with_any`.
+/// Returns all starts and behaviours. [`Behaviour::Any`] ignores F, so it is only included if
+/// `with_any` is true.
 pub(super) fn with_starts_and_behaviours(base: Setting, with_any: bool) -> Vec<Setting> {
     let mut settings = Vec::new();
     for start in Start::ALL {
@@ -127,7 +127,7 @@ fn resets(criterion: IsrCriterion, start: Start) -> Vec<NewLeaderReset> {
 
 /// Returns the part of the grid with limited reads.
 fn limited_grid(criterion: IsrCriterion) -> Vec<Setting> {
-    // b, w and F.
+    // Records per fetch (b), records per tick (w) and fetch gap (F).
     let rates = [
         (4, 1, 1),
         (3, 1, 1),

@@ -119,6 +119,8 @@ impl Measure {
     ) -> [Update; 2] {
         use Update::{CopyOther, Grow, Keep, Set};
         let violated_invariant = Invariant::violated_in;
+        // The first follower before and after the step. Its offsets are distances below the
+        // leader's log end offset, so a larger value is further behind.
         let (was, is) = (&before.followers[0], &after.followers[0]);
         let is_tick = action == Action::Tick;
         let fetched = matches!(action, Action::Fetch(1) | Action::Return(1));
@@ -132,8 +134,9 @@ impl Measure {
         let lacking_age = while_true(was.actual_leo > 0 && is.actual_leo > 0);
         match self {
             KnownBelowHighWatermark => {
-                let below = is.known_leo == UNKNOWN || is.known_leo > after.high_watermark;
-                [while_true(below), Keep]
+                let known_below_high_watermark =
+                    is.known_leo == UNKNOWN || is.known_leo > after.high_watermark;
+                [while_true(known_below_high_watermark), Keep]
             }
             BehindByHeld => [lacking_age, Keep],
             BehindByKnown => {
@@ -222,14 +225,14 @@ impl fmt::Display for Measure {
 
 /// Applies updates to counters that saturate at `cap`.
 pub fn updated(counters: Counters, updates: [Update; 2], cap: u8) -> Counters {
-    let one = |own: u8, other: u8, update: Update| match update {
-        Update::Keep => own,
-        Update::Grow => cap.min(own.saturating_add(1)),
+    let apply = |current: u8, other: u8, update: Update| match update {
+        Update::Keep => current,
+        Update::Grow => cap.min(current.saturating_add(1)),
         Update::Set(value) => value.min(cap),
         Update::CopyOther => other,
     };
     [
-        one(counters[0], counters[1], updates[0]),
-        one(counters[1], counters[0], updates[1]),
+        apply(counters[0], counters[1], updates[0]),
+        apply(counters[1], counters[0], updates[1]),
     ]
 }

@@ -187,15 +187,15 @@ impl Describe for IsrModel {
         let actions: Vec<Action> = path.iter().filter_map(|step| step.action).collect();
         let schedule = Schedule::of(&self.setting, &path[0].state.state, &actions);
         let last = path[path.len() - 1].state;
-        let more = match self.measure.extreme() {
+        let comparison = match self.measure.extreme() {
             Extreme::Largest => "or more, which is above",
             Extreme::Smallest => "which is below",
         };
-        let found = format!(
-            "at tick {} it is {}, {more} the tested bound of {}",
+        let violation = format!(
+            "at tick {} it is {}, {comparison} the tested bound of {}",
             schedule.ticks, last.counters[0], self.bound
         );
-        vec![found, format!("as a schedule: {schedule}")]
+        vec![violation, format!("as a schedule: {schedule}")]
     }
 }
 
@@ -262,7 +262,7 @@ impl Compact for IsrModel {
     }
 }
 
-/// Formats a distance from the leader's log end offset.
+/// Formats a distance below the leader's log end offset.
 fn format_below_leo(distance: u8) -> String {
     match distance {
         UNKNOWN => "unknown".to_owned(),

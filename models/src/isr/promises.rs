@@ -30,6 +30,8 @@ fn is_established(setting: &Setting, behaviour: Behaviour) -> bool {
     (setting.start, setting.behaviour) == (Start::Established, behaviour)
 }
 
+/// G1 and G2 are the two guarantees that KAFKA-4485 promises. `summarize` relies on the position of
+/// the first and the last entry, and on the prefixes "G1" and "G2".
 const PROMISES: [Promise; 10] = [
     Promise {
         sentence: "An established leader never removes a follower that reads everything every half lag time.",
@@ -93,11 +95,13 @@ const PROMISES: [Promise; 10] = [
     },
 ];
 
-/// KAFKA-4485 was merged with a reset of new leaders that KAFKA-4441 replaced before any release.
+/// Whether the setting was never in a Kafka release. KAFKA-4485 was merged with
+/// [`NewLeaderReset::ForgetAll`], and KAFKA-4441 replaced that before the next release.
 pub(super) fn is_unreleased(setting: &Setting) -> bool {
     setting.start == Start::Election && setting.reset == NewLeaderReset::ForgetAll
 }
 
+/// Returns the index in [`PROMISES`] of the first promise about this measure and setting.
 fn promise_about(setting: &Setting, measure: Measure) -> Option<usize> {
     PROMISES
         .iter()
@@ -290,14 +294,14 @@ pub(super) fn summarize(results: &Results) -> Vec<String> {
         .iter()
         .filter(is_broken)
         .map(|sentence| &sentence.sentence[..2]);
-    let violated_invariant = labels
+    let broken_promises = labels
         .filter(|label| label.starts_with('G'))
         .unique()
         .collect_vec();
-    if !violated_invariant.is_empty() {
+    if !broken_promises.is_empty() {
         summary.push(format!(
             "The merged rule does not keep every promise of the ticket: see {} below.",
-            listed(&violated_invariant, "and")
+            listed(&broken_promises, "and")
         ));
     }
     if removing.contains(&old) {

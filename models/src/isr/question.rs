@@ -1,4 +1,6 @@
 //! Groups of measures that the user selects by number or by name.
+//!
+//! A *diligent* follower fetches at least once every `gap` ticks.
 
 use strum::IntoStaticStr;
 
@@ -7,22 +9,26 @@ use super::measure::Measure;
 #[derive(Clone, Copy, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Question {
-    /// 1: has each member reached the HW recently, and how far behind can it be?
+    /// 1: the first guarantee of KAFKA-4485. Has each ISR member reached the HW within the lag
+    /// time, and how far behind can it be?
     G1,
     /// 2: can a diligent follower be removed at all?
     Removal,
-    /// 3: how long before a removal did it last read up to the LEO, and can it stay outside?
+    /// 3: the second guarantee of KAFKA-4485. How long before its removal did a follower last
+    /// read up to the LEO, and can it stay outside the ISR?
     G2,
     /// 4: is a replica removed that could join immediately, and can it flap forever?
     Flap,
     /// 5: is committed data safe, and does data stay uncommitted without need?
     Invariants,
-    /// 6: do lags rise by appends and time only, and fall to 0 within a bound?
+    /// 6: does lag grow only when records are appended or time passes? Once appends stop, does it
+    /// reach 0 in bounded time?
     Lag,
 }
 
 impl Question {
-    /// Question 7 of the documentation, about slow followers, is 2 and 3 with limited reads.
+    /// The documentation's question 7 (slow followers) has no variant. It repeats questions 2
+    /// and 3 with a limit on how much a fetch reads.
     pub const ALL: [Question; 6] = [
         Question::G1,
         Question::Removal,

@@ -59,7 +59,7 @@ impl Refutation {
             measure.info().statement,
             measure.extreme()
         );
-        let found = counterexample
+        let conclusion = counterexample
             .trace
             .conclusion
             .first()
@@ -68,7 +68,7 @@ impl Refutation {
         Refutation {
             setting: model.setting,
             title: model.title(),
-            explanation: vec![statement, format!("Counterexample: {found}.")],
+            explanation: vec![statement, format!("Counterexample: {conclusion}.")],
             start,
             actions,
         }

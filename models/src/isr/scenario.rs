@@ -93,11 +93,12 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
     Ok(document.to_string())
 }
 
-/// Returns a profile with the rules of a setting. It prefers the profile of the bare ISR rule to a Kafka version.
+/// Returns a profile with the rules of a setting. It tries [`Profile::of_criterion`] first, and
+/// then each Kafka version.
 pub fn profile_of(setting: &Setting) -> Option<Profile> {
     let wanted = setting.leader();
-    let bare = Profile::of_criterion(setting.criterion);
-    std::iter::once(bare)
+    let rule_profile = Profile::of_criterion(setting.criterion);
+    std::iter::once(rule_profile)
         .chain(Profile::VERSIONS)
         .find(|profile| {
             LeaderSettings {

@@ -26,7 +26,8 @@ pub enum Event {
 pub struct TimedEvent {
     /// Counted from 0 at the start of the path.
     pub tick: u32,
-    /// The time within the tick. Every ISR check is at 500, so that checks are whole periods apart.
+    /// The time within the tick, in thousandths of a tick. Every ISR check is at [`CHECK_AT`], so
+    /// that checks are whole periods apart.
     pub thousandths: u32,
     pub event: Event,
     pub after: Snapshot,
@@ -63,26 +64,26 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// Subtracts `base` from all offsets.
-    fn of(setting: &Setting, real: &Expanded, base: Offset) -> Snapshot {
+    fn of(setting: &Setting, expanded: &Expanded, base: Offset) -> Snapshot {
         let offset = |offset: Offset| if offset < 0 { offset } else { offset - base };
         let followers = 0..usize::from(setting.followers);
-        let tracked = |index: usize| *real.leader.follower(index + 1);
+        let tracked = |index: usize| *expanded.leader.follower(index + 1);
         let age = |index| {
             tracked(index)
-                .caught_up_age(real.now)
+                .caught_up_age(expanded.now)
                 .min(i64::from(setting.caught_up_cap()))
         };
         Snapshot {
-            log_end_offset: offset(real.leader.log_end_offset()),
-            high_watermark: offset(real.leader.high_watermark()),
-            isr: real.leader.isr(),
+            log_end_offset: offset(expanded.leader.log_end_offset()),
+            high_watermark: offset(expanded.leader.high_watermark()),
+            isr: expanded.leader.isr(),
             known_leo: followers
                 .clone()
                 .map(|index| offset(tracked(index).log_end_offset))
                 .collect(),
             actual_leo: followers
                 .clone()
-                .map(|index| offset(real.actual_leo[index]))
+                .map(|index| offset(expanded.actual_leo[index]))
                 .collect(),
             caught_up_age: followers.map(age).collect(),
         }
@@ -94,6 +95,7 @@ impl Snapshot {
 pub struct Schedule {
     pub setting: Setting,
     pub start: State,
+    /// The state before the first event.
     pub before: Snapshot,
     pub events: Vec<TimedEvent>,
     /// The length of the path in ticks.
@@ -107,14 +109,14 @@ impl Schedule {
     /// If an action is not enabled.
     pub fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
         let followers = usize::from(setting.followers);
-        let mut real = expand(setting, start);
-        let lowest = real.actual_leo[..followers]
+        let mut expanded = expand(setting, start);
+        let base_offset = expanded.actual_leo[..followers]
             .iter()
-            .fold(real.leader.high_watermark(), |a, &b| a.min(b));
+            .fold(expanded.leader.high_watermark(), |a, &b| a.min(b));
         let mut schedule = Schedule {
             setting: *setting,
             start: *start,
-            before: Snapshot::of(setting, &real, lowest),
+            before: Snapshot::of(setting, &expanded, base_offset),
             events: Vec::new(),
             ticks: 0,
         };
@@ -124,19 +126,19 @@ impl Schedule {
                 is_enabled(setting, &state, action),
                 "{action:?} is not enabled in {state:?}"
             );
-            let next = advance(setting, &real, action);
+            let next = advance(setting, &expanded, action);
             let event = match action {
                 Action::Append(records) => Some(Event::Append(records)),
                 Action::Fetch(slot) | Action::Return(slot) => Some(Event::Fetch(slot)),
                 Action::Check => Some(Event::Check {
-                    removed: real.leader.isr().without(next.leader.isr()),
+                    removed: expanded.leader.isr().without(next.leader.isr()),
                 }),
                 Action::Tick => None,
             };
-            real = next;
+            expanded = next;
             state = step(setting, &state, action).1;
             match event {
-                Some(event) => schedule.push(event, Snapshot::of(setting, &real, lowest)),
+                Some(event) => schedule.push(event, Snapshot::of(setting, &expanded, base_offset)),
                 None => schedule.ticks += 1,
             }
         }

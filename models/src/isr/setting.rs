@@ -70,6 +70,7 @@ pub struct LimitedReads {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Setting {
     pub criterion: IsrCriterion,
+    /// How a new leader resets the times that it stores for its followers.
     pub reset: NewLeaderReset,
     /// n, the number of followers: 1 or 2. Measures are about the first.
     pub followers: u8,
@@ -137,9 +138,9 @@ impl Setting {
         in_range("writes", self.writes, 0..=records)?;
         in_range("messages", self.messages_max, 1..=records)?;
         self.reads.map_or(Ok(()), |reads| {
-            let least = self.writes.max(1).into();
+            let backlog_min = self.writes.max(1).into();
             in_range("reads", reads.records, 1..=records)?;
-            in_range("backlog", reads.backlog, least..=records)
+            in_range("backlog", reads.backlog, backlog_min..=records)
         })
     }
 

@@ -175,6 +175,8 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
         CaughtUpRule::Proposed4485 | CaughtUpRule::AtPreviousLogEnd
     );
 
+    // The high watermark and the epoch start, then three entries for each follower: `known_leo`,
+    // `actual_leo` and `leader_leo_at_fetch`.
     let mut distances = [0i64; 8];
     distances[0] = distance(expanded.leader.high_watermark());
     distances[1] = if epoch_matters {
@@ -253,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn squeezing_keeps_small_distances_and_the_order_of_large_ones() {
+    fn ranking_keeps_small_distances_and_the_order_of_large_ones() {
         let unknown = i64::from(UNKNOWN);
         assert_eq!(
             rank_distances([0, 9, 4, 9, unknown, 30, 1, 0], 0),

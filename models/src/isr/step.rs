@@ -52,7 +52,8 @@ impl fmt::Display for Action {
     }
 }
 
-/// The events of a step that concern the first follower.
+/// The events of a step that concern the first follower. The join test is the condition under which
+/// a fetch adds a follower to the ISR.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effect {
     pub removed: bool,
@@ -71,7 +72,7 @@ pub struct Effect {
 /// A condition that every step must satisfy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Invariant {
-    /// One that the simulator checks, too.
+    /// An invariant that the simulator also checks.
     Shared(Property),
     /// Every member of the ISR really has every acknowledged record.
     AcknowledgedOnEveryMember,
@@ -84,7 +85,7 @@ pub enum Invariant {
 impl Invariant {
     /// Returns all invariants, in the order of [`State::violated_invariant`].
     pub fn all() -> impl Iterator<Item = Invariant> {
-        let own = [
+        let model_only = [
             Invariant::AcknowledgedOnEveryMember,
             Invariant::LagRisesByAppendsOnly,
             Invariant::AgeRisesByTimeOnly,
@@ -92,7 +93,7 @@ impl Invariant {
         Property::LEADER_PROPERTIES
             .into_iter()
             .map(Invariant::Shared)
-            .chain(own)
+            .chain(model_only)
     }
 
     pub fn sentence(self) -> &'static str {
@@ -179,7 +180,7 @@ fn elections(setting: &Setting) -> Vec<State> {
     const LEO: Offset = 100;
     let followers = usize::from(setting.followers);
     let leader_settings = setting.leader();
-    let mut found = Vec::new();
+    let mut states = Vec::new();
     let message_limit = match setting.criterion {
         IsrCriterion::MaxMessages => Offset::from(setting.messages_max),
         _ => 0,
@@ -211,7 +212,7 @@ fn elections(setting: &Setting) -> Vec<State> {
                     rest.followers[index].fetch_age = fetch_age;
                 }
                 leader.become_leader(&leader_settings, isr, NOW);
-                found.push(compress(
+                states.push(compress(
                     setting,
                     &Expanded {
                         leader,
@@ -223,7 +224,7 @@ fn elections(setting: &Setting) -> Vec<State> {
             });
         }
     }
-    found
+    states
 }
 
 /// The state of one follower before an election.
@@ -317,9 +318,9 @@ pub fn for_each_action(setting: &Setting, state: &State, mut visit: impl FnMut(A
 }
 
 pub fn is_enabled(setting: &Setting, state: &State, action: Action) -> bool {
-    let mut found = false;
-    for_each_action(setting, state, |enabled| found |= enabled == action);
-    found
+    let mut is_listed = false;
+    for_each_action(setting, state, |enabled| is_listed |= enabled == action);
+    is_listed
 }
 
 /// Takes an enabled action, and returns its effect and the next state.
@@ -442,13 +443,13 @@ fn take(setting: &Setting, state: &State, before: Expanded, action: Action) -> (
 /// Whether a fetch at `offset` would add the first follower to the ISR if it were outside. It tries
 /// that on a copy.
 fn would_join(setting: &Setting, leader: &Leader, offset: Offset) -> bool {
-    let expelled = leader.isr().without(ReplicaSet::only(1));
+    let isr_without_follower = leader.isr().without(ReplicaSet::only(1));
     let mut copy = Leader::restored(
         usize::from(setting.followers) + 1,
         0,
         leader.log(),
         leader.epoch_start_offset(),
-        expelled,
+        isr_without_follower,
     );
     for slot in leader.follower_slots() {
         copy.set_follower(slot, *leader.follower(slot));
@@ -463,11 +464,11 @@ fn violated_invariant(
     after: &Expanded,
     action: Action,
 ) -> Option<u8> {
-    let mut memory = InvariantState {
+    let mut invariant_state = InvariantState {
         log_end_offset: before.leader.log_end_offset(),
         high_watermark: before.leader.high_watermark(),
         acknowledged_end: before.leader.high_watermark(),
-        lost_below: before.leader.high_watermark(),
+        ever_acknowledged_end: before.leader.high_watermark(),
         ..InvariantState::default()
     };
     let holds = |invariant: Invariant| match invariant {
@@ -495,7 +496,7 @@ fn violated_invariant(
             age(after) <= age(before) + i64::from(action == Action::Tick)
         }),
     };
-    if let Err(invariant) = check_step(&after.leader, &mut memory) {
+    if let Err(invariant) = check_step(&after.leader, &mut invariant_state) {
         return Property::LEADER_PROPERTIES
             .iter()
             .position(|&one| one == invariant)
@@ -514,7 +515,7 @@ mod tests {
 
     /// Returns a step from a valid leader with high watermark 5 to one with these offsets and this
     /// ISR.
-    fn into(log_end_offset: Offset, high_watermark: Offset, isr: u32) -> (Expanded, Expanded) {
+    fn step_to(log_end_offset: Offset, high_watermark: Offset, isr: u32) -> (Expanded, Expanded) {
         let at = |log_end_offset, high_watermark, isr| {
             let log = FollowerLog {
                 log_end_offset,
@@ -544,15 +545,15 @@ mod tests {
         for log_end_offset in 3..=9 {
             for high_watermark in 3..=10 {
                 for isr in [0b01, 0b11, 0b10, 0b101] {
-                    let (before, after) = into(log_end_offset, high_watermark, isr);
-                    let mut memory = InvariantState {
+                    let (before, after) = step_to(log_end_offset, high_watermark, isr);
+                    let mut invariant_state = InvariantState {
                         log_end_offset: 9,
                         high_watermark: 5,
                         acknowledged_end: 5,
-                        lost_below: 5,
+                        ever_acknowledged_end: 5,
                         ..InvariantState::default()
                     };
-                    let simulators = check_step(&after.leader, &mut memory).err();
+                    let simulators = check_step(&after.leader, &mut invariant_state).err();
                     let number = violated_invariant(&setting, &before, &after, Action::Append(1));
                     let models = number.and_then(|number| Invariant::all().nth(number.into()));
                     match simulators {
@@ -582,7 +583,7 @@ mod tests {
     #[test]
     fn a_member_without_an_acknowledged_record_is_noticed() {
         let setting = Setting::of(IsrCriterion::Post4485);
-        let (before, mut after) = into(9, 6, 0b11);
+        let (before, mut after) = step_to(9, 6, 0b11);
         assert_eq!(
             violated_invariant(&setting, &before, &after, Action::Append(1)),
             None

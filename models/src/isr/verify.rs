@@ -82,11 +82,11 @@ impl fmt::Display for Evidence {
         }
         write!(f, "confirmed by a second search of {} states", self.states)?;
         match &self.counterexample {
-            Some(found) => {
+            Some(counterexample) => {
                 write!(
                     f,
                     ", and a run of {} states refutes the next tighter bound",
-                    found.trace.steps.len()
+                    counterexample.trace.steps.len()
                 )
             }
             None => Ok(()),
@@ -136,7 +136,7 @@ pub fn verify(
         }
         Extent::Unbounded(ref cycle) => {
             growth(setting, measure, cycle).map_or_else(CrossCheck::Differs, |rounds| {
-                let counterexample = follow(
+                let counterexample = counterexample_of_cycle(
                     model(u8::try_from(rounds[2] - 1).unwrap_or(u8::MAX - 1)),
                     cycle,
                 );
@@ -206,7 +206,7 @@ fn growth(setting: &Setting, measure: Measure, cycle: &Cycle) -> Result<[u32; 3]
 }
 
 /// Returns the run that repeats a cycle until it violates the bound.
-fn follow(model: IsrModel, cycle: &Cycle) -> Option<Counterexample> {
+fn counterexample_of_cycle(model: IsrModel, cycle: &Cycle) -> Option<Counterexample> {
     let mut state = model
         .init_states()
         .into_iter()

@@ -21,8 +21,8 @@ fn replicated_end(leader: &Broker, id: Id, maximal_isr: BrokerSet) -> u8 {
         .fold(leader.log.end(), u8::min)
 }
 
-/// Returns the latest epoch up to `epoch` that the log has, and the offset at which it ends. If `is_latest`,
-/// `epoch` ends with the log.
+/// Returns the latest epoch up to `epoch` that the log has, and the offset at which it ends. If
+/// `is_latest` is true, it returns `epoch` and the log end offset.
 fn epoch_end(log: Log, epoch: u8, is_latest: bool) -> (u8, u8) {
     if is_latest {
         return (epoch, log.end());
@@ -100,6 +100,7 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         self.raise_high_watermark(state, id, !self.is_under_min_isr(new.maximal_isr));
     }
 
+    /// Visits each step that broker `id` can take without receiving a message from the network.
     pub(super) fn broker_steps(
         &self,
         state: &State<PROCESSED>,
@@ -131,7 +132,7 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         {
             visit(Action::SendFetch { broker: id, leader }, next);
         }
-        self.stops(state, id, visit);
+        self.stop_steps(state, id, visit);
     }
 
     fn start(&self, state: &State<PROCESSED>, id: Id) -> State<PROCESSED> {
@@ -236,12 +237,12 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             return;
         }
         broker.epoch_start = broker.log.end();
-        let known = if broker.role == Role::Leader {
+        let peers_to_keep = if broker.role == Role::Leader {
             new.isr
         } else {
             BrokerSet::EMPTY
         };
-        broker.forget_peers_outside(known);
+        broker.forget_peers_outside(peers_to_keep);
         broker.role = Role::Leader;
         broker.proposal = 0;
         broker.stop_fetchers();
@@ -360,15 +361,15 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
 
     /// Sends a fetch, unless it would change nothing. The leader need not be up.
     fn send_fetch(&self, state: &State<PROCESSED>, id: Id, leader: Id) -> Option<State<PROCESSED>> {
-        let (broker, other) = (state.broker(id), state.broker(leader));
+        let (broker, leader_state) = (state.broker(id), state.broker(leader));
         let broker_epoch = if broker.registered { broker.epoch } else { 0 };
         let fetcher = broker.fetcher(leader);
-        let (end, peer) = (broker.log.end(), other.peer(id));
-        let has_converged = end == other.log.end()
-            && broker.high_watermark == other.high_watermark
+        let (end, peer) = (broker.log.end(), leader_state.peer(id));
+        let has_converged = end == leader_state.log.end()
+            && broker.high_watermark == leader_state.high_watermark
             && peer == Peer { end, broker_epoch }
             // In Kafka a fetch can also make the follower join the ISR.
-            && (self.released.is_none() || other.metadata.maximal_isr.contains(id));
+            && (self.released.is_none() || leader_state.metadata.maximal_isr.contains(id));
         if fetcher.offset == 0 || fetcher.pending || has_converged {
             return None;
         }
@@ -478,7 +479,7 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         Some(next)
     }
 
-    fn stops(&self, state: &State<PROCESSED>, broker: Id, visit: Visit<'_, PROCESSED>) {
+    fn stop_steps(&self, state: &State<PROCESSED>, broker: Id, visit: Visit<'_, PROCESSED>) {
         let is_spared = self.limits.spare_last && state.partition().isr == BrokerSet::only(broker);
         if u32::from(state.wipes) < self.limits.wipes && !is_spared {
             self.crash(state.after_wipe(broker), broker, |leader, next| {

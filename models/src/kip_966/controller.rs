@@ -25,9 +25,9 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
     /// Appends `new` to the metadata log, and updates the last known ELR.
     fn change(&self, state: &mut State<PROCESSED>, new: Partition) {
         let old = state.partition();
-        let left = new.replicas & (old.elr - new.elr);
+        let left_elr = new.replicas & (old.elr - new.elr);
         let last_known_elr = if self.is_under_min_isr(new.isr) {
-            old.last_known_elr | left
+            old.last_known_elr | left_elr
         } else {
             BrokerSet::EMPTY
         };
@@ -212,8 +212,8 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         }
         let may_join = |member: Id| {
             let epoch = request.epochs[usize::from(member) - 1];
-            let known = epoch == 0 || epoch == state.registration(member).broker_epoch;
-            state.unfenced.contains(member) && (known || !self.rules.compares_broker_epochs)
+            let epoch_matches = epoch == 0 || epoch == state.registration(member).broker_epoch;
+            state.unfenced.contains(member) && (epoch_matches || !self.rules.compares_broker_epochs)
         };
         (!request.isr.ids().all(may_join)).then_some(AlterPartitionResponse::INELIGIBLE)
     }

@@ -24,6 +24,7 @@ use crate::text::capitalize;
 const PRODUCER: usize = 0;
 const CONTROLLER: usize = 1;
 
+/// Returns the broker's index in [`Describe::participants`].
 fn column(id: Id) -> usize {
     CONTROLLER + usize::from(id)
 }
@@ -224,19 +225,23 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
     }
 
     fn message(&self, action: &Action) -> Option<(usize, usize)> {
-        let own = action.broker().map_or(CONTROLLER, column);
+        let broker_column = action.broker().map_or(CONTROLLER, column);
         Some(match *action {
-            Action::Write { .. } => (PRODUCER, own),
+            Action::Write { .. } => (PRODUCER, broker_column),
             Action::HandleFetch(FetchRequest { from, .. })
-            | Action::HandleFetchResponse(FetchResponse { from, .. }) => (column(from), own),
-            Action::HandleAlter { .. } | Action::HandleRegistration { .. } => (own, CONTROLLER),
+            | Action::HandleFetchResponse(FetchResponse { from, .. }) => {
+                (column(from), broker_column)
+            }
+            Action::HandleAlter { .. } | Action::HandleRegistration { .. } => {
+                (broker_column, CONTROLLER)
+            }
             Action::HandleAlterResponse(_)
             | Action::HandleRegistrationResponse(_)
-            | Action::ReadMetadata { .. } => (CONTROLLER, own),
+            | Action::ReadMetadata { .. } => (CONTROLLER, broker_column),
             Action::Fence { .. } | Action::Unfence { .. } | Action::Reassign { .. } => {
                 (CONTROLLER, CONTROLLER)
             }
-            _ => (own, own),
+            _ => (broker_column, broker_column),
         })
     }
 
@@ -251,7 +256,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
         } else {
             ", and the controller fences it"
         };
-        let decided = |label: String| {
+        let with_outcome = |label: String| {
             if has_changed {
                 format!("{label}: {}", outcome(&next.partition()))
             } else {
@@ -310,7 +315,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             Action::HandleAlter {
                 request: AlterPartitionRequest { broker, isr, .. },
                 ..
-            } if has_changed => decided(format!(
+            } if has_changed => with_outcome(format!(
                 "the controller accepts the ISR {} of broker {broker}",
                 ids(isr)
             )),
@@ -359,13 +364,13 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 } else {
                     "crashes and keeps its log"
                 };
-                decided(format!("broker {broker} {how}{fenced}"))
+                with_outcome(format!("broker {broker} {how}{fenced}"))
             }
             Action::Wipe { broker, .. } => {
-                decided(format!("broker {broker} crashes and loses its log{fenced}"))
+                with_outcome(format!("broker {broker} crashes and loses its log{fenced}"))
             }
             Action::Start { broker } => format!("broker {broker} starts again"),
-            Action::HandleRegistration { request, .. } => decided(format!(
+            Action::HandleRegistration { request, .. } => with_outcome(format!(
                 "the controller registers broker {}",
                 request.broker
             )),
@@ -373,14 +378,14 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 format!("broker {} learns that it is registered", response.broker)
             }
             Action::Fence { broker, .. } => {
-                decided(format!("the controller fences broker {broker}"))
+                with_outcome(format!("the controller fences broker {broker}"))
             }
             Action::Unfence { broker, .. } => {
-                decided(format!("the controller unfences broker {broker}"))
+                with_outcome(format!("the controller unfences broker {broker}"))
             }
             Action::Reassign {
                 adding, removing, ..
-            } => decided(format!(
+            } => with_outcome(format!(
                 "an administrator adds replicas {} and removes {}",
                 ids(adding),
                 ids(removing)
@@ -462,7 +467,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
         let Some(last) = path.last().map(|step| &step.state) else {
             return Vec::new();
         };
-        let since = |condition: &dyn Fn(&State<PROCESSED>) -> bool| {
+        let first_step_where = |condition: &dyn Fn(&State<PROCESSED>) -> bool| {
             path.iter()
                 .position(|step| condition(&step.state))
                 .unwrap_or_default()
@@ -470,7 +475,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
         let partition = last.partition();
         let readable = || {
             let end = last.consumed.end();
-            let step = since(&|state| state.consumed.end() == end);
+            let step = first_step_where(&|state| state.consumed.end() == end);
             format!(
                 "Consumers have been able to read the records below offset {} since step {step}.",
                 end - 1
@@ -488,7 +493,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
         match PROPERTIES[property].name {
             NOT_LOST => {
                 let lost = last.lost_values();
-                let step = since(&|state| state.acknowledged & lost != 0);
+                let step = first_step_where(&|state| state.acknowledged & lost != 0);
                 let lost = capitalize(&record_list(lost));
                 vec![
                     format!("{lost} was acknowledged in step {step}."),
@@ -504,11 +509,13 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 ),
             ],
             "candidates-complete" => {
-                let lacks = |&id: &Id| {
+                let lacks_committed = |&id: &Id| {
                     let broker = last.broker(id);
                     broker.status == Status::Running && broker.log.end() < last.consumed.end()
                 };
-                let candidates = (partition.isr | partition.elr).ids().filter(lacks);
+                let candidates = (partition.isr | partition.elr)
+                    .ids()
+                    .filter(lacks_committed);
                 let each =
                     candidates.map(|id| format!("Broker {id} can become leader. {}", log_of(id)));
                 [readable()].into_iter().chain(each).collect()

@@ -21,6 +21,7 @@ impl Record {
     }
 }
 
+/// One packed [`Record`] for each offset, at index `offset - 1`. Unused entries are 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Log(pub [u8; 8]);
 

@@ -56,7 +56,8 @@ pub struct AlterPartitionResponse {
 
 impl AlterPartitionResponse {
     pub const INELIGIBLE: u8 = 0;
-    /// Cannot be mistaken for a new partition epoch, because epochs start at 1.
+    /// Cannot be mistaken for a new partition epoch, because the first epoch is at least 1 and each
+    /// change raises it.
     pub const FENCED: u8 = 1;
 
     pub fn is_error(self) -> bool {
@@ -77,15 +78,16 @@ pub struct FetchRequest {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FetchResponse {
-    /// The broker that the follower takes for the leader.
+    /// The broker that was fetched from. It may not be the leader.
     pub from: Id,
     pub to: Id,
     /// One of the error constants, or 0.
     pub error: u8,
     pub leader_epoch: u8,
     pub offset: u8,
-    /// The end of the follower's last epoch in the leader's log. The offset is 0 if the logs do not diverge.
+    /// The leader's latest epoch up to the follower's last epoch, if the logs diverge.
     pub diverging_epoch: u8,
+    /// The end of `diverging_epoch` in the leader's log; 0 if the logs do not diverge.
     pub diverging_offset: u8,
     pub high_watermark: u8,
     pub record: Record,

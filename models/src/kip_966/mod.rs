@@ -125,9 +125,9 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
                     Kip966::<ALTER_REQUESTS>::new(variant, limits)?,
                 )
             };
-            let needs_bound =
+            let summary_names_bound =
                 !has_bound && matches!(variant, Variant::AsReleased | Variant::NoPartitionEpoch);
-            let when = if needs_bound {
+            let when = if summary_names_bound {
                 format!(
                     "with min.insync.replicas {} ({})",
                     limits.min_isr,

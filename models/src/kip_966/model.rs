@@ -17,7 +17,7 @@ use super::variant::{Rules, Variant};
 use crate::macros::actions_from_steps;
 use crate::parameter::ParameterError;
 
-/// The model of one variant within one bound. [`State`] explains `PROCESSED`.
+/// The model of one variant within one bound. `PROCESSED` is the capacity of [`State::processed`].
 #[derive(Clone, Debug)]
 pub struct Kip966<const PROCESSED: usize> {
     pub(super) variant: Variant,
@@ -118,12 +118,12 @@ impl<const PROCESSED: usize> Model for Kip966<PROCESSED> {
             leader_epoch: 1,
             ..Partition::default()
         });
-        let known = state.metadata_at(1);
+        let current = state.metadata_at(1);
         let earlier = Metadata {
             isr: all,
             maximal_isr: all,
             partition_epoch: 1,
-            ..known
+            ..current
         };
         for id in state.ids() {
             let is_outside = (all - members).contains(id);
@@ -151,7 +151,7 @@ impl<const PROCESSED: usize> Model for Kip966<PROCESSED> {
                 };
             }
             if all.contains(id) {
-                broker.metadata = if is_outside { earlier } else { known };
+                broker.metadata = if is_outside { earlier } else { current };
             }
         }
         vec![state]

@@ -8,7 +8,8 @@ use super::state::{Broker, State, Status};
 
 pub const NOT_LOST: &str = "not-lost-globally";
 
-/// The properties, in the order of their result bits. Those from [`WITHOUT_ELR`] on only apply with an ELR.
+/// The properties, in the order of their result bits. A variant without an ELR has only the first
+/// [`WITHOUT_ELR`].
 pub(super) const PROPERTIES: [PropertyInfo; 8] = [
     PropertyInfo::guarantee(
         NOT_LOST,
@@ -90,13 +91,13 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                 .eq(broker.log.records().take(usize::from(consumed_end) - 1))
         };
         let waits_for_all = |broker: &Broker| {
-            let known = &broker.metadata;
-            (broker.pending_proposal().is_some() || known.maximal_isr == known.isr)
-                && (self.rules.elr && self.is_under_min_isr(known.isr)
-                    || candidates.is_subset(known.maximal_isr))
+            let metadata = &broker.metadata;
+            (broker.pending_proposal().is_some() || metadata.maximal_isr == metadata.isr)
+                && (self.rules.elr && self.is_under_min_isr(metadata.isr)
+                    || candidates.is_subset(metadata.maximal_isr))
         };
 
-        let (mut compared, mut differ) = (false, false);
+        let (mut compared, mut logs_differ) = (false, false);
         for (id, one) in state.ids().zip(brokers()) {
             for other in brokers().skip(usize::from(id)) {
                 let committed = one
@@ -105,7 +106,7 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                     .min(one.log.end())
                     .min(other.log.end());
                 compared |= committed > 1;
-                differ |=
+                logs_differ |=
                     (1..committed).any(|at| one.log.at(at).value() != other.log.at(at).value());
             }
         }
@@ -132,7 +133,7 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                 has_committed && has_current_leader,
                 !current_leaders().all(starts_with_consumed),
             ),
-            (compared, differ),
+            (compared, logs_differ),
             (has_current_leader, !current_leaders().all(waits_for_all)),
             (
                 has_no_candidate,

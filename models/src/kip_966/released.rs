@@ -115,7 +115,8 @@ fn broker_set(slots: ReplicaSet) -> BrokerSet {
     BrokerSet((slots.bits() << 1) as u8)
 }
 
-/// Converts an offset to the protocol's numbering. 0 becomes the unknown offset.
+/// Converts an offset from the model's numbering (from 1) to the protocol's (from 0). 0 becomes the
+/// unknown offset, −1.
 fn offset(offset: u8) -> Offset {
     Offset::from(offset) - 1
 }
@@ -167,6 +168,7 @@ fn from_protocol(partition: &PartitionState) -> Partition {
         elr: set(&partition.elr),
         last_known_elr: match &partition.last_known_leader {
             LastKnownLeader::NotStored => BrokerSet::EMPTY,
+            // The set of all brokers encodes "nobody". `to_protocol` decodes it.
             LastKnownLeader::Nobody => BrokerSet::first(BROKERS_MAX as u8),
             LastKnownLeader::Broker(leader) => BrokerSet::only(id(leader)),
         },
@@ -183,14 +185,14 @@ fn store_controller<const PROCESSED: usize>(
     mut controller: Controller,
 ) {
     for id in state.ids() {
-        let known = controller
+        let registration = controller
             .broker(broker(id))
             .expect("every broker is registered");
         *state.registration_mut(id) = Registration {
-            broker_epoch: known.epoch as u8,
-            incarnation: known.incarnation as u8,
+            broker_epoch: registration.epoch as u8,
+            incarnation: registration.incarnation as u8,
         };
-        state.unfenced = if known.fenced {
+        state.unfenced = if registration.fenced {
             state.unfenced.without(id)
         } else {
             state.unfenced.with(id)
@@ -213,9 +215,9 @@ impl EpochLog for Log {
                 epoch: NO_EPOCH,
                 end: 0,
             },
-            |known, record| EndOfEpoch {
+            |so_far, record| EndOfEpoch {
                 epoch: record.epoch().into(),
-                end: known.end + 1,
+                end: so_far.end + 1,
             },
         )
     }
@@ -533,9 +535,9 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         });
         match diverging {
             Ok(None) => {}
-            Ok(Some(known)) => {
+            Ok(Some(divergence)) => {
                 (response.diverging_epoch, response.diverging_offset) =
-                    (known.epoch.max(0) as u8, model_offset(known.end));
+                    (divergence.epoch.max(0) as u8, model_offset(divergence.end));
             }
             Err(FetchError::UnknownLeaderEpoch) => response.error = FetchResponse::UNKNOWN_EPOCH,
             Err(FetchError::FencedLeaderEpoch) => response.error = FetchResponse::FENCED_EPOCH,
@@ -551,7 +553,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
             high_watermark,
         };
         if response.diverging_offset != 0 {
-            let known = EndOfEpoch {
+            let divergence = EndOfEpoch {
                 epoch: epoch(response.diverging_epoch),
                 end: offset(response.diverging_offset),
             };
@@ -560,7 +562,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
                     self.profile.follower_truncation,
                     &follower.log,
                     high_watermark,
-                    Some(known),
+                    Some(divergence),
                 )
                 .to,
             );
@@ -579,8 +581,8 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         let broker = state.broker(id);
         let leader = self.restore_leader(broker, id);
         if u32::from(state.shrinks) < self.limits.shrinks {
-            let late = broker_set(leader.out_of_sync(&self.leader, TimeMs::MAX));
-            for removed in late.subsets().skip(1) {
+            let out_of_sync_followers = broker_set(leader.out_of_sync(&self.leader, TimeMs::MAX));
+            for removed in out_of_sync_followers.subsets().skip(1) {
                 let (mut next, mut leader) = (*state, leader);
                 if leader.propose_shrink(slots(removed)) {
                     next.shrinks += 1;
@@ -651,9 +653,9 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
             true => Assignment::Follower,
             false => Assignment::None,
         };
-        let [known, latest] =
+        let [current, latest] =
             [old, new].map(|metadata| epochs(metadata.leader_epoch, metadata.partition_epoch));
-        let change = RoleChange::of(&self.profile, known, latest, assignment);
+        let change = RoleChange::of(&self.profile, current, latest, assignment);
         match change {
             RoleChange::Stale | RoleChange::Ignore => {}
             RoleChange::Delete | RoleChange::BecomeFollower | RoleChange::UpdateFollower => {

@@ -104,10 +104,11 @@ fn proposer<const PROCESSED: usize>(step: &Step<PROCESSED>) -> Option<Id> {
 #[derive(Default)]
 struct Writer {
     script: Script,
-    /// The open faults that keep a broker away from the controller.
+    /// The open faults that keep a broker away from the controller: the broker, and the fault's
+    /// handle for `Script::end`.
     absences: Vec<(Id, usize)>,
     /// Number of the latest metadata record that is held back.
-    held: u8,
+    held_record: u8,
     /// The open faults that hold back the controller's responses to a leader.
     held_responses: Vec<(Id, usize)>,
 }
@@ -118,8 +119,8 @@ impl Writer {
     fn hold_metadata<const PROCESSED: usize>(&mut self, step: &Step<PROCESSED>) {
         let Transition { before, after, .. } = step;
         let record = before.metadata_len + 1;
-        if (proposer(step).is_some() || after.metadata_len >= record) && self.held < record {
-            self.held = record;
+        if (proposer(step).is_some() || after.metadata_len >= record) && self.held_record < record {
+            self.held_record = record;
             before
                 .ids()
                 .for_each(|broker| self.script.hold(broker, record.into()));
@@ -205,12 +206,13 @@ impl Writer {
 
     /// Lets a follower fetch. The response is lost unless a later step delivers it.
     fn fetch<const PROCESSED: usize>(&mut self, from: Id, later: &[Step<PROCESSED>]) {
-        let own = later
+        let follower_actions = later
             .iter()
             .map(|step| step.action)
             .filter(|action| action.broker() == Some(from));
-        let mut own = own.take_while(|action| !matches!(action, Action::SendFetch { .. }));
-        if own.any(|action| matches!(action, Action::HandleFetchResponse { .. })) {
+        let mut follower_actions =
+            follower_actions.take_while(|action| !matches!(action, Action::SendFetch { .. }));
+        if follower_actions.any(|action| matches!(action, Action::HandleFetchResponse { .. })) {
             self.script.fetch(from);
         } else {
             self.script.report_offset(from);

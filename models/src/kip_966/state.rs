@@ -106,7 +106,7 @@ pub struct Fetcher {
     /// The offset to fetch next; 0 if the partition is not fetched from there.
     pub offset: u8,
     pub last_epoch: u8,
-    /// It backs off after an error.
+    /// Whether the fetcher is backing off after an error.
     pub delayed: bool,
     /// A request is in flight.
     pub pending: bool,
@@ -146,6 +146,7 @@ pub struct Broker {
     pub status: Status,
     pub role: Role,
     pub registered: bool,
+    /// Its broker epoch; 0 after an unclean stop, until it has registered again.
     pub epoch: u8,
     pub incarnation: u8,
     pub log: Log,
@@ -189,9 +190,9 @@ impl Broker {
         &mut self.peers[usize::from(id) - 1]
     }
 
-    pub fn forget_peers_outside(&mut self, known: BrokerSet) {
+    pub fn forget_peers_outside(&mut self, keep: BrokerSet) {
         for (id, peer) in (1..).zip(&mut self.peers) {
-            if !known.contains(id) {
+            if !keep.contains(id) {
                 *peer = Peer::default();
             }
         }
@@ -385,16 +386,18 @@ pub struct State<const PROCESSED: usize> {
     pub broker_count: u8,
     pub last_broker_epoch: u8,
     pub next_incarnation: u8,
-    /// How often each fault has happened.
+    /// How often this fault has happened. The next four fields count the other faults.
     pub stops: u8,
     pub wipes: u8,
     pub fencings: u8,
     pub shrinks: u8,
     pub reassignments: u8,
     pub unfenced: BrokerSet,
-    /// Record values that the producer has sent, as a bit set like the next two fields.
+    /// Record values that the producer has sent, as a bit set.
     pub sent: u8,
+    /// Record values that were acknowledged to the producer, as a bit set.
     pub acknowledged: u8,
+    /// Record values for which the producer got an error, as a bit set.
     pub refused: u8,
     /// The records that consumers have been able to read. It ends at the highest high watermark so far.
     pub consumed: Log,
@@ -406,7 +409,8 @@ pub struct State<const PROCESSED: usize> {
     /// The partition epoch of the first metadata record.
     pub first_epoch: u8,
     pub network: MessageSet<MESSAGES_MAX>,
-    /// Messages that were taken out of the network.
+    /// Messages that were taken out of the network: all of them with [`ALL_MESSAGES`], otherwise
+    /// only AlterPartition requests.
     pub processed: MessageSet<PROCESSED>,
 }
 

@@ -20,9 +20,9 @@ pub(super) struct Renaming {
     records: [u8; 8],
 }
 
-/// Returns the renamings that [`representative`] tries. `by_order` is for elections that follow the order of the
-/// replicas: it renames only records.
-pub(super) fn renamings(limits: &Limits, by_order: bool) -> Vec<Renaming> {
+/// Returns the renamings that [`representative`] tries. Set `records_only` if elections follow the
+/// order of the replicas, because brokers are then not interchangeable.
+pub(super) fn renamings(limits: &Limits, records_only: bool) -> Vec<Renaming> {
     let Limits {
         brokers,
         replicas,
@@ -30,12 +30,12 @@ pub(super) fn renamings(limits: &Limits, by_order: bool) -> Vec<Renaming> {
         isr,
         ..
     } = *limits;
-    // The identity must come first: `by_order` keeps only it, and the last line skips it.
+    // The identity must come first: `records_only` keeps only it, and the last line skips it.
     let permutations = |count| permutations(count).into_iter().rev().collect::<Vec<_>>();
     let mut names: Vec<Vec<Id>> = vec![vec![0, 1]];
     for (first, end) in [(1, isr), (isr, replicas), (replicas, brokers)] {
         let mut swapped = permutations((end - first) as usize);
-        swapped.truncate(if by_order { 1 } else { usize::MAX });
+        swapped.truncate(if records_only { 1 } else { usize::MAX });
         let extended = names.iter().flat_map(|names| {
             swapped.iter().map(|order| {
                 let new = order.iter().map(|index| first as Id + 1 + index);
@@ -235,8 +235,8 @@ mod tests {
             reassignments: 0,
             spare_last: false,
         };
-        let brokers = |by_order| {
-            renamings(&limits, by_order)
+        let brokers = |records_only| {
+            renamings(&limits, records_only)
                 .into_iter()
                 .map(|renaming| renaming.brokers)
                 .collect::<Vec<_>>()

@@ -58,12 +58,12 @@ impl<const PROCESSED: usize> State<PROCESSED> {
         let values = offsets.fold(0, |values, offset| {
             values | 1 << broker.log.at(offset).value()
         });
-        let open = values & self.sent & !self.acknowledged & !self.refused;
+        let unanswered = values & self.sent & !self.acknowledged & !self.refused;
         *(if acknowledge {
             &mut self.acknowledged
         } else {
             &mut self.refused
-        }) |= open;
+        }) |= unanswered;
     }
 
     /// Sets a leader's high watermark, responds to the producer, and lets consumers read up to it.

@@ -58,7 +58,8 @@ impl MirrorRule {
 
     /// Returns the maximum age in ticks of the end offset behind a report.
     ///
-    /// A poll's end offset is in flight, and is then used for a poll period and until the next response arrives.
+    /// A poll's end offset ages while its response is in flight, until the next poll, and while the
+    /// next response is in flight.
     /// `last-polled` has no bound of its own, so it is checked against that of a poll.
     pub fn staleness_bound(self) -> u8 {
         if self.samples() {

@@ -62,6 +62,7 @@ impl Describe for MirrorLag {
     }
 
     fn message(&self, action: &MirrorAction) -> Option<(usize, usize)> {
+        // The numbers are indexes into `participants`.
         match action {
             MirrorAction::ServePoll => Some((0, 0)),
             MirrorAction::PollReturns => Some((0, 1)),
@@ -161,13 +162,13 @@ impl Describe for MirrorLag {
             or_unknown(state.reported()),
             state.missing_below(state.end)
         );
-        let seen = format!(
+        let missing_when_read = format!(
             "of those that were below end offset {} when it was read, {} are",
             state.seen_end,
             state.missing_below(state.seen_end)
         );
         match PROPERTIES[property].info.name {
-            "never-below-then" => vec![numbers, seen],
+            "never-below-then" => vec![numbers, missing_when_read],
             "quiet-does-not-rise" => vec![format!(
                 "{numbers}; it was lower at the previous end offset, and nothing was produced since"
             )],

@@ -21,7 +21,7 @@ impl Response {
     }
 }
 
-/// The time is always 0 for the rule, so a reading has a negative time.
+/// Returns a reading that is `age` ticks old. The rule's clock is always 0, so its time is `-age`.
 fn reading(offset: u8, age: u8) -> Reading {
     Reading {
         offset: offset.into(),
@@ -40,6 +40,7 @@ pub struct MirrorState {
     pub in_target: u8,
     /// The producers have stopped for good.
     pub quiet: bool,
+    /// How often the source topic was recreated: 0 or 1.
     pub recreated: u8,
     pub restarts: u8,
     /// The next offset that the task polls.
@@ -60,7 +61,7 @@ pub struct MirrorState {
     pub since_sample: u8,
     /// The rule's log end offset, if known. For `last-polled` it is the last polled offset.
     pub leo: Option<u8>,
-    /// In ticks.
+    /// Ticks since `leo` was read, up to `AGE_MAX`.
     pub leo_age: u8,
     /// The source's end offset at the time `leo` was read.
     pub seen_end: u8,
@@ -70,11 +71,12 @@ pub struct MirrorState {
     pub seen_this_topic: bool,
     /// The rule's last replicated offset.
     pub lro: Option<u8>,
-    /// In ticks. Always 0 if the LRO does not expire.
+    /// Ticks since `lro` was set, up to `AGE_MAX`. Always 0 if the LRO does not expire.
     pub lro_age: u8,
     /// The reported lag plus [`REPORT_ZERO`]; 0 if it is unknown.
     pub(super) reported_code: u8,
-    /// The last `reported_code` with `seen_in_quiet`. It survives a restart.
+    /// The last `reported_code` from an end offset that was read after the producers had stopped; 0
+    /// if there is none. It survives a restart.
     pub(super) quiet_code: u8,
     /// The reported lag rose between two end offsets that were both read after the producers had stopped.
     pub rose_in_quiet: bool,

@@ -14,17 +14,17 @@ pub enum Action {
     BecomeLeader { replica: u8, epoch: u8 },
     /// A replica receives a LeaderAndIsr request that names another leader.
     BecomeFollower { replica: u8, epoch: u8 },
-    /// A presumed leader appends a record.
+    /// A replica that considers itself leader appends a record.
     Write { leader: u8 },
     /// A follower copies the next record.
     Fetch { follower: u8, leader: u8 },
     /// A follower truncates because its fetch showed that the logs diverge.
     Truncate { follower: u8, leader: u8 },
-    /// A presumed leader raises its high watermark by one.
+    /// A replica that considers itself leader raises its high watermark by one.
     RaiseHighWatermark { leader: u8 },
-    /// The true leader removes a follower from the ISR.
+    /// The current leader removes a follower from the ISR.
     LeaderShrinkIsr { leader: u8, replica: u8 },
-    /// The true leader adds a follower to the ISR.
+    /// The current leader adds a follower to the ISR.
     LeaderExpandIsr { leader: u8, replica: u8 },
     /// A replica writes its high watermark to its disk.
     Checkpoint { replica: u8 },

@@ -20,7 +20,7 @@ use super::{Action, Constants, Fencing, Replication, Rules, State, Variant};
 
 const HOUR: SimDuration = SimDuration::from_secs(3_600);
 /// Length in microseconds of the phase with elections. Each crash adds two more phases.
-const PHASE: u64 = 15_000_000;
+const PHASE_US: u64 = 15_000_000;
 
 #[derive(Clone, Copy)]
 struct Size {
@@ -71,7 +71,7 @@ impl ModelObserver {
             fallbacks: 0,
             unspecified: 0,
         };
-        observer.decide(Action::ElectLeader { leader: 0 });
+        observer.begin_epoch(Action::ElectLeader { leader: 0 });
         observer.take(Action::BecomeLeader {
             replica: 0,
             epoch: 0,
@@ -93,7 +93,7 @@ impl ModelObserver {
     }
 
     /// Takes a step with which the simulated controller begins an epoch.
-    fn decide(&mut self, action: Action) {
+    fn begin_epoch(&mut self, action: Action) {
         self.epochs
             .push(self.model.view(self.state).quorum_epoch as u8);
         self.take(action);
@@ -109,13 +109,14 @@ impl ModelObserver {
             .get(self.state.0)
     }
 
-    /// Lets a replica follow the other one. The simulator only reveals that when the replica fetches or truncates.
+    /// Lets a replica follow the other one. The simulator only reveals that when the replica
+    /// fetches or truncates. The broker ids are 1 and 2, so the other broker is `3 - broker`.
     fn follow(&mut self, broker: i32) {
-        let (own, leader) = (self.replica(broker), self.replica(3 - broker));
+        let (follower, leader) = (self.replica(broker), self.replica(3 - broker));
         let view = self.model.view(self.state);
         let names_leader = |epoch: &usize| i32::from(view.requests()[*epoch].leader) == 3 - broker;
-        let known = own.epoch.max(self.crashed_in(broker as u8 - 1));
-        let next = (known as usize..view.requests().len()).find(names_leader);
+        let known_epoch = follower.epoch.max(self.crashed_in(broker as u8 - 1));
+        let next = (known_epoch as usize..view.requests().len()).find(names_leader);
         let epoch = if self.is_fenced() {
             leader.epoch as usize - 1
         } else {
@@ -165,7 +166,7 @@ impl Observer for ModelObserver {
                 replica: 1 - leader,
             });
         }
-        self.decide(Action::ElectLeader { leader });
+        self.begin_epoch(Action::ElectLeader { leader });
     }
 
     fn isr_changed(&mut self, change: &IsrChange) {
@@ -176,7 +177,7 @@ impl Observer for ModelObserver {
                 replica,
             });
         } else if self.model.view(self.state).quorum_isr == change.old_isr.bits() {
-            self.decide(Action::ControllerShrinkIsr { replica });
+            self.begin_epoch(Action::ControllerShrinkIsr { replica });
         }
         self.compare(
             "ISR",
@@ -238,9 +239,9 @@ impl Observer for ModelObserver {
                 records,
                 ..
             } => {
-                let (own, leader) = (self.replica(fetch.follower), self.replica(fetch.leader));
-                if own.leader as i32 != fetch.leader
-                    || self.is_fenced() && own.epoch != leader.epoch
+                let (follower, leader) = (self.replica(fetch.follower), self.replica(fetch.leader));
+                if follower.leader as i32 != fetch.leader
+                    || self.is_fenced() && follower.epoch != leader.epoch
                 {
                     self.follow(fetch.follower);
                 }
@@ -299,11 +300,11 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
         profile = profile.with_defects(&[], &[Defect::Kafka7415]);
     }
     let crashed: Vec<i32> = (0..size.crashes).map(|_| 1 + random(2) as i32).collect();
-    let length = PHASE * u64::from(1 + 2 * size.crashes);
-    let mut time = |below| SimTime::ZERO + SimDuration::from_micros(1 + random(below));
+    let length = PHASE_US * u64::from(1 + 2 * size.crashes);
+    let mut time = |limit| SimTime::ZERO + SimDuration::from_micros(1 + random(limit));
     let mut arrivals: Vec<SimTime> = (0..size.records).map(|_| time(length)).collect();
     arrivals.sort_unstable();
-    let mut elections: Vec<SimTime> = (0..size.elections).map(|_| time(PHASE)).collect();
+    let mut elections: Vec<SimTime> = (0..size.elections).map(|_| time(PHASE_US)).collect();
     elections.sort_unstable();
     let fault = |name: String, at, kind| FaultSpec {
         name,
@@ -333,11 +334,15 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
             both_ways: false,
             length,
         };
-        faults.push(fault(format!("late metadata {broker}"), time(PHASE), kind));
+        faults.push(fault(
+            format!("late metadata {broker}"),
+            time(PHASE_US),
+            kind,
+        ));
     }
     for (number, broker) in (0..).zip(crashed) {
-        let restart_after = Some(time(PHASE) - SimTime::ZERO);
-        let at = time(PHASE / 3) + SimDuration::from_micros(PHASE * (1 + 2 * number));
+        let restart_after = Some(time(PHASE_US) - SimTime::ZERO);
+        let at = time(PHASE_US / 3) + SimDuration::from_micros(PHASE_US * (1 + 2 * number));
         faults.push(fault(
             format!("crash {number}"),
             at,
@@ -374,7 +379,7 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
             leader_imbalance_check_interval: None,
             ..ReplicationSettings::of_profile(&profile)
         },
-        duration: SimDuration::from_micros(length + PHASE),
+        duration: SimDuration::from_micros(length + PHASE_US),
         brokers: vec![BrokerSpec::new(1), BrokerSpec::new(2)],
         topics: vec![TopicSpec {
             name: "orders".into(),
@@ -396,12 +401,12 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
 /// Follows random runs of a version, and returns the observer of each.
 fn follow_runs(profile: &str, variant: Variant, size: Size) -> Vec<ModelObserver> {
     let follow = |seed: u64| {
-        let mut drawn = seed;
-        let spec = cluster(profile, size, |below| {
-            drawn = drawn
+        let mut rng_state = seed;
+        let spec = cluster(profile, size, |limit| {
+            rng_state = rng_state
                 .wrapping_mul(6_364_136_223_846_793_005)
                 .wrapping_add(1_442_695_040_888_963_407);
-            (drawn >> 33) % below
+            (rng_state >> 33) % limit
         });
         let mut observer = ModelObserver::new(variant, size);
         let mut cluster = Simulation::new(&spec, seed).expect("a valid cluster");

@@ -1,4 +1,4 @@
-//! The bound of a search.
+//! The limits on the size of the model.
 
 use crate::parameter::{ParameterError, in_range};
 

@@ -320,7 +320,7 @@ fn true_since(views: &[View<'_>], condition: impl Fn(&View<'_>) -> bool) -> usiz
         .map_or(0, |step| step + 1)
 }
 
-/// Explains a violation of `weak-isr`, or else of `strong-isr`.
+/// Explains a violation of `weak-isr` if `weak` is set, otherwise of `strong-isr`.
 fn explain_missing_record(views: &[View<'_>], weak: bool) -> Option<Vec<String>> {
     let last = views.last()?;
     for leader in (0..last.count).filter(|&replica| last.presumes_leadership(replica)) {
@@ -379,7 +379,7 @@ fn explain_divergence(views: &[View<'_>]) -> Option<Vec<String>> {
             .min(last.replica(b).high_watermark);
         let offset =
             committed.find(|&offset| last.record_at(a, offset) != last.record_at(b, offset))?;
-        let side = |replica| {
+        let describe_replica = |replica| {
             let record = last.record_at(replica, offset);
             format!(
                 "Replica {} holds {} at offset {offset}, below its high watermark since step {}.",
@@ -388,7 +388,7 @@ fn explain_divergence(views: &[View<'_>]) -> Option<Vec<String>> {
                 true_since(views, |view| has_committed(view, replica, offset, record))
             )
         };
-        Some(vec![side(a), side(b)])
+        Some(vec![describe_replica(a), describe_replica(b)])
     })
 }
 

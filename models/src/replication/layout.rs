@@ -13,6 +13,7 @@ use super::constants::Constants;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Field {
     pub shift: u32,
+    /// Applied after the shift, so it is also the largest value.
     pub mask: u32,
 }
 
@@ -40,6 +41,7 @@ pub(super) struct ReplicaFields {
     pub high_watermark: Field,
     /// Leader epoch plus 1; 0 is none.
     pub epoch: Field,
+    /// Bit set of replica indexes.
     pub isr: Field,
     /// The high watermark on its disk. This field and the next have no bits without crashes.
     pub checkpoint: Field,
@@ -50,7 +52,7 @@ pub(super) struct ReplicaFields {
 /// A LeaderAndIsr request.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RequestFields {
-    /// Replica plus 1; 0 is none.
+    /// The leader's index plus 1; 0 is none.
     pub leader: Field,
     pub isr: Field,
 }

@@ -52,17 +52,21 @@ pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
             }
         }
         for other in &view.replicas()[replica + 1..] {
-            let both = leader.high_watermark.min(other.high_watermark);
-            mark(2, both > 0, diverge(view, leader, other, both));
+            let common_high_watermark = leader.high_watermark.min(other.high_watermark);
+            mark(
+                2,
+                common_high_watermark > 0,
+                diverge(view, leader, other, common_high_watermark),
+            );
         }
     }
     if view.committed != 0
         && let Some(leader) = view.true_leader()
     {
-        let earlier =
+        let committed_by_earlier_leader =
             view.committed & !view.records_below(leader, view.replica(leader).high_watermark);
         let lost = view.committed & !view.records_below(leader, view.replica(leader).end_offset);
-        mark(3, earlier != 0, lost != 0);
+        mark(3, committed_by_earlier_leader != 0, lost != 0);
     }
     results
 }
@@ -77,6 +81,6 @@ fn committed_on_all(view: &View<'_>, leader: &ReplicaView, isr: u32) -> bool {
 /// Whether two logs hold different records at some offset below `offset`.
 #[inline]
 fn diverge(view: &View<'_>, a: &ReplicaView, b: &ReplicaView, offset: u32) -> bool {
-    let held = offset.min(a.end_offset).min(b.end_offset);
-    view.layout.first_records(a.log ^ b.log, held) != 0
+    let common_end = offset.min(a.end_offset).min(b.end_offset);
+    view.layout.first_records(a.log ^ b.log, common_end) != 0
 }

@@ -83,7 +83,7 @@ impl<W: Word> Replay for Replication<W> {
                 after: self.view(step.after),
             });
             let steps: Vec<Step<'_>> = steps.collect();
-            let save = |postponed| {
+            let write_scenario = |postponed| {
                 let mut writer = Writer {
                     script: Script::default(),
                     asks_leader: self.rules.truncation != FollowerTruncation::ToHighWatermark,
@@ -91,22 +91,25 @@ impl<W: Word> Replay for Replication<W> {
                     obstacle: None,
                     postponed,
                 };
-                steps.iter().for_each(|step| writer.take(step));
+                steps.iter().for_each(|step| writer.add_step(step));
                 writer
                     .script
                     .confirmed(&setup, trace, &log_ends)
                     .map_err(|error| writer.obstacle.unwrap_or(error))
             };
-            save(None).or_else(|error| save(Some(Vec::new())).map_err(|_| error))
+            write_scenario(None)
+                .or_else(|error| write_scenario(Some(Vec::new())).map_err(|_| error))
         })
     }
 }
 
-/// Returns the number of the controller's decision that starts an epoch. The number below it is kept for a detour.
+/// Returns the number of the controller's decision that starts an epoch. The preceding number is
+/// reserved for a detour: an extra election that moves leadership away before it moves back.
 fn decision(epoch: usize) -> usize {
     2 * epoch + 1
 }
 
+/// Translates the steps of a counterexample into a [`Script`].
 struct Writer {
     script: Script,
     /// Whether a follower asks the leader where to truncate (KIP-101 and later).
@@ -120,7 +123,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn take(&mut self, step: &Step<'_>) {
+    fn add_step(&mut self, step: &Step<'_>) {
         let script = &mut self.script;
         script.begin_step(step.number);
         match step.action {
@@ -163,6 +166,7 @@ impl Writer {
         }
     }
 
+    /// Withholds the controller's next decision from every broker.
     fn hold(&mut self, view: &View<'_>, decision: usize) {
         (1..=view.count as u8).for_each(|broker| self.script.hold(broker, decision));
     }
@@ -175,6 +179,7 @@ impl Writer {
         });
     }
 
+    /// Makes the controller remove `broker` (a broker id) from the ISR.
     fn remove(&mut self, broker: u8, Step { before, after, .. }: &Step<'_>) {
         let epoch = before.requests().len();
         let has_detour = self.detours.contains(&epoch);

@@ -45,18 +45,19 @@ impl<W: Word> Replication<W> {
     #[inline(never)]
     fn crash_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
         let crashes = self.layout.crashes;
-        for (replica, (own, fields)) in (0..).zip(view.replicas().iter().zip(&self.layout.replicas))
+        for (replica, (replica_view, fields)) in
+            (0..).zip(view.replicas().iter().zip(&self.layout.replicas))
         {
             let checkpoint = fields.checkpoint.get(word);
-            if checkpoint != own.high_watermark {
+            if checkpoint != replica_view.high_watermark {
                 visit(
                     Action::Checkpoint { replica },
-                    fields.checkpoint.set(word, own.high_watermark),
+                    fields.checkpoint.set(word, replica_view.high_watermark),
                 );
             }
             let next = fields
                 .high_watermark
-                .set(word, checkpoint.min(own.end_offset));
+                .set(word, checkpoint.min(replica_view.end_offset));
             let next = fields.isr.set(fields.epoch.set(next, 0), 0);
             let next = fields.crashed_in.set(next, view.quorum_epoch);
             visit(
@@ -124,13 +125,13 @@ impl<W: Word> Replication<W> {
     /// A replica can receive any request that has a later epoch than its own and names a leader.
     #[inline]
     fn request_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
-        for (replica, own) in view.replicas().iter().enumerate() {
+        for (replica, replica_view) in view.replicas().iter().enumerate() {
             let requests = view.requests().iter().enumerate();
             let fields = &self.layout.replicas[replica];
             // After a crash it only gets later requests, because the controller notices the end of its session.
-            let known = own.epoch.max(fields.crashed_in.get(word));
+            let first_new_epoch = replica_view.epoch.max(fields.crashed_in.get(word));
             let word = fields.crashed_in.set(word, 0);
-            for (epoch, request) in requests.skip(known as usize) {
+            for (epoch, request) in requests.skip(first_new_epoch as usize) {
                 let Some(leader) = (request.leader as usize).checked_sub(1) else {
                     continue;
                 };
@@ -177,7 +178,7 @@ impl<W: Word> Replication<W> {
     #[inline]
     fn truncate(&self, word: W, view: &View<'_>, follower: usize, leader: usize) -> Option<W> {
         let follower_view = view.replica(follower);
-        // As specified, only KIP-101 has a leader that does not know an epoch.
+        // In the specification, only under KIP-101 can the leader respond that an epoch is unknown.
         let rule = self.rules.truncation;
         let current_epoch = if rule == FollowerTruncation::EpochEnd {
             NO_EPOCH
@@ -201,6 +202,7 @@ impl<W: Word> Replication<W> {
             .then(|| self.truncate_to(word, view, follower, offset.min(follower_view.end_offset)))
     }
 
+    /// Whether a follower that is ahead of its leader truncates to the leader's log end offset.
     pub(super) fn truncates_to_leader_end(&self) -> bool {
         self.rules.handles_out_of_range
             && self.rules.truncation == FollowerTruncation::ToHighWatermark

@@ -13,6 +13,7 @@ impl<W: Word> Replication<W> {
             .map(move |order| State(self.rename(state.0, order)))
     }
 
+    /// Permutes the replicas: replica `i` becomes replica `order[i]`.
     fn rename(&self, word: W, order: &[u8]) -> W {
         let layout = &self.layout;
         let mut next = word;

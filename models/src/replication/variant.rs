@@ -6,7 +6,7 @@ use strum::IntoStaticStr;
 /// The condition under which a leader trusts a follower's fetch offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Fencing {
-    /// The follower only has to name it as leader.
+    /// No fencing: it is enough that the follower follows this leader, in any epoch.
     None,
     /// KIP-320 as first drafted: the last record before the offset has the same epoch in both logs.
     LastEpoch,

@@ -11,34 +11,40 @@ use super::variant::Fencing;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicaView {
+    /// The packed records. Read them with [`Layout::record_at`].
     pub log: u32,
     pub end_offset: u32,
     pub high_watermark: u32,
     /// Leader epoch plus 1; 0 is none.
     pub epoch: u32,
-    /// Leader plus 1; 0 is none.
+    /// The leader's index plus 1; 0 is none.
     pub leader: u32,
+    /// Bit set of replica indexes.
     pub isr: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RequestView {
-    /// Leader plus 1; 0 is none.
+    /// The leader's index plus 1; 0 is none.
     pub leader: u8,
     pub isr: u8,
 }
 
 pub(super) struct View<'a> {
     pub layout: &'a Layout,
+    /// The number of replicas.
     pub count: usize,
     replicas: [ReplicaView; Constants::MAX_REPLICAS],
     requests: [RequestView; Constants::MAX_EPOCHS],
+    /// Indexed by record id plus 1.
     record_epochs: [u8; Constants::MAX_RECORDS + 1],
     /// Epoch plus 1; 0 is none. Also the number of requests, and the next epoch.
     pub quorum_epoch: u32,
+    /// The leader's index plus 1; 0 is none.
     pub quorum_leader: u32,
     pub quorum_isr: u32,
     pub next_record: u32,
+    /// Bit set of the ids of all records that a true leader ever committed. 0 without history.
     pub committed: u32,
 }
 
@@ -86,7 +92,7 @@ impl<'a> View<'a> {
         view
     }
 
-    /// Returns the leader of an epoch. Both numbers are one too high, so that 0 can mean none.
+    /// Returns the leader of an epoch. Both are encoded as the value plus 1; 0 is none.
     #[inline]
     fn leader_of(&self, epoch: u32) -> u32 {
         match epoch.checked_sub(1) {

@@ -14,7 +14,7 @@ pub enum ShareVariant {
     /// KIP-1226: the group coordinator reads the summary first, then the end offset.
     #[strum(serialize = "kip-1226")]
     Kip1226,
-    /// The end offset first, then the summary.
+    /// The group coordinator reads the end offset first, then the summary.
     #[strum(serialize = "end-offset-first")]
     EndFirst,
     /// The share coordinator accepts writes of earlier leaders.

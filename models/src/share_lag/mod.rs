@@ -1,7 +1,8 @@
 //! Model of the lag of a share partition (KIP-1226).
 //!
 //! It has one share partition with its leader, the share coordinator, and the group coordinator, which reads the
-//! summary and then the end offset. A member acquires and acknowledges records, or lets their locks expire. Writes to
+//! share coordinator's summary (start offset and delivery complete count) and then the end offset.
+//! A member acquires and acknowledges records, or lets their locks expire. Writes to
 //! the share coordinator can be late or lost, and so can their responses. Leaders fail, the log start moves, and the
 //! group's offset is reset. The rules are those of [`isrlab_sim::protocol::share`].
 

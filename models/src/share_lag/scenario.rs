@@ -18,7 +18,7 @@ const NAME: &str = "share-group";
 const TOPIC: &str = "records";
 
 /// Properties about the lag that the group coordinator *would* report. Their scenarios end with an extra step in
-/// which it does.
+/// which it reports the lag.
 const NEED_REPORT: [&str; 3] = ["exact-when-current", "never-negative", "never-understated"];
 
 impl Replay for ShareLag {

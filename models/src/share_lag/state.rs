@@ -79,7 +79,10 @@ pub(super) fn batch(offset: u8, state: RecordState, deliveries: u8) -> StateBatc
     }
 }
 
-/// The group coordinator's first reading: the summary, or for `end-offset-first` the log end offset.
+/// The first of the two values that the group coordinator reads to compute the lag.
+///
+/// It is the share coordinator's state summary (start offset and delivery complete count), or for
+/// `end-offset-first` the log end offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Reading {
     pub offset: u8,
@@ -102,9 +105,10 @@ pub struct ShareLagState {
     /// The share-partition end offset (SPEO), exclusive.
     pub end_offset: u8,
     pub records: [RecordSlot; RECORDS],
-    /// The oldest first.
+    /// The writes in flight, oldest first.
     pub writes: [Option<InFlightWrite>; ShareConstants::WRITES],
     pub persisted: PersistedState,
+    /// The group coordinator's first reading, until it makes the second.
     pub read: Option<Reading>,
     /// The share coordinator's summary has not changed since `read`.
     pub read_is_current: bool,
@@ -112,6 +116,7 @@ pub struct ShareLagState {
     pub last_quiet_lag: Option<u8>,
     /// Failed writes so far.
     pub failures: u8,
+    /// Moves of the log start offset so far.
     pub log_moves: u8,
     /// The leader's last write failed.
     pub write_failed: bool,
@@ -134,7 +139,7 @@ fn visit_record_state(state: &mut Option<RecordState>, fields: &mut Fields) {
     ];
     let mut index = STATES
         .iter()
-        .position(|&known| Some(known) == *state)
+        .position(|&candidate| Some(candidate) == *state)
         .map(|index| index as u8);
     fields.optional(&mut index, 3);
     *state = index.map(|index| STATES[usize::from(index)]);
@@ -148,6 +153,7 @@ impl ShareLagState {
         })
     }
 
+    /// Visits each field for packing or unpacking. The numeric arguments are widths in bits.
     pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
         fields.number(&mut self.log_start, 2);
         fields.number(&mut self.log_end, 2);

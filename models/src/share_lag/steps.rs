@@ -121,9 +121,9 @@ impl ShareLagState {
                 self.persisted.deliveries[at as usize] = batch.delivery_count as u8;
             }
         }
-        let same = (before.start_offset, before.count)
+        let summary_unchanged = (before.start_offset, before.count)
             == (self.persisted.start_offset, self.persisted.count);
-        self.read_is_current &= same;
+        self.read_is_current &= summary_unchanged;
         self.count_fell |= self.persisted.count < before.count;
     }
 

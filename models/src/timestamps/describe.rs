@@ -8,6 +8,7 @@ use super::model::{TimestampAction, TimestampConstants, Timestamps, properties};
 use super::state::{Entry, TimestampState, WRAPPING};
 use crate::macros::action_kinds_from_variants;
 
+/// `number` is an index from 0. The text counts brokers from 1.
 fn broker(number: u8) -> String {
     format!("broker {}", number + 1)
 }

@@ -13,6 +13,7 @@ pub const WRAPPING: i64 = i64::MIN + 1;
 pub struct Entry {
     /// The producer's timestamp.
     pub sent: i64,
+    /// The timestamp in the log.
     pub stored: i64,
     /// The leader's clock at the append.
     pub clock: i64,
@@ -35,10 +36,11 @@ pub struct TimestampState {
     pub steps_back: u8,
     pub leader: u8,
     pub epoch: u8,
+    /// The number of records in the log.
     pub length: u8,
     /// The log, the same on both brokers. Entries from `length` on have default values.
     pub log: [Entry; RECORDS_MAX],
-    /// Whether the last step rejected a batch, and if so, whether the log changed.
+    /// `Some` if the last step rejected a batch. The value is whether the log changed anyway.
     pub rejected: Option<bool>,
 }
 

@@ -17,6 +17,7 @@ pub struct TimestampVariant {
     pub keeps_good_records: bool,
 }
 
+/// Returns a CreateTime variant. The limits are in ticks before and after the leader's clock.
 const fn create(
     name: &'static str,
     rules: TimestampRules,
@@ -38,6 +39,7 @@ const fn create(
     }
 }
 
+/// Returns a LogAppendTime variant.
 const fn append(name: &'static str, rules: TimestampRules) -> TimestampVariant {
     let variant = create(name, rules, i64::MAX, i64::MAX);
     let policy = TimestampPolicy {

@@ -12,6 +12,7 @@ use isrlab_sim::protocol::{IsrCriterion, ProduceError};
 use super::{PartitionEvent, describe_outage, kafka_errors, leader_at};
 use crate::ms;
 
+/// Explains the events of one run. Each `of_*` method returns sentences, the immediate cause first.
 pub struct Causes<'a> {
     pub spec: &'a ClusterSpec,
     pub run: &'a RunRecording,
@@ -19,7 +20,7 @@ pub struct Causes<'a> {
     pub partitions: &'a [&'a PartitionRecording],
 }
 
-/// Puts a cause in front of its own causes.
+/// Returns the immediate cause, followed by the earlier causes that led to it.
 fn because(immediate: impl Into<String>, earlier: impl IntoIterator<Item = String>) -> Vec<String> {
     [immediate.into()].into_iter().chain(earlier).collect()
 }
@@ -163,14 +164,15 @@ impl Causes<'_> {
         self.faults(broker, |from, _| from == at)
     }
 
-    /// Returns the latest broker event up to `at` that is one of `changes`, and optionally of one broker.
-    fn latest(&self, at: u64, of: Option<i32>, changes: &[&str]) -> Option<BrokerEvent> {
+    /// Returns the latest broker event up to `at` whose kind is in `changes`.
+    /// `broker_id` restricts the search to one broker.
+    fn latest(&self, at: u64, broker_id: Option<i32>, changes: &[&str]) -> Option<BrokerEvent> {
         self.run
             .broker_events
             .iter()
             .copied()
             .rfind(|&(since, broker, change)| {
-                since <= at && of.is_none_or(|id| id == broker) && changes.contains(&change)
+                since <= at && broker_id.is_none_or(|id| id == broker) && changes.contains(&change)
             })
     }
 
@@ -310,7 +312,7 @@ impl Causes<'_> {
         because(sentence, self.of_failure(since, broker))
     }
 
-    /// ISR changes need `change`; the other events need `partition`.
+    /// Explains a partition's event. Pass `change` for an ISR change, and `partition` otherwise.
     pub fn of_partition(
         &self,
         at: u64,

@@ -18,7 +18,7 @@ use serde::Serialize;
 use crate::ms;
 
 const EVENTS_MAX: usize = 1_000;
-/// Partitions named in one summary.
+/// Maximum number of partitions that one summary names.
 const NAMES_MAX: usize = 4;
 /// Shorter outages are omitted, because every leader change causes one.
 const OUTAGE_MIN_NS: u64 = 20_000_000;
@@ -28,7 +28,7 @@ const JOIN_WINDOW_NS: u64 = 1_000_000_000;
 
 #[derive(Serialize)]
 pub struct Event {
-    /// Milliseconds.
+    /// Virtual time in milliseconds.
     at: f64,
     summary: String,
     /// The immediate cause comes first.
@@ -79,6 +79,7 @@ enum PartitionEvent {
 }
 
 /// Returns the first [`EVENTS_MAX`] events in order of time. `recorded` has all partitions.
+/// Its order is that of `layout.partitions`.
 pub fn events(
     spec: &ClusterSpec,
     run: &RunRecording,
@@ -280,7 +281,7 @@ fn partition_events<'a>(
         for &[(_, from), (at, to)] in timeline.leaders.array_windows() {
             add(at, PartitionEvent::LeaderChanged { from, to });
         }
-        // An outage has one phase for each reason.
+        // Adjacent intervals form one outage. A new phase starts when the reason changes.
         for phases in timeline
             .unwritable
             .chunk_by(|&(_, until, _), &(from, _, _)| until == from)

@@ -14,9 +14,9 @@ use crate::results::{CellViolation, Report, violation_facts};
 pub struct Case {
     /// The profile, or the variant of a model.
     pub suite: String,
-    /// A sentence. In a sweep it ends with the cell's settings.
+    /// The tested statement. In a sweep it ends with the cell's settings.
     pub name: String,
-    /// `file:line`; may be empty.
+    /// The location of the expectation as `file:line`; may be empty.
     pub place: String,
     pub outcome: Outcome,
 }
@@ -102,12 +102,12 @@ impl Report {
     pub fn cases(&self) -> Vec<Case> {
         let mut cases = Vec::new();
         for cell in &self.cells {
-            let line = |found: &CellViolation| {
+            let line = |violation: &CellViolation| {
                 format!(
                     "{} is violated with seed {}: {}",
-                    found.first.property,
-                    found.seed,
-                    violation_facts(&found.first)
+                    violation.first.property,
+                    violation.seed,
+                    violation_facts(&violation.first)
                 )
             };
             let all = cell
@@ -116,13 +116,13 @@ impl Report {
                 .map(line)
                 .collect::<Vec<_>>()
                 .join("\n");
-            let fails = |found: &&CellViolation| {
-                found.first.exit_code(self.manifest.strict) != ExitCode::Held
+            let fails = |violation: &&CellViolation| {
+                violation.first.exit_code(self.manifest.strict) != ExitCode::Held
             };
             let outcome = match cell.violations.iter().find(fails) {
-                Some(found) => Outcome::Failed {
-                    message: line(found),
-                    details: format!("{all}\nrepeat  {}", found.command),
+                Some(violation) => Outcome::Failed {
+                    message: line(violation),
+                    details: format!("{all}\nrepeat  {}", violation.command),
                 },
                 None if !all.is_empty() => Outcome::PassedWith(all),
                 None if cell.runs_finished == 0 => {

@@ -40,11 +40,12 @@ pub struct CheckResults {
     detailed: bool,
     /// `claim` for one table per property; anything else for one per bound.
     tables: String,
+    /// One result for each property of each model.
     matrix: Vec<PropertyResult>,
     reports: Vec<ModelReport>,
     /// Actions and premises that some search never reached.
     unexercised: Vec<String>,
-    /// Those that no search reached.
+    /// Actions and premises that no search reached.
     untested: Vec<String>,
 }
 
@@ -64,15 +65,16 @@ pub struct CheckView {
 struct PropertyResult {
     variant: String,
     condition: Option<String>,
-    /// Names one of the reports.
+    /// The `model` of the matching entry in `CheckResults::reports`.
     model: String,
     #[serde(rename = "claim")]
     property: String,
     /// `guarantee` or `probe`.
     kind: String,
     verdict: String,
+    /// Whether this result makes the check fail.
     fails: bool,
-    /// An exact bound.
+    /// The exact bound that the search computed, if the property has one.
     value: Option<String>,
     counterexample_states: Option<u64>,
     /// The comparison with the documented result, in words.
@@ -196,7 +198,7 @@ impl CheckResults {
                     },
                     details: self
                         .counterexample(result)
-                        .map(|found| found.text(Detail::Changes))
+                        .map(|counterexample| counterexample.text(Detail::Changes))
                         .unwrap_or_default(),
                 }
             } else {
@@ -576,7 +578,7 @@ fn counterexample_texts(check: &CheckResults, view: &CheckView) -> Section {
     blocks.push(Block::Preformatted(format!(
         "Show a counterexample: {command}"
     )));
-    // Only the sentences of the ISR check lack their names.
+    // The ISR check prints its sentences without property names, so list the names here.
     let violated = check.sentences.iter().filter(|sentence| {
         check.has_table_per_property()
             && !command.ends_with(&sentence.property)
@@ -596,8 +598,8 @@ fn counterexample_texts(check: &CheckResults, view: &CheckView) -> Section {
     Section::new("command", "", blocks)
 }
 
-/// Tabulates every result, with a row for each variant. There is a table for each bound with the properties across,
-/// or a table for each property with the conditions across.
+/// Tabulates every result, with a row for each variant. There is a table for each bound with a column per
+/// property, or a table for each property with a column per condition.
 fn result_tables(check: &CheckResults) -> Vec<Block> {
     let cells = check.matrix.iter().enumerate().map(|(index, result)| {
         let (table, column) = if check.has_table_per_property() {

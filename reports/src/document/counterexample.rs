@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn a_message_spans_from_its_sender_to_its_receiver() {
-        let found: Counterexample = serde_json::from_value(json!({
+        let counterexample: Counterexample = serde_json::from_value(json!({
             "violated": { "statement": "all is well" },
             "participants": ["a", "<b>", "c"],
             "steps": [
@@ -228,7 +228,7 @@ mod tests {
             "conclusion": [],
         }))
         .unwrap();
-        let text = found.render().into_string();
+        let text = counterexample.render().into_string();
         assert!(text.contains("<th scope=\"col\">&lt;b&gt;</th>"), "{text}");
         assert!(
             text.contains("<td class=\"lane\"></td><td class=\"message left\" colspan=\"2\""),

@@ -89,7 +89,8 @@ pub struct PageTemplate<'a> {
     /// CSS rules in addition to `page.css`.
     pub style: &'a str,
     pub scripts: &'a [&'a str],
-    /// Additional directives for the Content Security Policy. Each starts with `;`.
+    /// Text appended to the Content Security Policy, whose last directive is `script-src`.
+    /// Start a new directive with `;`.
     pub extra_policy: &'a str,
 }
 
@@ -292,8 +293,8 @@ mod tests {
     #[test]
     fn embedded_json_has_no_tags_and_round_trips() {
         let name = "</script><img src=x onerror=alert(1)><!-- \u{2028}";
-        let found = json_script(&name).into_string();
-        let json = found
+        let script = json_script(&name).into_string();
+        let json = script
             .trim_start_matches("<script type=\"application/json\">")
             .trim_end_matches("</script>");
         assert!(!json.contains('<') && !json.contains('\u{2028}'));

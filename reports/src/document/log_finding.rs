@@ -4,7 +4,7 @@ use isrlab_kafka::logs::{Cause, Finding, Logs, Removals, format_time};
 
 use crate::human::{count, duration, listed, plural};
 
-/// The advice for an operator, in whole sentences.
+/// Returns the advice for an operator, in whole sentences.
 pub fn next_step(cause: Cause) -> &'static str {
     match cause {
         Cause::LostRecords => {
@@ -66,7 +66,7 @@ pub fn describe(logs: &Logs, finding: &Finding) -> String {
         .broker
         .map_or("A broker".to_owned(), |broker| format!("Broker {broker}"));
     let occurrences = plural(times.len() as f64, "time", "times");
-    let often = if times.len() == 1 {
+    let repetitions = if times.len() == 1 {
         String::new()
     } else {
         format!(" {occurrences}")
@@ -90,14 +90,14 @@ pub fn describe(logs: &Logs, finding: &Finding) -> String {
         Cause::Refused => {
             return format!("{subject} asked {occurrences} for an ISR change that was refused");
         }
-        Cause::Fenced => format!("The session of broker {broker} timed out{often}"),
+        Cause::Fenced => format!("The session of broker {broker} timed out{repetitions}"),
         Cause::ControllerPaused => {
             format!(
-                "The controller may have been paused: it fenced broker {broker}{often} and unfenced it immediately"
+                "The controller may have been paused: it fenced broker {broker}{repetitions} and unfenced it immediately"
             )
         }
-        Cause::ShutDown => format!("{subject} was shut down{often}"),
-        _ => format!("{subject} was removed{often}"),
+        Cause::ShutDown => format!("{subject} was shut down{repetitions}"),
+        _ => format!("{subject} was removed{repetitions}"),
     };
     let Some(removals) = removals else {
         return format!("{event}; the logs do not say which partitions were affected");
@@ -106,7 +106,7 @@ pub fn describe(logs: &Logs, finding: &Finding) -> String {
         Some(&only) if removals.partitions.len() == 1 => logs.history.partitions[only].to_string(),
         _ => plural(removals.partitions.len() as f64, "partition", "partitions"),
     };
-    let back = describe_rejoins(removals);
+    let rejoins = describe_rejoins(removals);
     let start = logs.settings.lag_time_ms().map_or(String::new(), |lag_ms| {
         let (lag, start) = (duration(lag_ms as f64), format_time(times[0].0 - lag_ms));
         format!(". The lag time is {lag}, so the delay began at {start} or earlier")
@@ -119,11 +119,11 @@ pub fn describe(logs: &Logs, finding: &Finding) -> String {
                 ""
             };
             format!(
-                "{event}, so the controller removed it from the ISR of {partitions} ({back}){restart}"
+                "{event}, so the controller removed it from the ISR of {partitions} ({rejoins}){restart}"
             )
         }
         Cause::ControllerPaused => {
-            format!("{event}. The broker left the ISR of {partitions} ({back})")
+            format!("{event}. The broker left the ISR of {partitions} ({rejoins})")
         }
         Cause::Unknown if removals.are_inferred => {
             format!(
@@ -131,27 +131,27 @@ pub fn describe(logs: &Logs, finding: &Finding) -> String {
             )
         }
         Cause::Unknown => format!(
-            "The controller removed broker {broker}{often} from the ISR of {partitions} ({back}); the logs do not say why"
+            "The controller removed broker {broker}{repetitions} from the ISR of {partitions} ({rejoins}); the logs do not say why"
         ),
-        Cause::ShutDown => format!("{event} and left the ISR of {partitions} ({back})"),
+        Cause::ShutDown => format!("{event} and left the ISR of {partitions} ({rejoins})"),
         Cause::LeaderPaused => format!(
-            "{subject} was paused{often} as the leader of {partitions}: it removed all its followers in one check ({back}){start}"
+            "{subject} was paused{repetitions} as the leader of {partitions}: it removed all its followers in one check ({rejoins}){start}"
         ),
         Cause::NewLeader => format!(
-            "A new leader removed broker {broker} from the ISR of {partitions}{often} before its first fetch ({back})"
+            "A new leader removed broker {broker} from the ISR of {partitions}{repetitions} before its first fetch ({rejoins})"
         ),
         Cause::Follower | Cause::FollowerOrSmallRequests => {
             let ids: Vec<String> = removals.leaders.iter().map(i32::to_string).collect();
             let noun = if ids.len() == 1 { "broker" } else { "brokers" };
             let ids = listed(ids);
             format!(
-                "{event} from the ISR of {partitions} by {noun} {ids}: it or its network was slow or paused ({back}){start}"
+                "{event} from the ISR of {partitions} by {noun} {ids}: it or its network was slow or paused ({rejoins}){start}"
             )
         }
         Cause::TooSlow => {
-            format!("{event} from the ISR of {partitions} although it followed ({back}){start}")
+            format!("{event} from the ISR of {partitions} although it followed ({rejoins}){start}")
         }
-        _ => format!("{event} from the ISR of {partitions} although it followed ({back})"),
+        _ => format!("{event} from the ISR of {partitions} although it followed ({rejoins})"),
     }
 }
 

@@ -20,9 +20,9 @@ const PANELS_MAX: usize = 6;
 /// Quoted log lines are cut after this many characters. JSON has the full text.
 const LINE_CHARS_MAX: usize = 180;
 
-/// The failures in the logs, simulated with one change or with none.
+/// A simulation of the failures in the logs, with at most one changed setting (`--what-if`).
 pub struct Trial {
-    /// Such as `replica.lag.time.max.ms=60s`; empty for none.
+    /// The changed setting, such as `replica.lag.time.max.ms=60s`. Empty for the baseline.
     pub change: String,
     /// See [`Logs::assumptions`].
     pub assumptions: Vec<&'static str>,
@@ -153,7 +153,7 @@ fn logged_under_min_isr(logs: &Logs, partition: usize) -> Option<i64> {
 fn verdict(logs: &Logs, rows: &[Row]) -> Verdict {
     let all = counted(rows.len(), "partition");
     let flapped = rows.iter().filter(|row| row.returns > 0).count();
-    let out = rows.iter().filter(|row| row.removals > row.returns).count();
+    let stayed_out = rows.iter().filter(|row| row.removals > row.returns).count();
     let is_all_harmless = !logs.findings.is_empty()
         && logs
             .findings
@@ -167,7 +167,7 @@ fn verdict(logs: &Logs, rows: &[Row]) -> Verdict {
         )
     } else if has(Cause::LostRecords) {
         (Status::Failed, "Committed records may be lost".to_owned())
-    } else if flapped + out > 0 && is_all_harmless {
+    } else if flapped + stayed_out > 0 && is_all_harmless {
         (
             Status::Ok,
             "Replicas left ISRs only because their brokers were shut down".to_owned(),
@@ -180,12 +180,12 @@ fn verdict(logs: &Logs, rows: &[Row]) -> Verdict {
                 count(flapped)
             ),
         )
-    } else if out > 0 {
+    } else if stayed_out > 0 {
         (
             Status::Warning,
             format!(
                 "Replicas left the ISR of {} of {all} and stayed out",
-                count(out)
+                count(stayed_out)
             ),
         )
     } else if has(Cause::Fenced) || has(Cause::ControllerPaused) {
@@ -265,13 +265,13 @@ fn effects(trials: &[Trial]) -> Vec<String> {
             let is_same = (new - old).abs() <= 0.02 * old.max(new);
             (!is_same).then(|| format!("{title} {} instead of {}", show(new), show(old)))
         };
-        let found = COMPARED.iter().filter_map(differs).join("; ");
-        let found = if found.is_empty() {
+        let differences = COMPARED.iter().filter_map(differs).join("; ");
+        let differences = if differences.is_empty() {
             "no difference"
         } else {
-            &found
+            &differences
         };
-        format!("{}: {found}.", trial.change)
+        format!("{}: {differences}.", trial.change)
     };
     changes.iter().map(effect).collect()
 }

@@ -144,7 +144,8 @@ pub fn reproduce(manifest: &Manifest) -> Section {
     Section::new("reproduce", "Reproduce", save.into_iter().chain(blocks)).html_only()
 }
 
-/// Names the columns that were removed from a table. Empty if there are none.
+/// Returns a sentence that names the all-zero columns removed from a table.
+/// The sentence is empty if `titles` is.
 pub fn always_zero(titles: &[String]) -> String {
     if titles.is_empty() {
         String::new()

@@ -6,7 +6,8 @@ use super::{Block, Item, Section, Status, Verdict};
 use crate::group::grouped;
 use crate::human;
 
-/// Adds their number to a verdict. With `--strict` they make a result inconclusive.
+/// Adds the number of skipped expectations to a verdict.
+/// With `--strict`, any skipped expectation makes the verdict inconclusive, unless it has failed.
 pub fn add_to(mut verdict: Verdict, manifest: &Manifest) -> Verdict {
     if !manifest.skipped.is_empty() {
         let count = human::plural(
@@ -22,7 +23,7 @@ pub fn add_to(mut verdict: Verdict, manifest: &Manifest) -> Verdict {
     verdict
 }
 
-/// Lists them, grouped by reason.
+/// Lists the skipped expectations, grouped by reason.
 pub fn section(manifest: &Manifest) -> Section {
     let groups = grouped(
         manifest

@@ -9,7 +9,7 @@ use super::{Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict,
 use crate::group::grouped;
 use crate::human::{count, counted, listed};
 
-/// The maximum number of partitions that are shown as the reason for one answer. JSON has all.
+/// The maximum number of partitions listed as the reason for one restart check. JSON lists all.
 const REASONS_MAX: usize = 3;
 
 /// The check of whether some brokers can be restarted at the same time.
@@ -22,15 +22,15 @@ struct RestartCheck<'a> {
 
 /// Builds the document and the exit code. `together` are the brokers that the user wants to restart at the same time.
 pub fn snapshot(snapshot: &Snapshot, together: &[i32]) -> (Document, ExitCode) {
-    let ask = |name, brokers: Vec<i32>| RestartCheck {
+    let check_restart = |name, brokers: Vec<i32>| RestartCheck {
         name,
         restart: snapshot.restart(&brokers),
         brokers,
     };
-    let single: Vec<_> = snapshot
+    let per_broker: Vec<_> = snapshot
         .brokers
         .keys()
-        .map(|&id| ask(names(&[id]), vec![id]))
+        .map(|&id| check_restart(names(&[id]), vec![id]))
         .collect();
     let racks = grouped(
         snapshot
@@ -40,31 +40,32 @@ pub fn snapshot(snapshot: &Snapshot, together: &[i32]) -> (Document, ExitCode) {
     );
     let racks: Vec<_> = racks
         .into_iter()
-        .map(|(rack, ids)| ask(rack, ids))
+        .map(|(rack, ids)| check_restart(rack, ids))
         .collect();
-    let asked = (!together.is_empty()).then(|| ask(names(together), together.to_vec()));
-    let (status, headline, code) = match &asked {
+    let requested =
+        (!together.is_empty()).then(|| check_restart(names(together), together.to_vec()));
+    let (status, headline, code) = match &requested {
         _ if snapshot.partitions.is_empty() => (
             Status::Inconclusive,
             "The cluster has no topic, or this user may not describe any".to_owned(),
             ExitCode::NothingRan,
         ),
-        Some(asked) => asked.verdict(),
-        None => verdict(snapshot, &single),
+        Some(requested) => requested.verdict(),
+        None => verdict(snapshot, &per_broker),
     };
     let warnings = snapshot
         .warnings
         .iter()
         .map(|warning| Block::Text(warning.clone()));
     let sections = [
-        Section::new("brokers", "Brokers", [brokers(snapshot, &single)]),
+        Section::new("brokers", "Brokers", [brokers(snapshot, &per_broker)]),
         Section::new("racks", "Racks", rack_table(&racks)),
         Section::new(
             "reasons",
             "Reasons",
             [reasons(
                 snapshot,
-                asked.as_ref().map_or(&single, std::slice::from_ref),
+                requested.as_ref().map_or(&per_broker, std::slice::from_ref),
             )],
         ),
         Section::new("warnings", "Warnings", warnings),
@@ -88,7 +89,7 @@ pub fn snapshot(snapshot: &Snapshot, together: &[i32]) -> (Document, ExitCode) {
             findings: health(snapshot),
         },
         sections: non_empty(sections),
-        data: data(snapshot, &single, &racks, asked.as_ref()),
+        data: data(snapshot, &per_broker, &racks, requested.as_ref()),
     };
     (document, code)
 }
@@ -148,16 +149,19 @@ fn partitions(number: usize) -> String {
     counted(number, "partition")
 }
 
-fn verdict(snapshot: &Snapshot, single: &[RestartCheck<'_>]) -> (Status, String, ExitCode) {
-    let with = |answer| -> Vec<i32> {
-        let ids = single
+fn verdict(snapshot: &Snapshot, per_broker: &[RestartCheck<'_>]) -> (Status, String, ExitCode) {
+    let running_with_answer = |answer| -> Vec<i32> {
+        let ids = per_broker
             .iter()
             .filter(|check| check.restart.answer == answer)
             .map(|check| check.brokers[0]);
         ids.filter(|&id| snapshot.state(id) != State::Down)
             .collect()
     };
-    let (safe, unknown) = (with(Answer::Yes), with(Answer::Unknown));
+    let (safe, unknown) = (
+        running_with_answer(Answer::Yes),
+        running_with_answer(Answer::Unknown),
+    );
     if !unknown.is_empty() {
         return (
             Status::Inconclusive,
@@ -173,7 +177,7 @@ fn verdict(snapshot: &Snapshot, single: &[RestartCheck<'_>]) -> (Status, String,
             Status::Warning,
             "No running broker can be restarted now".to_owned(),
         ),
-        all if all == single.len() => {
+        all if all == per_broker.len() => {
             (Status::Ok, "Any one broker can be restarted now".to_owned())
         }
         1 => (
@@ -194,8 +198,8 @@ fn verdict(snapshot: &Snapshot, single: &[RestartCheck<'_>]) -> (Status, String,
 
 fn health(snapshot: &Snapshot) -> Vec<String> {
     let finding = |name: &str, applies: fn(&&Partition) -> bool| {
-        let found = snapshot.partitions.iter().filter(applies).count();
-        (found > 0).then(|| format!("{name}: {}", partitions(found)))
+        let matching = snapshot.partitions.iter().filter(applies).count();
+        (matching > 0).then(|| format!("{name}: {}", partitions(matching)))
     };
     let findings = [
         finding("Under-replicated", |partition| {
@@ -209,11 +213,11 @@ fn health(snapshot: &Snapshot) -> Vec<String> {
     findings.into_iter().flatten().collect()
 }
 
-fn brokers(snapshot: &Snapshot, single: &[RestartCheck<'_>]) -> Block {
+fn brokers(snapshot: &Snapshot, per_broker: &[RestartCheck<'_>]) -> Block {
     let partitions = |filter: &dyn Fn(&&Partition) -> bool| {
         Cell::count(snapshot.partitions.iter().filter(filter).count())
     };
-    TableBuilder::new("Brokers", snapshot.brokers.iter().zip(single))
+    TableBuilder::new("Brokers", snapshot.brokers.iter().zip(per_broker))
         .text("broker", |((id, _), _)| id.to_string())
         .text("rack", |((_, broker), _)| {
             broker.rack.clone().unwrap_or("–".into())
@@ -296,11 +300,11 @@ fn reason(snapshot: &Snapshot, check: &RestartCheck<'_>, partition: &Partition) 
 
 fn data(
     snapshot: &Snapshot,
-    single: &[RestartCheck<'_>],
+    per_broker: &[RestartCheck<'_>],
     racks: &[RestartCheck<'_>],
-    asked: Option<&RestartCheck<'_>>,
+    requested: Option<&RestartCheck<'_>>,
 ) -> Value {
-    let brokers = snapshot.brokers.iter().zip(single).map(|((id, broker), check)| {
+    let brokers = snapshot.brokers.iter().zip(per_broker).map(|((id, broker), check)| {
         json!({
             "id": id, "address": broker.address, "rack": broker.rack, "state": broker.state.name(),
             "restart": check.data(),
@@ -313,7 +317,7 @@ fn data(
         "profile": snapshot.profile.map(|profile| profile.name),
         "brokers": brokers.collect_vec(),
         "racks": racks.collect_vec(),
-        "restart": asked.map(RestartCheck::data),
+        "restart": requested.map(RestartCheck::data),
         "partitions": snapshot.partitions,
         "settings": snapshot.settings,
         "warnings": snapshot.warnings,

@@ -38,8 +38,9 @@ const SECONDARY_PREFIXES: [&str; 5] = [
     "log_append_time",
 ];
 
-/// Effects on clients, the worst first: the metric, the mean above which a cell counts, and a clause.
-/// Every election and every request takes a moment, so times have a threshold, in milliseconds.
+/// Effects on clients, the worst first: the metric, a threshold, and a clause for the text.
+/// A cell is affected if its mean is above the threshold. Times have a threshold above 0, in
+/// milliseconds, because even normal elections and requests take some time.
 const CLIENT_IMPACTS: [(&str, f64, &str); 4] = [
     ("records_lost", 0.0, "acknowledged records were lost"),
     ("records_failed", 0.0, "produce requests failed"),
@@ -310,7 +311,8 @@ fn isr_findings(report: &SweepReport) -> Vec<String> {
     })
 }
 
-/// Describes the values that the cells at `indexes` are limited to: `, only with KEY ≥ 5`. Empty if there is no limit.
+/// Describes the key values that all cells at `indexes` have in common: `, only with KEY ≥ 5`.
+/// Returns an empty string if no key has such a short condition.
 fn only_with(report: &SweepReport, indexes: &[usize]) -> String {
     let points = indexes
         .iter()
@@ -359,8 +361,8 @@ fn only_with(report: &SweepReport, indexes: &[usize]) -> String {
 /// cells. A loss always comes first.
 fn shown_metrics(report: &SweepReport) -> Vec<&MetricColumns> {
     let plots = &report.manifest.plots;
-    let is_asked = *plots != default_plots();
-    let mut shown: Vec<&MetricColumns> = if is_asked {
+    let has_custom_plots = *plots != default_plots();
+    let mut shown: Vec<&MetricColumns> = if has_custom_plots {
         plots
             .iter()
             .filter_map(|name| report.metric(name))
@@ -405,7 +407,7 @@ fn shown_metrics(report: &SweepReport) -> Vec<&MetricColumns> {
         shown.retain(|metric| metric.name != lost.name);
         shown.insert(0, lost);
     }
-    if !is_asked {
+    if !has_custom_plots {
         shown.truncate(METRICS_MAX);
     }
     shown
@@ -549,10 +551,10 @@ fn heat_map(report: &SweepReport) -> Option<Block> {
             .map(|value| set(&format!("{}={value}", key.key)))
             .collect()
     });
-    let is_asked = |metric: &&MetricColumns| {
+    let is_shown = |metric: &&MetricColumns| {
         metric.constant().is_none() || manifest.plots.contains(&metric.name)
     };
-    let metrics = report.metrics.iter().filter(is_asked).map(|metric| {
+    let metrics = report.metrics.iter().filter(is_shown).map(|metric| {
         let mut data = json!(metric);
         data["meaning"] = metric.meaning().into();
         data
@@ -744,32 +746,32 @@ fn data(report: &SweepReport) -> Value {
             .into_iter()
             .filter_map(|name| report.metric(name)),
     );
-    let hits = |name: &str, at: usize| {
+    let hits = |name: &str, index: usize| {
         report
             .metric(name)
-            .map(|metric| (metric.mean[at] * f64::from(metric.runs[at])).round() as u64)
+            .map(|metric| (metric.mean[index] * f64::from(metric.runs[index])).round() as u64)
     };
-    let cells = report.cells.iter().enumerate().map(|(at, &cell)| {
+    let cells = report.cells.iter().enumerate().map(|(index, &cell)| {
         let mut data = json!({
             "cell": cell, "criterion": report.profile_name(cell),
             "settings": Value::from_iter(report.settings(cell)),
-            "runs": report.metric("flapped").map(|metric| metric.runs[at]),
-            "flapped": hits("flapped", at), "shrunk": hits("shrunk", at),
+            "runs": report.metric("flapped").map(|metric| metric.runs[index]),
+            "flapped": hits("flapped", index), "shrunk": hits("shrunk", index),
         });
         means
             .iter()
-            .for_each(|metric| data[format!("{}_mean", metric.name)] = json!(metric.mean[at]));
+            .for_each(|metric| data[format!("{}_mean", metric.name)] = json!(metric.mean[index]));
         data
     });
-    let expectations = report.expectations.iter().map(|known| {
-        let first = known.failures.first().map(|one| {
-            json!({ "cell": one.cell, "got": one.got, "wanted": one.wanted, "command": one.command })
+    let expectations = report.expectations.iter().map(|result| {
+        let first = result.failures.first().map(|failure| {
+            json!({ "cell": failure.cell, "got": failure.got, "wanted": failure.wanted, "command": failure.command })
         });
         json!({
-            "expectation": known.expectation, "place": known.place, "verdict": known.kind(),
-            "cells": known.held + known.premise_never_met + known.violated + known.inconclusive, "held": known.held,
-            "premise_never_met": known.premise_never_met, "violated": known.violated,
-            "inconclusive": known.inconclusive, "first": first,
+            "expectation": result.expectation, "place": result.place, "verdict": result.kind(),
+            "cells": result.held + result.premise_never_met + result.violated + result.inconclusive, "held": result.held,
+            "premise_never_met": result.premise_never_met, "violated": result.violated,
+            "inconclusive": result.inconclusive, "first": first,
         })
     });
     json!({

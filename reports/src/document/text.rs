@@ -177,13 +177,13 @@ fn side_by_side(columns: &[&WrappedColumn]) -> String {
                      is_number,
                  }| {
                     // Headers are aligned at the bottom.
-                    let above = if row == 0 {
+                    let blank_lines_above = if row == 0 {
                         height - rows[row].len()
                     } else {
                         0
                     };
                     let text = line
-                        .checked_sub(above)
+                        .checked_sub(blank_lines_above)
                         .and_then(|line| rows[row].get(line))
                         .map_or("", String::as_str);
                     if *is_number {

@@ -9,9 +9,9 @@ use super::{
 use crate::recording::{LagRule, LagSeries};
 
 /// The true lag is wide, so that it remains visible where the reported lag equals it.
-const TRUE: Style = Style::new("c4", Shape::Wide);
-const UNKNOWN: Style = Style::new("c0", Shape::Hatch);
-/// A lag gets its own scale if its range is this many times smaller than the overall range.
+const TRUE_LAG: Style = Style::new("c4", Shape::Wide);
+const NOT_REPORTED: Style = Style::new("c0", Shape::Hatch);
+/// A rule's subplot gets a separate scale if the figure's range is over this many times its range.
 const OWN_SCALE_RATIO: f64 = 8.0;
 
 pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
@@ -19,7 +19,7 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     all().next()?;
     let points = all().flat_map(|lag| &lag.points);
     let (low, high) =
-        extremes(points.flat_map(|point| point.reported.iter().flatten().chain([&point.truth])));
+        extremes(points.flat_map(|point| point.reported.iter().flatten().chain([&point.true_lag])));
     let mut panels = Vec::new();
     for group in &replay.groups {
         for (index, lag) in group.run.lags.iter().enumerate() {
@@ -35,13 +35,13 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     }
     let mut legend = vec![
         palette::series(0).labelled("reported lag"),
-        TRUE.labelled("true lag"),
+        TRUE_LAG.labelled("true lag"),
     ];
     if all()
         .flat_map(|lag| &lag.rules)
         .any(|rule| rule.unknown > 0)
     {
-        legend.push(UNKNOWN.labelled("no lag reported"));
+        legend.push(NOT_REPORTED.labelled("no lag reported"));
     }
     legend.extend(fault_legend(&panels));
     let texts = Texts {
@@ -63,10 +63,10 @@ fn extremes<'a>(lags: impl Iterator<Item = &'a i64>) -> (f64, f64) {
 fn subplot(lag: &LagSeries, rule_index: usize, low: f64, high: f64) -> Subplot {
     let rule = &lag.rules[rule_index];
     let times = lag.points.iter().map(|point| point.at_ns).collect_vec();
-    let truth = lag
+    let true_lags = lag
         .points
         .iter()
-        .map(|point| Some(point.truth))
+        .map(|point| Some(point.true_lag))
         .collect_vec();
     let reported = lag
         .points
@@ -82,7 +82,7 @@ fn subplot(lag: &LagSeries, rule_index: usize, low: f64, high: f64) -> Subplot {
         }
     };
     let mut marks = vec![
-        TRUE.mark("true", line(&truth)),
+        TRUE_LAG.mark("true", line(&true_lags)),
         palette::series(0).mark("reported", line(&reported)),
     ];
     let is_unknown = times
@@ -91,11 +91,11 @@ fn subplot(lag: &LagSeries, rule_index: usize, low: f64, high: f64) -> Subplot {
         .zip(reported.iter().map(Option::is_none));
     let spans = spans_where(is_unknown, times.last().copied().unwrap_or(0));
     if !spans.is_empty() {
-        marks.push(UNKNOWN.mark("no lag reported", Data::Spans { lane: None, spans }));
+        marks.push(NOT_REPORTED.mark("no lag reported", Data::Spans { lane: None, spans }));
     }
-    let (own_low, own_high) = extremes(truth.iter().chain(&reported).flatten());
-    let (low, high) = if (own_high - own_low) * OWN_SCALE_RATIO < high - low {
-        (own_low, own_high)
+    let (rule_low, rule_high) = extremes(true_lags.iter().chain(&reported).flatten());
+    let (low, high) = if (rule_high - rule_low) * OWN_SCALE_RATIO < high - low {
+        (rule_low, rule_high)
     } else {
         (low, high)
     };
@@ -118,7 +118,10 @@ fn accuracy(lag: &LagSeries, rule: &LagRule) -> String {
     let wrong = match (lag.total - rule.unknown, rule.wrong) {
         (0, _) => return "never reported".into(),
         (_, 0) => "always right".into(),
-        (known, wrong) => format!("wrong in {} % of the samples", percent(wrong, known)),
+        (reported_count, wrong) => format!(
+            "wrong in {} % of the samples",
+            percent(wrong, reported_count)
+        ),
     };
     match rule.unknown {
         0 => wrong,

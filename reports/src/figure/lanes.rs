@@ -13,7 +13,8 @@ const REJOINED: Style = Style::new("good", Shape::Up);
 
 pub struct Lane {
     pub broker: i32,
-    /// ISR membership from each time on, in nanoseconds. `None` while the broker has no replica.
+    /// Each change of ISR membership: the time in nanoseconds, and whether the replica is in the
+    /// ISR from then on. `None` while the broker has no replica.
     pub isr: Vec<(u64, Option<bool>)>,
 }
 
@@ -27,8 +28,10 @@ pub fn lane_legend() -> Vec<LegendEntry> {
     ]
 }
 
-/// `leaders` has the leader from each time on, in nanoseconds. `unwritable` has time ranges in milliseconds, which get
-/// a lane of their own.
+/// Builds the subplot.
+///
+/// `leaders` has the time in nanoseconds at which each leader took over. `unwritable` has time
+/// ranges in milliseconds, which are drawn in an extra lane.
 pub fn lanes(
     replicas: impl Iterator<Item = Lane>,
     leaders: &[(u64, Option<i32>)],

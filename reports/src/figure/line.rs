@@ -48,6 +48,7 @@ pub fn vertices(
     parts
 }
 
+/// The vertices within [`COLUMN_WIDTH`] of `x`, reduced to their first, extreme and last y values.
 #[derive(Clone, Copy)]
 struct Column {
     x: f64,
@@ -76,6 +77,7 @@ pub fn draw(vertices: &[(f64, f64)], paths: &mut Paths) {
             }),
         }
     }
+    // A line with few vertices per column is drawn as it is.
     if vertices.len() < 2 * columns.len() + 200 {
         stroke(vertices.iter().copied(), &mut paths.strokes);
         return;
@@ -90,10 +92,10 @@ pub fn draw(vertices: &[(f64, f64)], paths: &mut Paths) {
             .find(|&at| is_dense(at) != dense)
             .unwrap_or(columns.len());
         if dense {
-            let envelope = |at: usize, pick: fn(f64, f64) -> f64, of: fn(&Column) -> f64| {
+            let envelope = |at: usize, pick: fn(f64, f64) -> f64, value_of: fn(&Column) -> f64| {
                 around(&columns[from..to], at - from, ENVELOPE_RADIUS)
                     .iter()
-                    .map(of)
+                    .map(value_of)
                     .reduce(pick)
                     .unwrap_or(0.0)
             };
@@ -127,31 +129,31 @@ fn around<T>(columns: &[T], at: usize, radius: usize) -> &[T] {
 
 /// Counts how often the line changes between rising and falling in each column.
 fn turns(columns: &[Column]) -> Vec<u32> {
-    let (mut at, mut rising) = (columns[0].first, None);
-    let of = |column: &Column| {
+    let (mut last_y, mut rising) = (columns[0].first, None);
+    let count_turns = |column: &Column| {
         let mut turns = 0;
-        let ends = if at <= column.low {
+        let ends = if last_y <= column.low {
             [column.low, column.high]
         } else {
             [column.high, column.low]
         };
         for value in [column.first, ends[0], ends[1], column.last] {
-            if value != at {
-                turns += u32::from(rising == Some(value < at));
-                rising = Some(value > at);
-                at = value;
+            if value != last_y {
+                turns += u32::from(rising == Some(value < last_y));
+                rising = Some(value > last_y);
+                last_y = value;
             }
         }
         turns
     };
-    columns.iter().map(of).collect()
+    columns.iter().map(count_turns).collect()
 }
 
 /// Appends a path through `vertices`. It omits those that do not change the picture.
 fn stroke(vertices: impl Iterator<Item = (f64, f64)>, path: &mut String) {
     let (mut x_last, mut y_last) = (String::new(), String::new());
     // The position of the path's trailing `H` command, if any, and whether it goes to the right.
-    let mut level: Option<(usize, bool)> = None;
+    let mut last_horizontal: Option<(usize, bool)> = None;
     let mut x_before = 0.0;
     for (x_exact, y) in vertices {
         let (x, y) = (number(x_exact), number(y));
@@ -159,7 +161,7 @@ fn stroke(vertices: impl Iterator<Item = (f64, f64)>, path: &mut String) {
         if x == x_last && y == y_last {
             continue;
         }
-        let begin = match level {
+        let begin = match last_horizontal {
             Some((begin, was_to_right)) if y == y_last && was_to_right == to_right => {
                 path.truncate(begin);
                 begin
@@ -172,7 +174,7 @@ fn stroke(vertices: impl Iterator<Item = (f64, f64)>, path: &mut String) {
             () if x == x_last => path.extend(["V", &y]),
             () => path.extend(["L", &x, " ", &y]),
         }
-        level = (y == y_last).then_some((begin, to_right));
+        last_horizontal = (y == y_last).then_some((begin, to_right));
         (x_last, y_last, x_before) = (x, y, x_exact);
     }
 }

@@ -132,7 +132,7 @@ pub struct Panel {
     pub summary: String,
     /// The values of the page's drop-down lists that select this panel, such as `("seed", "1")`.
     pub choices: Vec<(&'static str, String)>,
-    /// Whether the SVG file has this panel. The HTML page has all.
+    /// Whether the SVG file shows this panel. The HTML page shows all panels.
     #[serde(skip)]
     pub in_svg: bool,
     pub bands: Vec<Band>,
@@ -260,6 +260,7 @@ pub struct Steps {
     columns: Vec<StepColumn>,
 }
 
+/// A column of the table of steps on the HTML page.
 #[derive(Serialize)]
 struct StepColumn {
     title: &'static str,

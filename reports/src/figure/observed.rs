@@ -6,7 +6,7 @@ use itertools::Itertools;
 use super::lanes::{Lane, lane_legend, lanes};
 use super::{Figure, Panel, Scale};
 
-/// Builds a figure with a panel for each of `partitions`, which are indexes into the history.
+/// Builds a figure with a panel for each of `partitions`, which index `logs.history.partitions`.
 pub fn observed(logs: &Logs, partitions: &[usize]) -> Figure {
     let (history, (start, end)) = (&logs.history, logs.span());
     let since_start_ns = |ms: i64| (ms - start).max(0) as u64 * 1_000_000;

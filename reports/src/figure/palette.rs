@@ -71,7 +71,7 @@ pub fn broker(id: i32) -> Style {
 pub fn light(name: &str) -> &'static str {
     COLOURS
         .iter()
-        .find(|(known, ..)| *known == name)
+        .find(|(other, ..)| *other == name)
         .map_or("#000000", |(_, light, _)| light)
 }
 
@@ -85,6 +85,7 @@ pub fn css_variables(is_dark: bool) -> String {
         .collect()
 }
 
+/// Parses `#rrggbb` into red, green and blue, each from 0 to 255.
 fn channels(colour: &str) -> [f64; 3] {
     [1, 3, 5].map(|at| {
         f64::from(u8::from_str_radix(colour.get(at..at + 2).unwrap_or("00"), 16).unwrap_or(0))

@@ -6,6 +6,7 @@ use crate::human;
 #[derive(Default)]
 pub struct Svg {
     elements: Vec<String>,
+    /// The number of clip paths so far, which gives each a unique id.
     clips: usize,
 }
 
@@ -97,7 +98,7 @@ impl Svg {
         }
     }
 
-    /// `y` is the baseline.
+    /// Adds a line of text whose baseline is at `y`.
     pub fn text(&mut self, x: f64, y: f64, text: &str, style: TextStyle) {
         let weight = if style.bold {
             r#" font-weight="700""#

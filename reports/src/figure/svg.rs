@@ -222,20 +222,23 @@ fn draw_panel(svg: &mut Svg, frame: Frame<'_>, top: f64, panel: &Panel) -> f64 {
         .iter()
         .filter(|subplot| is_in_svg(subplot))
         .collect_vec();
-    let titles = subplots
+    let titles_height = subplots
         .iter()
         .filter(|subplot| !subplot.title.is_empty())
         .count() as f64
         * SUBPLOT_TITLE_HEIGHT;
-    let names = if panel.bands.is_empty() {
+    let band_labels_height = if panel.bands.is_empty() {
         0.0
     } else {
         BAND_LABEL_HEIGHT
     };
     let gaps = 3.0 * subplots.len().saturating_sub(1) as f64;
-    let height = names + titles + gaps + subplots.iter().map(|subplot| subplot.height).sum::<f64>();
+    let height = band_labels_height
+        + titles_height
+        + gaps
+        + subplots.iter().map(|subplot| subplot.height).sum::<f64>();
     draw_bands(svg, frame, y, height, &panel.bands);
-    y += names;
+    y += band_labels_height;
     for subplot in subplots {
         if !subplot.title.is_empty() {
             y += SUBPLOT_TITLE_HEIGHT;
@@ -283,11 +286,11 @@ fn draw_bands(svg: &mut Svg, frame: Frame<'_>, top: f64, height: f64, bands: &[B
         .map(|band| (first(band), &band.name))
         .sorted_by(|a, b| by_start(&a.0, &b.0))
         .collect_vec();
-    let mut free_from = frame.left;
+    let mut next_label_x_min = frame.left;
     for (index, (x, name)) in named.iter().enumerate() {
         let width = text_width(name, TINY, false);
-        let x = x.max(free_from).min(frame.right() - width);
-        if x < free_from {
+        let x = x.max(next_label_x_min).min(frame.right() - width);
+        if x < next_label_x_min {
             let more = format!("+{} more", named.len() - index);
             svg.text(
                 frame.right() + 4.0,
@@ -298,7 +301,7 @@ fn draw_bands(svg: &mut Svg, frame: Frame<'_>, top: f64, height: f64, bands: &[B
             break;
         }
         svg.text(x + 1.0, top + 5.6, name, font(TINY, "soft", Anchor::Start));
-        free_from = x + width + 6.0;
+        next_label_x_min = x + width + 6.0;
     }
 }
 
@@ -306,12 +309,12 @@ fn draw_subplot(svg: &mut Svg, frame: Frame<'_>, top: f64, subplot: &Subplot) {
     let y = |value: f64| top + subplot.height * (1.0 - subplot.y.position(value));
     let is_lanes = !subplot.y.ticks.is_empty() && subplot.y.low > subplot.y.high;
     let ticks = subplot.y.ticks((subplot.height / 13.0) as usize);
-    let every = if is_lanes {
+    let label_step = if is_lanes {
         (7.0 * ticks.len() as f64 / subplot.height).ceil().max(1.0) as usize
     } else {
         1
     };
-    for (index, (value, label)) in ticks.iter().enumerate().step_by(every) {
+    for (index, (value, label)) in ticks.iter().enumerate().step_by(label_step) {
         if !is_lanes {
             svg.line(
                 (frame.left, y(*value)),
@@ -529,7 +532,7 @@ fn draw_span(svg: &mut Svg, style: Style, (x, y): (f64, f64), (width, height): (
 
 /// Draws a triangle at the edge of the lane wherever a replica left or joined the ISR.
 fn draw_triangles(svg: &mut Svg, style: Style, points: &[(f64, f64)], lane_height: f64) {
-    let (half, height) = if points.len() > LARGE_TRIANGLES_MAX {
+    let (half_width, height) = if points.len() > LARGE_TRIANGLES_MAX {
         (1.1, 2.6)
     } else {
         (1.8, 3.4)
@@ -554,15 +557,15 @@ fn draw_triangles(svg: &mut Svg, style: Style, points: &[(f64, f64)], lane_heigh
     } else {
         let all: String = points
             .iter()
-            .map(|(x, y)| triangle(*x, base(*y), half, sign * height))
+            .map(|(x, y)| triangle(*x, base(*y), half_width, sign * height))
             .collect();
         svg.fill(&all, colour, 1.0);
     }
 }
 
 /// Returns the path of a triangle whose base is at `y` and whose tip is `height` below it.
-fn triangle(x: f64, y: f64, half: f64, height: f64) -> String {
-    let [left, right, tip] = [x - half, x + half, y + height].map(number);
+fn triangle(x: f64, y: f64, half_width: f64, height: f64) -> String {
+    let [left, right, tip] = [x - half_width, x + half_width, y + height].map(number);
     format!("M{left} {}H{right}L{} {tip}Z", number(y), number(x))
 }
 
@@ -638,13 +641,13 @@ fn draw_x_axis(svg: &mut Svg, frame: Frame<'_>, top: f64) -> f64 {
         0.6,
         &[],
     );
-    let mut free_from = f64::MIN;
+    let mut next_label_x_min = f64::MIN;
     for (value, label) in frame.x.ticks((frame.width / 42.0) as usize) {
-        let (x, half) = (frame.x_of(value), text_width(&label, TINY, false) / 2.0);
+        let (x, half_width) = (frame.x_of(value), text_width(&label, TINY, false) / 2.0);
         svg.line((x, top), (x, top + 2.5), light("soft"), 0.6, &[]);
-        if x - half >= free_from {
+        if x - half_width >= next_label_x_min {
             svg.text(x, top + 9.0, &label, font(TINY, "ink", Anchor::Middle));
-            free_from = x + half + 4.0;
+            next_label_x_min = x + half_width + 4.0;
         }
     }
     let title = ellipsized(

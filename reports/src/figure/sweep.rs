@@ -62,6 +62,7 @@ pub fn sweep(report: &SweepReport, has_regions: bool) -> Vec<(String, String)> {
 /// varied keys.
 pub fn regions(report: &SweepReport) -> Option<Figure> {
     let (shrunk, flapped) = (report.metric("shrunk")?, report.metric("flapped")?);
+    // Maps the shares of runs with a shrink and with a flap to an index into `REGIONS`.
     let region = |(&shrunk, &flapped): (&f64, &f64)| match (shrunk > 0.5, flapped > shrunk / 2.0) {
         (false, _) => 0.0,
         (true, true) => 1.0,
@@ -134,7 +135,7 @@ impl<'a> MetricPlot<'a> {
             .iter()
             .enumerate()
             .map(|(profile, name)| {
-                // Bits, because NaN is not equal to itself.
+                // Compare bit patterns, because NaN is not equal to itself.
                 let values = |index: usize| {
                     (
                         point(index),
@@ -399,7 +400,8 @@ fn panel(title: String, subplot: Subplot) -> Panel {
     }
 }
 
-/// Returns the first combinations of the keys' value indexes. Without keys there is one, which is empty.
+/// Returns the combinations of the keys' value indexes, up to `10 * PANELS_MAX` of them.
+/// Without keys there is one combination, which is empty.
 fn combinations(keys: &[Quantity]) -> Vec<Vec<usize>> {
     keys.iter()
         .map(|key| 0..key.values.len())

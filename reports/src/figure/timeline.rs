@@ -158,7 +158,7 @@ fn subplots(run: &RunRecording, partition: &PartitionRecording) -> Vec<Subplot> 
         timeline,
         ..
     } = partition;
-    // Only a simulated controller reports each leader change. Without one, the samples have to do.
+    // Only a simulated controller reports each leader change. Without one, use the sampled leaders.
     let sampled_leaders = samples
         .at
         .iter()
@@ -319,7 +319,8 @@ fn fetches(steps: &[StepRecord], slot: usize) -> impl Iterator<Item = (&StepReco
     })
 }
 
-/// Plots the lag in time between fetches. It rises from the value that each fetch left.
+/// Plots the time since each follower was caught up. It is recorded at each fetch, and rises
+/// with slope 1 until the next.
 fn exact_lag(samples: &Samples, steps: &[StepRecord]) -> Subplot {
     let marks = samples.replicas.iter().enumerate().map(|(slot, replica)| {
         let (x, y) = fetches(steps, slot)
@@ -375,6 +376,7 @@ fn offsets(samples: &Samples, steps: &[StepRecord]) -> Subplot {
     }
 }
 
+/// Builds the steps that the HTML page shows when zoomed in. "since caught up" is −1 if unknown.
 fn steps(partition: &PartitionRecording) -> Option<Steps> {
     let PartitionRecording { samples, steps, .. } = partition;
     steps.kept.first()?;

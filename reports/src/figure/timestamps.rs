@@ -9,7 +9,7 @@ use crate::recording::TimestampSeries;
 
 const STORED: Style = Style::new("c0", Shape::Dot);
 const REJECTED: Style = Style::new("c1", Shape::Cross);
-const TRUE: Style = Style::new("soft", Shape::Line);
+const TRUE_TIME: Style = Style::new("soft", Shape::Line);
 
 pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     let all = || replay.runs().flat_map(|run| &run.timestamps);
@@ -60,7 +60,7 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
         all()
             .any(|series| series.rejected > 0)
             .then(|| REJECTED.labelled("rejected, as sent")),
-        Some(TRUE.labelled("the true time")),
+        Some(TRUE_TIME.labelled("the true time")),
         (!limits.is_empty()).then(|| LIMIT.labelled("limits around the leader's clock")),
     ];
     let texts = Texts {
@@ -77,7 +77,7 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
 }
 
 fn marks(series: &TimestampSeries, visible_limits: &[i64]) -> Vec<Mark> {
-    let mut marks = vec![TRUE.mark("", Data::Level { y: 0.0 })];
+    let mut marks = vec![TRUE_TIME.mark("", Data::Level { y: 0.0 })];
     let limits = series
         .limits
         .iter()

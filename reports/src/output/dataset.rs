@@ -19,7 +19,7 @@ const ROWS_MAX: usize = 65_536;
 /// Checks that this build can write a data set.
 ///
 /// # Errors
-/// Without the feature `parquet`.
+/// Fails if the feature `parquet` is disabled.
 pub fn check_dataset() -> Result<(), RunError> {
     let advice = "--dataset: this build cannot write Parquet; install one with cargo install --path cli --features full";
     if cfg!(feature = "parquet") {
@@ -34,7 +34,8 @@ fn write_parquet_rows(_: &Path, _: &[Column], _: &[StringRecord]) -> Result<(), 
     check_dataset()
 }
 
-/// Converts the records to CSV rows first, so that the values equal those in `runs.csv`.
+/// Writes run records as a data set in `target`.
+/// They are converted to CSV rows first, so that the values equal those in `runs.csv`.
 pub fn write_records(
     plan: &Plan,
     runs: Range<usize>,
@@ -60,6 +61,7 @@ pub fn write_records(
     )
 }
 
+/// Writes rows of `runs.csv` as a data set in `target`. `runs` has their run numbers.
 pub fn write_rows(
     plan: &Plan,
     runs: Range<usize>,

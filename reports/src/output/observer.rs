@@ -25,6 +25,7 @@ pub struct RunData {
     pub recording: Option<RunRecording>,
 }
 
+/// Passes a run's events to its expectations, tables and recorders.
 /// `O` is the replay's output, which owns the file of each event table.
 pub struct ReplayObserver<'a, O> {
     pub expectations: ExpectationObserver,

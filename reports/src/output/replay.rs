@@ -18,7 +18,7 @@ use crate::results::{CellResult, MissingRun, Report};
 use crate::table::{CsvFile, EVENT_TABLES, EventTable, Summary, TableFile, identity_fields};
 use crate::{document, figure};
 
-/// How many missing runs are reported in full.
+/// The maximum number of missing runs that are listed. The rest are only counted.
 const REPORTED_MAX: usize = 10;
 
 /// Runs a replay and writes its folder, if it has one.
@@ -74,7 +74,7 @@ pub fn record(
     run(plan, &prepare(plan)?, simulator, control, None, &[])
 }
 
-/// The HTML page of a folder that isrlab wrote. A replay is run again for it.
+/// Returns the HTML page of a result folder. For a replay, this repeats the runs.
 ///
 /// # Errors
 /// If the folder holds no results with a page, a file was changed, or the replay is interrupted.
@@ -119,16 +119,16 @@ fn rerun_page(path: &Path, manifest: Manifest, control: Control<'_>) -> Result<S
         .filter(|entry| entry.file != REPORT_FILE)
         .cloned()
         .collect();
-    let again = std::mem::replace(&mut report.manifest.files, files);
-    let differs = |known: &FileEntry| {
-        let again = again.iter().find(|entry| entry.file == known.file);
-        known.sha256.is_some() && again.is_some_and(|again| again.sha256 != known.sha256)
+    let rerun_files = std::mem::replace(&mut report.manifest.files, files);
+    let differs = |original: &FileEntry| {
+        let rerun = rerun_files.iter().find(|entry| entry.file == original.file);
+        original.sha256.is_some() && rerun.is_some_and(|rerun| rerun.sha256 != original.sha256)
     };
     let changed: Vec<&str> = manifest
         .files
         .iter()
-        .filter(|known| differs(known))
-        .map(|known| known.file.as_str())
+        .filter(|original| differs(original))
+        .map(|original| original.file.as_str())
         .collect();
     if manifest.version != VERSION || !changed.is_empty() {
         let differs = if changed.is_empty() {
@@ -145,7 +145,7 @@ fn rerun_page(path: &Path, manifest: Manifest, control: Control<'_>) -> Result<S
     Ok(document::replay_page(&report, &recording, notes))
 }
 
-/// The cluster of every profile.
+/// Validates the plan, and builds the cluster of each profile.
 fn prepare(plan: &Plan) -> Result<Vec<Cell>, RunError> {
     plan.check()?;
     (0..plan.cells()).map(|cell| plan.prepare(cell)).collect()
@@ -209,11 +209,13 @@ fn run(
 
 struct ReplayOutput<'a> {
     plan: &'a Plan,
+    /// The file of each event table.
     events: Vec<CsvFile>,
     summary: TableFile<Summary>,
     cells: Vec<CellResult>,
     recordings: Vec<RunRecording>,
     interrupted: Vec<MissingRun>,
+    /// By run number: whether the run finished or was interrupted. `false` if it never started.
     has_ended: Vec<bool>,
 }
 
@@ -282,7 +284,9 @@ impl ReplayOutput<'_> {
             .sum();
         let mut violations = self.cells.iter().flat_map(|cell| &cell.violations);
         manifest.state = match () {
-            () if violations.any(|found| found.first.exit_code(plan.strict) != ExitCode::Held) => {
+            () if violations
+                .any(|violation| violation.first.exit_code(plan.strict) != ExitCode::Held) =>
+            {
                 RunState::Violated
             }
             () if missing_total > 0 => RunState::Interrupted,

@@ -8,11 +8,11 @@ use tempfile::SpooledTempFile;
 
 use crate::table::{Chunk, CsvFile};
 
-/// Larger spools move to disk, to an anonymous file.
+/// A spool with more bytes than this moves to an anonymous temporary file.
 const MEMORY_MAX: usize = 256 * 1024;
 
 pub struct Spool {
-    /// `None` for the temporary folder of the system.
+    /// The folder for the temporary file; `None` for the system's temporary folder.
     folder: Option<PathBuf>,
     buffer: Option<SpooledTempFile>,
     rows: u64,

@@ -209,30 +209,37 @@ impl Tables<'_> {
         record: &RunRecord,
         command: impl Fn() -> String,
     ) -> Result<(), RunError> {
-        let fails = |found: &&_| RunViolation::exit_code(found, self.plan.strict) != ExitCode::Held;
-        for found in record.outcome.violations().iter().filter(fails) {
-            let (kind, what, at_ns) = (found.kind.name(), &found.property, Some(found.at_ns));
+        let fails =
+            |violation: &&_| RunViolation::exit_code(violation, self.plan.strict) != ExitCode::Held;
+        for violation in record.outcome.violations().iter().filter(fails) {
+            let (kind, what, at_ns) = (
+                violation.kind.name(),
+                &violation.property,
+                Some(violation.at_ns),
+            );
             let row = FailureRow {
                 kind,
                 what,
                 at_ns,
-                got: &violation_facts(found),
-                wanted: found.sentence(),
+                got: &violation_facts(violation),
+                wanted: violation.sentence(),
                 command: &command(),
             };
             self.failures.push(identity, &row)?;
         }
         let verdicts = record.outcome.verdicts().iter();
         for verdict in verdicts.filter(|verdict| verdict.kind == VerdictKind::Violated) {
-            let known = self
+            let expectation = self
                 .plan
                 .scenario
                 .expectations()
                 .iter()
-                .find(|known| known.index() == verdict.index);
-            // An expectation about a share of the runs tolerates some in which it does not hold.
-            if let Some(known) = known.filter(|known| known.share().is_none()) {
-                let (what, got, wanted) = (known.that(), &verdict.got, &verdict.wanted);
+                .find(|expectation| expectation.index() == verdict.index);
+            // If an expectation must hold only in a share of the runs, one run cannot fail it.
+            if let Some(expectation) =
+                expectation.filter(|expectation| expectation.share().is_none())
+            {
+                let (what, got, wanted) = (expectation.that(), &verdict.got, &verdict.wanted);
                 let row = FailureRow {
                     kind: "expectation",
                     what,
@@ -270,7 +277,7 @@ impl Tables<'_> {
         }
         cell.expectations
             .iter()
-            .try_for_each(|known| self.expectations.push(&identity, &known))
+            .try_for_each(|expectation| self.expectations.push(&identity, &expectation))
     }
 }
 
@@ -285,7 +292,7 @@ impl SweepWriter for Tables<'_> {
         if (record.run + 1).is_multiple_of(self.plan.seeds.count as usize) {
             self.end_cell(cell)?;
         }
-        // Users can watch the files grow.
+        // Flush regularly, so that users can watch the files grow.
         if record.run.is_multiple_of(64) {
             self.flush()
         } else {

@@ -9,7 +9,7 @@ const BURSTS_MAX: usize = 500;
 /// Produce errors of one kind in quick succession.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Burst {
-    /// Kafka's name for the error of a failed attempt; `None` for batches that failed for good.
+    /// Kafka's name for the error of a failed attempt; `None` for batches that failed permanently.
     pub error: Option<&'static str>,
     pub from_ns: u64,
     pub until_ns: u64,

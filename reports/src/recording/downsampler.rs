@@ -4,7 +4,9 @@
 /// Each bucket keeps its first point, and the highest point by each of the `SCORES` scores.
 pub struct Downsampler<T, const SCORES: usize> {
     capacity: usize,
+    /// The number of input points per bucket. It doubles whenever buckets are merged.
     bucket_length: u64,
+    /// The number of input points so far.
     seen: u64,
     buckets: Vec<Bucket<SCORES>>,
     /// The kept points with their numbers in the series, in order.
@@ -13,6 +15,7 @@ pub struct Downsampler<T, const SCORES: usize> {
 
 #[derive(Clone, Copy)]
 struct Bucket<const SCORES: usize> {
+    /// The number of the bucket's first point in the series, from 0.
     first: u64,
     /// The highest value of each score, and the number of its point.
     highest: [Option<(f64, u64)>; SCORES],
@@ -27,6 +30,7 @@ impl<const SCORES: usize> Bucket<SCORES> {
                 .flatten()
                 .any(|(_, highest)| *highest == number)
     }
+    /// Keeps each candidate whose score is the highest so far.
     fn offer(&mut self, candidates: [Option<(f64, u64)>; SCORES]) {
         for (highest, candidate) in self.highest.iter_mut().zip(candidates) {
             if candidate.is_some_and(|(score, _)| highest.is_none_or(|(best, _)| score > best)) {

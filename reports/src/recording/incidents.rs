@@ -19,8 +19,9 @@ const INCIDENT_GAP_NS: u64 = 10_000_000_000;
 const EPISODE_GAP_NS: u64 = 1_000_000_000;
 /// Broker events up to this long before an incident belong to it, because a session may take that long to expire.
 const LOOKBACK_NS: u64 = 30_000_000_000;
+/// The maximum number of recorded broker events.
 const EVENTS_MAX: usize = 2_000;
-/// The last incident takes all later episodes, so that the totals are complete.
+/// The maximum number of incidents. The last one includes all later episodes, so totals are right.
 const INCIDENTS_MAX: usize = 20;
 const BUFFER_FULL: &str = "buffer.memory full";
 
@@ -59,6 +60,7 @@ pub struct Impact {
     pub errors: BTreeMap<&'static str, u64>,
     /// The number of lost acknowledged records, by the name of the cause.
     pub lost: BTreeMap<&'static str, u64>,
+    /// The number of records that were appended twice.
     pub duplicated: u64,
 }
 
@@ -234,10 +236,10 @@ impl IncidentRecorder {
                 ..Impact::during(loss.at, loss.at)
             });
         }
-        for found in &findings.duplicates {
-            impacts[found.partition].push(Impact {
-                duplicated: found.records,
-                ..Impact::during(found.at, found.at)
+        for duplicate in &findings.duplicates {
+            impacts[duplicate.partition].push(Impact {
+                duplicated: duplicate.records,
+                ..Impact::during(duplicate.at, duplicate.at)
             });
         }
         let partitions = impacts
@@ -262,11 +264,11 @@ impl IncidentRecorder {
                 .episodes
                 .push(episode);
         }
-        let mut after = 0;
+        let mut previous_end_ns = 0;
         for incident in &mut incidents {
             let time = Impact::of(&incident.episodes).time;
-            incident.events = self.events_of(&time, after);
-            after = time.end;
+            incident.events = self.events_of(&time, previous_end_ns);
+            previous_end_ns = time.end;
         }
         Incidents {
             timelines: self.timelines,
@@ -275,9 +277,10 @@ impl IncidentRecorder {
         }
     }
 
-    /// Returns the first event of each kind for each broker involved in an incident. The previous incident ended at `after`.
-    fn events_of(&self, time: &Range<u64>, after: u64) -> Vec<BrokerEvent> {
-        let begin = time.start.saturating_sub(LOOKBACK_NS).max(after);
+    /// Returns the first event of each kind for each broker involved in the incident during `time`.
+    /// Events from before the end of the previous incident are ignored.
+    fn events_of(&self, time: &Range<u64>, previous_end_ns: u64) -> Vec<BrokerEvent> {
+        let begin = time.start.saturating_sub(LOOKBACK_NS).max(previous_end_ns);
         let mut events: Vec<BrokerEvent> = Vec::new();
         for &(at, broker, change) in self
             .events
@@ -308,7 +311,7 @@ impl IncidentRecorder {
             let time = outage[0].0..outage[outage.len() - 1].1;
             let unavailable_ns = time.end - time.start;
             // Ignore reasons that lasted less than 1 % of the outage, such as a new leader learning of its election.
-            let long = outage
+            let significant = outage
                 .iter()
                 .filter(|(from, to, _)| (to - from) * 100 >= unavailable_ns);
             let mut impact = Impact {
@@ -316,7 +319,7 @@ impl IncidentRecorder {
                 unavailable_ns,
                 ..Impact::default()
             };
-            long.for_each(|(.., reason)| impact.add_reason(&reason.to_string()));
+            significant.for_each(|(.., reason)| impact.add_reason(&reason.to_string()));
             impacts.push(impact);
         }
         impacts.extend(timeline.leaders[1..].iter().map(|&(at, _)| Impact {
@@ -373,7 +376,7 @@ impl IncidentRecorder {
             let faults: Vec<_> = faults
                 .map(|(name, _)| format!("during fault {name}"))
                 .collect();
-            // A full buffer is a consequence, and so are the milliseconds of an election.
+            // A full buffer or a brief election is an effect of the fault, so name only the fault.
             if has_only_loss && !faults.is_empty() {
                 impact.reasons.clear();
             }

@@ -31,14 +31,14 @@ pub struct LagRule {
 #[derive(Clone, Debug, PartialEq)]
 pub struct LagPoint {
     pub at_ns: u64,
-    pub truth: i64,
+    pub true_lag: i64,
     /// In the order of [`LagSeries::rules`]; may be shorter. `None` if the rule reported no lag.
     pub reported: Vec<Option<i64>>,
 }
 
 pub struct LagRecorder {
     pub series: LagSeries,
-    /// Each rule reports separately, so a point is complete only when the time moves on.
+    /// Each rule reports separately, so a point is complete only when a later sample arrives.
     current: Option<LagPoint>,
     points: Downsampler<LagPoint, 2>,
 }
@@ -83,7 +83,7 @@ impl LagRecorder {
         }
         let point = self.current.get_or_insert(LagPoint {
             at_ns,
-            truth: sample.truth,
+            true_lag: sample.truth,
             reported: Vec::new(),
         });
         point.reported.resize(rules.len(), None);
@@ -98,7 +98,8 @@ impl LagRecorder {
             .reported
             .iter()
             .flatten()
-            .map(|reported| (reported - point.truth) as f64);
+            .map(|reported| (reported - point.true_lag) as f64);
+        // Downsampling keeps the largest overestimate and the largest underestimate.
         let scores = [
             errors.clone().reduce(f64::max),
             errors.map(|error| -error).reduce(f64::max),

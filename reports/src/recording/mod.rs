@@ -38,7 +38,7 @@ pub struct Recording {
     pub seeds_total: usize,
     /// The partitions that figures show, the same in every run. Those with the most ISR and leader changes come first.
     pub partitions: Vec<PartitionName>,
-    /// Their indexes among all partitions.
+    /// The index of each of `partitions` among all partitions of the cluster.
     pub numbers: Vec<usize>,
     pub partitions_total: usize,
     /// Partitions whose ISR or leader changed in any recorded run.
@@ -55,10 +55,11 @@ pub struct RunRecording {
     pub limit: LagLimit,
     /// In the order of [`Recording::partitions`].
     pub partitions: Vec<PartitionRecording>,
-    /// The partitions that are not shown, by index and without steps. The entries of shown partitions are empty.
+    /// One entry for each partition of the cluster, without steps. The entry is empty if the
+    /// partition was moved to `partitions`.
     pub others: Vec<PartitionRecording>,
     pub overview: Overview,
-    /// The first bursts of produce errors.
+    /// The first 500 bursts of produce errors.
     pub bursts: Vec<Burst>,
     /// The first 5,000 ISR changes of all partitions.
     pub changes: Vec<Change>,
@@ -67,9 +68,9 @@ pub struct RunRecording {
     /// The events of each broker, from its first failure on.
     pub broker_events: Vec<BrokerEvent>,
     pub losses: Vec<Loss>,
-    /// The first truncations.
+    /// The first 500 truncations.
     pub truncations: Vec<Truncation>,
-    /// The first rejected ISR changes: time in nanoseconds, partition, leader, error.
+    /// The first 500 rejected ISR changes: time in nanoseconds, partition, leader, error.
     pub refusals: Vec<(u64, usize, i32, ControllerError)>,
     /// Faults, then scripted events of mirrors and share groups.
     pub faults: Vec<FaultRecording>,
@@ -134,13 +135,13 @@ pub struct Samples {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ReplicaSeries {
     pub broker: i32,
-    /// Log end offset and high watermark of its own log.
+    /// The log end offset and high watermark of the replica's log.
     pub log: Vec<(i64, i64)>,
     pub lag_messages: Vec<i64>,
     /// `None` if the replica was never caught up under this leader.
     pub lag_ms: Vec<Option<i64>>,
-    /// ISR membership from each time on, in nanoseconds. It has every change, not only those at samples. `None` while
-    /// the broker has no replica.
+    /// Each change of ISR membership, also between samples: the time in nanoseconds, and whether
+    /// the replica is in the ISR from then on. `None` while the broker has no replica.
     pub isr: Vec<(u64, Option<bool>)>,
 }
 
@@ -149,11 +150,11 @@ pub struct ReplicaSeries {
 pub struct Change {
     /// Nanoseconds.
     pub at: u64,
-    /// `topic-0`.
+    /// Such as `orders-0`.
     pub partition: String,
     pub joined: bool,
     pub replica: i32,
-    /// The ISR after the change, `1;2`.
+    /// The broker ids in the ISR after the change, such as `1;2`.
     pub isr: String,
     pub cause: &'static str,
     pub leo: i64,

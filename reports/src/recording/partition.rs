@@ -19,14 +19,16 @@ struct SampleState {
 }
 
 pub struct PartitionRecorder {
-    /// By replica slot, like `isr`.
+    /// The broker id of each replica slot.
     brokers: Vec<i32>,
+    /// The [`ReplicaSeries::isr`] of each replica slot.
     isr: Vec<Vec<(u64, Option<bool>)>>,
     /// The leader in the last sample.
     leader: Option<i32>,
     /// The controller's choice of the leader.
     elected: Option<i32>,
-    /// The brokers that act as leader, each with the time since which it has been stale.
+    /// The brokers that act as leader. Each has the time in nanoseconds at which it became stale,
+    /// or `None` if it is not stale.
     acting_leaders: Vec<(i32, Option<u64>)>,
     samples: Downsampler<SampleState, 2>,
     recording: PartitionRecording,

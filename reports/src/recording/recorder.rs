@@ -47,21 +47,21 @@ impl RunRecorder {
     /// `runs` is the total number of recorded runs. They share one memory budget.
     pub fn new(spec: &ClusterSpec, layout: &Arc<Layout>, runs: usize) -> Self {
         let count = layout.partitions.len().max(1);
-        let share =
+        let per_partition =
             |budget: usize, min: usize, max: usize| (budget / runs.max(1) / count).clamp(min, max);
-        let samples_max = share(600_000, 100, 6_000);
-        let steps_max = share(300_000, 500, 24_000);
+        let samples_max = per_partition(600_000, 100, 6_000);
+        let steps_max = per_partition(300_000, 500, 24_000);
         let partitions = layout.partitions.iter();
         let partitions = partitions.map(|name| PartitionRecorder::new(&name.brokers, samples_max));
         let has_steps = count <= PARTITIONS_WITH_STEPS;
         let name = |partition: usize| layout.partitions[partition].to_string();
         let series_max = (150_000 / runs.max(1)).clamp(600, 6_000);
         let lag = |actor: &str, (topic, partition): (usize, usize)| {
-            let before: usize = spec.topics[..topic]
+            let first_partition: usize = spec.topics[..topic]
                 .iter()
                 .map(|topic| topic.partitions.len())
                 .sum();
-            LagRecorder::new(actor, name(before + partition), series_max)
+            LagRecorder::new(actor, name(first_partition + partition), series_max)
         };
         let mirrors = spec
             .lag
@@ -77,7 +77,7 @@ impl RunRecorder {
             .topics
             .iter()
             .flat_map(|topic| topic.partitions.iter().map(|_| &topic.timestamps));
-        let stamped = || {
+        let with_timestamp_policy = || {
             policies
                 .clone()
                 .enumerate()
@@ -107,7 +107,7 @@ impl RunRecorder {
                 .map(|_| StepRecorder::new(steps_max))
                 .collect(),
             lags: mirrors.chain(groups).take(LAGS_MAX).collect(),
-            timestamps: stamped()
+            timestamps: with_timestamp_policy()
                 .take(TIMESTAMP_SERIES_MAX)
                 .map(|(partition, policy)| {
                     TimestampRecorder::new(partition, name(partition), policy, series_max)
@@ -118,7 +118,7 @@ impl RunRecorder {
                 limit,
                 faults: faults.chain(scripted(spec)).collect(),
                 lags_total: spec.lag.mirrors.len() + spec.lag.share_groups.len(),
-                timestamps_total: stamped().count(),
+                timestamps_total: with_timestamp_policy().count(),
                 ..RunRecording::default()
             },
             layout: layout.clone(),
@@ -300,13 +300,13 @@ fn push_if_room<T>(list: &mut Vec<T>, item: T) {
 
 /// Returns the scripted events of mirrors and share groups.
 fn scripted(spec: &ClusterSpec) -> Vec<FaultRecording> {
-    let several = spec.lag.mirrors.len() + spec.lag.share_groups.len() > 1;
+    let has_several_actors = spec.lag.mirrors.len() + spec.lag.share_groups.len() > 1;
     let mut events = Vec::new();
     let mut event = |actor: &str, event_name: &str, mut times: Vec<SimTime>| {
         times.sort_unstable();
         if !times.is_empty() {
             events.push(FaultRecording {
-                name: if several {
+                name: if has_several_actors {
                     format!("{actor}: {event_name}")
                 } else {
                     event_name.to_owned()

@@ -6,9 +6,9 @@ use isrlab_sim::cluster::{Step, StepKind};
 use itertools::Itertools;
 
 /// The number of steps that are kept before an ISR change or a fault.
-const BEFORE: usize = 150;
+const STEPS_BEFORE: usize = 150;
 /// The number of steps that are kept after one.
-const AFTER: usize = 100;
+const STEPS_AFTER: usize = 100;
 
 /// The recorded steps of a partition's leader.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,12 +32,13 @@ pub struct StepRecord {
 }
 
 pub struct StepRecorder {
-    /// Every step, until there are more than `capacity`.
+    /// Every step so far; `None` once there were more than `capacity`.
     all: Option<Vec<StepRecord>>,
-    /// The last [`BEFORE`] steps since the last span.
+    /// The last [`STEPS_BEFORE`] steps since the last span.
     recent: VecDeque<StepRecord>,
+    /// The steps around ISR changes and faults. This is the result if `all` overflows.
     in_spans: Steps,
-    /// The number of steps that the open span still takes.
+    /// The number of further steps to keep in the current span; 0 between spans.
     remaining: usize,
     capacity: usize,
 }
@@ -52,14 +53,14 @@ impl StepRecorder {
                 spans: vec![(0, 0)],
                 ..Steps::default()
             },
-            remaining: AFTER,
+            remaining: STEPS_AFTER,
             capacity,
         }
     }
 
     pub fn stepped(&mut self, step: &Step<'_>) {
         let leader = step.leader;
-        let caught_up = match step.kind {
+        let last_caught_up_ms = match step.kind {
             StepKind::Fetched { slot, .. } => leader.follower(slot).last_caught_up,
             _ => 0,
         };
@@ -68,7 +69,8 @@ impl StepRecorder {
             kind: step.kind,
             leo: leader.log_end_offset(),
             hw: leader.high_watermark(),
-            since_caught_up_ms: (caught_up > 0).then(|| (step.clock_ms - caught_up).max(0)),
+            since_caught_up_ms: (last_caught_up_ms > 0)
+                .then(|| (step.clock_ms - last_caught_up_ms).max(0)),
         });
     }
 
@@ -83,7 +85,7 @@ impl StepRecorder {
             self.in_spans.kept.push(step);
             self.extend_span(step.at_ns);
         } else {
-            if self.recent.len() == BEFORE {
+            if self.recent.len() == STEPS_BEFORE {
                 self.recent.pop_front();
             }
             self.recent.push_back(step);
@@ -100,14 +102,14 @@ impl StepRecorder {
     pub fn mark(&mut self, at_ns: u64) {
         let Steps { kept, spans, .. } = &mut self.in_spans;
         if self.remaining == 0 {
-            if kept.len() + BEFORE + AFTER > self.capacity {
+            if kept.len() + STEPS_BEFORE + STEPS_AFTER > self.capacity {
                 return;
             }
             spans.push((self.recent.front().map_or(at_ns, |step| step.at_ns), at_ns));
             kept.extend(self.recent.drain(..));
         }
-        if kept.len() + AFTER <= self.capacity {
-            self.remaining = AFTER;
+        if kept.len() + STEPS_AFTER <= self.capacity {
+            self.remaining = STEPS_AFTER;
         }
         self.extend_span(at_ns);
     }

@@ -86,6 +86,7 @@ impl TimestampRecorder {
             };
             self.series.rejected += u64::from(rejection.is_some());
             let score = error_ms.or(error(record.timestamp)).map(|ms| ms as f64);
+            // Downsampling keeps the largest error in each direction, and a rejected record.
             let scores = [score, score.map(|ms| -ms), rejection.as_ref().map(|_| 1.0)];
             self.points.push(scores, || TimestampPoint {
                 created_ns: created.as_nanos(),

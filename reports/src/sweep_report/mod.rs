@@ -20,7 +20,7 @@ use crate::table::read_rows;
 const CELLS_MAX: usize = 20_000;
 /// The maximum number of failed runs, and of failed cells of one expectation, that are kept in memory.
 const FAILURES_MAX: usize = 300;
-/// The metrics that the text is about, the most important first.
+/// The metrics that the terminal output and the verdict use, the most important first.
 pub(crate) const MAIN_METRICS: [&str; 10] = [
     "records_lost",
     "records_failed",
@@ -34,7 +34,10 @@ pub(crate) const MAIN_METRICS: [&str; 10] = [
     "under_replicated_ms",
 ];
 
-/// The results of a sweep. A *cell* is a number in the whole grid; an *index* is a position in [`Self::cells`].
+/// The results of a sweep.
+///
+/// A *cell* is one profile with one value of each varied key. In these methods, `cell` is its
+/// number in the whole grid, and `index` is its position in [`Self::cells`].
 pub struct SweepReport {
     pub manifest: Manifest,
     pub notes: Vec<String>,
@@ -43,7 +46,7 @@ pub struct SweepReport {
     pub folder: PathBuf,
     /// Runs that failed because they violated a property.
     pub runs_violated: u64,
-    /// The names of the guarantees among those properties, with the number of runs.
+    /// Each guarantee of Kafka that made a run fail, with the number of those runs.
     pub failed_guarantees: BTreeMap<String, u64>,
     pub has_failed_self_check: bool,
     /// The varied keys, in the order of the manifest.
@@ -208,13 +211,13 @@ impl SweepReport {
 
     fn read_cells(&mut self) -> Result<(), RunError> {
         let (cells, metrics, plots) = (&mut self.cells, &mut self.metrics, &self.manifest.plots);
-        let is_asked =
+        let is_always_kept =
             |name: &str| MAIN_METRICS.contains(&name) || plots.iter().any(|plot| plot == name);
         read_rows(&self.folder.join("cells.csv"), |row: CellRow| {
             if cells.last() != Some(&row.cell) {
                 cells.push(row.cell);
             }
-            if cells.len() > CELLS_MAX && !is_asked(&row.metric) {
+            if cells.len() > CELLS_MAX && !is_always_kept(&row.metric) {
                 return;
             }
             let index = metrics
@@ -243,7 +246,7 @@ impl SweepReport {
             metric.runs.push(row.runs);
         })?;
         if cells.len() > CELLS_MAX {
-            metrics.retain(|metric| is_asked(&metric.name));
+            metrics.retain(|metric| is_always_kept(&metric.name));
         }
         metrics
             .iter_mut()
@@ -306,7 +309,7 @@ impl SweepReport {
         let codes = (self
             .expectations
             .iter()
-            .map(|known| known.kind().exit_code(strict)))
+            .map(|expectation| expectation.kind().exit_code(strict)))
         .chain(self.has_failed_self_check.then_some(ExitCode::Bug))
         .chain((self.failures_total > 0).then_some(ExitCode::Violated))
         .chain(is_incomplete.then_some(ExitCode::Inconclusive));

@@ -44,12 +44,12 @@ impl Quantity {
             }
             // The scenario has the one-way latency, but the ISR rules depend on the round trip.
             ["link", "follower", "latency", "median"] if key.unit.as_deref() == Some("ms") => {
-                let trips = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
+                let round_trips = numbers.map(|all| all.iter().map(|ms| 2.0 * ms).collect());
                 let title = "round trip of a fetch".to_owned();
                 return Quantity {
                     title,
-                    values: formatted(&trips, human::duration),
-                    numbers: trips,
+                    values: formatted(&round_trips, human::duration),
+                    numbers: round_trips,
                 };
             }
             ["link", name, "latency", rest @ ..] => {

@@ -14,7 +14,7 @@ impl Table for Brokers {
     const APPLIES: fn(&ClusterSpec) -> bool = has_faults;
 
     fn columns() -> Columns<Self> {
-        let states = "stopped, started, registration-refused, registered, fenced, unfenced, shutting-down, paused, resumed";
+        let states = "stopped, halted, started, registration-refused, registered, fenced, unfenced, shutting-down, paused, resumed";
         Columns::<Self>::new()
             .time("Virtual time of the change.", |change| change.at)
             .value("broker", "broker id", "The broker.", |change| change.broker)

@@ -15,6 +15,7 @@ pub struct CsvFile {
     name: String,
     path: PathBuf,
     file: Hashed<Target>,
+    /// The number of bytes in complete rows, including the header.
     length: u64,
     rows: u64,
 }

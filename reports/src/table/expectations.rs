@@ -7,6 +7,8 @@ use crate::stats::{Interval, share_bounds};
 
 pub struct Expectations;
 
+/// Returns the confidence bounds of the share of runs in which the expectation holds.
+/// `None` if it must hold in all runs.
 fn bounds(result: &ExpectationResult) -> Option<Interval> {
     let confidence = result.share?.confidence;
     Some(share_bounds(

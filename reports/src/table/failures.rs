@@ -6,6 +6,7 @@ pub struct Failures;
 
 pub struct FailureRow<'a> {
     pub kind: &'a str,
+    /// The name of the violated property, or the failed expectation.
     pub what: &'a str,
     pub at_ns: Option<u64>,
     pub got: &'a str,

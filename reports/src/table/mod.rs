@@ -246,8 +246,8 @@ pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
 
 /// Returns `identity` followed by the table's own columns, except those named in `omit`.
 pub fn columns_of<T: Table>(mut identity: Vec<Column>, omit: &[String]) -> Vec<Column> {
-    let own = T::columns().0.into_iter().map(|(column, _)| column);
-    identity.extend(own.filter(|column| !omit.contains(&column.name)));
+    let table_columns = T::columns().0.into_iter().map(|(column, _)| column);
+    identity.extend(table_columns.filter(|column| !omit.contains(&column.name)));
     identity
 }
 
@@ -360,7 +360,7 @@ pub static EVENT_TABLES: [EventTable; 11] = [
     EventTable::of::<lag::Lag>(),
 ];
 
-/// Without faults, no broker fails and no leader changes.
+/// Returns whether the cluster has faults. Without any, no broker fails and no leader changes.
 fn has_faults(spec: &ClusterSpec) -> bool {
     !spec.faults.is_empty()
 }

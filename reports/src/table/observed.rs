@@ -55,9 +55,11 @@ pub fn observed(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     vec![changes, leaders]
 }
 
+/// Returns the name and content of the CSV file whose rows `fill` adds.
 fn file<T: Table>(fill: impl FnOnce(&mut Writer<T>, &[String])) -> (String, Vec<u8>) {
     let mut bytes = Rows::header(&columns_of::<T>(identity_columns(None, true), &[]));
     let mut writer = Writer::<T>::new(&[]);
+    // The identity columns: scenario, criterion and seed.
     fill(
         &mut writer,
         &["logs".to_owned(), "observed".to_owned(), String::new()],
@@ -67,10 +69,10 @@ fn file<T: Table>(fill: impl FnOnce(&mut Writer<T>, &[String])) -> (String, Vec<
 }
 
 fn name_of(history: &History, partition: usize, brokers: Vec<i32>) -> PartitionName {
-    let known = &history.partitions[partition];
+    let logged = &history.partitions[partition];
     PartitionName {
-        topic: known.topic.clone(),
-        number: known.number as usize,
+        topic: logged.topic.clone(),
+        number: logged.number as usize,
         brokers,
     }
 }
@@ -86,6 +88,7 @@ fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, Is
     );
     brokers.sort_unstable();
     brokers.truncate(ReplicaSet::CAPACITY);
+    // A slot is an index into `brokers`.
     let slots = |ids: &[i32]| {
         (0..brokers.len())
             .filter(|&slot| ids.contains(&brokers[slot]))
@@ -125,7 +128,7 @@ fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, Is
             cause,
             known_leo: event
                 .out_of_sync(change.replica)
-                .and_then(|late| late.end_offset)
+                .and_then(|follower| follower.end_offset)
                 .unwrap_or(UNKNOWN_OFFSET),
             // Kafka logs the last caught-up time in UTC, but the time zone of the log line is unknown.
             since_caught_up_ms: None,

@@ -137,6 +137,7 @@ fn write_column(
             .iter()
             .filter(|text| !column.optional || !text.is_empty())
     };
+    // Parquet's definition levels: 1 for a value, 0 for null.
     let levels: Option<Vec<i16>> = column.optional.then(|| {
         texts
             .iter()

@@ -42,7 +42,7 @@ impl Table for Runs {
                     .outcome
                     .violations()
                     .iter()
-                    .any(|found| found.exit_code(false) != ExitCode::Held);
+                    .any(|violation| violation.exit_code(false) != ExitCode::Held);
                 if fails { "violated" } else { "finished" }
             })
             .value("duration_ms", "ms", "Virtual length of the run.", |run| {
@@ -110,21 +110,21 @@ fn metrics<T: for<'a> Table<Row<'a> = &'a RunRecord>>(columns: Columns<T>) -> Co
 
 /// Returns whether a metric is about a component that the cluster does not have.
 pub fn is_unused(metric: &Metric, spec: &ClusterSpec) -> bool {
-    let (mirrors, groups) = (
+    let (has_mirrors, has_share_groups) = (
         !spec.lag.mirrors.is_empty(),
         !spec.lag.share_groups.is_empty(),
     );
-    let stamps = spec.topics.iter().any(|topic| topic.timestamps.is_some());
-    let consumers = !spec.consumers.is_empty();
+    let has_timestamps = spec.topics.iter().any(|topic| topic.timestamps.is_some());
+    let has_consumers = !spec.consumers.is_empty();
     let parts = [
-        ("records_read", consumers),
-        ("records_missed", consumers),
-        ("consumer_", consumers),
-        ("mirror_", mirrors),
-        ("share_", groups),
-        ("lag_script_", mirrors || groups),
-        ("timestamp_", stamps),
-        ("log_append_time_", stamps),
+        ("records_read", has_consumers),
+        ("records_missed", has_consumers),
+        ("consumer_", has_consumers),
+        ("mirror_", has_mirrors),
+        ("share_", has_share_groups),
+        ("lag_script_", has_mirrors || has_share_groups),
+        ("timestamp_", has_timestamps),
+        ("log_append_time_", has_timestamps),
     ];
     parts
         .iter()

@@ -74,7 +74,7 @@ impl Table for Timestamps {
                 "sent_ms",
                 SINCE,
                 "The timestamp that the producer sent. Empty for none (−1).",
-                |row| known(row.batch.batch.records[row.index].timestamp),
+                |row| timestamp_if_set(row.batch.batch.records[row.index].timestamp),
             )
             .value(
                 "stored_ms",
@@ -82,7 +82,7 @@ impl Table for Timestamps {
                 "The timestamp that a consumer reads. Empty if none was stored.",
                 |row| match row.batch.outcome {
                     BatchOutcome::Appended(stored) => {
-                        known(stored.timestamp(&row.batch.batch.records[row.index]))
+                        timestamp_if_set(stored.timestamp(&row.batch.batch.records[row.index]))
                     }
                     BatchOutcome::Rejected(_) => None,
                 },
@@ -133,6 +133,6 @@ impl Observer for Writer<Timestamps> {
     }
 }
 
-fn known(timestamp: i64) -> Option<i64> {
+fn timestamp_if_set(timestamp: i64) -> Option<i64> {
     (timestamp != NO_TIMESTAMP).then_some(timestamp)
 }

@@ -54,7 +54,7 @@ const REQUEST: &[&str] = &[
 ];
 const FETCH: &[&str] = &["fetch", "follower", "leader", "partitions"];
 
-/// The simulator's events come first, in the simulator's order. Their effects follow.
+/// All kinds of lines. The simulator's `EVENT_KINDS` come first, in the same order.
 #[rustfmt::skip]
 pub const KINDS: [Kind; 45] = [
     kind("request-arises", "A producer creates a request.",

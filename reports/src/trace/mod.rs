@@ -49,6 +49,7 @@ pub enum TraceFormat {
 }
 
 impl TraceFormat {
+    /// Returns the maximum number of lines if `--limit` is not given.
     fn default_limit(self) -> u64 {
         match self {
             TraceFormat::Text => 10_000,
@@ -85,7 +86,7 @@ pub struct TraceSummary {
     /// End of the window, or time of the interruption.
     until: SimTime,
     interrupted: bool,
-    /// Covers the run up to the end of the window.
+    /// The history checker's findings for the run up to the end of the window.
     history: Findings,
     /// Set by [`TraceSummary::evaluate`].
     violation: Option<Violation>,

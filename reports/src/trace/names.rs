@@ -43,7 +43,7 @@ impl<'a> Names<'a> {
             .chain((!spec.faults.is_empty()).then_some(Actor::Faults))
     }
 
-    /// Returns the broker ids of a partition's replicas, by slot.
+    /// Returns the broker ids of a partition's replicas, in the order of the assignment.
     pub fn replicas(&self, partition: usize) -> &[i32] {
         &self.layout.partitions[partition].brokers
     }

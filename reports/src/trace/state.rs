@@ -16,11 +16,11 @@ use super::names::Names;
 pub struct State {
     requests: BTreeMap<RequestKey, TrackedRequest>,
     request_count: u64,
-    /// The latest fetch of each fetcher.
+    /// The latest fetch of each fetcher, by fetcher index.
     pub fetches: BTreeMap<usize, TrackedFetch>,
     /// By cluster-wide partition index.
     pub partitions: Vec<PartitionState>,
-    /// Start time of each fault while it is active.
+    /// The start time of each fault, by fault index; `None` while it is not active.
     pub faults: Vec<Option<SimTime>>,
 }
 
@@ -50,7 +50,7 @@ pub struct TrackedRequest {
     /// Counts the run's requests from 1.
     pub number: u64,
     pub view: RequestView,
-    /// A broker may still read an attempt that timed out, so such a request is never forgotten.
+    /// A broker may still read an attempt that timed out, so such a request stays in the map.
     has_timed_out: bool,
     /// Whether the producer knows the outcome.
     pub is_complete: bool,
@@ -75,7 +75,7 @@ pub struct PartitionState {
     /// Broker id of the latest leader.
     pub leader: i32,
     pub high_watermark: Offset,
-    /// By slot.
+    /// Indexed by slot: the replica's position in the partition's assignment.
     pub replicas: Vec<ReplicaState>,
 }
 
@@ -114,20 +114,21 @@ impl State {
             .flat_map(|topic| &topic.partitions)
             .enumerate();
         let partitions = partitions.map(|(index, partition)| {
-            let earlier = match &partition.start {
+            let before_election = match &partition.start {
                 PartitionStart::Established | PartitionStart::Elected => None,
-                PartitionStart::ElectedAfter(earlier) => Some(earlier),
+                PartitionStart::ElectedAfter(before_election) => Some(before_election),
             };
             let brokers = names.replicas(index);
             let replicas = brokers.iter().enumerate().map(|(slot, &broker)| {
-                let (leo, is_in_isr) = match earlier {
+                let (leo, is_in_isr) = match before_election {
                     None => (0, slot < partition.replicas.len()),
-                    Some(earlier) if slot == 0 => {
-                        (earlier.log_end_offset, earlier.isr.contains(slot))
-                    }
-                    Some(earlier) => (
-                        earlier.followers[slot].log_end_offset,
-                        earlier.isr.contains(slot),
+                    Some(before_election) if slot == 0 => (
+                        before_election.log_end_offset,
+                        before_election.isr.contains(slot),
+                    ),
+                    Some(before_election) => (
+                        before_election.followers[slot].log_end_offset,
+                        before_election.isr.contains(slot),
                     ),
                 };
                 ReplicaState {
@@ -136,7 +137,8 @@ impl State {
                     in_isr_since: is_in_isr.then_some(SimTime::ZERO),
                 }
             });
-            let high_watermark = earlier.map_or(0, |earlier| earlier.high_watermark);
+            let high_watermark =
+                before_election.map_or(0, |before_election| before_election.high_watermark);
             PartitionState {
                 leader: brokers[0],
                 high_watermark,
@@ -172,7 +174,8 @@ impl State {
         requests
     }
 
-    /// Applies the part of an event that its own line refers to: requests and fetches that start or advance.
+    /// Updates the requests and fetches that an event starts or advances. Call it before building
+    /// the event's line, which needs their numbers and times.
     pub fn before_line(&mut self, at: SimTime, event: &TraceEvent<'_>) {
         match event {
             TraceEvent::RequestWaits(request) | TraceEvent::RequestSent { request, .. } => {

@@ -13,7 +13,7 @@ use super::state::State;
 use super::{TraceRequest, TraceSummary};
 use crate::human::plural;
 
-/// With more actors, each row names its sender and receiver instead.
+/// The most actors that get a column each. With more, each row names its sender and receiver.
 const COLUMNS_MAX: usize = 12;
 const HEADING_CHARS_MAX: usize = 8;
 

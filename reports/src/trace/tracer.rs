@@ -80,12 +80,14 @@ impl Tracer<'_> {
         }
         self.summary.lines += 1;
         self.summary.last_line_at = at;
-        let begun = if self.summary.lines == 1 {
+        let begin_result = if self.summary.lines == 1 {
             self.exporter.begin()
         } else {
             Ok(())
         };
-        if let Err(error) = begun.and_then(|()| self.exporter.line(&line, source, &self.state)) {
+        if let Err(error) =
+            begin_result.and_then(|()| self.exporter.line(&line, source, &self.state))
+        {
             let _ = self.error.set(error);
         }
     }

@@ -145,11 +145,11 @@ pub struct VariedKey {
     /// Its column in the tables.
     pub column: String,
     pub unit: Option<String>,
-    /// As `--set` takes them.
+    /// The values of the key, in the syntax of `--set`.
     pub values: Vec<String>,
 }
 
-/// A recorded file that the scenario reads.
+/// A file with recorded data that the scenario reads, with its content.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Input {
     pub file: String,
@@ -161,7 +161,7 @@ pub struct Input {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Skipped {
     pub expectation: String,
-    /// `file:line`.
+    /// Where the expectation is written, as `file:line`.
     pub place: String,
     /// A clause, such as `no run uses kafka-3.9`.
     pub reason: String,
@@ -227,20 +227,20 @@ impl Manifest {
 
     /// The manifest of a sweep.
     pub fn of_sweep(folder: &Path) -> Result<Self, RunError> {
-        let none = |reason: &str| {
+        let no_sweep = |reason: &str| {
             RunError::refused(format!(
                 "{} holds no sweep to continue: {reason}",
                 folder.display()
             ))
         };
         match read_member(&folder.join(MANIFEST))? {
-            None => Err(none(&format!("it has no {MANIFEST}"))),
+            None => Err(no_sweep(&format!("it has no {MANIFEST}"))),
             Some(text) => match serde_json::from_slice::<Manifest>(&text) {
-                Err(error) => Err(none(&format!("its {MANIFEST} cannot be read: {error}"))),
+                Err(error) => Err(no_sweep(&format!("its {MANIFEST} cannot be read: {error}"))),
                 Ok(manifest)
                     if manifest.made_by != MADE_BY || manifest.kind != FolderKind::Sweep =>
                 {
-                    Err(none(&format!(
+                    Err(no_sweep(&format!(
                         "its {MANIFEST} is that of a {}",
                         manifest.kind.name()
                     )))
@@ -313,7 +313,7 @@ pub struct CheckManifest {
     pub version: String,
     pub kind: FolderKind,
     pub state: RunState,
-    /// `isr`, `replication`, …
+    /// The name of the check, such as `isr` or `replication`.
     pub check: String,
     pub command: String,
     pub exit_code: u8,

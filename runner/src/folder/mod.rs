@@ -31,7 +31,7 @@ pub const SHARDS: &str = "journal.shards";
 pub const DATASET: &str = "runs.dataset";
 
 /// The prefix of temporary files.
-const TEMPORARY: &str = ".isrlab-";
+const TEMPORARY_PREFIX: &str = ".isrlab-";
 
 /// Which new results may replace an earlier result in the folder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -95,7 +95,7 @@ impl Folder {
             folder.remove_tree(SHARDS)?;
             folder.remove_tree(DATASET)?;
         }
-        // The manifest goes last: until then the folder is recognised as isrlab's.
+        // Remove the manifest last, so that the folder is still recognised after a crash.
         let listed = earlier
             .files
             .iter()
@@ -111,7 +111,7 @@ impl Folder {
 
     /// Locks a folder and changes nothing in it.
     pub fn open(path: &Path) -> Result<Self, RunError> {
-        // Not every system locks folders. That is no reason not to write to one.
+        // Some systems cannot lock a folder. There, continue without the lock.
         let lock = File::open(path).ok();
         if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock) {
             return Err(RunError::refused(format!(
@@ -161,7 +161,7 @@ impl Folder {
             if let Some(name) = entry
                 .file_name()
                 .to_str()
-                .filter(|name| name.starts_with(TEMPORARY))
+                .filter(|name| name.starts_with(TEMPORARY_PREFIX))
             {
                 self.remove(name)?;
             }
@@ -207,7 +207,7 @@ impl Folder {
     }
 }
 
-/// The largest JSON file that is read.
+/// The size limit for reading a JSON file.
 const JSON_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// Opens a file in a result folder; `None` if it does not exist.
@@ -283,7 +283,7 @@ impl<W: Write> Write for Hashed<W> {
 /// A file to rename when it is complete.
 fn temporary_file(folder: &Path) -> io::Result<tempfile::NamedTempFile> {
     tempfile::Builder::new()
-        .prefix(TEMPORARY)
+        .prefix(TEMPORARY_PREFIX)
         .permissions(plain_file_permissions())
         .tempfile_in(folder)
 }
@@ -303,8 +303,8 @@ fn plain_file_permissions() -> fs::Permissions {
         .permissions()
 }
 
-/// Whether a name from a manifest is that of a file in the folder itself. A manifest is only text
-/// and must not lead elsewhere.
+/// Whether a name from a manifest is that of a file in the folder itself. Anyone can edit a
+/// manifest, so its names must not reach files outside the folder.
 fn is_plain_name(name: &str) -> bool {
     let mut components = Path::new(name).components();
     matches!((components.next(), components.next()), (Some(Component::Normal(part)), None) if part == name)
@@ -341,13 +341,13 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn links_in_the_folder_are_replaced() {
-        let (lab, precious) = (
+        let (directory, link_target) = (
             tempfile::tempdir().unwrap(),
             tempfile::NamedTempFile::new().unwrap(),
         );
-        let folder = Folder::open(lab.path()).unwrap();
+        let folder = Folder::open(directory.path()).unwrap();
         for name in ["timeline.csv", REPORT_FILE] {
-            std::os::unix::fs::symlink(precious.path(), folder.file(name)).unwrap();
+            std::os::unix::fs::symlink(link_target.path(), folder.file(name)).unwrap();
         }
         folder
             .create("timeline.csv")
@@ -355,6 +355,6 @@ mod tests {
             .write_all(b"rows")
             .unwrap();
         folder.write(REPORT_FILE, b"page").unwrap();
-        assert_eq!(fs::read(precious.path()).unwrap(), b"");
+        assert_eq!(fs::read(link_target.path()).unwrap(), b"");
     }
 }

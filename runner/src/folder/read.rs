@@ -61,28 +61,29 @@ struct Header {
 impl Source {
     /// Opens a folder and checks the digests of its files.
     pub fn open(path: &Path) -> Result<Self, RunError> {
-        let wrong = |problem: String| RunError::input(path, None, format!("{problem}; {ACCEPTED}"));
+        let input_error =
+            |problem: String| RunError::input(path, None, format!("{problem}; {ACCEPTED}"));
         match fs::metadata(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                return Err(wrong("does not exist".to_owned()));
+                return Err(input_error("does not exist".to_owned()));
             }
             Err(error) => return Err(RunError::io("access", path, error)),
             Ok(metadata) if !metadata.is_dir() => {
-                return Err(wrong("is a file, not a folder".to_owned()));
+                return Err(input_error("is a file, not a folder".to_owned()));
             }
             Ok(_) => {}
         }
         let file = path.join(MANIFEST);
         let Some(manifest) = read_member(&file)? else {
-            return Err(wrong(format!("has no {MANIFEST}")));
+            return Err(input_error(format!("has no {MANIFEST}")));
         };
         let header: Header = parse(&file, &manifest)?;
         if header.made_by != MADE_BY {
-            return Err(wrong(format!(
+            return Err(input_error(format!(
                 "was not written by isrlab (\"made_by\" in {MANIFEST} is not \"{MADE_BY}\")"
             )));
         }
-        // A replay is run again, so its files are not read.
+        // A replay is reported by running it again, so its files are not read or checked.
         if header.kind != FolderKind::Replay {
             check_files(path, &header.files)?;
         }
@@ -113,7 +114,7 @@ impl Source {
 fn parse<T: DeserializeOwned>(file: &Path, text: &[u8]) -> Result<T, RunError> {
     serde_json::from_slice(text).map_err(|error| {
         let message = error.to_string();
-        // The line is part of the error already.
+        // Drop serde's position, because `RunError::input` adds the line number itself.
         let what = message
             .rsplit_once(" at line ")
             .map_or(message.as_str(), |(what, _)| what);
@@ -131,8 +132,8 @@ mod tests {
 
     #[test]
     fn only_regular_files_are_opened() {
-        let lab = tempfile::tempdir().unwrap();
-        let (link, pipe) = (lab.path().join("link"), lab.path().join("pipe"));
+        let directory = tempfile::tempdir().unwrap();
+        let (link, pipe) = (directory.path().join("link"), directory.path().join("pipe"));
         std::os::unix::fs::symlink("/dev/zero", &link).unwrap();
         assert!(
             std::process::Command::new("mkfifo")

@@ -18,7 +18,8 @@ use crate::{RunError, SweepResult};
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Message {
-    /// The number of workers, once; then the number of runs of each shard that is saved.
+    /// The first count is the number of workers. Each later one is the number of runs in a shard
+    /// that was just saved.
     Count(usize),
     Refused(String),
     Failed(String),
@@ -45,7 +46,7 @@ pub fn sweep(
 ) -> Result<SweepResult, RunError> {
     let control = coordinator.runner.control;
     let mut client = Client::start(options)?;
-    // A client that is still connecting does not read its input.
+    // Kill the client on an error: while it connects, it does not notice that its input closes.
     let count = client
         .next_count(control.stop)
         .inspect_err(|_| drop(client.child.kill()))?;
@@ -57,8 +58,8 @@ pub fn sweep(
             },
             options.dataset,
         )? {
-            let before = shards::runs_done(sweep.path())?;
-            let mut done = before;
+            let runs_done_before = shards::runs_done(sweep.path())?;
+            let mut done = runs_done_before;
             client.send(&round.folder);
             for _ in 0..round.shards {
                 done += client
@@ -67,7 +68,7 @@ pub fn sweep(
                         RunError::Refused(_) => error,
                         _ => shards::unfinished(&sweep.plan, &error.to_string()),
                     })?;
-                (control.progress)(&shards::progress(&sweep.plan, before, done));
+                (control.progress)(&shards::progress(&sweep.plan, runs_done_before, done));
             }
         }
         // Releases the workers before the merge.
@@ -135,7 +136,7 @@ impl Client {
 
 impl Drop for Client {
     fn drop(&mut self) {
-        // This closes the standard input first.
+        // `wait` closes the client's standard input, which makes it exit.
         let _ = self.child.wait();
     }
 }

@@ -9,7 +9,7 @@ use crate::folder::DATASET;
 use crate::shards::{Sharded, Worker};
 use crate::{ExitCode, Plan, RunError, SweepResult, SweepRunner};
 
-/// A worker writes this file into its round if another attempt would fail in the same way.
+/// A worker writes this file into its round's folder if a retry would fail in the same way.
 const REFUSAL: &str = "refusal.txt";
 
 /// The sweep to run.
@@ -62,7 +62,7 @@ impl Coordinator<'_> {
 pub fn work(worker: Worker<'_>, round: &Path) -> Result<(), RunError> {
     worker.work(round).inspect_err(|error| {
         if error.exit_code() == ExitCode::BadInput {
-            // Without the file, the shard is tried a few more times.
+            // If this write fails, the shard is only retried a few more times.
             let _ = std::fs::write(round.join(REFUSAL), error.to_string());
         }
     })

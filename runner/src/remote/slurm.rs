@@ -41,11 +41,13 @@ struct Jobs {
     options: Options,
     /// All jobs of the sweep have this name.
     name: String,
+    /// The folder of the latest round.
     round: PathBuf,
     /// The job id of the array of workers.
     array: String,
     /// The number of finished runs when the round started.
     runs_done: usize,
+    /// The number of consecutive rounds that finished no run.
     idle_rounds: u32,
     failed_nodes: BTreeSet<String>,
 }
@@ -66,7 +68,7 @@ pub fn sweep(
         let plan = Plan::from_manifest(&Manifest::of_sweep(folder)?, folder, 1)?;
         return jobs.follow(coordinator, options, &plan, folder);
     }
-    // Slurm checks the options before an earlier result is replaced.
+    // Let Slurm check the options before an earlier result is replaced.
     let array = format!("--array=0-{}", options.tasks.unwrap_or(DEFAULT_TASKS) - 1);
     sbatch(options, &["--test-only", &array, "--wrap=true"])
         .map_err(|error| RunError::refused(format!("--on slurm: {error}")))?;
@@ -183,19 +185,19 @@ impl Jobs {
             format!("--array=0-{}", tasks - 1),
             "--output=worker-%A_%a.log",
         );
-        let given = self
+        let user_excluded = self
             .options
             .sbatch
             .iter()
             .filter_map(|option| option.strip_prefix("--exclude="));
-        let nodes: Vec<&str> = given
+        let nodes: Vec<&str> = user_excluded
             .chain(self.failed_nodes.iter().map(String::as_str))
             .collect();
         let exclude = format!("--exclude={}", nodes.join(","));
-        let elsewhere = (!self.failed_nodes.is_empty())
+        let on_other_nodes = (!self.failed_nodes.is_empty())
             .then(|| self.submit("worker", &[&array, log, &exclude]));
-        // Slurm refuses the job if no other node is left.
-        self.array = elsewhere
+        // Slurm refuses the job if all nodes are excluded. Then allow the failed nodes again.
+        self.array = on_other_nodes
             .and_then(Result::ok)
             .map_or_else(|| self.submit("worker", &[&array, log]), Ok)?;
         let file = self.round.with_file_name(JOBS);
@@ -270,7 +272,7 @@ impl Jobs {
         let is_final = |text: &String| {
             !(text.is_empty() || text.contains("RUNNING") || text.contains("PENDING"))
         };
-        // Accounting may lag or be off. The controller remembers jobs for a few minutes.
+        // Accounting may lag or be disabled. Slurm's controller keeps jobs for a few minutes.
         let recent = || {
             call(
                 "squeue",
@@ -341,13 +343,13 @@ impl Jobs {
         let read_log =
             || std::fs::read_to_string(path.join(SHARDS).join(MERGE_LOG)).unwrap_or_default();
         let (started, before) = (Instant::now(), shards::runs_done(path)?);
-        let (mut shown, mut done, mut next) = (read_log().len(), before, started);
+        let (mut log_bytes_shown, mut done, mut next_poll) = (read_log().len(), before, started);
         loop {
             std::thread::sleep(CANCEL_CHECK_INTERVAL);
             if control.stop.load(Ordering::Relaxed) {
                 // This repeats, because a merge job may have submitted more jobs in the meantime.
                 call("scancel", &["--name", &self.name])?;
-            } else if Instant::now() < next {
+            } else if Instant::now() < next_poll {
                 continue;
             }
             let queued = self
@@ -355,18 +357,18 @@ impl Jobs {
                 .inspect_err(|error| log(&format!("note: {error}; trying again")));
             let text = read_log();
             let lines_end = text.rfind('\n').map_or(0, |at| at + 1);
-            text.get(shown..lines_end)
+            text.get(log_bytes_shown..lines_end)
                 .unwrap_or_default()
                 .lines()
                 .for_each(log);
-            shown = shown.max(lines_end);
+            log_bytes_shown = log_bytes_shown.max(lines_end);
             if matches!(queued, Ok(false)) {
                 return Ok(());
             }
-            // The merge job removes the shards at its end.
+            // The count must not fall when the merge job removes the shards at its end.
             done = done.max(shards::runs_done(path).unwrap_or(done));
             (control.progress)(&shards::progress(plan, before, done));
-            next = Instant::now() + (started.elapsed() / 30).min(POLL_INTERVAL_MAX);
+            next_poll = Instant::now() + (started.elapsed() / 30).min(POLL_INTERVAL_MAX);
         }
     }
 }

@@ -50,8 +50,8 @@ pub fn merge(
     files
         .and_then(|files| finish(&plan, &folder, reporter, plan.runs(), files))
         .inspect_err(|_| {
-            // Half a merge is useless and must not stand in the way of the next one. If this fails, the
-            // first error is still the one to report.
+            // Remove the partial result, so that it does not block the next merge. Ignore errors
+            // here, and report the first one.
             let _ = Manifest::find(out).map(|manifest| {
                 manifest
                     .iter()

@@ -126,7 +126,7 @@ fn claim_folder(plan: &Plan, stop: &AtomicBool) -> Result<(Folder, Vec<String>),
 fn open(path: &Path, threads: usize) -> Result<(Folder, Manifest, Plan), RunError> {
     Manifest::of_sweep(path)?;
     let folder = Folder::open(path)?;
-    // Another process may have finished it before the folder was free.
+    // Read it again: another process may have finished the sweep before we got the lock.
     let manifest = Manifest::of_sweep(path)?;
     Plan::check_version(&manifest, path)?;
     let plan = Plan::from_manifest(&manifest, path, threads)?;
@@ -162,7 +162,7 @@ fn remove_journals(folder: &Folder) -> Result<(), RunError> {
 /// Checks every cell before the first run. Returns notes about keys that make no difference.
 fn check(plan: &Plan, stop: &AtomicBool) -> Result<Vec<String>, RunError> {
     plan.check()?;
-    // Every shard checks the whole grid, so that all of them are refused.
+    // Every shard checks the whole grid, so that one invalid cell fails all shards.
     (0..plan.cells_in_all())
         .into_par_iter()
         .try_for_each(|number| {
@@ -213,7 +213,7 @@ fn write_first_manifest(
     folder: &Folder,
     reporter: &dyn SweepReporter,
 ) -> Result<(), RunError> {
-    // The page would describe an earlier state.
+    // An existing report would be out of date.
     folder.remove(REPORT_FILE)?;
     let names = reporter.file_names(plan);
     let names = names.iter().map(String::as_str).chain([JOURNAL]);

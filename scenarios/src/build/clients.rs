@@ -19,7 +19,7 @@ use crate::file::{
 /// Maximum number of connections from producers to brokers. Each producer has one to each broker.
 const CONNECTIONS_MAX: usize = 1_000_000;
 
-/// Returns the name of the producer, or the names of its clones.
+/// Returns the name of the producer or, with `count`, the names of its clones: `p-0`, `p-1`, ….
 pub(super) fn producer_names(table: &Producer) -> Vec<String> {
     match table.count {
         Some(count) => (0..count)
@@ -46,8 +46,8 @@ pub(super) fn producers(
         if table.count.is_some() {
             names.insert(table.name.clone());
         }
-        let own_names = producer_names(table);
-        if let Some(name) = own_names
+        let table_names = producer_names(table);
+        if let Some(name) = table_names
             .iter()
             .find(|name| !names.insert(name.to_string()))
         {
@@ -59,7 +59,7 @@ pub(super) fn producers(
         }
         let template = producer(blueprint, table, at, recordings)?;
         let partitions = blueprint.topics[template.topic].partitions.len();
-        producers.extend(own_names.into_iter().enumerate().map(|(clone, name)| {
+        producers.extend(table_names.into_iter().enumerate().map(|(clone, name)| {
             let partitioner = match table.partition {
                 Some(Partitioner::Fixed(partition)) => spec::Partitioner::Partition(partition),
                 Some(Partitioner::ByClone) => spec::Partitioner::Partition(clone % partitions),
@@ -268,7 +268,7 @@ fn producer_settings(table: &Producer, profile: &Profile) -> ProducerSettings {
     set(&mut settings.max_block, table.max_block_ms);
     set(&mut settings.metadata_max_age, table.metadata_max_age_ms);
     settings.arrival_is_request = table.records_per_request.is_some();
-    // These two defaults give way to the other settings; explicit values do not.
+    // Adjust the defaults of these two to fit the other settings. Explicit values override them.
     settings.enable_idempotence &=
         settings.acks == Acks::All && settings.max_in_flight <= 5 && settings.retries > 0;
     settings.delivery_timeout = settings

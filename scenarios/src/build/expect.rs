@@ -19,7 +19,7 @@ use crate::file::{Duration, Expect, ExpectationScope, MaybeKnown, Quantity};
 use crate::suggest::{did_you_mean, excerpt};
 use crate::sweep::{Axis, Cells, Condition};
 
-/// The keys that go with every check.
+/// The keys that every type of check accepts.
 const COMMON: [&str; 6] = [
     "that",
     "under",
@@ -68,13 +68,13 @@ impl Scope<'_> {
         compare: None,
     };
 
-    fn is_among(self, cells: &Cells) -> bool {
+    fn matches_cells(self, cells: &Cells) -> bool {
         match cells {
             Cells::Every => true,
             Cells::AsWritten => self.as_written,
             Cells::Where(conditions) => self
                 .point
-                .is_some_and(|point| conditions.iter().all(|own| own.is_met(point))),
+                .is_some_and(|point| conditions.iter().all(|condition| condition.is_met(point))),
         }
     }
 }
@@ -112,7 +112,7 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
         } else {
             Cells::Every
         });
-        let in_scope = scope.is_among(&cells);
+        let in_scope = scope.matches_cells(&cells);
         Ok(Expectation {
             index,
             in_scope,
@@ -124,7 +124,8 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
             that: table.that.clone(),
             under: builder.under()?.or_else(|| default_under.clone()),
             given_faults: table.given_fault.clone(),
-            // A check may make no sense in another cell's cluster. The file itself is checked completely.
+            // Skip a check for other cells: it may be invalid in this cell's cluster. When the
+            // file is loaded without overrides, build all checks to find their mistakes.
             check: if in_scope || scope.compare.is_none() {
                 builder.check()?
             } else {
@@ -195,6 +196,7 @@ impl CheckBuilder<'_> {
         Ok(condition)
     }
 
+    /// Returns the profiles that the expectation is limited to; `None` if `under` is absent.
     fn under(&self) -> Result<Option<Vec<Profile>>, Problem> {
         let Blueprint { compare, root, .. } = self.blueprint;
         let under: Vec<Profile> = self.table.under.iter().map(|profile| profile.0).collect();
@@ -624,7 +626,7 @@ fn choose<T: Copy>(
         .unzip();
     names
         .iter()
-        .position(|known| *known == name)
+        .position(|candidate| *candidate == name)
         .map(|index| choices[index])
         .ok_or_else(|| {
             let problem = at
@@ -634,6 +636,7 @@ fn choose<T: Copy>(
         })
 }
 
+/// Converts a bound to the metric's unit. A plain number for a time is in milliseconds.
 fn in_unit_of(metric: &Metric, bound: Quantity, at: &Location) -> Result<MetricValue, Problem> {
     let accepted = match (metric.unit, bound) {
         (Unit::Count, Quantity::Integer(count)) => return Ok(MetricValue::Count(count)),

@@ -57,6 +57,8 @@ struct FaultBuilder<'a> {
 }
 
 impl FaultBuilder<'_> {
+    /// Converts the table to the simulator's kind of fault.
+    ///
     /// The schema has checked that the table has the keys that its kind requires. The zeros that
     /// stand in for absent keys here are therefore never used.
     fn kind(&self) -> Result<Kind, Problem> {
@@ -255,7 +257,8 @@ impl FaultBuilder<'_> {
         }
     }
 
-    /// Resolves one side of a network partition. A producer with clones stands for all of them.
+    /// Resolves one side of a network partition. The name of a producer with `count` stands for
+    /// all its clones.
     fn nodes(&self, key: &str, nodes: &[Node]) -> Result<Vec<spec::Node>, Problem> {
         let mut resolved = Vec::new();
         for (node, at) in self.at.zip(key, nodes) {
@@ -298,8 +301,8 @@ impl FaultBuilder<'_> {
         let brokers = brokers.iter().map(|broker| spec::Node::Broker(broker.id));
         let clients = producers
             .iter()
-            .map(|own| &own.name)
-            .chain(file.consumers.iter().map(|own| &own.name));
+            .map(|producer| &producer.name)
+            .chain(file.consumers.iter().map(|consumer| &consumer.name));
         let all = brokers
             .chain(clients.cloned().map(spec::Node::Client))
             .chain([spec::Node::Controller]);

@@ -39,7 +39,8 @@ use crate::sweep::SweepSpec;
 /// Maximum number of samples of a run, all partitions together.
 const SAMPLES_MAX: u64 = 10_000_000;
 
-/// Number of samples of all partitions without `sample.every`. They make a `timeline.csv` of a few megabytes.
+/// Target number of samples, over all partitions, if `sample.every` is absent. That many make a
+/// `timeline.csv` of a few megabytes.
 const DEFAULT_SAMPLES: u64 = 30_000;
 
 /// A checked file, and the parts of its specification that are the same under every profile.
@@ -47,6 +48,7 @@ const DEFAULT_SAMPLES: u64 = 30_000;
 pub(crate) struct Blueprint {
     pub file: ScenarioFile,
     root: Location,
+    /// The profiles to run: those in `compare`, or the defaults if it is absent.
     pub compare: Vec<Profile>,
     pub sample_every: SimDuration,
     pub expectations: Vec<Expectation>,
@@ -106,9 +108,9 @@ impl Blueprint {
     /// # Errors
     /// If the file's settings contradict the defaults of the profile.
     pub fn cluster(&self, profile: &Profile) -> Result<ClusterSpec, Problem> {
-        let unwrap =
+        let to_defects =
             |defects: &[Named<Defect>]| defects.iter().map(|defect| defect.0).collect::<Vec<_>>();
-        let defects = unwrap(&self.file.defects);
+        let defects = to_defects(&self.file.defects);
         if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
             let accepted = if *defect == Defect::Kip320FirstTry {
                 "a version up to 2.6"
@@ -121,7 +123,7 @@ impl Blueprint {
                 accepted,
             );
         }
-        let mut profile = profile.with_defects(&defects, &unwrap(&self.file.fixed));
+        let mut profile = profile.with_defects(&defects, &to_defects(&self.file.fixed));
         let settings = self.file.settings.clone().unwrap_or_default();
         let spec = ClusterSpec {
             replication: settings::build(&settings, self.root.entry("settings"), &mut profile)?,
@@ -139,7 +141,7 @@ impl Blueprint {
                 .file
                 .expectations
                 .iter()
-                .any(|own| own.violates.is_some() && own.when.is_some()),
+                .any(|table| table.violates.is_some() && table.when.is_some()),
         };
         spec.check().map_err(|error| {
             let path = error.key();
@@ -183,7 +185,7 @@ impl Blueprint {
         let checks_state = self
             .expectations
             .iter()
-            .any(|own| matches!(own.check, Check::State(_)));
+            .any(|expectation| matches!(expectation.check, Check::State(_)));
         match self.file.sample_every {
             Some(_) if duration.as_nanos() / every.as_nanos() > samples_max => {
                 let message = format!(
@@ -222,7 +224,7 @@ impl Blueprint {
         let Some(index) = ids.iter().position(is_unknown) else {
             return Ok(());
         };
-        let known: Vec<String> = self
+        let broker_ids: Vec<String> = self
             .brokers
             .iter()
             .map(|broker| broker.id.to_string())
@@ -232,7 +234,7 @@ impl Blueprint {
             .problem(format!("no broker has the id {}", ids[index]));
         Err(problem
             .accepted("the id of a broker")
-            .help(list_names("broker", &known)))
+            .help(list_names("broker", &broker_ids)))
     }
 
     /// Checks the brokers of a replica assignment.
@@ -290,7 +292,7 @@ impl Blueprint {
         self.partition(self.topic(topic, at, "topic")?, number, at, "partition")
     }
 
-    /// Returns the index of a partition, counted through all topics.
+    /// Returns the cluster-wide index of a partition.
     fn global_partition(&self, (topic, partition): PartitionRef) -> usize {
         self.topics[..topic]
             .iter()
@@ -329,7 +331,7 @@ impl Blueprint {
 fn find(section: &str, name: &str, names: &[&str], at: &Location) -> Result<usize, Problem> {
     names
         .iter()
-        .position(|known| *known == name)
+        .position(|candidate| *candidate == name)
         .ok_or_else(|| {
             at.problem(format!("there is no {section} \"{}\"", excerpt(name)))
                 .accepted(format!("the name of a {section}"))
@@ -436,7 +438,7 @@ fn set<T>(default: &mut T, value: Option<impl Into<T>>) {
     }
 }
 
-/// Returns the duration in the file, or the default.
+/// Returns the duration in the file, or else `default` milliseconds.
 fn or_millis(value: Option<impl Into<SimDuration>>, default: u64) -> SimDuration {
     value.map_or(SimDuration::from_millis(default), Into::into)
 }

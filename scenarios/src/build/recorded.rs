@@ -115,8 +115,8 @@ impl Recordings {
     }
 
     fn text(&mut self, name: &str) -> Result<Arc<str>, CsvError> {
-        if let Some(known) = self.files.iter().find(|known| known.name == name) {
-            return Ok(known.text.clone());
+        if let Some(cached) = self.files.iter().find(|cached| cached.name == name) {
+            return Ok(cached.text.clone());
         }
         let path = self.path(name)?;
         if !path.metadata()?.is_file() {

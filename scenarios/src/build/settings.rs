@@ -21,7 +21,8 @@ pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
     }
 }
 
-/// Applies the table to the profile's defaults. The ELR feature level changes `profile` itself.
+/// Applies the table to the profile's defaults.
+/// `eligible.leader.replicas.version` changes `profile` itself.
 pub(super) fn build(
     table: &Settings,
     at: &Location,
@@ -121,7 +122,7 @@ pub(super) fn build(
         let message = format!(
             "makes replica.fetch.wait.max.ms ({wait}) longer than replica.lag.time.max.ms ({lag}){under}"
         );
-        // The later key is reported, so a `--set` rather than the file.
+        // Report the key that was set last, so that a `--set` is blamed rather than the file.
         let key = keys.pop().unwrap_or_default();
         return at.refuse(
             key,

@@ -11,7 +11,7 @@ pub(super) fn build(table: &Sweep, at: &Location) -> Result<SweepSpec, Problem> 
         let axis: Axis = text.parse().map_err(|error: VaryError| {
             at.problem(error.to_string()).accepted(VaryError::ACCEPTED)
         })?;
-        if axes.iter().any(|known| known.key() == axis.key()) {
+        if axes.iter().any(|earlier| earlier.key() == axis.key()) {
             return Err(at
                 .problem(format!("varies {} twice", axis.key()))
                 .accepted("each key once"));

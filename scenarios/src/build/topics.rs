@@ -50,7 +50,8 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
     Ok(topics)
 }
 
-/// Returns the replicas of each partition as `replicas` lists them.
+/// Returns the replicas of each partition from `replicas`. A single list is rotated by one broker
+/// for each further partition.
 fn explicit(blueprint: &Blueprint, table: &Topic, at: &Location) -> Result<Vec<Vec<i32>>, Problem> {
     for (ids, at) in at.zip("replicas", &table.replicas) {
         blueprint.check_assignment(ids, at)?;
@@ -235,19 +236,19 @@ fn timestamps(table: &Topic, at: &Location) -> Result<Option<TimestampPolicy>, P
     let rules = table
         .timestamp_rules
         .map_or(TimestampRules::V2024, |rules| rules.0);
-    let known: &[&str] = match rules {
+    let valid_keys: &[&str] = match rules {
         TimestampRules::Kafka3026 => &[DIFFERENCE_3026],
         TimestampRules::V0_10 => &[DIFFERENCE],
         TimestampRules::V2024 => &[BEFORE, AFTER, DIFFERENCE],
     };
-    if let Some(key) = limits.iter().find(|key| !known.contains(key)) {
+    if let Some(key) = limits.iter().find(|key| !valid_keys.contains(key)) {
         return at.refuse(
             key,
             format!(
                 "does not exist under the timestamp rules \"{}\"",
                 rules.name()
             ),
-            known.join(", "),
+            valid_keys.join(", "),
         );
     }
     if limits.len() > 1 && limits.contains(&DIFFERENCE) {
@@ -261,8 +262,9 @@ fn timestamps(table: &Topic, at: &Location) -> Result<Option<TimestampPolicy>, P
     let difference = table
         .message_timestamp_difference_max_ms
         .or(table.max_message_time_difference_ms);
-    let limit = |own: Option<_>| {
-        own.or(difference)
+    let limit = |directional: Option<_>| {
+        directional
+            .or(difference)
             .map_or(i64::MAX, |Millis(millis)| MILLIS_MAX.min(millis as i64))
     };
     let mut policy = TimestampPolicy::new(rules);

@@ -41,7 +41,8 @@ pub(super) fn check(
     Ok((value, at))
 }
 
-/// Whether a one-or-many value has the array form. If one element is an array, that form is nested.
+/// Whether a key that takes one value or an array of values was given the array. If a single value
+/// is itself an array, as in `replicas`, only an array of arrays counts.
 fn is_many(value: &DeValue<'_>, schema: SchemaNode) -> bool {
     match schema
         .subschema("items")
@@ -108,8 +109,8 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
             schema.subschema("additionalProperties"),
             kind,
         ) {
-            (Some(known), ..) if allowed.contains(&name.as_str()) => known,
-            (_, Some(any), _) if is_name(&name) => any,
+            (Some(declared), ..) if allowed.contains(&name.as_str()) => declared,
+            (_, Some(additional), _) if is_name(&name) => additional,
             (_, Some(_), _) => {
                 let accepted = "a name of 1 to 249 letters, digits, dots, underscores and hyphens";
                 return Err(Problem::new(span, path, "is not a valid name").accepted(accepted));
@@ -245,14 +246,14 @@ fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
     if choices.contains(&name.as_str()) {
         return Ok(Value::String(name));
     }
-    let near = did_you_mean(&name, choices.iter().copied());
+    let suggestion = did_you_mean(&name, choices.iter().copied());
     let help = match at.schema.text("x-type") {
         "metric" => Some(similar_metrics(&name, choices.into_iter())),
-        "profile" => near.or(excerpt(&name)
+        "profile" => suggestion.or(excerpt(&name)
             .parse::<Profile>()
             .err()
             .map(|error| error.to_string())),
-        _ => near,
+        _ => suggestion,
     };
     Err(at
         .invalid(format!(

@@ -22,7 +22,7 @@ use crate::source::{Sources, Span};
 pub(crate) struct Document {
     pub file: ScenarioFile,
     pub root: Location,
-    /// Remarks on overrides that replace other keys, or that other keys take precedence over.
+    /// Notes for the user: an override replaced another key, or a more specific key overrides it.
     pub notes: Vec<String>,
 }
 
@@ -198,8 +198,8 @@ fn join_dotted_keys(
     let mut pending: Vec<_> = std::mem::take(table).into_iter().rev().collect();
     while let Some((key, mut value)) = pending.pop() {
         let name: &str = key.get_ref();
-        let is_prefix = |known: &&str| {
-            known
+        let is_prefix = |key_name: &&str| {
+            key_name
                 .strip_prefix(name)
                 .is_some_and(|rest| rest.starts_with('.'))
         };

@@ -28,8 +28,8 @@ fn alternatives(key: &str) -> &'static [&'static str] {
     }
 }
 
-/// Replaces or adds one value, which is checked later with the rest. Returns notes on other values
-/// that the file sets explicitly.
+/// Replaces or adds one value, which is checked later with the rest. Returns notes about values in
+/// the file that the override removes, or that take precedence over it.
 pub(super) fn apply<'a>(
     root: &mut DeTable<'a>,
     key: &str,
@@ -79,12 +79,12 @@ pub(super) fn apply<'a>(
             continue;
         }
         join_dotted_keys(table, table_schema(section), section)?;
-        for own in alternatives(inner_key).iter().chain([&inner_key]) {
-            let own = table
-                .get(*own)
-                .map(|value| assignment(own, value.span().into()));
-            notes.extend(own.map(|own| {
-                format!("{key} does not apply to {section}.{name}, which has its own {own}")
+        for specific_key in alternatives(inner_key).iter().chain([&inner_key]) {
+            let setting = table
+                .get(*specific_key)
+                .map(|value| assignment(specific_key, value.span().into()));
+            notes.extend(setting.map(|setting| {
+                format!("{key} does not apply to {section}.{name}, which has its own {setting}")
             }));
         }
     }
@@ -167,7 +167,7 @@ impl Target<'_, '_> {
 /// Finds the table that the beginning of `key` names.
 ///
 /// # Errors
-/// If there is none. The error is a suggestion, if there is one.
+/// If no table matches. The error holds a help text, if one is available.
 fn find_target<'t, 'a>(
     root: &'t mut DeTable<'a>,
     key: &'t str,

@@ -25,7 +25,7 @@ pub struct Verdict {
     pub held: bool,
     /// Whether the check had something to test.
     pub premise_held: bool,
-    /// The events without which the check means nothing, as a sentence.
+    /// The events that must happen for the check to test anything, as a sentence.
     pub premise: String,
     /// The observed values, as a phrase.
     pub got: String,
@@ -52,7 +52,7 @@ enum Outcome {
     Failed,
     /// An override changed the duration, and that alone can explain the difference. Holds the
     /// premise that was not met.
-    OtherLength(String),
+    DurationChanged(String),
 }
 
 impl Outcome {
@@ -75,10 +75,10 @@ impl RunLength {
         self.actual > self.written
     }
 
-    /// Returns the outcome of a mismatch that the changed length may or may not explain.
+    /// Returns the outcome of a mismatch: `Failed`, unless the changed duration explains it.
     fn mismatch(self, is_explained: bool) -> Outcome {
         if is_explained {
-            Outcome::OtherLength(format!(
+            Outcome::DurationChanged(format!(
                 "the run lasted {}; it lasted {}",
                 self.written, self.actual
             ))
@@ -111,23 +111,24 @@ pub(crate) fn evaluate(
                 .history
                 .violations
                 .iter()
-                .filter(|found| found.property == *property);
-            let found = violations.max_by_key(|found| expectation.expects(found));
+                .filter(|violation| violation.property == *property);
+            // Prefer a violation with the expected cause.
+            let best_match = violations.max_by_key(|violation| expectation.expects(violation));
             let describe = |cause: Option<Cause>| {
                 let cause =
                     cause.map_or_else(String::new, |cause| format!(" (cause: {})", cause.name()));
                 format!("{} is violated{cause}", property.name())
             };
-            let held = found.is_some_and(|found| expectation.expects(found));
+            let held = best_match.is_some_and(|best_match| expectation.expects(best_match));
             Some(Comparison {
                 outcome: if held {
                     Outcome::Held
                 } else {
                     length.mismatch(length.is_shorter())
                 },
-                got: found.map_or_else(
+                got: best_match.map_or_else(
                     || "no violation of it".to_owned(),
-                    |found| describe(Some(found.cause)),
+                    |best_match| describe(Some(best_match.cause)),
                 ),
                 wanted: describe(*cause),
             })
@@ -141,11 +142,11 @@ pub(crate) fn evaluate(
         Check::Leaders(check) => observer
             .leader_histories
             .get(&index)
-            .map(|seen| compare_leaders(check, seen, length)),
+            .map(|observed| compare_leaders(check, observed, length)),
         Check::Isr(check) => observer
             .isr_histories
             .get(&index)
-            .map(|seen| compare_isr(check, seen, length)),
+            .map(|observed| compare_isr(check, observed, length)),
     };
     let Comparison {
         outcome,
@@ -158,7 +159,7 @@ pub(crate) fn evaluate(
     });
     let held = outcome != Outcome::Failed;
     let (premise_held, premise) = match outcome {
-        Outcome::OtherLength(sentence) => (false, sentence),
+        Outcome::DurationChanged(sentence) => (false, sentence),
         _ => premise(expectation, summary),
     };
     Verdict {
@@ -219,7 +220,7 @@ fn compare_metric(check: &MetricCheck, summary: &RunSummary, length: RunLength) 
             length.mismatch(metric.is_monotonic() && length.is_shorter())
         }
         Some(value) if max.is_some_and(|max| order(value, max).is_gt()) => {
-            // If something must never happen, a longer run is no excuse.
+            // An upper bound of 0 means "never", so it also applies to a longer run.
             let may_happen = max.is_some_and(|max| max.as_f64() > 0.0);
             length.mismatch(metric.is_monotonic() && length.is_longer() && may_happen)
         }
@@ -264,19 +265,19 @@ fn order(a: MetricValue, b: MetricValue) -> Ordering {
         .map_or(a.as_f64().total_cmp(&b.as_f64()), |(a, b)| a.cmp(&b))
 }
 
-fn compare_isr(check: &IsrCheck, seen: &IsrHistory, length: RunLength) -> Comparison {
+fn compare_isr(check: &IsrCheck, observed: &IsrHistory, length: RunLength) -> Comparison {
     let replica = check
         .broker
         .map_or("replicas".to_owned(), |broker| format!("broker {broker}"));
     let parts = [
-        ("left", &check.shrinks, &seen.shrinks),
-        ("joined", &check.expands, &seen.expands),
+        ("left", &check.shrinks, &observed.shrinks),
+        ("joined", &check.expands, &observed.expands),
     ]
-    .map(|(verb, expected, seen)| {
+    .map(|(verb, expected, observed)| {
         Some(compare_times(
             verb,
             expected.as_ref()?,
-            seen,
+            observed,
             check.within,
             length,
         ))
@@ -288,7 +289,7 @@ fn compare_isr(check: &IsrCheck, seen: &IsrHistory, length: RunLength) -> Compar
     )
 }
 
-fn compare_leaders(check: &LeaderCheck, seen: &LeaderHistory, length: RunLength) -> Comparison {
+fn compare_leaders(check: &LeaderCheck, observed: &LeaderHistory, length: RunLength) -> Comparison {
     let describe = |leaders: &[Option<i32>]| {
         let names: Vec<String> = leaders
             .iter()
@@ -297,21 +298,21 @@ fn compare_leaders(check: &LeaderCheck, seen: &LeaderHistory, length: RunLength)
         format!("led by {}", names.join(", "))
     };
     let leaders = check.leaders.as_ref().map(|expected| {
-        let is_explained = length.is_shorter() && expected.starts_with(&seen.leaders)
-            || length.is_longer() && seen.leaders.starts_with(expected);
-        let outcome = if *expected == seen.leaders {
+        let is_explained = length.is_shorter() && expected.starts_with(&observed.leaders)
+            || length.is_longer() && observed.leaders.starts_with(expected);
+        let outcome = if *expected == observed.leaders {
             Outcome::Held
         } else {
             length.mismatch(is_explained)
         };
         Comparison {
             outcome,
-            got: describe(&seen.leaders),
+            got: describe(&observed.leaders),
             wanted: describe(expected),
         }
     });
     let changes = check.changes.as_ref().map(|expected| {
-        let times = compare_times("changed", expected, &seen.changes, check.within, length);
+        let times = compare_times("changed", expected, &observed.changes, check.within, length);
         let subject = if leaders.is_some() { "" } else { "leader " };
         Comparison {
             got: format!("{subject}{}", times.got),
@@ -350,7 +351,7 @@ fn combine(subject: &str, parts: [Option<Comparison>; 2], within: SimDuration) -
 fn compare_times(
     verb: &str,
     expected: &[SimTime],
-    seen: &EventTimes,
+    observed: &EventTimes,
     within: SimDuration,
     length: RunLength,
 ) -> Comparison {
@@ -360,24 +361,24 @@ fn compare_times(
         SimTime::ZERO + length.written,
     );
     let (missing, surplus) = (
-        expected.get(seen.first.len()),
-        seen.first.get(expected.len()),
+        expected.get(observed.first.len()),
+        observed.first.get(expected.len()),
     );
     let outcome = match (missing, surplus) {
-        _ if !expected.iter().zip(&seen.first).all(is_near) => Outcome::Failed,
+        _ if !expected.iter().zip(&observed.first).all(is_near) => Outcome::Failed,
         (None, None) => Outcome::Held,
         (Some(next), _) if length.is_shorter() && *next + within > end => {
-            Outcome::OtherLength(format!("the run reached {next}; it ended at {end}"))
+            Outcome::DurationChanged(format!("the run reached {next}; it ended at {end}"))
         }
         // An empty list means never, however long the run.
         (_, Some(next)) if length.is_longer() && !expected.is_empty() && *next > written_end => {
-            Outcome::OtherLength(format!("the run ended at {written_end}; it ended at {end}"))
+            Outcome::DurationChanged(format!("the run ended at {written_end}; it ended at {end}"))
         }
         _ => Outcome::Failed,
     };
     Comparison {
         outcome,
-        got: describe_times(verb, &seen.first, seen.omitted),
+        got: describe_times(verb, &observed.first, observed.omitted),
         wanted: describe_times(verb, expected, 0),
     }
 }
@@ -401,7 +402,7 @@ fn describe_times(verb: &str, times: &[SimTime], omitted: u64) -> String {
 
 fn compare_state(
     check: &StateCheck,
-    seen: Option<&State>,
+    observed: Option<&State>,
     summary: &RunSummary,
     length: RunLength,
 ) -> Comparison {
@@ -411,23 +412,23 @@ fn compare_state(
         expected,
     } = check;
     let wanted = format!("{subject} at {at}: {}", state::describe(expected));
-    let Some(mut seen) = seen.cloned() else {
+    let Some(mut observed) = observed.cloned() else {
         return Comparison {
             outcome: length.mismatch(length.is_shorter()),
             got: format!("{subject} at {at}: no sample"),
             wanted,
         };
     };
-    seen.extend(state::violated_properties(check, summary));
-    seen.retain(|(key, _)| expected.iter().any(|(expected, _)| expected == key));
-    let outcome = if expected.iter().all(|value| seen.contains(value)) {
+    observed.extend(state::violated_properties(check, summary));
+    observed.retain(|(key, _)| expected.iter().any(|(expected, _)| expected == key));
+    let outcome = if expected.iter().all(|value| observed.contains(value)) {
         Outcome::Held
     } else {
         Outcome::Failed
     };
     Comparison {
         outcome,
-        got: format!("{subject} at {at}: {}", state::describe(&seen)),
+        got: format!("{subject} at {at}: {}", state::describe(&observed)),
         wanted,
     }
 }

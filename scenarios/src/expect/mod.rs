@@ -22,7 +22,7 @@ use crate::sweep::Cells;
 /// The share of a sweep cell's runs in which an expectation must hold.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ShareRule {
-    /// The share of all possible runs, from 0 to below 1.
+    /// The required fraction of runs over all possible seeds, from 0 to below 1.
     pub share: f64,
     /// The confidence level of each bound of the share, from 0.5 to below 1.
     pub confidence: f64,
@@ -76,7 +76,7 @@ impl Expectation {
     pub fn is_under(&self, profile: &Profile) -> bool {
         self.under
             .as_ref()
-            .is_none_or(|under| under.iter().any(|own| own.name == profile.name))
+            .is_none_or(|under| under.iter().any(|listed| listed.name == profile.name))
     }
 
     /// Whether it expects a violation. It must name the property; for a loss that the settings
@@ -137,7 +137,7 @@ pub(crate) enum Check {
     State(StateCheck),
 }
 
-/// Inclusive bounds on a metric; at least one.
+/// Inclusive bounds on a metric. At least one of `min` and `max` is set.
 #[derive(Clone, Debug)]
 pub(crate) struct MetricCheck {
     pub metric: &'static Metric,
@@ -147,7 +147,7 @@ pub(crate) struct MetricCheck {
     pub max: Option<MetricValue>,
 }
 
-/// The times at which replicas leave and join an ISR.
+/// The times at which replicas leave and join an ISR. `within` is the tolerance for each time.
 #[derive(Clone, Debug)]
 pub(crate) struct IsrCheck {
     pub partition: Partition,
@@ -181,6 +181,6 @@ pub(crate) struct StateCheck {
 pub(crate) struct Partition {
     /// Such as `orders-0`.
     pub name: String,
-    /// Counted through all topics.
+    /// The cluster-wide partition index.
     pub index: usize,
 }

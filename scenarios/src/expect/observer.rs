@@ -26,6 +26,7 @@ pub struct ExpectationObserver {
 #[derive(Clone, Debug)]
 pub(super) struct IsrHistory {
     partition: usize,
+    /// Only changes of this broker's replica count; `None` for all replicas.
     broker: Option<i32>,
     pub shrinks: EventTimes,
     pub expands: EventTimes,
@@ -34,6 +35,7 @@ pub(super) struct IsrHistory {
 #[derive(Clone, Debug)]
 pub(super) struct LeaderHistory {
     partition: usize,
+    /// The broker ids of the leaders in order, starting with the first; `None` for no leader.
     pub leaders: Vec<Option<i32>>,
     pub changes: EventTimes,
 }
@@ -49,8 +51,9 @@ pub(super) struct EventTimes {
 impl ExpectationObserver {
     pub(crate) fn for_expectations(expectations: &[Expectation], profile: &Profile) -> Self {
         let mut observer = ExpectationObserver::default();
-        for Expectation { index, check, .. } in
-            expectations.iter().filter(|own| own.applies_to(profile))
+        for Expectation { index, check, .. } in expectations
+            .iter()
+            .filter(|expectation| expectation.applies_to(profile))
         {
             match check {
                 Check::Isr(check) => {

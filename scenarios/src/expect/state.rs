@@ -69,7 +69,8 @@ pub(super) fn of_partition(sample: &Sample<'_>) -> State {
     ]
 }
 
-/// Returns the entry `violates` of a partition. If the expected property is violated, the others are left out.
+/// Returns the `violates` entry of a partition's state; `None` for other subjects. If the expected
+/// property is violated, the entry names only that one.
 pub(super) fn violated_properties(
     check: &StateCheck,
     summary: &RunSummary,
@@ -111,21 +112,25 @@ pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
             ("lro", StateValue::Number(lro)),
         ]),
         LagParts::Share { leader, persisted } => {
-            let from = leader.start_offset();
-            let runs = leader.runs().filter(|(run, _)| run.last >= from);
-            let known = |value: i64| StateValue::Number((value >= 0).then_some(value));
+            let start_offset = leader.start_offset();
+            let runs = leader.runs().filter(|(run, _)| run.last >= start_offset);
+            // A negative persisted value means unknown.
+            let if_known = |value: i64| StateValue::Number((value >= 0).then_some(value));
             state.extend([
-                ("start.offset", StateValue::Number(Some(from))),
+                ("start.offset", StateValue::Number(Some(start_offset))),
                 ("end.offset", StateValue::Number(Some(leader.end_offset()))),
                 (
                     "in.flight",
                     StateValue::List(
-                        runs.flat_map(|(run, _)| run.first.max(from)..=run.last)
+                        runs.flat_map(|(run, _)| run.first.max(start_offset)..=run.last)
                             .collect(),
                     ),
                 ),
-                ("persisted.start.offset", known(persisted.start_offset)),
-                ("persisted.count", known(persisted.delivery_complete_count)),
+                ("persisted.start.offset", if_known(persisted.start_offset)),
+                (
+                    "persisted.count",
+                    if_known(persisted.delivery_complete_count),
+                ),
             ]);
         }
     }
@@ -134,7 +139,7 @@ pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
 
 /// Returns a phrase such as `high watermark 5, log ends [8, 8]`.
 pub(super) fn describe(state: &State) -> String {
-    let words = state.iter().map(|(key, value)| {
+    let phrases = state.iter().map(|(key, value)| {
         let name = match *key {
             "isr" | "leo" | "lro" => key.to_uppercase(),
             "end.age" => "age of the end offset in ms".to_owned(),
@@ -147,5 +152,5 @@ pub(super) fn describe(state: &State) -> String {
             StateValue::List(values) => format!("{name} {values:?}"),
         }
     });
-    words.collect::<Vec<_>>().join(", ")
+    phrases.collect::<Vec<_>>().join(", ")
 }

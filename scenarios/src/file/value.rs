@@ -107,6 +107,7 @@ impl<const MAY_BE_ZERO: bool> Duration<MAY_BE_ZERO> {
         SimTime::ZERO + self.0
     }
 
+    /// Converts durations since the start of the run to times.
     pub(crate) fn times(durations: &[Self]) -> Vec<SimTime> {
         durations.iter().map(|duration| duration.time()).collect()
     }
@@ -344,7 +345,8 @@ scalar! {
     }
 }
 
-/// A version of Kafka's clients. A file may name any version; it gets the latest profile up to it.
+/// A version of Kafka's clients. A file may name any version, which selects the newest client
+/// profile that is not newer than it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientVersion(pub ClientProfile);
 

@@ -72,6 +72,7 @@ impl TomlDocument {
     }
 }
 
+/// Puts `lines` above the item at `path` within `parent`. Returns `None` if there is no such item.
 fn add_comment(parent: &mut Item, path: &str, lines: &[String]) -> Option<()> {
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));
     let item = match first.parse::<usize>() {

@@ -127,7 +127,7 @@ impl FromStr for Axis {
                     return Err(VaryError::TooManyValues { key: key.into() });
                 }
                 let column_text = quantity.in_column().unwrap_or_else(|| text.clone());
-                if values.iter().any(|known| known.column_text == column_text) {
+                if values.iter().any(|other| other.column_text == column_text) {
                     return Err(VaryError::Duplicate {
                         key: key.into(),
                         value: text,

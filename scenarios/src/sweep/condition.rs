@@ -22,11 +22,12 @@ pub(crate) struct Condition {
     /// The results of comparing a cell's value with `value` that meet the condition. `None` stands
     /// for values that cannot be compared.
     operator: &'static [Option<Ordering>],
+    /// `VALUE` as written.
     text: String,
     value: Quantity,
 }
 
-/// The message follows `is "TEXT", `.
+/// Why a text is not a [`Condition`]. The message continues a sentence that ends in `is "TEXT", `.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConditionError {
     #[error("which is not a condition")]
@@ -41,11 +42,11 @@ impl Condition {
         let Some((axis, index)) = point.iter().find(|(axis, _)| axis.key() == self.key) else {
             return false;
         };
-        let found = &axis.values()[*index];
-        let order = if found.text() == self.text {
+        let cell_value = &axis.values()[*index];
+        let order = if cell_value.text() == self.text {
             Some(Equal)
         } else {
-            found.quantity.compare(self.value)
+            cell_value.quantity.compare(self.value)
         };
         self.operator.contains(&order)
     }

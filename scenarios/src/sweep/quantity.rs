@@ -14,10 +14,11 @@ pub(super) enum Quantity {
     /// A size in bytes.
     Bytes(i64),
     Whole(i64),
-    /// Finite.
+    /// A finite number without a unit.
     Real(f64),
     /// Events per second.
     PerSecond(f64),
+    /// Any other value, such as `all`.
     Text,
 }
 

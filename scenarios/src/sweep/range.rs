@@ -50,7 +50,7 @@ pub(super) fn values(
         return Err(RangeError::NotPositive);
     }
     let steps = count as i128 - 1;
-    let between = |step: i128| {
+    let value_at = |step: i128| {
         let fraction = step as f64 / steps as f64;
         let real = || {
             if logarithmic {
@@ -77,7 +77,7 @@ pub(super) fn values(
             _ => Err(units()),
         }
     };
-    let mut values = (0..=steps).map(between).collect::<Result<Vec<_>, _>>()?;
+    let mut values = (0..=steps).map(value_at).collect::<Result<Vec<_>, _>>()?;
     // The ends are not rounded.
     (values[0], values[count - 1]) = (first, last);
     Ok(values)
@@ -110,14 +110,14 @@ mod tests {
     use super::*;
 
     fn texts(key: &str, first: &str, last: &str, count: usize, logarithmic: bool) -> Vec<String> {
-        let found = values(
+        let quantities = values(
             Quantity::of(key, first),
             Quantity::of(key, last),
             count,
             logarithmic,
         )
         .unwrap();
-        found
+        quantities
             .into_iter()
             .map(|value| value.as_override().unwrap())
             .collect()

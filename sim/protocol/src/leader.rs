@@ -30,7 +30,7 @@ pub struct LeaderSettings {
     pub approval_keeps_high_watermark: bool,
     /// KAFKA-15021: the high watermark also waits for replicas that may not join.
     pub waits_for_ineligible: bool,
-    /// KAFKA-19996, fixed: below `min.insync.replicas` only a caught-up follower joins.
+    /// The fix for KAFKA-19996: below `min.insync.replicas` only a caught-up follower may join.
     pub joins_caught_up_below_min_isr: bool,
 }
 
@@ -112,13 +112,14 @@ pub struct PartitionLeader<const R: usize> {
     replicas: ReplicaSet,
     /// Replicas that a proposed change adds. They already count for the high watermark.
     joining: ReplicaSet,
+    /// This broker's position in the partition's assignment.
     slot: u8,
     leading: bool,
     followers: [FollowerState; R],
     epoch_start_offset: Offset,
     /// Replicas that a proposed change removes. They still count for the high watermark.
     leaving: ReplicaSet,
-    /// Replicas that the controller would accept.
+    /// Replicas that the controller would accept into the ISR (KIP-841). This is not the ELR.
     eligible: ReplicaSet,
 }
 
@@ -258,6 +259,7 @@ impl<const R: usize> PartitionLeader<R> {
     pub fn propose_same_isr(&mut self) -> bool {
         let proposes = self.proposed_isr().is_none();
         if proposes {
+            // The leader is already in the ISR, so this marks a proposal that changes nothing.
             self.joining = ReplicaSet::only(self.slot());
         }
         proposes
@@ -320,7 +322,7 @@ impl<const R: usize> PartitionLeader<R> {
         self.drop_proposal();
     }
 
-    /// Sets the log offsets of a follower.
+    /// Sets this replica's own log offsets while it is a follower.
     pub fn set_log(&mut self, log: FollowerLog) {
         self.log_end_offset = log.log_end_offset;
         self.high_watermark = log.high_watermark;
@@ -408,7 +410,8 @@ impl<const R: usize> PartitionLeader<R> {
         }
     }
 
-    /// Handles the fetch of a follower outside the ISR. Returns whether it joined, and whether that was proposed.
+    /// Handles the fetch of a follower outside the ISR. Returns `(joined, proposed)`: whether the
+    /// leader added it to the ISR directly, and whether it proposed that to the controller.
     #[cold]
     fn try_to_join(
         &mut self,
@@ -435,11 +438,13 @@ impl<const R: usize> PartitionLeader<R> {
     /// Proposes to add a replica if it is eligible and no proposal is pending.
     fn propose_join(&mut self, settings: &LeaderSettings, slot: ReplicaSlot, now: TimeMs) -> bool {
         let follower = &self.followers[slot];
-        let in_time = follower.log_end_offset >= self.log_end_offset
+        let is_caught_up = follower.log_end_offset >= self.log_end_offset
             || follower.caught_up_age(now) <= settings.lag.time_max;
-        let soon_enough =
-            in_time || !settings.joins_caught_up_below_min_isr || !self.is_under_min_isr(settings);
-        let proposes = self.proposed_isr().is_none() && self.eligible.contains(slot) && soon_enough;
+        let lag_allows_join = is_caught_up
+            || !settings.joins_caught_up_below_min_isr
+            || !self.is_under_min_isr(settings);
+        let proposes =
+            self.proposed_isr().is_none() && self.eligible.contains(slot) && lag_allows_join;
         if proposes {
             self.joining = ReplicaSet::only(slot);
         }

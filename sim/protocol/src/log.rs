@@ -3,6 +3,8 @@
 //! A *term* is the run of records that one leader appended in one epoch, linked to the term before
 //! it. Only that leader appends to it. So the term of the last record and the end offset identify a
 //! whole log, and a term and an offset identify a record. No record is stored.
+//!
+//! A parameter `log: TermId` is the last term of a log, and `end` is its log end offset.
 
 use super::types::Offset;
 
@@ -48,7 +50,7 @@ pub struct Run {
     pub term: TermId,
     pub epoch: i32,
     pub start: Offset,
-    /// Exclusive.
+    /// The offset after its last record.
     pub end: Offset,
 }
 
@@ -78,8 +80,8 @@ impl Span {
             .filter(|_| self.term == other.term)
     }
 
-    /// Returns the parts that are in none of `others`. Those of the same term must be in ascending
-    /// order.
+    /// Returns the parts that are in none of `others`. The spans in `others` that have this span's
+    /// term must be in ascending order.
     pub fn without(self, others: impl IntoIterator<Item = Span>) -> Vec<Span> {
         let (mut rest, mut start) = (Vec::new(), self.start);
         for other in others.into_iter().filter_map(|other| self.intersect(other)) {

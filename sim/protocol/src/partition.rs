@@ -1,8 +1,8 @@
 //! The decisions of one replica about fetches, metadata and ISR proposals
 //! (`kafka.cluster.Partition`).
 //!
-//! They are pure functions of plain values. So the simulated broker and the model `as-released` can
-//! share them, although they store their state differently.
+//! They are pure functions of plain values. The simulated broker and the `as-released` model of
+//! the model checker both use them, although they store their state differently.
 
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
@@ -64,14 +64,14 @@ pub fn check_position(
     let start = *offsets.start();
     match diverging {
         // The leader has dropped the epochs that end before its log start offset.
-        Some(known)
+        Some(epoch_end)
             if offset < start
-                && known.end > start
+                && epoch_end.end > start
                 && profile.defects.contains(Defect::Kafka12996) =>
         {
             Err(FetchError::Unusable)
         }
-        Some(known) if offset >= start => Ok(Some(known)),
+        Some(epoch_end) if offset >= start => Ok(Some(epoch_end)),
         _ if offsets.contains(&offset) => Ok(None),
         _ => Err(FetchError::OffsetOutOfRange),
     }
@@ -97,7 +97,8 @@ pub enum Assignment {
 pub enum RoleChange {
     /// The replica already has newer metadata.
     Stale,
-    /// With ZooKeeper a leader learns of changes within its epoch only from its own writes.
+    /// The update is ignored. With ZooKeeper a replica only acts on a new leader epoch; within an
+    /// epoch, the leader learns of ISR changes only from its own writes.
     Ignore,
     /// A reassignment has removed it.
     Delete,
@@ -112,9 +113,9 @@ pub enum RoleChange {
 
 impl RoleChange {
     /// Follows `Partition.makeLeader` and `makeFollower`.
-    pub fn of(profile: &Profile, known: Epochs, new: Epochs, assignment: Assignment) -> Self {
-        match (assignment, new.leader > known.leader) {
-            _ if new.partition < known.partition => RoleChange::Stale,
+    pub fn of(profile: &Profile, current: Epochs, new: Epochs, assignment: Assignment) -> Self {
+        match (assignment, new.leader > current.leader) {
+            _ if new.partition < current.partition => RoleChange::Stale,
             (Assignment::None, _) => RoleChange::Delete,
             (Assignment::Leader, true) => RoleChange::BecomeLeader,
             (Assignment::Follower, true) => RoleChange::BecomeFollower,
@@ -165,14 +166,14 @@ impl ProposalOutcome {
         };
         match response {
             Ok(altered) => {
-                let usual = if altered.leader == proposed.leader {
+                let without_defect = if altered.leader == proposed.leader {
                     Self::Commit
                 } else {
                     Self::Keep
                 };
                 stalls(Defect::Kafka12751)
                     .filter(|_| altered.partition == proposed.partition)
-                    .unwrap_or(usual)
+                    .unwrap_or(without_defect)
             }
             Err(IneligibleReplica | OperationNotAttempted) => Self::Drop,
             Err(InvalidUpdateVersion) => stalls(Defect::Kafka14144).unwrap_or(Self::Keep),

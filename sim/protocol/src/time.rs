@@ -209,7 +209,7 @@ impl fmt::Display for SimDuration {
     }
 }
 
-/// A text is not a duration.
+/// The error from parsing a [`SimDuration`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "duration {text:?} {problem}; expected a number and one of the units ns, us, ms, s, m, h \

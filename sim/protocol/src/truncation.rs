@@ -63,7 +63,7 @@ pub fn divergence<L: EpochLog>(
     offset: Offset,
 ) -> Option<EndOfEpoch> {
     offset_for_leader_epoch(leader, current_epoch, last_fetched_epoch)
-        .filter(|known| known.epoch < last_fetched_epoch || known.end < offset)
+        .filter(|epoch_end| epoch_end.epoch < last_fetched_epoch || epoch_end.end < offset)
 }
 
 /// A follower's reaction to an OffsetForLeaderEpoch response.
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn each_generation_finds_another_offset_after_quick_elections() {
         let (follower, leader) = (&[0, 1, 3, 3, 3], &[0, 1, 2, 2, 4]);
-        let found = [
+        let offsets = [
             ToHighWatermark,
             EpochEnd,
             SharedEpochEnd,
@@ -165,7 +165,7 @@ mod tests {
             InFetch,
         ]
         .map(|rule| to(rule, follower, leader));
-        assert_eq!(found, [1, 4, 2, 2, 2]);
+        assert_eq!(offsets, [1, 4, 2, 2, 2]);
     }
 
     #[test]
@@ -200,7 +200,8 @@ mod tests {
     #[test]
     fn a_fetch_diverges_beyond_the_end_of_its_epoch() {
         let leader = Log(&[0, 0, 2]);
-        let diverges = |epoch, offset| divergence(&leader, 4, epoch, offset).map(|known| known.end);
+        let diverges =
+            |epoch, offset| divergence(&leader, 4, epoch, offset).map(|epoch_end| epoch_end.end);
         assert_eq!([diverges(0, 1), diverges(0, 2), diverges(2, 3)], [None; 3]);
         assert_eq!(
             [diverges(0, 3), diverges(1, 2), diverges(2, 4)],

@@ -11,10 +11,10 @@ pub type TimeMs = i64;
 /// ids keep a set of replicas in one machine word.
 pub type ReplicaSlot = usize;
 
-/// The leader has not yet had a fetch from this follower (Kafka writes −1).
+/// Marks an unknown offset, such as the log end of a follower that has not fetched yet.
 pub const UNKNOWN_OFFSET: Offset = -1;
 
-/// A text is not the name of a variant.
+/// The error from parsing text that names no variant of an enum.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown {kind} '{name}'; expected one of {}", expected.join(", "))]
 pub struct UnknownName {

@@ -26,11 +26,13 @@ struct Poisson {
 }
 
 #[derive(Clone, Debug)]
+/// Poisson arrivals with random pauses. Arrivals during a pause are delayed until it ends.
 struct Paused {
     poisson: Poisson,
+    /// The time from the end of one pause to the start of the next.
     every: Sampler,
     length: Sampler,
-    /// The latest pause that was drawn.
+    /// The start and end of the latest pause that was drawn.
     from: SimTime,
     to: SimTime,
 }
@@ -39,6 +41,7 @@ struct Paused {
 struct OnOff {
     on: SimDuration,
     cycle: SimDuration,
+    /// The time from the start of a cycle to its first arrival.
     first: SimDuration,
     interval: SimDuration,
     cycle_start: SimTime,
@@ -50,6 +53,7 @@ struct OnOff {
 #[derive(Clone, Debug)]
 struct Ramp {
     start: SimTime,
+    /// The duration of the ramp, in seconds.
     over_s: f64,
     from_per_s: f64,
     to_per_s: f64,
@@ -202,9 +206,9 @@ impl Ramp {
     fn next(&mut self) -> SimTime {
         self.count += 1;
         let count = self.count as f64;
-        let during = (self.from_per_s + self.to_per_s) / 2.0 * self.over_s;
-        let seconds = if count >= during {
-            self.over_s + (count - during) / self.to_per_s
+        let arrivals_during_ramp = (self.from_per_s + self.to_per_s) / 2.0 * self.over_s;
+        let seconds = if count >= arrivals_during_ramp {
+            self.over_s + (count - arrivals_during_ramp) / self.to_per_s
         } else {
             let slope = (self.to_per_s - self.from_per_s) / self.over_s;
             let root = libm::sqrt(self.from_per_s * self.from_per_s + 2.0 * slope * count);
@@ -265,8 +269,8 @@ mod tests {
         assert_eq!((within(12_000, 13_000), within(30_000, 31_000)), (30, 30));
     }
 
-    /// As the recorded producers of 250 to 500 requests per second: one or two pauses of over 40 ms in a
-    /// second, of which a fifth to a third are over 80 ms.
+    /// Real producers with 250 to 500 requests per second paused for more than 40 ms once or twice
+    /// per second in our recordings. A fifth to a third of those pauses exceeded 80 ms.
     #[test]
     fn pauses_are_as_long_and_as_frequent_as_recorded() {
         let paused = Arrivals::Paused {

@@ -22,7 +22,7 @@ use crate::protocol::{Offset, ProduceError};
 pub(super) struct Environment {
     pub scheduler: Scheduler<Event>,
     pub network: Network,
-    /// By broker.
+    /// Indexed by broker.
     pub machines: Vec<Machine>,
     pub monitor: Monitor,
     /// Decides the races between threads.
@@ -104,7 +104,7 @@ pub(super) struct NodeEffects<'a> {
     pub node: NodeId,
     pub config: &'a Config,
     pub environment: &'a mut Environment,
-    /// For the blocking writes of brokers.
+    /// The controller node, which acts as ZooKeeper for a broker's blocking ISR writes.
     pub zookeeper: Option<&'a mut ControllerNode>,
     pub observer: &'a mut dyn Observer,
 }

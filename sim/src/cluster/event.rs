@@ -1,4 +1,6 @@
 //! The events of the scheduler.
+//!
+//! A `u32` in an event is the index of a producer, consumer, fault, mirror or share group.
 
 use super::network::{MessageId, Network, Peer};
 use crate::protocol::client;
@@ -74,12 +76,14 @@ event_kinds! {
 }
 
 impl EventKind {
-    /// The number of kinds that traces show. For later kinds they show only the effects.
+    /// Traces show the first `TRACED` kinds of the list above. Of the other kinds, they show only
+    /// the effects.
     pub const TRACED: usize = EventKind::ShareStep as usize + 1;
 }
 
 impl Event {
-    /// The broker whose process has to handle it, if any. The operating system accepts connections.
+    /// Returns the broker whose process handles this event, if any. `Body::Connect` needs no
+    /// process, because the operating system accepts connections.
     pub(super) fn process(self, network: &Network) -> Option<BrokerId> {
         match self {
             Event::Timer(NodeId::Broker(broker), _) | Event::IsrCheck(broker) => Some(broker),
@@ -89,6 +93,8 @@ impl Event {
                 match (link.peer, envelope.is_request) {
                     _ if matches!(envelope.message.body, Body::Connect) => None,
                     (Peer::Fetcher(follower, _), false) => Some(follower),
+                    // `link.broker` receives the requests of clients and followers, but the
+                    // responses of the controller.
                     (peer, is_request) => {
                         (is_request != (peer == Peer::Controller)).then_some(link.broker)
                     }

@@ -16,17 +16,18 @@ const ZOOKEEPER_RECONNECT: Distribution = Distribution::Uniform {
 
 #[derive(Clone, Debug)]
 pub(super) struct Machine {
-    /// The faults that pause the current process.
+    /// The indices of the faults that pause the current process.
     pauses: Vec<u32>,
     /// Events that became due during a pause, in the order in which they will be handled.
     pub deferred: VecDeque<Event>,
     service_time: Sampler,
     /// The time that slow-disk faults add to each request.
     pub disk_delay: SimDuration,
-    /// When each request handler is free.
+    /// By request handler: the time at which it becomes free.
     handlers: Vec<SimTime>,
     /// One sampler for each [`Delay`], indexed by its discriminant.
     delays: [Sampler; 3],
+    /// The time between ISR checks.
     check_period: SimDuration,
     pub next_check: SimTime,
 }

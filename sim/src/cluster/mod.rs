@@ -5,9 +5,9 @@
 //!
 //! The nodes are in [`crate::protocol::node`]. The module `world` builds them, passes each event to
 //! one of them, and applies faults. Their effects act on the `environment`: the `network`, each
-//! broker's `machine`, and the `monitor`, which measures.
+//! broker's `machine`, and the `monitor`, which collects statistics.
 //!
-//! - Brokers' clocks read whole milliseconds, as Kafka's do. Events have nanoseconds.
+//! - Brokers' clocks read whole milliseconds, as Kafka's do. Event times are in nanoseconds.
 //! - A paused broker handles nothing. It handles messages and timers in order when the pause ends.
 //! - The leader checks timestamps by its own clock, which can be skewed. The ISR check uses the
 //!   true time.

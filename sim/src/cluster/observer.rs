@@ -198,7 +198,8 @@ pub enum Unavailability {
     LeaderSlow,
     /// Fewer in-sync replicas than `min.insync.replicas`.
     UnderMinIsr,
-    /// The high watermark waits for a follower whose broker is stopped, paused or cut off from the leader.
+    /// The high watermark waits for the follower with this `broker.id`, which is stopped, paused or
+    /// cut off from the leader.
     WaitsForFollower(i32),
 }
 
@@ -244,7 +245,8 @@ pub struct LagSample<'a> {
     pub truth: i64,
     /// The age of the end offset that the rule uses, in milliseconds.
     pub end_age_ms: Option<i64>,
-    /// The age of the mirror's LRO or of the share group's state summary, in milliseconds.
+    /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
+    /// in milliseconds.
     pub progress_age_ms: Option<i64>,
     pub parts: LagParts<'a>,
 }
@@ -302,9 +304,9 @@ impl IsrChangeKind {
 /// Why a replica left or joined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum IsrCause {
-    /// The check found it not caught up for longer than `replica.lag.time.max.ms`.
+    /// It had not been caught up for longer than `replica.lag.time.max.ms`.
     LagTime,
-    /// The check found it more than `replica.lag.max.messages` behind (`max-messages`).
+    /// It was more than `replica.lag.max.messages` behind (`max-messages`).
     LagMessages,
     /// Its fetch met the condition to join.
     Fetch,
@@ -364,7 +366,7 @@ pub enum StepKind {
     Fetched {
         slot: ReplicaSlot,
         offset: Offset,
-        /// Records that the first read found.
+        /// The number of records available when the fetch was first read, before any wait.
         records: Offset,
     },
     /// It ran the ISR check.
@@ -388,6 +390,7 @@ pub struct Step<'a> {
 pub struct Sample<'a> {
     pub at: SimTime,
     pub partition: usize,
+    /// The leader's `broker.id`; −1 if the partition has no leader.
     pub leader: i32,
     /// The leader's log end offset.
     pub leo: Offset,
@@ -414,7 +417,8 @@ pub struct ReplicaSample {
     /// this leader.
     pub lag_ms: Option<i64>,
     pub in_isr: bool,
-    /// False while the broker has no replica: before a reassignment has added it, or after one has removed it.
+    /// False while the broker has no replica: before a reassignment has added it, or after one has
+    /// removed it.
     pub is_assigned: bool,
 }
 

@@ -28,6 +28,7 @@ pub(super) struct Producer {
     /// The partitions that it writes to, round-robin.
     partitions: Range<u32>,
     next_partition: u32,
+    /// The number of records in the next arrival.
     next_records: u32,
     client: client::Producer,
     sockets: Sockets,
@@ -40,7 +41,7 @@ struct Sockets {
     acks: Acks,
     is_idempotent: bool,
     first_link: ConnectionId,
-    /// By broker.
+    /// By broker: the generation of the current connection.
     generations: Vec<Generation>,
 }
 
@@ -249,7 +250,7 @@ impl ClientEffects<'_, '_> {
         }
     }
 
-    /// Traces an event of a batch, with the broker that it was sent to, or will be.
+    /// Traces an event of a batch. If the batch has no broker yet, the event names the leader.
     fn trace(
         &mut self,
         batch: &ProducerBatch,

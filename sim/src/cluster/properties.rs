@@ -1,6 +1,7 @@
 //! The properties of the KIP-966 model, evaluated on a simulated partition.
 //!
-//! A saved counterexample uses them to check that the simulator reaches the same violation as the model.
+//! A saved counterexample uses them to check that the simulator reaches the same violation as the
+//! model.
 
 use crate::cluster::spec::REPLICAS_MAX;
 use crate::engine::SimTime;
@@ -16,8 +17,8 @@ const PROPERTIES: [(&str, IsViolated); 11] = [
     }),
     ("strong-isr", |state| state.isr_is_incomplete()),
     ("valid-high-watermark", |state| state.isr_is_incomplete()),
-    ("no-divergence", |state| state.diverge()),
-    ("log-match", |state| state.diverge()),
+    ("no-divergence", |state| state.logs_diverge()),
+    ("log-match", |state| state.logs_diverge()),
     ("committed-is-forever", |state| {
         state.any_incomplete(state.true_leader)
     }),
@@ -55,6 +56,7 @@ type Prefix = (TermId, Offset);
 pub struct PropertyHistory {
     /// The last committed record of each term.
     committed: Vec<Prefix>,
+    /// Each time at which the set of violated properties changed, and the new set.
     changes: Vec<(SimTime, Vec<&'static str>)>,
 }
 
@@ -86,8 +88,12 @@ impl PropertyHistory {
         {
             let end = replica.high_watermark;
             let term = state.history.at(replica.log.0, end);
-            match self.committed.iter_mut().find(|known| known.0 == term) {
-                Some(known) => known.1 = known.1.max(end),
+            match self
+                .committed
+                .iter_mut()
+                .find(|last_committed| last_committed.0 == term)
+            {
+                Some(last_committed) => last_committed.1 = last_committed.1.max(end),
                 None => self.committed.push((term, end)),
             }
         }
@@ -152,6 +158,7 @@ impl PartitionState<'_> {
             .any(|slot| self.lacks(&self.replicas[slot], record))
     }
 
+    /// Whether a serving replica among `members` lacks a committed record.
     fn any_incomplete(&self, members: ReplicaSet) -> bool {
         let running = members
             .iter()
@@ -162,12 +169,14 @@ impl PartitionState<'_> {
             .any(|&record| self.any_lacks(running, record))
     }
 
+    /// Whether a member of the controller's ISR lacks the last record below a leader's high
+    /// watermark.
     fn isr_is_incomplete(&self) -> bool {
         self.leaders()
             .any(|(replica, _)| self.any_lacks(self.isr, replica.committed()))
     }
 
-    fn diverge(&self) -> bool {
+    fn logs_diverge(&self) -> bool {
         let mut pairs = self
             .replicas
             .iter()

@@ -52,7 +52,7 @@ impl PartitionTimestamps {
         }
     }
 
-    /// A leader is elected whose log ends at `end_offset`.
+    /// Starts a new epoch, and drops the marks beyond the new leader's log end, `end_offset`.
     fn elect(&mut self, end_offset: Offset) {
         self.epoch += 1;
         while self
@@ -151,10 +151,11 @@ fn record_created_at(
 }
 
 impl Timestamps {
-    /// Checks the timestamps of a batch before a broker appends it at `base`, if its topic has a policy for them.
+    /// Checks the timestamps of a batch before a broker appends it at offset `base`. Does nothing
+    /// if the topic has no policy.
     ///
     /// # Errors
-    /// The error of the response. Nothing may be appended.
+    /// Returns the error for the produce response. The broker must not append the batch.
     pub(crate) fn check(
         &mut self,
         request: &ProduceBatch,
@@ -249,12 +250,14 @@ impl Timestamps {
             running_max = running_max.max(timestamp);
         }
         let mut is_monotonic = true;
-        let appends = policy.timestamp_type == TimestampType::LogAppendTime;
-        if let (true, Some((last, epoch))) = (appends, before.and_then(|mark| mark.appended)) {
+        let is_log_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
+        if let (true, Some((last, epoch))) =
+            (is_log_append_time, before.and_then(|mark| mark.appended))
+        {
             is_monotonic = epoch != times.epoch || log_append_time_is_monotonic(last, *clock);
             stats.add_step(last, *clock, epoch == times.epoch);
         }
-        let appended = if appends {
+        let appended = if is_log_append_time {
             Some((*clock, times.epoch))
         } else {
             None

@@ -82,7 +82,7 @@ fn up_to(stream: &mut Stream, max: u64) -> u64 {
     }
 }
 
-/// The conversion saturates at both ends.
+/// Multiplies a duration by `factor`, rounding to the nearest nanosecond. Saturates at both ends.
 #[inline]
 fn scaled(duration: SimDuration, factor: f64) -> SimDuration {
     SimDuration::from_nanos((duration.as_nanos() as f64 * factor + 0.5) as u64)

@@ -12,6 +12,7 @@ use super::SimTime;
 #[derive(Clone, Debug)]
 pub struct Scheduler<E> {
     now: SimTime,
+    /// The number of events scheduled so far. It gives each event its sequence number.
     scheduled: u64,
     queue: BinaryHeap<Entry<E>>,
 }

@@ -16,6 +16,8 @@ struct Range {
     changes: Vec<(Offset, Acks)>,
 }
 
+/// Maps the records of a partition to their `acks` setting.
+///
 /// Memory grows with the number of terms, and whenever producers with different `acks` alternate.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AcksLog {
@@ -25,7 +27,7 @@ pub(super) struct AcksLog {
 impl AcksLog {
     #[inline]
     pub fn add(&mut self, span: Span, acks: Acks) {
-        // An old leader and a new one can write alternately.
+        // An old leader and a new one can write alternately, so search the last few ranges.
         let last = self
             .ranges
             .iter_mut()

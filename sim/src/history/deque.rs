@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+/// A deque that needs no allocation for its first item.
+///
 /// Most streams have at most one record in flight. With thousands of streams, following a pointer
 /// to it would be a cache miss for every event.
 #[derive(Clone, Debug)]

@@ -22,7 +22,7 @@ pub enum HistoryEvent {
         stream: Stream,
         records: u32,
     },
-    /// The oldest blocked records got memory.
+    /// The oldest blocked records entered the producer's buffer.
     Unblocked {
         stream: Stream,
         records: u32,
@@ -32,7 +32,8 @@ pub enum HistoryEvent {
         stream: Stream,
         records: u32,
     },
-    /// An attempt to send a batch failed. If `is_uncertain`, no response arrived, and a broker may still append it.
+    /// An attempt to send a batch failed. If `is_uncertain`, no response arrived, and a broker may
+    /// still append it.
     AttemptFailed {
         batch: Batch,
         is_uncertain: bool,
@@ -57,7 +58,7 @@ pub enum HistoryEvent {
         span: Span,
     },
 
-    /// A leader appended records. `batch` is `None` for records that a script wrote.
+    /// A leader appended records. `batch` is `None` for records that a mirror wrote.
     Appended {
         replica: Replica,
         span: Span,
@@ -79,13 +80,15 @@ pub enum HistoryEvent {
         to: Offset,
         reason: Removal,
     },
-    /// A follower finished truncating by a rule with this defect, and will fetch from broker `leader`.
+    /// A follower finished truncating, and will fetch from broker `leader`. `rule` is the defect of
+    /// the truncation rule that it used.
     Reconciled {
         replica: Replica,
         leader: i32,
         rule: Defect,
     },
-    /// A leader served a fetch from outside the ISR. `is_behind`: the fetch offset is too low to join.
+    /// A leader served a fetch from outside the ISR. If `is_behind`, the fetch offset is too low to
+    /// join.
     FetchedOutsideIsr {
         partition: u32,
         is_behind: bool,
@@ -98,13 +101,14 @@ pub enum HistoryEvent {
     Resigned {
         replica: Replica,
     },
-    /// The log of a replica ends here when the run ends.
+    /// The run ends. `last` is the last span of the replica's log; `None` if the log is empty.
     FinalLog {
         replica: Replica,
         last: Option<Span>,
     },
 
-    /// The controller chose a leader. `is_unclean`: the choice needed `unclean.leader.election.enable`.
+    /// The controller chose a leader. If `is_unclean`, the choice needed
+    /// `unclean.leader.election.enable`.
     Elected {
         replica: Replica,
         is_unclean: bool,
@@ -144,7 +148,8 @@ pub enum HistoryEvent {
     },
 }
 
-/// The records of one producer for one partition. They are numbered from 0 as they get memory.
+/// The records of one producer for one partition. They are numbered from 0, in the order in which
+/// they enter the producer's buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stream {
     pub producer: u32,
@@ -174,7 +179,8 @@ pub struct Status {
     pub replication_factor: u8,
     /// The replication factor minus the size of the ISR, at least 0.
     pub missing_replicas: u8,
-    /// The ISR is smaller than `min.insync.replicas`. That alone does not count as unhealthy: the setting can be too high.
+    /// The ISR is smaller than `min.insync.replicas`. That alone does not count as unhealthy,
+    /// because the setting can be too high.
     pub is_under_min_isr: bool,
     /// It has no leader (`OfflinePartitionsCount`).
     pub is_offline: bool,

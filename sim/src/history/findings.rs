@@ -28,7 +28,7 @@ pub struct Findings {
     pub stalled: SimDuration,
     pub health: HealthSummary,
     pub overview: Overview,
-    /// An idempotent producer had a record appended.
+    /// Whether a leader appended any record of an idempotent producer.
     pub has_idempotence: bool,
 }
 
@@ -43,13 +43,14 @@ pub struct RecordCounts {
     pub lost: u64,
     /// The producer reported an error.
     pub failed: u64,
-    /// Without an outcome when the run ended. With acks=0 this includes records on their way to a broker.
+    /// Without an outcome when the run ended. With acks=0 this includes records on their way to a
+    /// broker.
     pub pending: u64,
     /// Failed records that are in the final log anyway.
     pub failed_but_written: u64,
     /// Records that waited for longer than [`super::DELAY_THRESHOLD`] plus `linger.ms`.
     pub delayed: u64,
-    /// Records that a leader appended although its log had them.
+    /// Records that a leader appended although its log already had them.
     pub duplicated: u64,
     /// Records that a follower kept although its new leader had others at their offsets.
     pub diverged: u64,
@@ -163,12 +164,12 @@ impl Findings {
         match self
             .violations
             .iter_mut()
-            .rfind(|known| key(known) == key(&violation))
+            .rfind(|existing| key(existing) == key(&violation))
         {
-            Some(known) => {
-                (known.at, known.records) = (
-                    known.at.min(violation.at),
-                    known.records + violation.records,
+            Some(existing) => {
+                (existing.at, existing.records) = (
+                    existing.at.min(violation.at),
+                    existing.records + violation.records,
                 )
             }
             None => self.violations.push(violation),

@@ -16,10 +16,10 @@ impl HistoryChecker {
         self.findings.overview.advance(self.now, self.health.counts);
         self.findings.overview.end = self.now;
         self.finish_clients();
-        let (health, stuck) = self.health.finish(self.now, self.quiet_time);
+        let (health, unrecovered) = self.health.finish(self.now, self.quiet_time);
         let mut findings = std::mem::take(&mut self.findings);
         findings.health = health;
-        for (partition, cause) in stuck {
+        for (partition, cause) in unrecovered {
             findings.add(Violation::new(
                 Property::Recovers,
                 cause,
@@ -90,6 +90,7 @@ impl HistoryChecker {
         findings.records.delayed = waits.delayed;
         findings.wait_max = waits.longest;
         findings.stalls = waits.stalls.concat();
+        // `waits.cluster` holds the stalls of all partitions, merged.
         findings.stalled = waits
             .cluster
             .iter()
@@ -151,9 +152,14 @@ impl FinalCheck<'_> {
             .losses
             .iter_mut()
             .rev()
-            .take_while(|known| known.partition == loss.partition);
-        match recent.find(|known| Loss { records, ..**known } == loss) {
-            Some(known) => known.records += records,
+            .take_while(|existing| existing.partition == loss.partition);
+        match recent.find(|existing| {
+            Loss {
+                records,
+                ..**existing
+            } == loss
+        }) {
+            Some(existing) => existing.records += records,
             None => self.findings.losses.push(loss),
         }
     }
@@ -163,6 +169,7 @@ impl FinalCheck<'_> {
         let PartitionHistory {
             replicas, written, ..
         } = self.history;
+        // The records of a uniform part have the same history, so they share an explanation.
         let parts = replicas.uniform_parts(span).into_iter().flat_map(|part| {
             written
                 .count(part)
@@ -194,6 +201,7 @@ impl FinalCheck<'_> {
         for &(acks, batch) in irregular {
             self.check_irregular_batch(acks, batch);
         }
+        // Batches with acks=0 that no broker appended are lost too.
         for &Loss {
             at,
             leader,
@@ -288,8 +296,9 @@ impl FinalCheck<'_> {
                     self.add(Property::ReadIsKept, explanation, records);
                 }
             }
-            let passed = history.replicas.surviving(reader.start, reader.position);
-            self.findings.reads.missed += passed
+            // The surviving records between the consumer's start and its position.
+            let passed_by_reader = history.replicas.surviving(reader.start, reader.position);
+            self.findings.reads.missed += passed_by_reader
                 .flat_map(|span| span.without(reader.spans()))
                 .map(Span::records)
                 .sum::<u64>();

@@ -21,7 +21,9 @@ pub enum Recovery {
     TooShort(SimDuration),
     /// Not tested: a follower was fetching, but had not caught up with the load.
     CatchingUp,
+    /// Every partition recovered.
     Held,
+    /// A partition stayed unhealthy for the whole quiet time after the last fault.
     Violated,
 }
 
@@ -76,7 +78,9 @@ pub(super) struct HealthTracker {
     healed_at: SimTime,
     under_replicated: SimDuration,
     under_min_isr: SimDuration,
+    /// The number of active faults.
     faults: u32,
+    /// The `broker.id` of each broker that a fault stopped and that has not restarted.
     stopped: BTreeSet<i32>,
     last_fault_end: Option<SimTime>,
 }
@@ -174,10 +178,10 @@ impl HealthTracker {
         end: SimTime,
         quiet_time: SimDuration,
     ) -> (HealthSummary, Vec<(usize, Cause)>) {
-        let is_active = self.faults > 0 || !self.stopped.is_empty();
-        let quiet_since = self.last_fault_end.filter(|_| !is_active);
+        let is_fault_active = self.faults > 0 || !self.stopped.is_empty();
+        let quiet_since = self.last_fault_end.filter(|_| !is_fault_active);
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
-        let (mut stuck, mut is_catching_up) = (Vec::new(), false);
+        let (mut unrecovered, mut is_catching_up) = (Vec::new(), false);
         for (partition, health) in self.partitions.iter().enumerate() {
             if is_older(quiet_since, quiet_time) && is_older(health.unhealthy_since, quiet_time) {
                 let is_fetching =
@@ -185,15 +189,15 @@ impl HealthTracker {
                 if is_fetching && !is_older(health.caught_up_at, quiet_time / 2) {
                     is_catching_up = true;
                 } else {
-                    stuck.push((partition, health.stalled_by.unwrap_or(Cause::Unknown)));
+                    unrecovered.push((partition, health.stalled_by.unwrap_or(Cause::Unknown)));
                 }
             }
         }
         let recovery = match quiet_since {
-            None if is_active => Recovery::FaultActive,
+            None if is_fault_active => Recovery::FaultActive,
             None => Recovery::NoFault,
             Some(since) if end - since < quiet_time => Recovery::TooShort(quiet_time),
-            Some(_) if !stuck.is_empty() => Recovery::Violated,
+            Some(_) if !unrecovered.is_empty() => Recovery::Violated,
             Some(_) if is_catching_up => Recovery::CatchingUp,
             Some(_) => Recovery::Held,
         };
@@ -207,6 +211,6 @@ impl HealthTracker {
             recovery_time: recovered.map(|since| self.healed_at.max(since) - since),
             recovery,
         };
-        (summary, stuck)
+        (summary, unrecovered)
     }
 }

@@ -2,7 +2,8 @@
 
 use hdrhistogram::Histogram;
 
-/// Quantiles of a latency in nanoseconds, within 0.1 % of the exact value. Count, mean and extremes are exact.
+/// Quantiles of a latency in nanoseconds, within 0.1 % of the exact value. Count, mean and
+/// extremes are exact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct LatencyQuantiles {
     /// The number of records. If it is 0, so is everything else.

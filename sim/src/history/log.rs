@@ -55,7 +55,8 @@ impl Log {
             .any(|ours| ours.term == span.term)
     }
 
-    /// Pairs of different records that both logs have at the same offsets below `end`: own ones first.
+    /// Returns the offsets below `end` at which the logs have different records, as pairs of
+    /// `[span in self, span in other]`.
     pub fn differences<'a>(
         &'a self,
         other: &'a Log,

@@ -43,7 +43,8 @@ use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
 use crate::protocol::Acks;
 
-/// Discarded batches and duplicates of one partition that are closer together than this are reported as one.
+/// Discarded batches of one partition are reported as one entry if they come within this time of
+/// the first. So are duplicates.
 const MERGE_WINDOW: SimDuration = SimDuration::from_secs(10);
 
 /// The settings that decide which guarantees Kafka gives.
@@ -73,7 +74,7 @@ pub struct ProducerInfo {
     pub linger: SimDuration,
 }
 
-/// An event cannot follow the events before it.
+/// The error for an event that contradicts earlier events.
 #[derive(Clone, Copy, Debug)]
 struct Contradiction;
 
@@ -108,6 +109,7 @@ pub struct HistoryChecker {
     quiet_time: SimDuration,
     partitions: Vec<PartitionHistory>,
     producers: Vec<ProducerHistory>,
+    /// The number of records that producers reported as successful.
     acknowledged: u64,
     /// Records with acks=0 that were sent, and that no broker has appended or discarded yet.
     in_transit: u64,
@@ -211,8 +213,8 @@ impl HistoryChecker {
             }
             | HistoryEvent::Replicated { replica, span } => {
                 self.findings.records.diverged += self.replicas(replica).fetch_past(replica.broker);
-                let follows = self.replicas(replica).append(replica.broker, span);
-                self.check_consistent(follows, replica.partition);
+                let is_contiguous = self.replicas(replica).append(replica.broker, span);
+                self.check_consistent(is_contiguous, replica.partition);
             }
             HistoryEvent::HighWatermark { replica, offset } => {
                 self.replicas(replica)
@@ -418,7 +420,7 @@ impl HistoryChecker {
             ..
         } = producer.info;
         let history = &mut self.partitions[replica.partition as usize];
-        let found = (acks != Acks::None).then(|| {
+        let anomalies = (acks != Acks::None).then(|| {
             producer.stream(replica.partition).append(
                 batch,
                 span,
@@ -426,17 +428,17 @@ impl HistoryChecker {
             )
         });
         history.written.add(span, acks);
-        let follows = history.replicas.append(replica.broker, span);
+        let is_contiguous = history.replicas.append(replica.broker, span);
         self.check_consistent(
-            follows && span.records() == u64::from(batch.records),
+            is_contiguous && span.records() == u64::from(batch.records),
             replica.partition,
         );
         self.findings.has_idempotence |= is_idempotent;
-        let Some(found) = found else {
+        let Some(anomalies) = anomalies else {
             return self.end_transit(batch);
         };
         let (partition, records) = (replica.partition as usize, span.records());
-        if found.is_duplicate {
+        if anomalies.is_duplicate {
             let duplicates = &mut self.partitions[partition].duplicates;
             match duplicates
                 .last_mut()
@@ -450,8 +452,8 @@ impl HistoryChecker {
                 }),
             }
         }
-        if is_idempotent && (found.is_duplicate || found.is_out_of_order) {
-            let property = if found.is_duplicate {
+        if is_idempotent && (anomalies.is_duplicate || anomalies.is_out_of_order) {
+            let property = if anomalies.is_duplicate {
                 Property::NoDuplicates
             } else {
                 Property::NoReordering

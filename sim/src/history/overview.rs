@@ -7,7 +7,8 @@ const INTERVALS_MAX: u64 = 300;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overview {
-    /// The length of an interval: 1, 2 or 5 times a power of ten. The last one can be shorter.
+    /// The length of an interval: 1, 2 or 5 times a power of ten nanoseconds. The last interval can
+    /// be shorter.
     pub interval: SimDuration,
     intervals: Vec<Interval>,
     /// When the run ended.
@@ -33,7 +34,7 @@ pub struct Interval {
     pub wait_max: SimDuration,
     /// The sum of those waits, in nanoseconds.
     wait_sum: u128,
-    /// The highest numbers at any time in the interval.
+    /// The maximum of each partition count during the interval.
     pub partitions: PartitionCounts,
 }
 
@@ -71,7 +72,7 @@ impl Overview {
             .zip(self.intervals.iter().copied())
     }
 
-    /// Moves to the interval of `now`. The numbers of partitions were `counts` until now.
+    /// Moves to the interval of `now`. Each new interval starts with the partition counts `counts`.
     #[inline]
     pub(super) fn advance(&mut self, now: SimTime, counts: PartitionCounts) {
         while now >= self.next_begins && self.current + 1 < self.intervals.len() {

@@ -7,13 +7,14 @@ use crate::protocol::Offset;
 pub(super) struct Reader {
     /// In ascending order of term and offset. No two are adjacent.
     spans: Vec<Span>,
-    /// The offset of its first record, and the one after its latest.
+    /// The offset of the first record that it read.
     pub start: Offset,
+    /// The offset after the record that it read most recently.
     pub position: Offset,
 }
 
 impl Reader {
-    /// Returns how many of the records it had read before.
+    /// Records a read of `span`. Returns how many of its records the consumer had read before.
     #[inline]
     pub fn read(&mut self, span: Span) -> u64 {
         self.start = if self.spans.is_empty() {
@@ -24,15 +25,18 @@ impl Reader {
         self.position = span.end;
         let first = self
             .spans
-            .partition_point(|known| (known.term, known.end) < (span.term, span.start));
-        let touches = |known: &&Span| known.term == span.term && known.start <= span.end;
-        let (mut joined, mut again, mut count) = (span, 0, 0);
-        for &known in self.spans[first..].iter().take_while(touches) {
-            again += known.intersect(span).map_or(0, Span::records);
-            (joined.start, joined.end) = (joined.start.min(known.start), joined.end.max(known.end));
+            .partition_point(|existing| (existing.term, existing.end) < (span.term, span.start));
+        let touches = |existing: &&Span| existing.term == span.term && existing.start <= span.end;
+        let (mut merged, mut again, mut count) = (span, 0, 0);
+        for &existing in self.spans[first..].iter().take_while(touches) {
+            again += existing.intersect(span).map_or(0, Span::records);
+            (merged.start, merged.end) = (
+                merged.start.min(existing.start),
+                merged.end.max(existing.end),
+            );
             count += 1;
         }
-        self.spans.splice(first..first + count, [joined]);
+        self.spans.splice(first..first + count, [merged]);
         again
     }
 

@@ -37,6 +37,7 @@ struct Tenure {
 }
 
 #[derive(Clone, Copy, Debug)]
+/// Records that one broker truncated or lost.
 struct Removed {
     step: Step,
     at: SimTime,
@@ -93,12 +94,12 @@ pub(super) struct Replicas {
     leader: Option<LatestLeader>,
     tenures: Vec<Tenure>,
     removed: BTreeMap<TermId, Vec<Removed>>,
-    /// Records that a leader counted on although the broker may have lacked them.
+    /// Records that a leader treated as replicated although the broker may have lacked them.
     assumed_replicated: Vec<Evidence>,
     /// Records that a follower kept although its leader had others.
     kept_wrongly: Vec<Evidence>,
-    /// Records that a follower kept beyond the end of its leader's log. The leader can write others there before
-    /// the next fetch.
+    /// Records that a follower kept beyond the end of its leader's log. The leader can write
+    /// other records at those offsets before the next fetch.
     kept_ahead: Vec<Evidence>,
     divergences: Vec<Divergence>,
 }
@@ -136,7 +137,8 @@ impl Replicas {
         self.step
     }
 
-    /// Returns how many records a follower kept wrongly because it fetches past them.
+    /// Handles a follower's append after the records in `kept_ahead`. Those that the partition has
+    /// lost move to `kept_wrongly`. Returns their number.
     #[inline]
     pub fn fetch_past(&mut self, broker: i32) -> u64 {
         let mut records = 0;
@@ -154,14 +156,14 @@ impl Replicas {
         records
     }
 
-    /// Returns whether the records follow the end of the log.
+    /// Appends to a broker's log. Returns whether `span` starts at the previous log end offset.
     #[inline]
     pub fn append(&mut self, broker: i32, span: Span) -> bool {
         let index = self.index(broker);
         let log = &mut self.logs[index].log;
-        let follows = log.end() == span.start;
+        let is_contiguous = log.end() == span.start;
         log.append(span);
-        follows
+        is_contiguous
     }
 
     #[inline]
@@ -286,8 +288,8 @@ impl Replicas {
 
     /// The parts of `span` that the partition has lost.
     ///
-    /// A record survives if the elected leader has it. Before that broker leads, a record also survives if the
-    /// leader before had it and any replica still has it.
+    /// A record survives if the elected leader has it. Before that broker leads, a record also
+    /// survives if the previous leader had it and any replica still has it.
     pub fn lost(&self, span: Span) -> Vec<Span> {
         let (Some(elected), Some(latest)) = (self.tenures.last(), &self.leader) else {
             return Vec::new();
@@ -364,12 +366,14 @@ impl Replicas {
             .map(|replica| self.held_until(replica.broker, span))
             .collect();
         let survived = |step: Step| held.iter().any(|until| *until > Some(step));
-        // The elections from the last leader that had the records to the first one that led without them.
-        let had_them = self
+        // The elections from the last leader that had the records to the first one that led
+        // without them.
+        let last_with_records = self
             .tenures
             .iter()
             .rposition(|tenure| held[self.index(tenure.broker)] > Some(tenure.step));
-        let later = &self.tenures[had_them.map_or(self.tenures.len(), |index| index + 1)..];
+        let later =
+            &self.tenures[last_with_records.map_or(self.tenures.len(), |index| index + 1)..];
         let led = later
             .iter()
             .position(|tenure| tenure.kind == TenureKind::Led);
@@ -387,7 +391,7 @@ impl Replicas {
                 .any(|removed| removed.broker == replica.broker)
         };
         let copies = self.logs.iter().filter(was_destroyed).count() as u32;
-        let promised = destroyed.clone().map(|removed| removed.copies).min();
+        let guaranteed_copies = destroyed.clone().map(|removed| removed.copies).min();
         let unclean = elections
             .iter()
             .find(|tenure| tenure.kind == TenureKind::ElectedUncleanly && survived(tenure.step));
@@ -432,8 +436,8 @@ impl Replicas {
             });
         let allowed_by = (unclean.map(|_| Allowance::UncleanElection))
             .or(by_acks.map(|(_, allowance)| allowance))
-            .or(promised
-                .filter(|&promised| copies >= promised)
+            .or(guaranteed_copies
+                .filter(|&guaranteed_copies| copies >= guaranteed_copies)
                 .map(Allowance::DestroyedCopies));
         let election = unclean
             .or(elections
@@ -451,7 +455,7 @@ impl Replicas {
         }
     }
 
-    /// Records where two logs differ below both high watermarks.
+    /// Stores a divergence for each pair of logs that differ below both high watermarks.
     pub fn compare_logs(&mut self, at: SimTime) {
         for (index, one) in self.logs.iter().enumerate() {
             for other in &self.logs[..index] {
@@ -467,9 +471,9 @@ impl Replicas {
                 match self
                     .divergences
                     .iter_mut()
-                    .find(|known| key(known.spans) == key(spans))
+                    .find(|existing| key(existing.spans) == key(spans))
                 {
-                    Some(known) => known.is_permanent |= is_permanent,
+                    Some(existing) => existing.is_permanent |= is_permanent,
                     None => self.divergences.push(Divergence {
                         at,
                         spans,
@@ -482,7 +486,8 @@ impl Replicas {
 
     /// Explains each divergence. `acks_of` gives the setting with which a record was sent.
     ///
-    /// After an allowed loss, a replica has the lost records until it follows the new leader. That is no divergence.
+    /// After an allowed loss, a replica has the lost records until it follows the new leader.
+    /// That does not count as a divergence.
     pub fn divergences(&self, acks_of: impl Fn(Span) -> Acks) -> impl Iterator<Item = Explanation> {
         self.divergences.iter().filter_map(
             move |&Divergence {
@@ -505,7 +510,8 @@ impl Replicas {
                 let cause = match self.kept_wrongly.iter().find(is_kept) {
                     None if !is_permanent && loss.allowed_by.is_some() => return None,
                     Some(kept) if kept.cause == Cause::Defect(Defect::Kafka1211) => kept.cause,
-                    // A leader that lost its records can write others in the same epoch, which no later rule notices.
+                    // A leader that lost its records can write others in the same epoch. No
+                    // truncation rule detects that.
                     _ if matches!(loss.cause, Cause::PowerLoss | Cause::DiskLoss) => loss.cause,
                     Some(kept) => kept.cause,
                     None if is_permanent => Cause::Unknown,

@@ -55,14 +55,14 @@ struct Irregularities {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct StreamHistory {
-    /// The number of the next record that gets memory.
+    /// The number of the next record that enters the producer's buffer.
     next: u64,
-    /// Records with memory and without an outcome, by the number of the first one.
+    /// Buffered records without an outcome, by the number of the first one.
     buffered: InlineDeque<(u64, Offer)>,
     /// Batches without an outcome that were appended, or may be.
     open: InlineDeque<Copies>,
     irregularities: Option<Box<Irregularities>>,
-    /// No irregular batch begins with this record or a later one.
+    /// Every irregular batch starts below this record number. Later batches skip the lookup.
     irregular_end: u64,
     /// The latest append that was in order, by the number of its first record.
     newest: Option<(u64, Span)>,
@@ -95,7 +95,8 @@ impl StreamHistory {
         Ok(offer)
     }
 
-    /// Removes the records of a batch from the buffer, and calls `each` for the offers that they are part of.
+    /// Removes the records of a batch from the buffer, and calls `each` for the offers that they
+    /// are part of.
     #[inline]
     pub fn complete(
         &mut self,
@@ -156,13 +157,13 @@ impl StreamHistory {
             .irregularities
             .as_mut()
             .filter(|_| batch.first < self.irregular_end);
-        if let Some(known) = irregularities.and_then(|state| state.irregular.get_mut(&batch.first))
+        if let Some(copies) = irregularities.and_then(|state| state.irregular.get_mut(&batch.first))
         {
-            return known;
+            return copies;
         }
-        let known = self.open.iter().position(|open| open.first == batch.first);
-        let index = known.unwrap_or(self.open.len());
-        if known.is_none() {
+        let open_index = self.open.iter().position(|open| open.first == batch.first);
+        let index = open_index.unwrap_or(self.open.len());
+        if open_index.is_none() {
             self.open.push_back(Copies::of(batch));
         }
         self.open.get_mut(index).expect("it was found or added")

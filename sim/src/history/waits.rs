@@ -26,7 +26,7 @@ pub struct Stall {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct WaitTracker {
-    /// Of acknowledged records, by `acks`.
+    /// The latencies of acknowledged records, indexed by `acks` in the order of `ACKS`.
     pub latency: [LatencyRecorder; ACKS.len()],
     pub longest: SimDuration,
     pub delayed: u64,
@@ -62,7 +62,8 @@ impl WaitTracker {
     }
 }
 
-/// Adds a stall that ends last, and merges it with those that it overlaps.
+/// Adds a stall that ends no earlier than all others, and merges it with those that it overlaps.
+/// If there are already `count_max` stalls, it is merged with the last one.
 fn add_stall(stalls: &mut Vec<Stall>, mut stall: Stall, count_max: usize) {
     while let Some(&last) = stalls
         .last()

@@ -49,9 +49,10 @@ fn events(timeline: &Timeline) -> Vec<Event> {
             .map_or("", |event| event.reason)
     };
     for (number, partition) in timeline.partitions.iter().enumerate() {
-        let mut members = usize::MAX;
+        let mut previous_isr_size = usize::MAX;
         for event in &partition.isr {
-            let shrinks = std::mem::replace(&mut members, event.isr.len()) > event.isr.len();
+            let shrinks =
+                std::mem::replace(&mut previous_isr_size, event.isr.len()) > event.isr.len();
             let reason = match event.by {
                 ChangedBy::Controller => cause(event.at_ms),
                 ChangedBy::Leader(_) if shrinks => "phase of the ISR check",
@@ -83,6 +84,7 @@ fn events(timeline: &Timeline) -> Vec<Event> {
     events
 }
 
+/// Writes one row. `times` are the simulated and the recorded value, in milliseconds.
 fn row(
     f: &mut fmt::Formatter<'_>,
     label: &str,
@@ -155,11 +157,11 @@ impl Comparison {
             reason,
         } in events(observed)
         {
-            let same = unmatched
+            let predicted_ms = unmatched
                 .iter()
                 .position(|event| event.label == label)
                 .map(|index| unmatched.remove(index).at_ms);
-            rows.push((label, [same, Some(at_ms)], reason));
+            rows.push((label, [predicted_ms, Some(at_ms)], reason));
         }
         rows.extend(unmatched.into_iter().map(
             |Event {

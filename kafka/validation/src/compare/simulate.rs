@@ -18,6 +18,7 @@ struct TimelineBuilder {
     timeline: Timeline,
     /// Replicas of each partition, in the order of their slots.
     replicas: Vec<Vec<i32>>,
+    /// The current leader of each partition; -1 if it has none.
     leaders: Vec<i32>,
     last_ack_ms: Vec<i64>,
     last_read_ms: Vec<i64>,
@@ -55,8 +56,8 @@ pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
             .first()
             .map(|_| spec.lag.watch_interval),
     };
-    let ended = cluster.run(&options, &mut builder, &mut |_| true);
-    let (_, summary) = ended.map_err(Error::SelfCheck)?;
+    let result = cluster.run(&options, &mut builder, &mut |_| true);
+    let (_, summary) = result.map_err(Error::SelfCheck)?;
     let Findings { records, reads, .. } = summary.history;
     builder.timeline.lost = records.lost + reads.missed;
     builder.timeline.duplicated = records.duplicated + reads.again;

@@ -92,7 +92,7 @@ impl fmt::Display for Row {
 fn totals(timeline: &Timeline, spec: &ClusterSpec) -> [i64; 4] {
     let (mut shrinks, mut expands, mut under_replicated_ms) = (0, 0, 0);
     for (partition, assigned) in timeline.partitions.iter().zip(&spec.topics[0].partitions) {
-        let mut before = assigned.replicas.len();
+        let mut isr_size = assigned.replicas.len();
         let ends = partition
             .isr
             .iter()
@@ -100,10 +100,10 @@ fn totals(timeline: &Timeline, spec: &ClusterSpec) -> [i64; 4] {
             .map(|event| event.at_ms)
             .chain([spec.duration.as_millis() as i64]);
         for (event, end_ms) in partition.isr.iter().zip(ends) {
-            shrinks += before.saturating_sub(event.isr.len()) as i64;
-            expands += event.isr.len().saturating_sub(before) as i64;
-            before = event.isr.len();
-            if before < assigned.replicas.len() {
+            shrinks += isr_size.saturating_sub(event.isr.len()) as i64;
+            expands += event.isr.len().saturating_sub(isr_size) as i64;
+            isr_size = event.isr.len();
+            if isr_size < assigned.replicas.len() {
                 under_replicated_ms += end_ms - event.at_ms;
             }
         }

@@ -158,10 +158,10 @@ impl Timeline {
 
     /// Returns the time of a broker's first event of this kind at or after `from_ms`.
     pub fn next_event_ms(&self, broker: i32, kind: BrokerEventKind, from_ms: i64) -> Option<i64> {
-        let found = self
+        let next_event = self
             .broker_events(kind)
             .find(|event| event.broker == broker && event.at_ms >= from_ms);
-        found.map(|event| event.at_ms)
+        next_event.map(|event| event.at_ms)
     }
 
     /// Returns the producer's errors in all partitions.

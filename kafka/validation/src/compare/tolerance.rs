@@ -40,30 +40,30 @@ pub(super) fn differences(
     let runs =
         [observed, simulated].map(|timeline| without_changes_after_resume(actions, timeline));
     let runs = runs.each_ref();
-    let mut found = Differences(Vec::new());
-    found.compare_brokers(runs);
+    let mut differences = Differences(Vec::new());
+    differences.compare_brokers(runs);
     for number in 0..observed.partitions.len() {
-        found.compare_partition(number, runs.map(|run| &run.partitions[number]));
+        differences.compare_partition(number, runs.map(|run| &run.partitions[number]));
     }
-    found.compare_errors(actions, runs);
+    differences.compare_errors(actions, runs);
     // While records arrive, the lag depends on the millisecond at which it is read.
-    found.require_equal("lags of the share group", runs.map(falling_lags));
+    differences.require_equal("lags of the share group", runs.map(falling_lags));
     let [recorded, predicted] = runs.map(|run| run.timestamps.unwrap_or_default());
     let tolerance = predicted.accepted * ACCEPTED_TOLERANCE_PERCENT / 100;
-    found.require_close(
+    differences.require_close(
         "records with accepted timestamps",
         [recorded.accepted, predicted.accepted],
         tolerance,
     );
-    found.require_equal(
+    differences.require_equal(
         "margins of rejected timestamps (ms)",
         [recorded.nearest_refused_ms, predicted.nearest_refused_ms],
     );
-    found.require_equal(
+    differences.require_equal(
         "records lost and read twice",
         runs.map(|run| (run.lost, run.duplicated)),
     );
-    found.0
+    differences.0
 }
 
 /// A leader that resumes after a long pause removes its followers if it appends a record before its overdue ISR check.
@@ -229,11 +229,15 @@ pub fn falling_lags(timeline: &Timeline) -> Vec<i64> {
     lags
 }
 
+/// Returns the times in milliseconds at which a leader shrank the ISR.
 fn removals_by_leader(events: &[IsrEvent]) -> impl Iterator<Item = i64> {
-    let before = events.iter().map(|event| event.isr.len());
-    let events = events.iter().zip([usize::MAX].into_iter().chain(before));
-    let removals = events
-        .filter(|(event, before)| event.by != ChangedBy::Controller && event.isr.len() < *before);
+    let previous_size = events.iter().map(|event| event.isr.len());
+    let events = events
+        .iter()
+        .zip([usize::MAX].into_iter().chain(previous_size));
+    let removals = events.filter(|(event, previous_size)| {
+        event.by != ChangedBy::Controller && event.isr.len() < *previous_size
+    });
     removals.map(|(event, _)| event.at_ms)
 }
 

@@ -12,6 +12,7 @@ pub(super) struct Full;
 #[derive(Default)]
 pub(super) struct EncodedStates {
     numbers: Vec<u64>,
+    /// The index in `numbers` at which each state ends (exclusive).
     ends: Vec<u32>,
 }
 
@@ -41,7 +42,7 @@ impl EncodedStates {
     }
 }
 
-/// The states of one level, compressed to about an eighth.
+/// The states of one breadth-first level, compressed to about an eighth.
 ///
 /// Most numbers of a state equal those of the level's first state, and the others take few values.
 /// So a state is stored as its length, one bit for each number that differs, and the LEB128 indices
@@ -49,11 +50,13 @@ impl EncodedStates {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Level {
     states: usize,
+    /// The level's first state. The others are stored as differences from it.
     first: Vec<u64>,
     blocks: Vec<Block>,
     /// The index of each entry of `numbers`.
     #[serde(skip)]
     indices: AHashMap<u64, u32>,
+    /// The dictionary.
     numbers: Vec<u64>,
     /// A direct-mapped cache of `indices`.
     recent: Vec<(u64, u32)>,
@@ -68,23 +71,25 @@ struct Block {
 }
 
 /// Bytes in a block.
-const BLOCK: usize = 1 << 15;
+const BLOCK_BYTES: usize = 1 << 15;
 
+/// The number of entries in `Level::recent`.
 const RECENT: usize = 256;
 
 /// An upper bound on the bytes of a state: up to 255 numbers, with indices of up to five bytes.
-const STATE_MAX: usize = 1 + 32 + 255 * 5;
+const STATE_BYTES_MAX: usize = 1 + 32 + 255 * 5;
 
 impl Level {
+    /// Returns the approximate heap memory in bytes.
     pub fn memory(&self) -> usize {
-        self.blocks.len() * BLOCK + self.numbers.capacity() * 8 + self.indices.capacity() * 17
+        self.blocks.len() * BLOCK_BYTES + self.numbers.capacity() * 8 + self.indices.capacity() * 17
     }
 
     /// Rebuilds the fields that are not saved.
     pub fn restore(&mut self) {
         self.indices = self.numbers.iter().copied().zip(0..).collect();
         if let Some(Block { bytes, .. }) = self.blocks.last_mut() {
-            bytes.reserve_exact(BLOCK - bytes.len());
+            bytes.reserve_exact(BLOCK_BYTES - bytes.len());
         }
     }
 
@@ -97,14 +102,14 @@ impl Level {
         if self
             .blocks
             .last()
-            .is_none_or(|block| block.bytes.len() + STATE_MAX > BLOCK)
+            .is_none_or(|block| block.bytes.len() + STATE_BYTES_MAX > BLOCK_BYTES)
         {
-            if !allow(BLOCK) {
+            if !allow(BLOCK_BYTES) {
                 return Err(Full);
             }
             self.blocks.push(Block {
                 start: self.states,
-                bytes: Vec::with_capacity(BLOCK),
+                bytes: Vec::with_capacity(BLOCK_BYTES),
             });
         }
         if self.states == 0 {

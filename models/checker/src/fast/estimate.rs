@@ -35,8 +35,8 @@ pub(super) fn states_left(levels: &[u64]) -> Option<u64> {
         }
         left += size;
     }
-    let known: u64 = levels.iter().sum();
-    (left < 100.0 * known as f64).then_some(left as u64)
+    let states_so_far: u64 = levels.iter().sum();
+    (left < 100.0 * states_so_far as f64).then_some(left as u64)
 }
 
 #[cfg(test)]

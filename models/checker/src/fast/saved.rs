@@ -121,6 +121,7 @@ impl SavedSearches {
     }
 }
 
+/// Reads or writes the parts of one file, in order.
 pub(super) struct Parts {
     file: File,
     checksum: Hasher,

@@ -1,5 +1,5 @@
 //! The search loop. In each round the threads expand chunks, then fill shards, and then one thread
-//! sums up.
+//! adds up the counts.
 
 mod resuming;
 
@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// States in a chunk.
-const CHUNK: usize = 2048;
+const CHUNK_STATES: usize = 2048;
 
 /// Chunks for each thread in a round. More chunks mean less waiting at barriers, and fewer keep the
 /// successors in the cache until they are inserted.
@@ -76,23 +76,24 @@ fn check_with<M: Compact>(
     }
     let started = search.started;
     drop(search);
-    let again = Search {
+    let second_search = Search {
         started,
-        wanted: late,
+        late_violations: late,
         ..Search::new(model, options, usize::MAX)
     };
-    outcome.stopped = outcome
+    outcome.stopped = outcome.stopped.or(second_search
+        .run(saved, progress)?
         .stopped
-        .or(again.run(saved, progress)?.stopped.filter(out_of_time));
-    Ok(again.report(&outcome))
+        .filter(out_of_time));
+    Ok(second_search.report(&outcome))
 }
 
-/// The number of states whose parent a shard stores if words are fingerprints: eight million in
-/// all. For a later violation, a second search stores all parents up to it.
+/// If words are fingerprints, each shard stores parents only for this many states, eight million
+/// in all. If a violation comes later, a second search stores all parents to find its path.
 const ORDER_MAX: usize = 1 << 17;
 
 /// The number of fingerprints that are looked up together, so that their memory accesses overlap.
-const WAITING: usize = 32;
+const LOOKUP_BATCH: usize = 32;
 
 /// The successors of one chunk, by shard.
 struct Expansion<W> {
@@ -106,8 +107,11 @@ struct Expansion<W> {
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Tally {
     states: u64,
+    /// Transitions by action kind.
     taken: [u64; MAX_ACTION_KINDS],
+    /// States in which the premise is true, by property.
     premises: [u64; MAX_PROPERTIES],
+    /// Violating states, by property.
     violated: [u64; MAX_PROPERTIES],
     first_violation: [Option<Id>; MAX_PROPERTIES],
 }
@@ -144,7 +148,7 @@ struct Round {
 
 impl Round {
     fn chunks(&self) -> usize {
-        (self.to - self.from).div_ceil(CHUNK)
+        (self.to - self.from).div_ceil(CHUNK_STATES)
     }
 }
 
@@ -177,13 +181,15 @@ struct Search<'a, M: Compact> {
     round: RwLock<Round>,
     next_chunk: AtomicUsize,
     next_shard: AtomicUsize,
+    /// In bytes, like `memory`.
     memory_limit: u64,
     memory: AtomicU64,
     /// Whether a shard has run out of memory or of ids.
     full: AtomicBool,
     panic: Mutex<Option<Box<dyn Any + Send>>>,
-    /// The late violations that a second search needs paths to. It ends when it has all of them.
-    wanted: Vec<Id>,
+    /// The violating states whose parents the first search did not store. A second search ends when
+    /// it has a path to each of them. Empty in the first search.
+    late_violations: Vec<Id>,
 }
 
 impl<'a, M: Compact> Search<'a, M> {
@@ -224,7 +230,7 @@ impl<'a, M: Compact> Search<'a, M> {
             memory: AtomicU64::new(memory),
             full: AtomicBool::new(false),
             panic: Mutex::new(None),
-            wanted: Vec::new(),
+            late_violations: Vec::new(),
         }
     }
 
@@ -347,8 +353,8 @@ impl<'a, M: Compact> Search<'a, M> {
             expansion.tally = Tally::default();
             expansion.buckets.iter_mut().for_each(Vec::clear);
             expansion.encoded.clear();
-            let from = round.from + chunk * CHUNK;
-            let to = (from + CHUNK).min(round.to);
+            let from = round.from + chunk * CHUNK_STATES;
+            let to = (from + CHUNK_STATES).min(round.to);
             for number in 0..SHARDS {
                 let first = round.starts[number].max(from);
                 let last = round.starts[number + 1].min(to);
@@ -413,22 +419,22 @@ impl<'a, M: Compact> Search<'a, M> {
                         return;
                     }
                     waiting.push((candidate, next));
-                    if waiting.len() == WAITING {
-                        self.keep_unknown(shards, &mut waiting, buckets, encoded);
+                    if waiting.len() == LOOKUP_BATCH {
+                        self.keep_unvisited(shards, &mut waiting, buckets, encoded);
                     }
                 });
-            count_bits(results.premises, |property| tally.premises[property] += 1);
-            count_bits(results.violated, |property| {
+            for_each_set_bit(results.premises, |property| tally.premises[property] += 1);
+            for_each_set_bit(results.violated, |property| {
                 tally.violated[property] += 1;
                 tally.first_violation[property].get_or_insert(id);
             });
         }
-        self.keep_unknown(shards, &mut waiting, buckets, encoded);
+        self.keep_unvisited(shards, &mut waiting, buckets, encoded);
     }
 
-    /// Moves the unknown states of `waiting` into the buckets. A lookup is cheaper than encoding a
-    /// state.
-    fn keep_unknown(
+    /// Moves the unvisited states of `waiting` into the buckets, and drops the others. A lookup is
+    /// cheaper than encoding a state.
+    fn keep_unvisited(
         &self,
         shards: &[RwLockReadGuard<'_, Shard<M::Word>>],
         waiting: &mut Vec<(Candidate<M::Word>, M::State)>,
@@ -436,6 +442,7 @@ impl<'a, M: Compact> Search<'a, M> {
         encoded: &mut EncodedStates,
     ) {
         let to = |candidate: &Candidate<M::Word>| shard::shard_of(candidate.word.mix());
+        // Prefetch the table slots, as `Shard::prefetch` does.
         let occupied = waiting
             .iter()
             .filter(|(candidate, _)| shards[to(candidate)].is_occupied(candidate.word));
@@ -466,6 +473,7 @@ impl<'a, M: Compact> Search<'a, M> {
         }
     }
 
+    /// Inserts candidates into the shard `number`. Sets `full` if they do not fit.
     fn fill(&self, number: usize, candidates: &[Candidate<M::Word>], encoded: &EncodedStates) {
         if candidates.is_empty() || self.full.load(Relaxed) {
             return;
@@ -523,6 +531,7 @@ impl<'a, M: Compact> Search<'a, M> {
             .is_some()
     }
 
+    /// Selects the states of the next round, or marks the search as finished.
     fn plan_round(&self, outcome: &mut Outcome) {
         let mut round = write(&self.round);
         let mut level_ends = round.to == round.starts[SHARDS];
@@ -533,9 +542,12 @@ impl<'a, M: Compact> Search<'a, M> {
                 .levels
                 .extend((!level_ends).then_some(round.starts[SHARDS] as u64));
         }
-        let has_all =
-            !self.wanted.is_empty() && self.wanted.iter().all(|&id| self.path_to(id).is_some());
-        if self.has_panicked() || has_all || (level_ends && !self.full.load(Relaxed)) {
+        let has_all_paths = !self.late_violations.is_empty()
+            && self
+                .late_violations
+                .iter()
+                .all(|&id| self.path_to(id).is_some());
+        if self.has_panicked() || has_all_paths || (level_ends && !self.full.load(Relaxed)) {
             round.finished = true;
             return;
         }
@@ -545,8 +557,8 @@ impl<'a, M: Compact> Search<'a, M> {
             return;
         }
         let remaining = self.options.limits.max_states.unwrap_or(u64::MAX) - outcome.tally.states;
-        let round_size =
-            (self.expansions.len() * CHUNK).min(usize::try_from(remaining).unwrap_or(usize::MAX));
+        let round_size = (self.expansions.len() * CHUNK_STATES)
+            .min(usize::try_from(remaining).unwrap_or(usize::MAX));
         round.from = round.to;
         round.to = round.starts[SHARDS].min(round.from + round_size);
     }
@@ -576,12 +588,12 @@ impl<'a, M: Compact> Search<'a, M> {
     }
 
     fn progress(&self, outcome: &Outcome) -> Progress {
-        let known: usize = self.shards.iter().map(|shard| read(shard).len()).sum();
+        let discovered: usize = self.shards.iter().map(|shard| read(shard).len()).sum();
         Progress {
             states: outcome.tally.states,
             resumed: outcome.resumed,
             depth: outcome.depth(),
-            pending: Some(known as u64 - outcome.tally.states),
+            pending: Some(discovered as u64 - outcome.tally.states),
             left: states_left(&outcome.levels).map(|after| {
                 (outcome.levels.iter().sum::<u64>() + after).saturating_sub(outcome.tally.states)
             }),
@@ -609,13 +621,13 @@ impl<'a, M: Compact> Search<'a, M> {
         };
         let report = Report::new(self.model, self.options, &counts, |property| {
             let path = self.path_to(first_violation[property]?)?;
-            let is_at = |state: &M::State, word: &M::Word| {
+            let matches_word = |state: &M::State, word: &M::Word| {
                 self.model.pack(&self.representative(*state)) == *word
             };
             Some(counterexample::trace(
                 self.model,
                 property,
-                &counterexample::walk(self.model, &path, is_at),
+                &counterexample::walk(self.model, &path, matches_word),
             ))
         });
         let chance = (states as f64).powi(2) / 2f64.powi(M::Word::BITS as i32 + 1);
@@ -640,7 +652,7 @@ impl<'a, M: Compact> Search<'a, M> {
     }
 }
 
-fn count_bits(mut bits: u32, mut count: impl FnMut(usize)) {
+fn for_each_set_bit(mut bits: u32, mut count: impl FnMut(usize)) {
     while bits != 0 {
         count(bits.trailing_zeros() as usize);
         bits &= bits - 1;

@@ -44,7 +44,7 @@ pub(super) struct Candidate<W> {
 #[derive(Serialize, Deserialize)]
 pub(super) struct Shard<W> {
     number: usize,
-    /// Linear probing; [`Word::EMPTY`] is free.
+    /// A hash table with linear probing. [`Word::EMPTY`] marks a free slot.
     table: Vec<W>,
     len: usize,
     /// The first `order_max` states in breadth-first order. `parents[i]` is the parent of `order[i]`.

@@ -8,7 +8,7 @@ use super::{Trace, Value};
 /// Converts a trace to ITF JSON, with one record for each state and the extra variable
 /// `action_taken`.
 ///
-/// ITF names are identifiers, so each run of other characters than ASCII letters and digits becomes
+/// ITF names are identifiers, so each run of characters other than ASCII letters and digits becomes
 /// `_`: `replica 1: log` is `replica_1_log`.
 pub fn render(trace: &Trace) -> String {
     let first = trace.steps.first();

@@ -56,15 +56,15 @@ pub(super) fn keeps_up(setting: &Setting) -> bool {
 /// two followers may join with any backlog while the other holds the high watermark back.
 pub(super) fn keeps_up_after_any_gap(setting: &Setting) -> bool {
     let wide = setting.wide();
-    let of_a_member = wide.writes * (wide.lag + wide.period + 1);
+    let member_backlog_max = wide.writes * (wide.lag + wide.period + 1);
     setting.reads.is_none_or(|reads| {
         let backlog = u32::from(reads.backlog);
-        let most = if setting.followers == 1 {
-            backlog.min(of_a_member)
+        let backlog_max = if setting.followers == 1 {
+            backlog.min(member_backlog_max)
         } else {
             backlog
         };
-        u32::from(reads.records) >= most
+        u32::from(reads.records) >= backlog_max
     })
 }
 
@@ -110,15 +110,15 @@ pub(super) fn last_read_before_message_limit(setting: &Setting) -> Predicted {
         return Never;
     }
     let ticks_to_limit = wide.messages_max / wide.writes;
-    let longest = if diligent {
+    let gap_max = if diligent {
         wide.gap
     } else {
         wide.lag + wide.period + ticks_to_limit
     };
     let check_at_or_after = |tick: u32| tick.next_multiple_of(wide.period);
-    let mut least = u32::MAX;
+    let mut age_min = u32::MAX;
     for first in 0..wide.period {
-        for second in first + 1..=first + longest {
+        for second in first + 1..=first + gap_max {
             let check_before = (second - 1) / wide.period * wide.period;
             if check_before > first + wide.lag && setting.followers == 1 {
                 break;
@@ -128,12 +128,12 @@ pub(super) fn last_read_before_message_limit(setting: &Setting) -> Predicted {
                 check_at_or_after(second + wide.lag + 1),
             ] {
                 if !diligent || removal - second <= wide.gap {
-                    least = least.min(removal - second);
+                    age_min = age_min.min(removal - second);
                 }
             }
         }
     }
-    Exactly(u8::try_from(least).expect("bounds of small settings are small"))
+    Exactly(u8::try_from(age_min).expect("bounds of small settings are small"))
 }
 
 /// Like [`last_read_before_message_limit`], with limited reads. When a read reaches the LEO, the
@@ -142,11 +142,11 @@ pub(super) fn last_read_before_message_limit_if_limited(setting: &Setting) -> Pr
     let reads = setting.reads.expect("reads are limited");
     let wide = setting.wide();
     let unread = wide.messages_max.saturating_sub(u32::from(reads.records)) / wide.writes;
-    let free = Setting {
+    let unrestricted = Setting {
         behaviour: Behaviour::Any,
         ..*setting
     };
-    match last_read_before_message_limit(&free) {
+    match last_read_before_message_limit(&unrestricted) {
         Exactly(unlimited) => Exactly(unlimited.max(unread.min(wide.lag + 1) as u8)),
         other => other,
     }
@@ -154,13 +154,13 @@ pub(super) fn last_read_before_message_limit_if_limited(setting: &Setting) -> Pr
 
 /// Whether `max-messages` can remove a follower after it has become diligent.
 pub(super) fn returning_is_removed(setting: &Setting) -> bool {
-    let free = Setting {
+    let unrestricted = Setting {
         behaviour: Behaviour::Any,
         ..*setting
     };
-    let soon = match last_read_before_message_limit(&free) {
+    let removed_within_gap = match last_read_before_message_limit(&unrestricted) {
         Exactly(age) => age <= setting.gap,
         _ => false,
     };
-    removable(setting) || soon
+    removable(setting) || removed_within_gap
 }

@@ -65,10 +65,15 @@ const fn row(
     }
 }
 
+/// The `why` of a row in which a follower joins the ISR only because the HW is held back.
 const JOINED_BY_CHANCE: &str = "it joins at its first fetch because the other follower holds the HW back; the next check \
      removes it because its caught-up time is from before the election";
 
 /// The expected results. The first row that applies to a setting counts.
+///
+/// The columns are the arguments of `row`. The question numbers are those of `--question`. A
+/// formula that ends in "if not" applies if an established leader cannot remove a diligent
+/// follower.
 #[rustfmt::skip]
 pub static TABLE: &[Expectation] = &[
     // Question 1, as written.
@@ -251,9 +256,9 @@ pub static TABLE: &[Expectation] = &[
 
 /// Whether a diligent follower is never removed.
 fn never_removed(setting: &Setting) -> bool {
-    let lasting = keeps_up(setting) && !removable(setting);
+    let established_leader_keeps_it = keeps_up(setting) && !removable(setting);
     let merged = MERGED.contains(&setting.criterion);
-    lasting
+    established_leader_keeps_it
         && match setting.start {
             Established => true,
             Election => {

@@ -174,9 +174,9 @@ impl MirrorLag {
         let on_time = |response: Option<Response>| {
             response.is_none_or(|response| response.age < RESPONSE_TIME)
         };
-        let polls = state.poll.is_some() || state.since_poll < POLL_PERIOD;
-        let samples = on_time(state.sample) && state.since_sample < SAMPLE_PERIOD;
-        on_time(state.poll) && polls && (!self.rule.samples() || samples)
+        let no_poll_due = state.poll.is_some() || state.since_poll < POLL_PERIOD;
+        let no_sample_due = on_time(state.sample) && state.since_sample < SAMPLE_PERIOD;
+        on_time(state.poll) && no_poll_due && (!self.rule.samples() || no_sample_due)
     }
 
     fn tick(&self, state: &MirrorState) -> MirrorState {
@@ -199,7 +199,7 @@ impl MirrorLag {
         next
     }
 
-    fn gaps(state: &MirrorState) -> u32 {
+    fn gap_count(state: &MirrorState) -> u32 {
         u32::from(state.end) - (state.records & below(state.end)).count_ones()
     }
 }
@@ -218,7 +218,8 @@ impl Model for MirrorLag {
         if !state.quiet {
             if u32::from(state.end) < constants.offsets {
                 actions.push(MirrorAction::Produce);
-                actions.extend((Self::gaps(state) < constants.gaps).then_some(MirrorAction::Gap));
+                actions
+                    .extend((Self::gap_count(state) < constants.gaps).then_some(MirrorAction::Gap));
             }
             actions.push(MirrorAction::Stop);
             if u32::from(state.recreated) < constants.recreations

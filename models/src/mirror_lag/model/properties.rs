@@ -5,8 +5,8 @@ use isrlab_checker::{PropertyDef, PropertyInfo};
 use super::MirrorLag;
 use crate::mirror_lag::state::MirrorState;
 
-const KNOWN: &str = "the rule reports a number";
-const KNOWN_OF_TOPIC: &str =
+const REPORTS_LAG: &str = "the rule reports a number";
+const REPORTS_LAG_OF_THIS_TOPIC: &str =
     "the rule reports a number, from an end offset of the topic that is there";
 
 pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
@@ -14,7 +14,7 @@ pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         info: PropertyInfo::guarantee(
             "never-negative",
             "the reported lag is never negative",
-            KNOWN,
+            REPORTS_LAG,
         ),
         premise: |_, state| state.reported().is_some(),
         holds: |_, state| state.reported().is_none_or(|lag| lag >= 0),
@@ -23,7 +23,7 @@ pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         info: PropertyInfo::probe(
             "never-below-now",
             "the reported lag is never below the true lag at that moment",
-            KNOWN,
+            REPORTS_LAG,
         ),
         premise: |_, state| state.reported().is_some(),
         holds: |_, state| {
@@ -36,7 +36,7 @@ pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         info: PropertyInfo::guarantee(
             "never-below-then",
             "the reported lag counts every missing record below the end offset that it has read",
-            KNOWN_OF_TOPIC,
+            REPORTS_LAG_OF_THIS_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| {
@@ -84,7 +84,7 @@ pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         info: PropertyInfo::guarantee(
             "staleness-within-bound",
             "the end offset behind a report is no older than the rule's bound",
-            KNOWN_OF_TOPIC,
+            REPORTS_LAG_OF_THIS_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |model, state| {
@@ -95,7 +95,7 @@ pub const PROPERTIES: [PropertyDef<MirrorLag>; 9] = [
         info: PropertyInfo::probe(
             "staleness-below-bound",
             "the end offset is always younger than the rule's bound (false if that bound is exact)",
-            KNOWN_OF_TOPIC,
+            REPORTS_LAG_OF_THIS_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |model, state| {

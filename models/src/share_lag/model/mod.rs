@@ -151,11 +151,14 @@ impl ShareLag {
                     .map(|offset| ShareAction::MoveLogStart { offset }),
             );
         }
-        let held = state
+        let has_acquired_or_pending = state
             .records
             .iter()
             .any(|record| record.pending || record.state == Some(RecordState::Acquired));
-        if !state.quiet && !held && u32::from(state.persisted.state_epoch) < constants.alterations {
+        if !state.quiet
+            && !has_acquired_or_pending
+            && u32::from(state.persisted.state_epoch) < constants.alterations
+        {
             actions.extend(
                 (state.log_start..=state.log_end).map(|offset| ShareAction::Alter { offset }),
             );

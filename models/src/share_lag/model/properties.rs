@@ -37,9 +37,11 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
             "the lag is never below the number of records still to be delivered",
             "the group coordinator can report a lag, and the group's offset is not being altered",
         ),
-        premise: |model, state| is_settled(state) && model.lag_if_reported(state).is_some(),
+        premise: |model, state| {
+            has_current_state_epoch(state) && model.lag_if_reported(state).is_some()
+        },
         holds: |model, state| {
-            !is_settled(state)
+            !has_current_state_epoch(state)
                 || model
                     .lag_if_reported(state)
                     .is_none_or(|lag| lag >= model.undelivered(state))
@@ -51,8 +53,10 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
             "the start offset never moves back, unless it is altered",
             "the start offset is above 0",
         ),
-        premise: |_, state| is_settled(state) && state.start_offset > 0,
-        holds: |_, state| !is_settled(state) || state.start_offset >= state.start_offset_max,
+        premise: |_, state| has_current_state_epoch(state) && state.start_offset > 0,
+        holds: |_, state| {
+            !has_current_state_epoch(state) || state.start_offset >= state.start_offset_max
+        },
     },
     PropertyDef {
         info: PropertyInfo::guarantee(
@@ -69,8 +73,8 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
             "records below the start offset are finished, and those up to the end offset are in flight",
             "the start offset or the end offset is above 0, and the leader has the current state",
         ),
-        premise: |_, state| is_settled(state) && state.end_offset > 0,
-        holds: |_, state| !is_settled(state) || lost_records(state) == 0,
+        premise: |_, state| has_current_state_epoch(state) && state.end_offset > 0,
+        holds: |_, state| !has_current_state_epoch(state) || lost_records(state) == 0,
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -92,8 +96,8 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     },
 ];
 
-/// Whether the leader has the state epoch of the share coordinator.
-fn is_settled(state: &ShareLagState) -> bool {
+/// False after an offset reset, until the leader reads the persisted state again.
+fn has_current_state_epoch(state: &ShareLagState) -> bool {
     state.state_epoch == state.persisted.state_epoch
 }
 
@@ -104,14 +108,14 @@ fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
         _ => state.read_is_current,
     };
     model.lag_if_reported(state).is_some()
-        && is_settled(state)
+        && has_current_state_epoch(state)
         && reading_is_current
         && state.writes[0].is_none()
         && !state.write_failed
         && state.persisted.start_offset >= state.log_start
 }
 
-/// Returns the offsets that are neither finished nor tracked, as bits.
+/// Returns the offsets that are neither finished nor tracked, as a bit set.
 fn lost_records(state: &ShareLagState) -> u8 {
     let in_flight = below(state.end_offset) & !below(state.start_offset);
     below(state.start_offset) & !state.done | in_flight & !state.tracked()

@@ -36,12 +36,10 @@ impl TimestampConstants {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum TimestampAction {
-    Tick {
-        broker: u8,
-    },
-    StepBack {
-        broker: u8,
-    },
+    /// A broker's clock advances by one tick.
+    Tick { broker: u8 },
+    /// A broker's clock moves back by one tick.
+    StepBack { broker: u8 },
     /// A batch of one or two records reaches the leader.
     Produce {
         /// The producer's timestamps.
@@ -166,14 +164,14 @@ impl Model for Timestamps {
         if state.epoch < self.constants.max_epoch {
             actions.push(TimestampAction::Elect);
         }
-        let free = self.constants.max_records.saturating_sub(state.length);
+        let free_slots = self.constants.max_records.saturating_sub(state.length);
         let times = self.times();
         for compressed in [false, true] {
-            for &first in times.iter().filter(|_| free >= 1) {
-                let seconds = [None]
+            for &first in times.iter().filter(|_| free_slots >= 1) {
+                let second_times = [None]
                     .into_iter()
-                    .chain(times.iter().copied().filter(|_| free >= 2).map(Some));
-                actions.extend(seconds.map(|second| TimestampAction::Produce {
+                    .chain(times.iter().copied().filter(|_| free_slots >= 2).map(Some));
+                actions.extend(second_times.map(|second| TimestampAction::Produce {
                     first,
                     second,
                     compressed,

@@ -50,7 +50,7 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
             "two records of one epoch are stored",
         ),
         premise: |_, state| neighbours(state, true).next().is_some(),
-        holds: |_, state| neighbours(state, true).all(rises),
+        holds: |_, state| neighbours(state, true).all(is_monotonic),
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -59,7 +59,7 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
             "records of two epochs are stored",
         ),
         premise: |_, state| neighbours(state, false).next().is_some(),
-        holds: |_, state| neighbours(state, false).all(rises),
+        holds: |_, state| neighbours(state, false).all(is_monotonic),
     },
 ];
 
@@ -100,7 +100,7 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
             OUT_OF_ORDER,
         ),
         premise: |_, state| is_out_of_order(state),
-        holds: |_, state| finds_the_first(state, by_running_maximum),
+        holds: |_, state| agrees_with_scan(state, by_running_maximum),
     },
     PropertyDef {
         info: PropertyInfo::probe(
@@ -109,7 +109,7 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
             OUT_OF_ORDER,
         ),
         premise: |_, state| is_out_of_order(state),
-        holds: |_, state| finds_the_first(state, by_own_times),
+        holds: |_, state| agrees_with_scan(state, by_binary_search),
     },
 ];
 
@@ -129,7 +129,7 @@ pub fn of(variant: &TimestampVariant) -> Vec<PropertyDef<Timestamps>> {
         .collect()
 }
 
-/// Returns the pairs of neighbouring records that have the same leader epoch, or different ones.
+/// Returns the pairs of neighbouring records whose epochs are equal (`same_epoch`) or differ.
 fn neighbours(state: &TimestampState, same_epoch: bool) -> impl Iterator<Item = &[Entry]> {
     state
         .records()
@@ -137,7 +137,7 @@ fn neighbours(state: &TimestampState, same_epoch: bool) -> impl Iterator<Item = 
         .filter(move |pair| (pair[0].epoch == pair[1].epoch) == same_epoch)
 }
 
-fn rises(pair: &[Entry]) -> bool {
+fn is_monotonic(pair: &[Entry]) -> bool {
     log_append_time_is_monotonic(pair[0].stored, pair[1].stored)
 }
 
@@ -185,7 +185,7 @@ fn is_out_of_order(state: &TimestampState) -> bool {
 }
 
 /// Whether `search` agrees with a scan of the whole log, for each stored timestamp and the next higher one.
-fn finds_the_first(state: &TimestampState, search: fn(&[Entry], i64) -> Option<usize>) -> bool {
+fn agrees_with_scan(state: &TimestampState, search: fn(&[Entry], i64) -> Option<usize>) -> bool {
     let records = state.records();
     let targets = records
         .iter()
@@ -209,7 +209,7 @@ fn by_running_maximum(records: &[Entry], time: i64) -> Option<usize> {
 }
 
 /// Searches by bisection, which assumes sorted timestamps.
-fn by_own_times(records: &[Entry], time: i64) -> Option<usize> {
+fn by_binary_search(records: &[Entry], time: i64) -> Option<usize> {
     let offset = records.partition_point(|entry| entry.stored < time);
     (offset < records.len()).then_some(offset)
 }

@@ -1,4 +1,6 @@
 //! The table of incidents: when clients were affected, in which partitions, and why.
+//!
+//! An incident consists of *episodes*: uninterrupted periods of trouble in one partition.
 
 use itertools::Itertools;
 
@@ -65,8 +67,8 @@ fn broker_events(incidents: &[Incident]) -> Vec<String> {
         .collect()
 }
 
-/// Groups episodes into at most [`ROWS_MAX`] rows. It tries to group by leaders, incident and reasons, and drops these
-/// keys one by one.
+/// Groups episodes into at most [`ROWS_MAX`] rows. It first groups by leaders, incident and
+/// reasons. While there are too many rows, it drops these keys in that order.
 fn rows(incidents: &[Incident]) -> Vec<Vec<&Episode>> {
     let mut groupings = (0..4).map(|level| {
         let keyed = incidents.iter().enumerate().flat_map(|(index, incident)| {

@@ -22,7 +22,8 @@ use crate::recording::Recording;
 use crate::results::{CellResult, ExpectationResult, Report};
 use crate::stats::{Interval, Moments, wilson_interval};
 
-/// The metric, title and format of each column of the results table. Columns that are always 0 are omitted.
+/// The metric, title and format of each column of the results table.
+/// Columns that are always 0 are omitted.
 const RESULT_COLUMNS: [(&str, &str, Format); 10] = [
     ("records_lost", "records lost", human::count),
     ("records_failed", "records failed", human::count),
@@ -114,10 +115,10 @@ fn document(report: &Report, summary: &str, mut page: PageContent<'_>) -> Docume
                 .map(Box::new)
                 .map(Block::Figure)
         });
-    // The overview comes first unless another figure shows the subject of the scenario.
-    let has_own_figure =
+    // The overview comes first, unless the lag, timestamp or timeline figure matters more.
+    let has_specific_figure =
         lag.is_some() || timestamps.is_some() || finished(report).any(is_about_one_isr);
-    let (early_overview, late_overview) = if has_own_figure {
+    let (early_overview, late_overview) = if has_specific_figure {
         (None, overview)
     } else {
         (overview, None)
@@ -210,6 +211,7 @@ fn names(variants: &[&CellResult]) -> String {
     human::listed(variants.iter().map(|variant| &variant.name))
 }
 
+/// Returns the header of the column that names the variant, such as `version` or `ISR rule`.
 fn profile_header(report: &Report) -> &'static str {
     sections::profile_noun(&report.manifest).singular
 }
@@ -598,7 +600,7 @@ fn checks(report: &Report) -> Vec<Block> {
     let is_violated = |property: &&Property| {
         report
             .violations()
-            .any(|found| found.first.property == property.name())
+            .any(|violation| violation.first.property == property.name())
     };
     let outcome = match Property::ALL.iter().filter(is_violated).count() {
         0 => "No property was violated".into(),
@@ -759,12 +761,12 @@ fn data(report: &Report) -> Value {
                 "min": values.min(), "max": values.max(),
             }))
         });
-        let expectations = variant.expectations.iter().map(|found| json!({
-            "expectation": found.expectation, "verdict": found.kind(), "runs_held": found.held,
-            "runs_premise_never_met": found.premise_never_met, "runs_violated": found.violated,
-            "runs_inconclusive": found.inconclusive, "seed": found.first.seed, "got": found.first.got,
-            "wanted": found.first.wanted, "premise": found.first.premise, "place": found.place,
-            "command": found.first.command,
+        let expectations = variant.expectations.iter().map(|result| json!({
+            "expectation": result.expectation, "verdict": result.kind(), "runs_held": result.held,
+            "runs_premise_never_met": result.premise_never_met, "runs_violated": result.violated,
+            "runs_inconclusive": result.inconclusive, "seed": result.first.seed, "got": result.first.got,
+            "wanted": result.first.wanted, "premise": result.first.premise, "place": result.place,
+            "command": result.first.command,
         }));
         let (exercised, flapped) = (&variant.exercised, variant.hits("flapped"));
         json!({
@@ -795,9 +797,9 @@ fn data(report: &Report) -> Value {
         let failing = cell
             .violations
             .iter()
-            .filter(|found| found.first.exit_code(manifest.strict) != ExitCode::Held);
-        failing.map(|found| {
-            let mut data = json!(found);
+            .filter(|violation| violation.first.exit_code(manifest.strict) != ExitCode::Held);
+        failing.map(|violation| {
+            let mut data = json!(violation);
             data["criterion"] = cell.name.as_str().into();
             data
         })
@@ -808,7 +810,7 @@ fn data(report: &Report) -> Value {
         "scenario": manifest.scenario,
         "exit_code": report.exit_code() as u8,
         "duration_ns": manifest.duration_ns,
-        "seeds": (0..manifest.seeds.count).map(|at| manifest.seeds.first + at).collect_vec(),
+        "seeds": (0..manifest.seeds.count).map(|index| manifest.seeds.first + index).collect_vec(),
         "command": manifest.command,
         "runs": manifest.runs,
         "runs_finished": manifest.runs_finished,

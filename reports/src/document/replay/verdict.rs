@@ -13,11 +13,11 @@ use crate::recording::Impact;
 use crate::results::{CellResult, CellViolation, Report, violation_facts};
 use crate::stats::wilson_interval;
 
-/// Every election takes a moment, so shorter outages are not reported.
+/// Shorter outages are not reported, because even a normal election causes a brief one.
 const OUTAGE_MS_MIN: f64 = 100.0;
 /// A consumer that gets no records for this long counts as starved.
 const STARVED_MS_MIN: f64 = 2_000.0;
-/// The capacity of a 10 Gbit/s network card.
+/// Faster replication gets a warning. This is the capacity of a 10 Gbit/s network card.
 const PLAUSIBLE_BYTES_PER_S: f64 = 1.25e9;
 /// The maximum number of problems in the headline, and of reasons in a finding.
 const NAMED_MAX: usize = 3;
@@ -105,7 +105,7 @@ fn problems(report: &Report) -> Vec<String> {
         finished(report).count(),
         sections::profile_noun(&report.manifest).plural,
     );
-    let under = |clause: &str, is_affected: &dyn Fn(&CellResult) -> bool| {
+    let where_affected = |clause: &str, is_affected: &dyn Fn(&CellResult) -> bool| {
         let affected = finished(report)
             .filter(|variant| is_affected(variant))
             .collect_vec();
@@ -117,19 +117,20 @@ fn problems(report: &Report) -> Vec<String> {
             count => format!("{clause} under {count} of {total} {noun}"),
         })
     };
-    let above = |clause, metric| under(clause, &|variant| max(variant, metric) > 0.0);
+    let where_nonzero =
+        |clause, metric| where_affected(clause, &|variant| max(variant, metric) > 0.0);
     let longest = |clause, metric, threshold_ms| {
         let longest = overall_max(report, metric);
         (longest >= threshold_ms).then(|| format!("{clause} for up to {}", duration(longest)))
     };
-    let is_shown = |found: &&CellViolation| {
-        found.first.kind == ViolationKind::Guarantee
-            || found.first.property == Property::LogsAgree.name()
+    let is_shown = |violation: &&CellViolation| {
+        violation.first.kind == ViolationKind::Guarantee
+            || violation.first.property == Property::LogsAgree.name()
     };
     let violated = report
         .violations()
         .filter(is_shown)
-        .map(|found| &found.first.property)
+        .map(|violation| &violation.first.property)
         .unique()
         .collect_vec();
     let (noun, verb) = if violated.len() == 1 {
@@ -138,7 +139,7 @@ fn problems(report: &Report) -> Vec<String> {
         ("properties", "are")
     };
     let violated = format!("the {noun} {} {verb} violated", human::listed(violated));
-    let wrong = human::listed(
+    let wrong_rules = human::listed(
         lag_rules(report)
             .iter()
             .filter(|rule| !rule.is_right)
@@ -147,16 +148,19 @@ fn problems(report: &Report) -> Vec<String> {
     let waited = longest("records waited", "produce_wait_ms_max", 0.0)
         .filter(|_| overall_max(report, "records_delayed") > 0.0);
     let problems = [
-        above("acknowledged records were lost", "records_lost").or_else(|| {
-            above(
+        where_nonzero("acknowledged records were lost", "records_lost").or_else(|| {
+            where_nonzero(
                 "records that consumers had read were lost",
                 "records_read_then_lost",
             )
         }),
-        under(&violated, &|variant| {
-            variant.violations.iter().any(|found| is_shown(&found))
+        where_affected(&violated, &|variant| {
+            variant
+                .violations
+                .iter()
+                .any(|violation| is_shown(&violation))
         }),
-        (!wrong.is_empty()).then(|| format!("wrong lags were reported by {wrong}")),
+        (!wrong_rules.is_empty()).then(|| format!("wrong lags were reported by {wrong_rules}")),
         waited.or_else(|| {
             longest(
                 "partitions were not writable",
@@ -164,22 +168,22 @@ fn problems(report: &Report) -> Vec<String> {
                 OUTAGE_MS_MIN,
             )
         }),
-        above("produce requests failed", "requests_failed"),
+        where_nonzero("produce requests failed", "requests_failed"),
         longest(
             "consumers got no records",
             "consumer_gap_ms_max",
             STARVED_MS_MIN,
         ),
-        above("records were written twice", "records_duplicated"),
-        above(
+        where_nonzero("records were written twice", "records_duplicated"),
+        where_nonzero(
             "partitions were below min.insync.replicas",
             "under_min_isr_ms",
         ),
-        above("replicas left the ISR and came back", "isr_flaps"),
-        under("replicas left the ISR and stayed out", &|variant| {
+        where_nonzero("replicas left the ISR and came back", "isr_flaps"),
+        where_affected("replicas left the ISR and stayed out", &|variant| {
             variant.hits("shrunk") > variant.hits("flapped")
         }),
-        above(
+        where_nonzero(
             "batches were rejected for their timestamps",
             "timestamp_batches_rejected",
         ),
@@ -203,23 +207,23 @@ fn findings(report: &Report) -> Vec<String> {
                 .map(|(text, variants)| format!("{}: {text}.", names(variants))),
         );
     }
-    let right = human::listed(
+    let right_rules = human::listed(
         rules
             .iter()
             .filter(|rule| rule.is_right)
             .map(|rule| rule.name),
     );
-    if !right.is_empty() {
-        findings.push(format!("Always right: {right}."));
+    if !right_rules.is_empty() {
+        findings.push(format!("Always right: {right_rules}."));
     } else if !rules.is_empty() {
         findings.push("No rule reported the true lag all the time.".into());
     }
-    let copied = overall_max(report, "replicated_bytes_per_s_max");
-    findings.extend((copied > PLAUSIBLE_BYTES_PER_S).then(|| {
+    let copied_bytes_per_s = overall_max(report, "replicated_bytes_per_s_max");
+    findings.extend((copied_bytes_per_s > PLAUSIBLE_BYTES_PER_S).then(|| {
         format!(
             "Warning: a broker copied {} GB in one second. Disks and network cards have no limits here, so real \
              replicas take longer to catch up. Set `bandwidth` under [link.follower].",
-            human::trimmed(copied / 1e9, 1)
+            human::trimmed(copied_bytes_per_s / 1e9, 1)
         )
     }));
     findings
@@ -237,7 +241,7 @@ fn on_average(variant: &CellResult) -> &'static str {
 fn losses(variant: &CellResult) -> Vec<String> {
     let (mut clauses, prefix) = (Vec::new(), on_average(variant));
     if max(variant, "records_lost") > 0.0 {
-        let violations = variant.violations.iter().map(|found| &found.first);
+        let violations = variant.violations.iter().map(|violation| &violation.first);
         let losses = violations
             .filter(|violation| violation.property == Property::AcknowledgedIsKept.name());
         let causes = human::listed(losses.map(|loss| &loss.cause).unique());
@@ -429,9 +433,10 @@ fn timestamps(variant: &CellResult) -> Vec<String> {
         ("timestamp_ahead_ms_max", "late"),
         ("timestamp_behind_ms_max", "early"),
     ]
-    .map(|(metric, what)| {
-        let off = mean(variant, metric);
-        (off > 0.0).then(|| format!("stored times up to {} too {what}", duration(off)))
+    .map(|(metric, direction)| {
+        let error_ms = mean(variant, metric);
+        (error_ms > 0.0)
+            .then(|| format!("stored times up to {} too {direction}", duration(error_ms)))
     });
     (all > 0.0)
         .then_some(batches)
@@ -442,26 +447,30 @@ fn timestamps(variant: &CellResult) -> Vec<String> {
 
 /// Lists each violated property with its cause, and the variants in which it happened.
 pub fn violations(report: &Report) -> Block {
-    let all = finished(report)
-        .flat_map(|variant| variant.violations.iter().map(move |found| (found, variant)));
-    let groups = grouped(all.map(|(found, variant)| {
-        let first = &found.first;
+    let all = finished(report).flat_map(|variant| {
+        variant
+            .violations
+            .iter()
+            .map(move |violation| (violation, variant))
+    });
+    let groups = grouped(all.map(|(violation, variant)| {
+        let first = &violation.first;
         (
             (first.expected, first.kind, &first.property, &first.cause),
-            (found, variant),
+            (violation, variant),
         )
     }));
     let mut explained = Vec::new();
     let items = groups
         .into_iter()
-        .map(|((expected, kind, property, cause), found)| {
-            let first = &found[0].0.first;
+        .map(|((expected, kind, property, cause), occurrences)| {
+            let first = &occurrences[0].0.first;
             let category = match kind {
                 ViolationKind::SelfCheck => "a self-check of isrlab",
                 ViolationKind::Guarantee => "a guarantee of Kafka",
                 ViolationKind::AllowedLoss => "not promised with these settings",
             };
-            let facts = found.iter().map(
+            let facts = occurrences.iter().map(
                 |&(
                     CellViolation {
                         first, seed, runs, ..
@@ -502,7 +511,7 @@ pub fn violations(report: &Report) -> Block {
                 first.sentence(),
                 if expected { "; expected" } else { "" }
             );
-            let commands = Vec::from_iter(fails.then(|| found[0].0.command.clone()));
+            let commands = Vec::from_iter(fails.then(|| occurrences[0].0.command.clone()));
             Item {
                 status: Status::Failed,
                 text,

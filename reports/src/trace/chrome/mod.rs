@@ -22,14 +22,15 @@ use super::names::Names;
 use super::state::State;
 use super::{TraceRequest, TraceSummary};
 
-/// A span is written when it ends. "Pending" means that one of its lines passed the filter, but not yet its last.
+/// Writes each span when it ends. A fetch or request is pending from its first line in the trace
+/// until its span is written.
 pub struct ChromeExporter<'a> {
     request: &'a TraceRequest,
     names: &'a Names<'a>,
     writer: EventWriter<'a>,
-    /// By fetcher.
+    /// Keyed by fetcher index.
     pending_fetches: BTreeMap<usize, PendingFetch>,
-    /// Request numbers.
+    /// The numbers of the pending produce requests.
     pending_requests: BTreeSet<u64>,
     /// Partitions that have appeared in a line.
     partitions: BTreeSet<usize>,

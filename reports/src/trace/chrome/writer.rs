@@ -40,7 +40,7 @@ pub struct EventWriter<'a> {
     window_start: SimTime,
     pids: BTreeMap<Process, usize>,
     tids: BTreeMap<Track, usize>,
-    /// Precedes the next event.
+    /// Written before the next event. It has no comma before the first one.
     separator: &'static str,
 }
 
@@ -72,6 +72,7 @@ impl<'a> EventWriter<'a> {
         )
     }
 
+    /// Writes a span. Its times are written in microseconds.
     /// Spans of one track must be disjoint or nested.
     pub fn span(
         &mut self,
@@ -85,7 +86,8 @@ impl<'a> EventWriter<'a> {
         self.event("X", start, track, name, &fields.raw("args", arguments))
     }
 
-    /// Writes an event with the `fields` that its `phase` needs. Earlier times move to the start of the window.
+    /// Writes an event. `phase` is the format's event type: `X` span, `C` counter, `i` instant, `b`
+    /// and `e` begin and end of an asynchronous span. A time before the window moves to its start.
     pub fn event(
         &mut self,
         phase: &str,

@@ -198,6 +198,7 @@ impl<'a> TraceFormatter<'a> {
     }
 }
 
+/// Formats a number for a description.
 fn count(value: i64) -> String {
     human::count(value as f64)
 }

@@ -13,24 +13,26 @@ use super::round::AfterRun;
 use crate::drive::{Control, Driver, RunQueue};
 use crate::{Plan, RunError, RunStop, Simulator};
 
-/// In a larger grid, one cell stands for a group of neighbours.
+/// The most cells that are timed. In a larger grid, one cell represents a group of adjacent cells.
 const SAMPLES_MAX: usize = 128;
-/// A longer run is stopped, and its cost is extrapolated.
+/// The wall time for timing one run. A longer run is stopped, and its cost is extrapolated.
 const SAMPLE_TIME_MAX: Duration = Duration::from_millis(20);
-/// A shorter shard is not worth its overhead.
+/// The minimum estimated time of a shard, in seconds. A shorter one is not worth its overhead.
 const SHARD_S_MIN: f64 = 0.1;
+/// The target time of a shard with [`Workers::short_shards`], in seconds.
 const SHORT_SHARD_S: f64 = 2.0;
-/// Short shards grow if there would be more of them: each is a file.
+/// Short shards are made longer to keep their number near this limit, because each is a file.
 const SHORT_SHARDS_MAX: f64 = 50_000.0;
 
 /// The workers of a round.
 #[derive(Clone, Copy, Debug)]
 pub struct Workers {
     pub count: usize,
-    /// For workers that return their rows only at the end of a shard.
+    /// Keeps shards short, for workers that return their rows only at the end of a shard.
     pub short_shards: bool,
 }
 
+/// The estimated wall time of the runs. All runs in a group of adjacent cells have one estimate.
 pub struct Costs {
     runs_per_group: usize,
     /// Seconds for one run of each group.
@@ -38,19 +40,20 @@ pub struct Costs {
 }
 
 impl Costs {
-    /// Times the first run of each cell.
+    /// Times one run for each group of cells.
     pub fn measure(plan: &Plan, simulator: &dyn Simulator) -> Result<Self, RunError> {
         let plan = Plan {
             threads: 1,
             ..plan.clone()
         };
-        let (seeds, width) = (
+        let (seeds, cells_per_group) = (
             plan.seeds.count as usize,
             plan.cells().div_ceil(SAMPLES_MAX),
         );
-        let run_s = (0..plan.cells().div_ceil(width)).map(|group| {
+        let run_s = (0..plan.cells().div_ceil(cells_per_group)).map(|group| {
             // The offset in the group varies, so that not all samples have the same profile.
-            let run = (group * width + group % width).min(plan.cells() - 1) * seeds;
+            let run =
+                (group * cells_per_group + group % cells_per_group).min(plan.cells() - 1) * seeds;
             let timer = Timer {
                 simulator,
                 created: Instant::now(),
@@ -72,13 +75,13 @@ impl Costs {
             Ok((run_s + cell_s / seeds as f64).max(1e-6))
         });
         Ok(Costs {
-            runs_per_group: width * seeds,
+            runs_per_group: cells_per_group * seeds,
             run_s: run_s.collect::<Result<_, _>>()?,
         })
     }
 
-    /// Cuts runs into shards, the most expensive first. Each has a quarter of one worker's share of
-    /// the rest (guided self-scheduling). The small shards at the end even out wrong estimates.
+    /// Cuts runs into shards, the most expensive first. Each takes a quarter of the remaining time
+    /// per worker (guided self-scheduling). The small shards at the end even out wrong estimates.
     pub fn cut(&self, missing: &[Range<usize>], workers: Workers) -> Vec<Range<usize>> {
         let total_s: f64 = missing.iter().map(|runs| self.seconds(runs)).sum();
         let count = workers.count.max(1) as f64;
@@ -119,7 +122,7 @@ impl Costs {
             .sum()
     }
 
-    /// Splits runs where their cost changes.
+    /// Splits runs at group boundaries. Returns each part with the seconds for one of its runs.
     fn parts(&self, runs: &Range<usize>) -> impl Iterator<Item = (Range<usize>, f64)> {
         let size = self.runs_per_group;
         (runs.start / size..runs.end.div_ceil(size)).map(move |group| {
@@ -131,10 +134,11 @@ impl Costs {
     }
 }
 
+/// Wraps a simulator to measure the wall time of one run.
 struct Timer<'a> {
     simulator: &'a dyn Simulator,
     created: Instant,
-    /// For preparing the cell, and for the whole run.
+    /// The seconds for preparing the cell, and the (extrapolated) seconds for the whole run.
     seconds: OnceLock<(f64, f64)>,
 }
 
@@ -147,17 +151,17 @@ impl Simulator for Timer<'_> {
         observer: &mut dyn Observer,
         _: &mut dyn FnMut(SimTime) -> bool,
     ) -> RunStop {
-        let (started, mut share) = (Instant::now(), 1.0);
+        let (started, mut fraction_done) = (Instant::now(), 1.0);
         let stop = self
             .simulator
             .run(spec, seed, sample_every, observer, &mut |now| {
                 let is_enough = started.elapsed() > SAMPLE_TIME_MAX && now.as_nanos() > 0;
                 if is_enough {
-                    share = now.as_nanos() as f64 / spec.duration.as_nanos() as f64;
+                    fraction_done = now.as_nanos() as f64 / spec.duration.as_nanos() as f64;
                 }
                 !is_enough
             });
-        let run_s = started.elapsed().as_secs_f64() / share;
+        let run_s = started.elapsed().as_secs_f64() / fraction_done;
         self.seconds
             .get_or_init(|| ((started - self.created).as_secs_f64(), run_s));
         stop

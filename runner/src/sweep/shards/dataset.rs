@@ -36,7 +36,7 @@ impl Sharded<'_> {
             if !folder_of(&segment).exists() {
                 write_segment(&self.plan, &segment, self.runner.reporter)?;
             }
-            // After a crash, a half-empty folder must not look complete.
+            // Rename the folder before emptying it, so it does not look complete after a crash.
             let taken = folder_of(&segment).with_extension(unique_name());
             rename(&folder_of(&segment), &taken)?;
             for partition in entries(&taken)? {

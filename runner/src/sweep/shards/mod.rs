@@ -3,6 +3,8 @@
 //! A *round* cuts the missing runs into *shards* of consecutive runs. A worker writes one journal
 //! for each shard. Runs that a dead worker left undone are part of the next round. No file has two
 //! writers, so workers need no locks.
+//!
+//! These shards are not those of `sweep --shard`, which splits a sweep by cells.
 
 mod cost;
 mod dataset;
@@ -208,7 +210,8 @@ pub(crate) fn unique_name() -> String {
     format!("{:016x}", RandomState::new().hash_one(0))
 }
 
-/// The name is random, so that a worker of a replaced sweep cannot write into the new one.
+/// Creates the folder of a new round.
+/// Its name is random, so that a worker of a replaced sweep cannot write into the new one.
 fn create_round(folder: &Folder) -> Result<PathBuf, RunError> {
     let round = folder.file(SHARDS).join(format!("round-{}", unique_name()));
     create_folder(&round).map(|()| round)

@@ -21,8 +21,9 @@ const SPEC_FILE: &str = "round.json";
 #[derive(Serialize, Deserialize)]
 pub struct RoundSpec {
     pub manifest: Manifest,
-    /// Workers take them in this order.
+    /// The run numbers of each shard. Workers take the shards in this order.
     pub shards: Vec<Range<usize>>,
+    /// Whether workers also write the partitioned data set.
     pub dataset: bool,
 }
 
@@ -39,10 +40,10 @@ impl RoundSpec {
 
     fn read(round: &Path) -> Result<(Self, Plan), RunError> {
         let path = round.join(SPEC_FILE);
-        let wrong = |problem: String| RunError::input(&path, None, problem);
+        let input_error = |problem: String| RunError::input(&path, None, problem);
         let text = std::fs::read(&path).map_err(|source| RunError::io("read", &path, source))?;
         let spec: RoundSpec =
-            serde_json::from_slice(&text).map_err(|error| wrong(error.to_string()))?;
+            serde_json::from_slice(&text).map_err(|error| input_error(error.to_string()))?;
         if spec.manifest.version != VERSION {
             return Err(RunError::refused(format!(
                 "a worker has isrlab {VERSION}, but the sweep needs {}; install the same version on all machines",
@@ -55,7 +56,7 @@ impl RoundSpec {
             .iter()
             .any(|shard| shard.is_empty() || shard.end > plan.runs())
         {
-            return Err(wrong(format!(
+            return Err(input_error(format!(
                 "a shard is not within the {} runs of the sweep",
                 plan.runs()
             )));

@@ -39,6 +39,7 @@ impl Segment {
         mut visit: impl FnMut(RunRecord) -> Result<(), RunError>,
     ) -> Result<(), RunError> {
         let first = first_run(&self.path).unwrap_or_default();
+        // Lines count from 1, and the first line is the header.
         let damaged_at = |run: usize| Err(damaged(&self.path, (run - first) as u64 + 2));
         let mut next = first;
         Journal::read(&self.path, &plan.journal_header(), |record| {
@@ -92,6 +93,7 @@ pub fn find(sweep: &Path) -> Result<Vec<Segment>, RunError> {
     Ok(segments)
 }
 
+/// Returns the gaps that the sorted `segments` leave in `0..runs`.
 pub fn missing(segments: &[Segment], runs: usize) -> Vec<Range<usize>> {
     let starts = [0]
         .into_iter()
@@ -128,7 +130,7 @@ pub fn import_journal(plan: &Plan, folder: &Folder) -> Result<(), RunError> {
     folder.remove(JOURNAL)
 }
 
-/// Begins a new journal after each gap.
+/// Copies runs into the journals of a round. It begins a new journal after each missing run.
 struct Import {
     round: PathBuf,
     header: String,

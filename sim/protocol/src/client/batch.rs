@@ -36,10 +36,11 @@ pub struct ProducerBatch {
     /// The broker that it was last sent to, or [`NONE`].
     pub broker: u32,
     pub records: u32,
-    /// The size of all its records.
+    /// The total size of its records.
     pub bytes: u32,
     /// The sequence number of its first record, assigned when it is sent.
     pub sequence: u32,
+    /// The next batch in the same request, or [`NONE`].
     pub(super) next_in_request: BatchId,
     next_in_queue: BatchId,
     /// The request that was sent before it on the same connection.
@@ -108,7 +109,7 @@ impl BatchTable {
         self.batches.len() - self.free.len()
     }
 
-    /// Returns the batches of a request.
+    /// Returns the batches of the request whose first batch is `first`.
     #[inline]
     pub fn of_request(&self, first: BatchId) -> impl Iterator<Item = BatchId> {
         std::iter::successors(Some(first), |&id| present(self[id].next_in_request))

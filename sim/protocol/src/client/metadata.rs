@@ -16,7 +16,7 @@ struct Change {
     leader: Leader,
     /// The first metadata version that has it.
     version: u32,
-    /// Index of the partition's previous change.
+    /// Index of the partition's previous change in `VersionedLeaders::previous`, or [`NONE`].
     previous: u32,
 }
 
@@ -25,7 +25,9 @@ struct Change {
 #[derive(Clone, Debug, Default)]
 pub struct VersionedLeaders {
     version: u32,
+    /// The latest change of each partition, indexed by partition.
     current: Vec<Change>,
+    /// The superseded changes of all partitions.
     previous: Vec<Change>,
 }
 
@@ -94,9 +96,9 @@ mod tests {
         leaders.change_at(2, 0, to(7, 1));
         leaders.change_at(3, 1, to(NONE, 1));
         leaders.change_at(4, 0, to(6, 2));
-        let known = |partition| [1, 2, 3, 4].map(|version| leaders.leader(version, partition));
+        let history = |partition| [1, 2, 3, 4].map(|version| leaders.leader(version, partition));
         assert_eq!(
-            known(0),
+            history(0),
             [
                 Some(to(5, 0)),
                 Some(to(7, 1)),
@@ -104,7 +106,7 @@ mod tests {
                 Some(to(6, 2))
             ]
         );
-        assert_eq!(known(1), [Some(to(6, 0)), Some(to(6, 0)), None, None]);
+        assert_eq!(history(1), [Some(to(6, 0)), Some(to(6, 0)), None, None]);
         assert_eq!(leaders.newest(), 4);
     }
 }

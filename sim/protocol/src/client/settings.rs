@@ -19,15 +19,16 @@ pub struct ClientRules {
     pub rebootstrap: bool,
 }
 
-/// A producer's settings, named after Kafka's keys. Sizes are in bytes. The hot fields come first.
+/// A producer's settings, named after Kafka's keys. Sizes are in bytes. Fields that every
+/// record needs come first, to share a cache line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(C)]
 pub struct ProducerSettings {
     pub max_in_flight: u32,
     pub acks: Acks,
     pub enable_idempotence: bool,
-    /// Each arrival is sent as one request of its own, whatever its size. Kafka's producer has no
-    /// such setting; scenarios ask for it with `records.per.request`.
+    /// Each call of `Producer::append` (an arrival) is sent as one request, whatever its size.
+    /// Kafka's producer has no such setting; scenarios enable it with `records.per.request`.
     pub arrival_is_request: bool,
     pub linger: SimDuration,
     pub rules: ClientRules,
@@ -119,6 +120,7 @@ impl ProducerSettings {
     }
 }
 
+/// Returns `first` × 2^(`attempts` − 1), capped at `max` but never below `first`.
 fn exponential(first: SimDuration, max: SimDuration, attempts: u32) -> SimDuration {
     (first * (1 << attempts.saturating_sub(1).min(32))).min(max.max(first))
 }

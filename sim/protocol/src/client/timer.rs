@@ -16,8 +16,8 @@ impl Default for Deadline {
 impl Deadline {
     pub const NONE: Deadline = Deadline(SimTime::MAX);
 
-    /// Moves the deadline forward to `at` if that is earlier. Returns whether the caller must
-    /// schedule an event.
+    /// Sets the deadline to `at` if that is earlier. Returns whether the caller must schedule an
+    /// event.
     #[inline]
     pub fn arm(&mut self, at: SimTime) -> bool {
         let earlier = at < self.0;

@@ -217,8 +217,8 @@ impl Controller {
         }
     }
 
-    /// Whether a broker receives metadata. With ZooKeeper the controller sends them to live brokers; with
-    /// KRaft every broker fetches them.
+    /// Whether a broker receives metadata. With ZooKeeper the controller sends it to live
+    /// brokers; with KRaft every broker fetches it.
     pub(crate) fn sends_metadata_to(&self, broker: BrokerId) -> bool {
         match self {
             Controller::Kraft(_) => true,

@@ -30,7 +30,8 @@ named_enum! {
         Proposed4485 = "proposed-4485",
         /// Kafka 0.10.2 to 2.0.0 (KAFKA-4485 as merged).
         Post4485 = "post-4485",
-        /// Kafka 2.0.1 (KAFKA-7128): to join, a follower must also reach the leader's epoch.
+        /// Kafka 2.0.1 (KAFKA-7128): to join, a follower must also reach the start offset of the
+        /// leader's epoch.
         EpochStart = "epoch-start",
         /// Kafka 2.1 and later (KAFKA-7152): a follower at the leader's log end offset stays.
         EqualLeo = "equal-leo",

@@ -36,14 +36,18 @@ impl OutOfSyncRule {
         now: TimeMs,
         limits: LagLimits,
     ) -> bool {
-        let late = follower.caught_up_age(now) > limits.time_max;
+        let lag_time_exceeded = follower.caught_up_age(now) > limits.time_max;
         match self {
             OutOfSyncRule::StuckOrSlow => {
-                let known = follower.log_end_offset >= 0;
-                late || (known && leader_leo - follower.log_end_offset > limits.messages_max)
+                let is_offset_known = follower.log_end_offset >= 0;
+                lag_time_exceeded
+                    || (is_offset_known
+                        && leader_leo - follower.log_end_offset > limits.messages_max)
             }
-            OutOfSyncRule::NotCaughtUp => late,
-            OutOfSyncRule::NotCaughtUpAndBehind => late && follower.log_end_offset != leader_leo,
+            OutOfSyncRule::NotCaughtUp => lag_time_exceeded,
+            OutOfSyncRule::NotCaughtUpAndBehind => {
+                lag_time_exceeded && follower.log_end_offset != leader_leo
+            }
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::types::{Offset, TimeMs, UNKNOWN_OFFSET};
 pub enum NewLeaderReset {
     /// Kafka up to 0.8.2: every follower counts as having fetched now, also at a re-election.
     FetchTimeNow,
-    /// 0.9.0 to 0.10.1: the times stay, even those from an earlier leadership.
+    /// 0.9.0 to 0.10.1: the last caught-up times are kept, even from an earlier leadership.
     KeepTimes,
     /// KAFKA-4485 as merged in December 2016: a new leader sets every field to −1. A check before a
     /// follower's first fetch then removes it. KAFKA-4441 fixed this before 0.10.2.0.

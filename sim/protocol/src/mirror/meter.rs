@@ -56,7 +56,7 @@ impl LagMeter {
         }
     }
 
-    /// Returns a meter with the given state. For models.
+    /// Returns a meter with the given state. The model checker uses this.
     pub fn restored(
         rule: LagRule,
         lro_time_to_live: Option<TimeMs>,
@@ -131,7 +131,7 @@ impl LagMeter {
         true
     }
 
-    /// Stores a new end offset and recomputes the metric. It does not change in between.
+    /// Stores a new end offset and recomputes the lag. A new LRO alone does not change the lag.
     fn update_lag(&mut self, leo: Reading) {
         self.state.leo = Some(leo);
         let lro = self.state.lro.map(|lro| lro.offset);
@@ -159,6 +159,7 @@ mod tests {
         Reading { offset, at: 0 }
     }
 
+    /// Runs `act` on one meter per rule. Returns the lags in the order of `LagRule::ALL`.
     fn all(stored: Option<Offset>, act: impl Fn(&mut LagMeter)) -> Vec<Option<i64>> {
         let mut meters = LagRule::ALL.map(|rule| LagMeter::new(rule, Some(1000)));
         for meter in &mut meters {

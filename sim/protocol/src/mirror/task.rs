@@ -51,7 +51,7 @@ impl SourceTask {
         self.in_flight.len()
     }
 
-    /// Returns those records in poll order, and whether each is acknowledged.
+    /// Returns the in-flight records in poll order, and whether each is acknowledged.
     pub fn in_flight_records(&self) -> impl Iterator<Item = (Offset, bool)> {
         self.in_flight.iter().copied()
     }
@@ -72,7 +72,7 @@ impl SourceTask {
     /// Handles the producer's callback for a source offset. Callbacks may come in any order. One
     /// for a record of an earlier task is ignored.
     pub fn acknowledged(&mut self, offset: Offset) {
-        // The callback is for the oldest one of that offset, nearly always the first.
+        // Mark the oldest unacknowledged record with this offset. It is usually at the front.
         if let Some(record) = self
             .in_flight
             .iter_mut()

@@ -11,7 +11,7 @@ pub struct Config {
     pub profile: Profile,
     pub settings: ReplicationSettings,
     pub brokers: usize,
-    /// By [`PartitionIndex`](crate::controller::PartitionIndex).
+    /// Indexed by [`PartitionIndex`](crate::controller::PartitionIndex).
     pub partitions: Vec<PartitionConfig>,
 }
 
@@ -88,7 +88,7 @@ pub struct PartitionConfig {
     /// All brokers that have a replica at some time, indexed by slot.
     pub hosts: Vec<Host>,
     pub leader: LeaderSettings,
-    /// See [`fetcher_number`].
+    /// The fetcher thread that replicates this partition; see [`fetcher_number`].
     pub fetcher: u32,
 }
 

@@ -35,15 +35,16 @@ enum State {
 struct Connection {
     state: State,
     generation: Generation,
-    /// Consecutive connection failures, and the end of the reconnect backoff.
+    /// Consecutive connection failures.
     failures: u16,
+    /// The end of the reconnect backoff.
     retry_at: SimTime,
     timeout_at: SimTime,
     poll: Deadline,
     timeout: Deadline,
     /// The number of partitions in the fetch session.
     partitions: usize,
-    /// Positions that the next fetch has to add, update or remove.
+    /// Indices into `Consumer::positions` that the next fetch has to add, update or remove.
     changed: Vec<usize>,
     forgotten: Vec<PartitionIndex>,
     /// When the latest response arrived.
@@ -88,7 +89,7 @@ pub struct Consumer {
     record_time: SimDuration,
     first_partition: u32,
     positions: Vec<Position>,
-    /// The link to the first broker. The others follow it.
+    /// The link to broker 0. The link to broker `n` has this id plus `n`.
     first_link: ConnectionId,
     connections: Vec<Connection>,
     /// The version of its metadata.
@@ -387,7 +388,7 @@ impl Consumer {
                 }
                 from + records
             }
-            FetchOutcome::Diverged(known) => known.end,
+            FetchOutcome::Diverged(epoch_end) => epoch_end.end,
             FetchOutcome::Error(FetchError::OffsetOutOfRange) => {
                 reset_offset(&self.client, result.high_watermark)
             }

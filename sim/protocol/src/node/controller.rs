@@ -41,7 +41,9 @@ pub struct ControllerNode {
     subscribers: Vec<Subscriber>,
     /// The records that some running broker has not applied yet.
     log: VecDeque<MetadataRecord>,
+    /// The length of `log` at which it is pruned next.
     prune_at: usize,
+    /// When the timer for the controller's next background tasks fires.
     tasks_at: Option<SimTime>,
     outage: Option<Outage>,
     /// When a paused controller is replaced.
@@ -68,10 +70,12 @@ enum Outage {
 /// A broker as a reader of the metadata log.
 #[derive(Clone, Debug)]
 struct Subscriber {
+    /// The incarnation of the broker's current process.
     process: Generation,
     is_registered: bool,
     /// The offset of its last record; `None` if it needs a snapshot.
     offset: Option<Offset>,
+    /// Its metadata fetch is waiting for new records.
     is_waiting: bool,
     /// For each fault that delays its metadata: the fault's index and the last offset that it may
     /// get.
@@ -300,8 +304,9 @@ impl ControllerNode {
         (written, self.state.watches_isrs() && self.needs_timer(now))
     }
 
+    /// Moves `tasks_at` to `at` if that is earlier. Returns whether the caller must set a timer.
     fn needs_timer(&mut self, at: SimTime) -> bool {
-        let is_earlier = self.tasks_at.is_none_or(|known| at < known);
+        let is_earlier = self.tasks_at.is_none_or(|scheduled| at < scheduled);
         if is_earlier {
             self.tasks_at = Some(at);
         }
@@ -416,8 +421,9 @@ impl ControllerNode {
             return;
         };
         let refuse = |proposal: Proposal| {
-            let known = state.partition(proposal.partition);
-            let is_same = known.is_some_and(|known| known.leader_epoch == proposal.leader_epoch);
+            let stale_state = state.partition(proposal.partition);
+            let is_same = stale_state
+                .is_some_and(|stale_state| stale_state.leader_epoch == proposal.leader_epoch);
             (
                 proposal,
                 Err(if is_same {
@@ -537,7 +543,7 @@ impl ControllerNode {
     fn update_for(&self, broker: BrokerId, is_pushed: bool, config: &Config) -> Message {
         let (subscriber, offset) = (&self.subscribers[broker], self.last_offset_for(broker));
         let is_snapshot = subscriber.offset.is_none();
-        let is_own =
+        let is_hosted =
             |partition: PartitionIndex| config.partitions[partition].slot_of(broker).is_some();
         let mut update = MetadataUpdate {
             offset,
@@ -549,7 +555,7 @@ impl ControllerNode {
         if is_snapshot {
             let hosted = (0..config.partitions.len() as u32)
                 .map(PartitionIndex)
-                .filter(|&partition| is_own(partition));
+                .filter(|&partition| is_hosted(partition));
             let states = hosted.filter_map(|partition| {
                 Some((offset, partition, self.state.partition(partition)?.clone()))
             });
@@ -568,7 +574,9 @@ impl ControllerNode {
                 records.collect()
             } {
                 match record.change {
-                    MetadataChange::PartitionChanged(partition, ref state) if is_own(partition) => {
+                    MetadataChange::PartitionChanged(partition, ref state)
+                        if is_hosted(partition) =>
+                    {
                         update
                             .partitions
                             .push((record.offset, partition, state.clone()));
@@ -601,7 +609,8 @@ impl ControllerNode {
             .push((fault, self.state.next_offset() - 1));
     }
 
-    /// Ends such a fault. Returns the faults that still withhold records.
+    /// Ends a fault that [`Self::hold_metadata`] started.
+    /// Returns the faults that still withhold records.
     pub fn release_metadata(&mut self, broker: BrokerId, fault: u32) -> Vec<u32> {
         let holds = &mut self.subscribers[broker].holds;
         holds.retain(|&(held_by, _)| held_by != fault);

@@ -47,7 +47,7 @@ pub enum Event<'a> {
     },
     /// A leader has checked its properties after a step.
     Verified,
-    /// A leader is about to remove `late` from its ISR.
+    /// A leader runs its periodic ISR check. `late` has the out-of-sync followers, if any.
     IsrChecking {
         replica: &'a Replica,
         late: ReplicaSet,
@@ -81,7 +81,8 @@ pub enum Event<'a> {
         log: FollowerLog,
         before: FollowerState,
         was_in_isr: bool,
-        /// It is only emitted on request, see [`super::Effects::emits_unchanged`].
+        /// The fetch skipped this partition, because nothing had changed. Such events are only
+        /// emitted if [`super::Effects::emits_unchanged`] is true.
         is_unchanged: bool,
     },
     FetchWaits {
@@ -103,7 +104,8 @@ pub enum Event<'a> {
     },
     /// A log was emptied without a truncation.
     Deleted(&'a Replica, Removal),
-    /// A follower assumes that its log is a prefix of its leader's, by a rule with this defect.
+    /// A follower assumes that its log is a prefix of its leader's. `rule` is the defect of the
+    /// truncation rule that can make this assumption wrong.
     Reconciled {
         replica: &'a Replica,
         leader: BrokerId,
@@ -123,7 +125,8 @@ pub enum Event<'a> {
         partition: PartitionIndex,
         span: Span,
     },
-    /// A consumer found this many committed records unread. `gap` is the time that it waited for them.
+    /// A consumer got a fetch result. `lag` is the high watermark minus its fetch offset. `gap` is
+    /// the time since it last got records or was at the log end; zero if the result is empty.
     ConsumerLag {
         lag: Offset,
         gap: SimDuration,

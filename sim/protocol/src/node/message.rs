@@ -34,7 +34,8 @@ pub enum Body {
     ProduceResponse(ProduceRequest),
     Fetch(FetchRequest),
     FetchResponse(FetchResponse),
-    /// A follower no longer fetches a partition, not even in the fetches up to this number.
+    /// A follower stops fetching a partition. The leader also ignores the partition in requests
+    /// that are still in flight: those whose [`FetchRequest::number`] is at most `fetch`.
     Withdraw {
         partition: PartitionIndex,
         fetch: u64,
@@ -69,7 +70,7 @@ pub enum Body {
 }
 
 impl Body {
-    /// Returns its approximate size on the wire.
+    /// Returns its approximate size on the wire, in bytes.
     pub fn bytes(&self) -> u64 {
         let of_partitions = |count: usize| 64 + 32 * count as u64;
         match self {
@@ -117,7 +118,7 @@ pub struct ProduceBatch {
     pub records: u32,
     pub bytes: u32,
     pub acks: Acks,
-    /// `None` without idempotence.
+    /// The sequence number of its first record; `None` without idempotence.
     pub sequence: Option<u32>,
     pub is_first_of_epoch: bool,
     /// The number of its first record among those of its producer for the partition.
@@ -133,7 +134,7 @@ pub struct ProduceBatch {
 #[derive(Clone, Debug)]
 pub struct FetchRequest {
     pub client: FetchClient,
-    /// Counts the fetches of the link, from 1.
+    /// Counts a follower's fetches on the link, from 1. Always 0 for a consumer.
     pub number: u64,
     /// The number of partitions in the session.
     pub partitions: usize,

@@ -141,6 +141,7 @@ pub trait Effects {
     /// Occupies one of `num.io.threads`. Returns when it is done; `None` if the request takes no time.
     fn occupy_handler(&mut self) -> Option<SimTime>;
 
+    /// Returns a random duration for this kind of delay.
     fn draw(&mut self, delay: Delay) -> SimDuration;
 
     /// A blocking write of an ISR by a leader up to Kafka 2.6.

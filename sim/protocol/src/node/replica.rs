@@ -35,7 +35,7 @@ pub struct Replica {
     pub(super) checkpoint: Offset,
     /// The log start offset after DeleteRecords.
     pub(super) deleted_below: Offset,
-    /// The records below are only in tiered storage.
+    /// The records before this offset are only in tiered storage.
     pub(super) local_start_offset: Offset,
     pub(super) following: Option<Following>,
     /// The fetch sessions that include it: followers by slot, then consumers.
@@ -82,7 +82,8 @@ pub(super) struct Reader {
     pub position: FetchPosition,
     /// Partitions are read in ascending order of this.
     pub order: u64,
-    /// While it is inactive: the latest fetch of the session that the follower's state includes.
+    /// `None` while the partition is active in the session. Otherwise, the session's fetch count
+    /// when the follower's state was last updated.
     pub recorded: Option<u64>,
 }
 
@@ -103,6 +104,7 @@ pub(super) struct Waiter {
 /// The state that a leader drops when it resigns.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leadership {
+    /// The values from earlier steps that the property checks compare against.
     pub previous: InvariantState,
     /// Followers whose proposal a repeated metadata record has cleared.
     pub forgotten: ReplicaSet,
@@ -185,7 +187,8 @@ impl Replica {
         self.leader_epoch
     }
 
-    /// The times of followers can be out of date; [`super::Broker::follower`] has the current ones.
+    /// Returns the replication state. The followers' fetch and caught-up times in it can be stale;
+    /// [`super::Broker::follower`] returns the current ones.
     pub fn state(&self) -> &PartitionLeader<REPLICAS_MAX> {
         &self.state
     }
@@ -211,7 +214,8 @@ impl Replica {
         }
     }
 
-    /// A log that ends before the deleted records has missed the deletion.
+    /// Returns the offset of the last DeleteRecords, or 0 if this log ends before that offset and
+    /// so has missed the deletion.
     pub(super) fn log_start_offset(&self) -> Offset {
         if self.state.log_end_offset() < self.deleted_below {
             0
@@ -227,7 +231,8 @@ impl Replica {
             return offset_for_leader_epoch(&log, self.leader_epoch, epoch);
         }
         log.term = log.history.at(log.term, log.end);
-        offset_for_leader_epoch(&log, NO_EPOCH, epoch).filter(|known| known.epoch != NO_EPOCH)
+        offset_for_leader_epoch(&log, NO_EPOCH, epoch)
+            .filter(|epoch_end| epoch_end.epoch != NO_EPOCH)
     }
 
     pub(super) fn begin_term(&mut self, epoch: i32, records: &mut Records) {

@@ -133,18 +133,18 @@ impl ClientProfile {
 
     pub const NEWEST: ClientProfile = Self::VERSIONS[Self::VERSIONS.len() - 1];
 
-    /// Returns the clients of the brokers' version, or the oldest ones. Bare criteria get those of
-    /// 0.11.
+    /// Returns the clients of the brokers' version, or the oldest clients if the brokers are older.
+    /// A profile that is only an ISR criterion gets the clients of 0.11.
     pub fn of_brokers(profile: &Profile) -> ClientProfile {
         let version = version_number(profile.name.trim_end_matches("-zk")).unwrap_or(vec![0, 11]);
         ClientProfile::up_to(&version).unwrap_or(OLDEST)
     }
 
     fn up_to(version: &[u32]) -> Option<ClientProfile> {
-        let is_known = |client: &ClientProfile| {
+        let is_released = |client: &ClientProfile| {
             version_number(client.name).is_some_and(|first| first[..] <= *version)
         };
-        ClientProfile::VERSIONS.into_iter().rfind(is_known)
+        ClientProfile::VERSIONS.into_iter().rfind(is_released)
     }
 }
 
@@ -155,7 +155,7 @@ impl Default for ProducerSettings {
     }
 }
 
-/// A text is not a version number, or is older than every [`ClientProfile`].
+/// The parse error for text that is not a version number, or is older than every [`ClientProfile`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown client version '{version}'; use 0.9 or later, such as 3.7")]
 pub struct UnknownClientVersion {

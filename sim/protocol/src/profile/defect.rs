@@ -151,8 +151,8 @@ impl Defect {
                 matches!(profile.controller, ControllerRules::ZooKeeper(rules) if !rules.removes_dead_at_start)
             }
             Defect::Kafka12751 | Defect::Kafka13091 | Defect::Kafka14144 | Defect::Kafka14154 => {
-                let asks = profile.controller.alter_partition_version().is_some();
-                asks && profile.controller.has_zookeeper()
+                let uses_alter_partition = profile.controller.alter_partition_version().is_some();
+                uses_alter_partition && profile.controller.has_zookeeper()
             }
             Defect::Kafka12996 | Defect::Kafka13141 | Defect::Kafka14704 => {
                 matches!(profile.follower_truncation, FollowerTruncation::InFetch)
@@ -170,7 +170,7 @@ impl Defect {
     }
 }
 
-/// A set of defects.
+/// A set of defects, stored as a bit mask with one bit per [`Defect`] variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Defects(u64);
 

@@ -89,7 +89,7 @@ settings! {
     /// The broker settings that replication depends on. A field has Kafka's name with `_` for `.`.
     ReplicationDefaults {
         replica_lag_time_max_ms: TimeMs,
-        /// Only `max-messages` reads it.
+        /// Only the ISR criterion `max-messages` reads it.
         replica_lag_max_messages: Offset,
         replica_fetch_wait_max_ms: TimeMs,
         replica_fetch_min_bytes: u64,
@@ -190,7 +190,7 @@ impl Profile {
     pub fn with_defects(self, added: &[Defect], fixed: &[Defect]) -> Profile {
         let defects = self.defects.with(added).without(fixed);
         let mut controller = self.controller;
-        let version = if defects.contains(Defect::Kafka14139) {
+        let alter_partition_version = if defects.contains(Defect::Kafka14139) {
             2
         } else {
             3
@@ -202,7 +202,7 @@ impl Profile {
                     true => ShrinkRule::RaisesEpochIfWanted,
                     false => ShrinkRule::KeepsEpoch,
                 };
-                rules.alter_partition_version = version;
+                rules.alter_partition_version = alter_partition_version;
                 rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
                 if defects.contains(Defect::NoUncleanCheck) {
@@ -212,7 +212,7 @@ impl Profile {
             ControllerRules::ZooKeeper(rules) => {
                 rules.refuses_repeated_changes = defects.contains(Defect::Kafka14144);
                 if sends_epochs {
-                    rules.alter_partition_version = Some(version);
+                    rules.alter_partition_version = Some(alter_partition_version);
                 }
             }
         }
@@ -226,19 +226,19 @@ impl Profile {
 
     /// Returns the truncation rule that has these defects.
     fn truncation_with(self, defects: Defects) -> FollowerTruncation {
-        let generations = [
+        let rule_by_defect = [
             (Defect::Kip320FirstTry, FollowerTruncation::InFetch),
             (Defect::Kafka1211, FollowerTruncation::ToHighWatermark),
             (Defect::Kafka6361, FollowerTruncation::EpochEnd),
             (Defect::Kafka7395, FollowerTruncation::SharedEpochEnd),
         ];
-        let oldest = generations
+        let oldest = rule_by_defect
             .into_iter()
             .find(|&(defect, _)| defects.contains(defect));
         let fixed = self
             .follower_truncation
             .max(FollowerTruncation::SharedEpochEndFenced);
-        oldest.map_or(fixed, |(_, generation)| generation)
+        oldest.map_or(fixed, |(_, rule)| rule)
     }
 
     /// The profile with eligible leader replicas switched on or off; `None` if it cannot have them.
@@ -258,7 +258,7 @@ impl Profile {
     }
 }
 
-/// A text is not the name of a profile. For a version number, the message suggests a profile.
+/// The parse error for an unknown profile name. For a version number, it suggests a profile.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "no profile or ISR rule is called '{}'{}; the names are {}",
@@ -296,8 +296,12 @@ fn version_hint(name: &str) -> Option<String> {
         .filter_map(|profile| Some((version_number(profile.name)?, profile.name)))
         .collect();
     versions.sort();
-    match versions.iter().rev().find(|(known, _)| *known <= wanted) {
-        Some((known, near)) if *known == wanted => Some(format!(": did you mean {near}?")),
+    match versions
+        .iter()
+        .rev()
+        .find(|(version, _)| *version <= wanted)
+    {
+        Some((version, near)) if *version == wanted => Some(format!(": did you mean {near}?")),
         Some((_, near)) => Some(format!(
             ": its rules are those of {near}, the last that changed any"
         )),

@@ -238,7 +238,7 @@ impl Profile {
             "kafka-3.8-zk",
             "kafka-3.9-zk",
         ];
-        // 4.0 to 4.4 follow them.
+        // The index of 3.3. `VERSIONS` ends with 3.3 to 3.9 and five KRaft-only versions.
         let first = Profile::VERSIONS.len() - 5 - names.len();
         let mut profiles = [OLDEST; 7];
         let mut index = 0;

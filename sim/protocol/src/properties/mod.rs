@@ -17,12 +17,14 @@ pub struct InvariantState {
     pub high_watermark: Offset,
     /// One above the highest offset acknowledged with acks=all under this leader.
     pub acknowledged_end: Offset,
-    /// One above the highest offset acknowledged with acks=all under any leader.
-    pub lost_below: Offset,
+    /// One above the highest offset acknowledged with acks=all under any leader. A log that ends
+    /// before this offset has lost an acknowledged record.
+    pub ever_acknowledged_end: Offset,
     /// The maximal ISR after the previous step.
     ///
-    /// Kafka guarantees something only for the moment at which a replica joins or the high watermark rises. Later a
-    /// member can lose its disk, or leave the assignment before it leaves the ISR.
+    /// It shows which replicas have just joined. A member is checked only when it joins or when the
+    /// high watermark rises, because Kafka guarantees nothing in between: a member can lose its
+    /// disk, or leave the assignment before it leaves the ISR.
     pub members: ReplicaSet,
 }
 
@@ -31,7 +33,7 @@ impl InvariantState {
     #[inline]
     pub fn acknowledge(&mut self, end: Offset) {
         self.acknowledged_end = self.acknowledged_end.max(end);
-        self.lost_below = self.lost_below.max(end);
+        self.ever_acknowledged_end = self.ever_acknowledged_end.max(end);
     }
 }
 
@@ -70,7 +72,7 @@ fn first_violation<const R: usize>(
         Property::IsrWithinReplicas
     } else if previous.acknowledged_end > leader.high_watermark() {
         Property::AcknowledgedIsCommitted
-    } else if previous.lost_below > leader.log_end_offset() {
+    } else if previous.ever_acknowledged_end > leader.log_end_offset() {
         Property::AcknowledgedIsKept
     } else {
         return None;
@@ -211,9 +213,12 @@ mod tests {
     fn a_lost_acknowledged_record_is_found_under_a_later_leader() {
         let mut seen = InvariantState::default();
         seen.acknowledge(10);
-        assert_eq!((seen.acknowledged_end, seen.lost_below), (10, 10));
+        assert_eq!(
+            (seen.acknowledged_end, seen.ever_acknowledged_end),
+            (10, 10)
+        );
         let mut later = InvariantState {
-            lost_below: seen.lost_below,
+            ever_acknowledged_end: seen.ever_acknowledged_end,
             ..InvariantState::default()
         };
         assert_eq!(

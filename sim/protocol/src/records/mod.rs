@@ -9,7 +9,7 @@ pub(crate) use sequence::{BatchSequence, SequenceCheck};
 
 use crate::{History, Offset, TermId};
 
-/// A term prunes its runs when it has this many.
+/// A term first prunes its runs at this count. A run is a range of batches of equal size.
 const RUNS_KEPT: usize = 64;
 /// Beyond this many runs, neighbouring batches are merged.
 const RUNS_MAX: usize = 1 << 14;
@@ -30,6 +30,7 @@ impl BatchSize {
         record_bytes: 0,
         records: 0,
     };
+    /// The size that is assumed until a batch has been appended.
     const PLACEHOLDER: BatchSize = BatchSize {
         record_bytes: 1,
         records: 1,
@@ -64,6 +65,7 @@ impl BatchSize {
 #[derive(Clone, Debug)]
 struct TermSizes {
     start: Offset,
+    /// The size of all batches, or [`BatchSize::MIXED`] if `runs` has them.
     uniform: BatchSize,
     /// First offset and size of each run, if there are several.
     runs: VecDeque<(Offset, BatchSize)>,
@@ -97,9 +99,9 @@ impl TermSizes {
         }
     }
 
-    /// Drops the runs below `lowest`, which every replica has. `end` is the end of the term.
-    fn prune(&mut self, lowest: Offset, end: Offset) {
-        while self.runs.len() > 1 && self.runs[1].0 <= lowest {
+    /// Drops the runs before `replicated_end`, which every replica has. `end` is the term's end.
+    fn prune(&mut self, replicated_end: Offset, end: Offset) {
+        while self.runs.len() > 1 && self.runs[1].0 <= replicated_end {
             self.runs.pop_front();
         }
         if self.runs.len() > RUNS_MAX {
@@ -114,11 +116,11 @@ impl TermSizes {
 
     fn merge_pairs(&mut self, end: Offset) {
         let mut merged: VecDeque<(Offset, BatchSize)> = VecDeque::with_capacity(self.runs.len());
-        let mut is_pair = false;
+        let mut last_is_merged = false;
         for index in 0..self.runs.len() {
             let (start, size) = self.runs[index];
             let next = self.runs.get(index + 1).map_or(end, |run| run.0);
-            if let Some((first, before)) = merged.back_mut().filter(|_| !is_pair) {
+            if let Some((first, before)) = merged.back_mut().filter(|_| !last_is_merged) {
                 let bytes = before.bytes_of(start - *first) + size.bytes_of(next - start);
                 let records = (next - *first) as u64;
                 if bytes <= MERGED_BYTES_MAX {
@@ -127,12 +129,12 @@ impl TermSizes {
                         record_bytes: mean.max(1) as u32,
                         records: records as u32,
                     };
-                    is_pair = true;
+                    last_is_merged = true;
                     continue;
                 }
             }
             merged.push_back((start, size));
-            is_pair = false;
+            last_is_merged = false;
         }
         self.runs = merged;
     }
@@ -181,7 +183,7 @@ impl TermSizes {
 #[derive(Clone, Debug, Default)]
 pub struct Records {
     pub history: History,
-    /// Indexed by original term, like `sequences`.
+    /// Indexed by the term in which the records were first written, like `sequences`.
     sizes: Vec<TermSizes>,
     sequences: Vec<sequence::Sequences>,
 }
@@ -220,22 +222,22 @@ impl Records {
 
     /// Records that the batches of `term` from `at` on have this size.
     ///
-    /// `lowest` returns the offset below which every replica has the records. The result is the
-    /// size of all batches that can still be fetched, or [`BatchSize::MIXED`].
+    /// `replicated_end` returns the offset below which every replica has the records. The result is
+    /// the size of all batches that can still be fetched, or [`BatchSize::MIXED`].
     pub fn append(
         &mut self,
         term: TermId,
         at: Offset,
         size: BatchSize,
-        lowest: impl FnOnce() -> Offset,
+        replicated_end: impl FnOnce() -> Offset,
     ) -> BatchSize {
         let start = self.history.start(term);
         let sizes = &mut self.sizes[term.index()];
         if sizes.runs.len() >= sizes.prune_at {
-            let lowest = lowest();
-            sizes.prune(lowest, at);
+            let replicated_end = replicated_end();
+            sizes.prune(replicated_end, at);
             sizes.append(at, size);
-            if lowest >= start {
+            if replicated_end >= start {
                 return sizes.uniform;
             }
         } else {

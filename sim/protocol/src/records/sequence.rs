@@ -14,6 +14,7 @@ const RETAINED: usize = 5;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BatchSequence {
     pub producer: u32,
+    /// The sequence number of its first record.
     pub first: u32,
     pub records: u32,
     pub is_first_of_epoch: bool,
@@ -33,10 +34,12 @@ struct Header {
 #[derive(Clone, Debug, Default)]
 struct Headers {
     latest: SmallVec<[Header; RETAINED + 2]>,
+    /// Older batches of this term were dropped from `latest`.
     has_older: bool,
 }
 
-/// The producers that have written in one term. Their numbers are close together, so a lookup touches only one entry.
+/// The producers that have written in one term. Their ids are close together, so they are stored in
+/// a vector that is indexed by the id minus `first_producer`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sequences {
     first_producer: u32,
@@ -106,7 +109,8 @@ impl Records {
                 } else if seen == 0 && header.to == sequence {
                     return SequenceCheck::Append;
                 }
-                // Sequence numbers continue across producer epochs here. A late copy from an older epoch is fenced.
+                // Unlike in Kafka, sequence numbers continue across producer epochs. So a lower
+                // number marks a late copy from an older epoch, which is refused.
                 is_new_epoch &= sequence.wrapping_sub(header.to).cast_signed() >= 0;
                 seen += 1;
             }
@@ -135,13 +139,13 @@ impl Records {
             Sequences::default,
         );
         let Headers { latest, has_older } = self.sequences[term.index()].entry(batch.producer);
-        let old = latest
+        let obsolete = latest
             .iter()
             .skip(RETAINED)
             .take_while(|header| header.end <= high_watermark)
             .count();
-        *has_older |= old > 0;
-        latest.drain(..old);
+        *has_older |= obsolete > 0;
+        latest.drain(..obsolete);
         latest.push(Header {
             from,
             to: from.wrapping_add(batch.records),

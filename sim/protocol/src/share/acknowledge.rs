@@ -59,22 +59,22 @@ impl SharePartition {
         member: MemberId,
         acknowledged: &[AcknowledgeBatch],
     ) -> Result<Option<StateWrite>, ShareError> {
-        let number = self.next_write_number();
+        let write_number = self.next_write_number();
         let mut entries = Vec::new();
         for batch in acknowledged {
-            if let Err(error) = self.acknowledge_batch(member, batch, number, &mut entries) {
-                self.end_pending(number, false);
+            if let Err(error) = self.acknowledge_batch(member, batch, write_number, &mut entries) {
+                self.end_pending(write_number, false);
                 return Err(error);
             }
         }
-        Ok(self.write(number, entries))
+        Ok(self.write(write_number, entries))
     }
 
     fn acknowledge_batch(
         &mut self,
         member: MemberId,
         batch: &AcknowledgeBatch,
-        number: u64,
+        write_number: u64,
         entries: &mut Vec<StateBatch>,
     ) -> Result<(), ShareError> {
         let targets = batch.targets()?;
@@ -82,21 +82,21 @@ impl SharePartition {
             return Ok(());
         }
         for key in self.batches_of(batch.range)? {
-            self.acknowledge_within(key, member, batch.range, &targets, number, entries)?;
+            self.acknowledge_within(key, member, batch.range, &targets, write_number, entries)?;
         }
         Ok(())
     }
 
     /// Returns the keys of the in-flight batches that overlap `range`.
     fn batches_of(&self, range: OffsetRange) -> Result<Vec<Offset>, ShareError> {
-        let straddles = range.first < self.start_offset;
-        let past_end = straddles && range.last >= self.end_offset;
+        let begins_before_start = range.first < self.start_offset;
+        let past_end = begins_before_start && range.last >= self.end_offset;
         let from = self
             .batches
             .range(..=range.first)
             .next_back()
             .or_else(|| {
-                if straddles {
+                if begins_before_start {
                     self.batches.range(..=self.start_offset).next_back()
                 } else {
                     None
@@ -107,16 +107,18 @@ impl SharePartition {
             } else {
                 ShareError::InvalidRecordState
             })?;
-        let found: Vec<(Offset, Offset)> = self
+        let overlapping: Vec<(Offset, Offset)> = self
             .batches
             .range(*from.0..=range.last)
             .map(|(&key, batch)| (key, batch.range.last))
             .collect();
-        let last = found.last().map_or(from.1.range.last, |found| found.1);
+        let last = overlapping
+            .last()
+            .map_or(from.1.range.last, |&(_, last)| last);
         if range.last > last {
             return Err(ShareError::InvalidRequest);
         }
-        Ok(found.into_iter().map(|found| found.0).collect())
+        Ok(overlapping.into_iter().map(|(key, _)| key).collect())
     }
 
     fn acknowledge_within(
@@ -125,7 +127,7 @@ impl SharePartition {
         member: MemberId,
         range: OffsetRange,
         targets: &[RecordState],
-        number: u64,
+        write_number: u64,
         entries: &mut Vec<StateBatch>,
     ) -> Result<(), ShareError> {
         let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
@@ -152,7 +154,7 @@ impl SharePartition {
             } else {
                 targets[0]
             };
-            record.leave_acquired_pending(target, limit, number);
+            record.leave_acquired_pending(target, limit, write_number);
             entries.push(entry(run, record));
         }
         Ok(())
@@ -162,7 +164,7 @@ impl SharePartition {
     /// returns the write, if any. Records at the delivery limit or below the start offset are
     /// archived.
     pub fn release_member(&mut self, member: MemberId) -> Option<StateWrite> {
-        let number = self.next_write_number();
+        let write_number = self.next_write_number();
         let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
         let lock_count = &mut self.lock_count;
         let mut entries = Vec::new();
@@ -177,11 +179,11 @@ impl SharePartition {
             }
             for (run, record) in batch.runs_mut().filter(|(_, record)| held(record)) {
                 let target = released_to(run, start);
-                record.leave_acquired_pending(target, limit, number);
+                record.leave_acquired_pending(target, limit, write_number);
                 entries.push(entry(run, record));
             }
         }
-        self.write(number, entries)
+        self.write(write_number, entries)
     }
 
     /// When the next lock expires, if one will.
@@ -213,7 +215,7 @@ impl SharePartition {
     /// Expires the lock at `offset` regardless of its deadline, for models without time. Returns no
     /// write if the record already waits for one.
     pub fn expire_at(&mut self, offset: Offset) -> Option<StateWrite> {
-        let number = self.next_write_number();
+        let write_number = self.next_write_number();
         let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
         let lock_count = &mut self.lock_count;
         let batch = self.batches.range_mut(..=offset).next_back()?.1;
@@ -232,32 +234,35 @@ impl SharePartition {
                 entries.push(entry(run, record));
             }
         }
-        self.write(number, entries)
+        self.write(write_number, entries)
     }
 
     /// Completes a write: its states become final, or are rolled back if it failed. The start
     /// offset then advances over terminal records.
-    pub fn complete_write(&mut self, number: u64, written: bool) {
-        let changed = self.end_pending(number, written);
+    pub fn complete_write(&mut self, write_number: u64, written: bool) {
+        let changed = self.end_pending(write_number, written);
         if written || !changed {
             self.advance_start();
         }
     }
 
-    /// Returns whether a record waited for the write.
-    fn end_pending(&mut self, number: u64, written: bool) -> bool {
+    /// Commits or rolls back the records that wait for this write. Returns whether there were any.
+    fn end_pending(&mut self, write_number: u64, written: bool) -> bool {
         let (start, limit) = (self.start_offset, self.settings.delivery_count_limit);
-        let releases = !self.settings.defects.keeps_expired_locks;
+        let releases_expired_locks = !self.settings.defects.keeps_expired_locks;
         let mut any = false;
         for (run, record) in self.batches.values_mut().flat_map(|batch| batch.runs_mut()) {
-            if record.pending.is_some_and(|(write, _)| write == number) {
+            if record
+                .pending
+                .is_some_and(|(write, _)| write == write_number)
+            {
                 let is_at_limit = record.delivery_count >= limit;
                 let released = if is_at_limit {
                     RecordState::Archived
                 } else {
                     released_to(run, start)
                 };
-                record.end_write(written, releases.then_some(released));
+                record.end_write(written, releases_expired_locks.then_some(released));
                 any = true;
             }
         }

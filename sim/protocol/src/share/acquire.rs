@@ -37,9 +37,16 @@ impl SharePartition {
         let mut acquired = Vec::new();
         if span.first <= span.last {
             self.archive_absent(span.first);
-            let again = self.acquire_again(member, limit, span, now, &mut acquired);
-            if again < limit && span.last >= self.end_offset {
-                self.acquire_new(member, limit - again, fetched, span, now, &mut acquired);
+            let reacquired = self.acquire_again(member, limit, span, now, &mut acquired);
+            if reacquired < limit && span.last >= self.end_offset {
+                self.acquire_new(
+                    member,
+                    limit - reacquired,
+                    fetched,
+                    span,
+                    now,
+                    &mut acquired,
+                );
             }
         }
         acquired
@@ -56,7 +63,7 @@ impl SharePartition {
     /// Archives the undelivered records below `first`, which the log no longer has.
     fn archive_absent(&mut self, first: Offset) {
         let start = self.start_offset;
-        let mut any = false;
+        let mut has_archived = false;
         for (range, record) in self.batches.values_mut().flat_map(|batch| batch.runs_mut()) {
             if range.first >= start
                 && range.last < first
@@ -64,10 +71,10 @@ impl SharePartition {
                 && record.delivery_count == 0
             {
                 record.state = RecordState::Archived;
-                any = true;
+                has_archived = true;
             }
         }
-        if any {
+        if has_archived {
             self.advance_start();
         }
     }
@@ -81,8 +88,8 @@ impl SharePartition {
         now: TimeMs,
         acquired: &mut Vec<AcquiredRange>,
     ) -> Offset {
-        let below = self.batches.range(..=span.first).next_back();
-        let from = below
+        let preceding = self.batches.range(..=span.first).next_back();
+        let from = preceding
             .filter(|(_, batch)| batch.range.contains(span.first))
             .map_or(span.first, |(&key, _)| key);
         let keys: Vec<Offset> = self

@@ -20,8 +20,8 @@ impl SharePartition {
             if batch.range.last >= log_start && batch.shared().is_some_and(Record::is_available) {
                 batch.split(|| Self::next_lock_number(lock_count));
             }
-            let below = batch.runs_mut().filter(|(run, _)| run.last < log_start);
-            for (_, record) in below.filter(|(_, record)| record.is_available()) {
+            let deleted = batch.runs_mut().filter(|(run, _)| run.last < log_start);
+            for (_, record) in deleted.filter(|(_, record)| record.is_available()) {
                 record.state = RecordState::Archived;
             }
         }
@@ -51,6 +51,7 @@ impl SharePartition {
     }
 
     /// Returns the first offset at or above `from` that is not settled, at most the end offset.
+    /// A record is settled if it is terminal and has no pending write.
     fn end_of_settled(&self, from: Offset) -> Offset {
         let mut at = from;
         let first = self
@@ -89,7 +90,7 @@ impl SharePartition {
             return;
         }
         let oldest = *self.batches.keys().next().expect("a batch was just found");
-        let found = self.end_of_settled(oldest);
+        let new_start = self.end_of_settled(oldest);
         let last = self
             .batches
             .values()
@@ -97,12 +98,12 @@ impl SharePartition {
             .expect("a batch was just found")
             .range
             .last;
-        if found == oldest {
+        if new_start == oldest {
             return;
         }
-        self.start_offset = found;
-        if found > last {
-            self.end_offset = found;
+        self.start_offset = new_start;
+        if new_start > last {
+            self.end_offset = new_start;
             self.batches.clear();
         }
     }

@@ -44,9 +44,9 @@ pub fn share_offset(
 /// Returns end offset − start offset − delivery complete count (KIP-1226), or [`UNKNOWN_LAG`]. An
 /// end offset older than the summary can make it negative.
 pub fn lag_of(summary: &StateSummary, end_offset: Offset) -> i64 {
-    let known = summary.start_offset != UNINITIALIZED_OFFSET
+    let is_initialized = summary.start_offset != UNINITIALIZED_OFFSET
         && summary.delivery_complete_count != UNKNOWN_COUNT;
-    if known {
+    if is_initialized {
         end_offset - summary.start_offset - summary.delivery_complete_count
     } else {
         UNKNOWN_LAG

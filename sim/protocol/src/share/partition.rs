@@ -92,6 +92,7 @@ pub struct SharePartition {
     pub(super) end_offset: Offset,
     /// By first offset; they do not overlap.
     pub(super) batches: BTreeMap<Offset, Batch>,
+    /// The number of the latest lock; see [`Self::next_lock_number`].
     pub(super) lock_count: u64,
     write_count: u64,
 }
@@ -185,8 +186,8 @@ impl SharePartition {
     fn restore(&mut self, batch: &StateBatch) {
         let first = batch.range.first;
         if first > self.end_offset && !self.settings.defects.loses_acquired_at_failover {
-            let unknown = OffsetRange::new(self.end_offset, first - 1);
-            self.insert(unknown, Record::unowned(RecordState::Available, 0));
+            let gap = OffsetRange::new(self.end_offset, first - 1);
+            self.insert(gap, Record::unowned(RecordState::Available, 0));
         }
         let state = match batch.state {
             RecordState::Acquired => RecordState::Available,

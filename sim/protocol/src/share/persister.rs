@@ -191,10 +191,11 @@ impl ShareState {
 fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
     let mut result = Vec::with_capacity(batches.len() + 2);
     for old in batches.drain(..) {
-        let below = OffsetRange::new(old.range.first, old.range.last.min(new.range.first - 1));
-        let above = OffsetRange::new(old.range.first.max(new.range.last + 1), old.range.last);
+        let part_before =
+            OffsetRange::new(old.range.first, old.range.last.min(new.range.first - 1));
+        let part_after = OffsetRange::new(old.range.first.max(new.range.last + 1), old.range.last);
         result.extend(
-            [below, above]
+            [part_before, part_after]
                 .into_iter()
                 .filter(|range| range.first <= range.last)
                 .map(|range| StateBatch { range, ..old }),
@@ -208,11 +209,11 @@ fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
 /// Merges adjacent batches with the same state and delivery count.
 fn merge_adjacent(batches: &mut Vec<StateBatch>) {
     batches.dedup_by(|later, earlier| {
-        let shared = earlier.range.last + 1 == later.range.first
+        let can_merge = earlier.range.last + 1 == later.range.first
             && (earlier.state, earlier.delivery_count) == (later.state, later.delivery_count);
-        if shared {
+        if can_merge {
             earlier.range.last = later.range.last;
         }
-        shared
+        can_merge
     });
 }

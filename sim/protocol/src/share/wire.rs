@@ -54,6 +54,7 @@ pub enum WireError {
     TooLong,
 }
 
+/// The first version with the `Lag` field. It is also the newest version.
 const LAG_SINCE: i16 = 1;
 
 impl DescribeShareGroupOffsets {
@@ -63,7 +64,7 @@ impl DescribeShareGroupOffsets {
     /// # Errors
     /// [`WireError::UnknownVersion`].
     pub fn encode(&self, version: i16) -> Result<Vec<u8>, WireError> {
-        known(version)?;
+        check_version(version)?;
         let mut out = Vec::new();
         out.extend(self.throttle_time_ms.to_be_bytes());
         put_array(&mut out, &self.groups, |out, group| {
@@ -78,7 +79,7 @@ impl DescribeShareGroupOffsets {
     /// # Errors
     /// If the bytes are not exactly one response of that version.
     pub fn decode(bytes: &[u8], version: i16) -> Result<Self, WireError> {
-        known(version)?;
+        check_version(version)?;
         let mut input = Input(bytes);
         let throttle_time_ms = input.int32()?;
         let groups = input.array(|input| input.group(version))?;
@@ -94,7 +95,7 @@ impl DescribeShareGroupOffsets {
     }
 }
 
-fn known(version: i16) -> Result<(), WireError> {
+fn check_version(version: i16) -> Result<(), WireError> {
     if (0..=LAG_SINCE).contains(&version) {
         Ok(())
     } else {

@@ -41,6 +41,7 @@ pub struct StoredBatch {
     /// The broker rebuilt the batch instead of changing it in place.
     pub rebuilt: bool,
     pub(super) times: RecordTimes,
+    /// The type bit that the broker wrote into every record; `None` if they keep their own.
     pub(super) types: Option<TimestampType>,
     pub(super) has_timestamps: bool,
 }

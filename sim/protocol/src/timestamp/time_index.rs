@@ -19,6 +19,7 @@ struct IndexedTime {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct TimeIndex {
     entries: Vec<IndexedTime>,
+    /// The largest time and the log end offset so far, even if they have no entry yet.
     running: Option<IndexedTime>,
 }
 
@@ -49,10 +50,10 @@ impl TimeIndex {
     /// Returns the offset at which a search for `timestamp` begins. Every record below it is
     /// earlier.
     fn scan_from(&self, timestamp: TimeMs) -> Offset {
-        let below = self
+        let earlier_entries = self
             .entries
             .partition_point(|entry| entry.max_timestamp < timestamp);
-        below
+        earlier_entries
             .checked_sub(1)
             .map_or(0, |index| self.entries[index].end_offset)
     }

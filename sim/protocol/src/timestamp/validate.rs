@@ -67,7 +67,7 @@ fn first_invalid(
     batch: &SentBatch<'_>,
     check: impl Fn(&SentRecord) -> Option<Invalid>,
 ) -> Vec<RejectedRecord> {
-    let found = batch
+    let first_rejected = batch
         .records
         .iter()
         .enumerate()
@@ -78,13 +78,13 @@ fn first_invalid(
                 fault,
             })
         });
-    found.into_iter().collect()
+    first_rejected.into_iter().collect()
 }
 
 /// KAFKA-3026 only checks each CreateTime against the limits.
 fn fault_3026(policy: &TimestampPolicy, record: &SentRecord, now: TimeMs) -> Option<Invalid> {
-    let checked = policy.timestamp_type == TimestampType::CreateTime;
-    let bad = checked && !policy.is_within_limits(record.timestamp, now);
+    let checks_limits = policy.timestamp_type == TimestampType::CreateTime;
+    let bad = checks_limits && !policy.is_within_limits(record.timestamp, now);
     bad.then_some((record.timestamp, RecordFault::OutOfRange))
 }
 
@@ -96,11 +96,12 @@ fn fault_0_10(
     record: &SentRecord,
     now: TimeMs,
 ) -> Option<Invalid> {
-    let by_codec = batch.compression.is_compressed() || target_codec(policy, batch).is_compressed();
-    if by_codec && !batch.has_timestamps {
+    let involves_compression =
+        batch.compression.is_compressed() || target_codec(policy, batch).is_compressed();
+    if involves_compression && !batch.has_timestamps {
         return None;
     }
-    let (timestamp, marked) = if batch.compression.is_compressed() {
+    let (timestamp, type_bit) = if batch.compression.is_compressed() {
         (
             effective_timestamp(batch, record),
             batch.header.timestamp_type,
@@ -110,11 +111,11 @@ fn fault_0_10(
     } else {
         (NO_TIMESTAMP, TimestampType::CreateTime)
     };
-    let checked = policy.timestamp_type == TimestampType::CreateTime;
-    if checked && !policy.is_within_limits(timestamp, now) {
+    let checks_limits = policy.timestamp_type == TimestampType::CreateTime;
+    if checks_limits && !policy.is_within_limits(timestamp, now) {
         return Some((timestamp, RecordFault::OutOfRange));
     }
-    (marked == TimestampType::LogAppendTime)
+    (type_bit == TimestampType::LogAppendTime)
         .then_some((timestamp, RecordFault::MarkedLogAppendTime))
 }
 
@@ -126,14 +127,14 @@ fn faults_2024(
     now: TimeMs,
 ) -> Vec<RejectedRecord> {
     let checks_limits = policy.timestamp_type == TimestampType::CreateTime;
-    let marked = batch.header.timestamp_type == TimestampType::LogAppendTime;
+    let is_marked_log_append_time = batch.header.timestamp_type == TimestampType::LogAppendTime;
     let mut rejected = Vec::new();
     for (index, record) in batch.records.iter().enumerate() {
         let timestamp = effective_timestamp(batch, record);
         let fault = if checks_limits && timestamp != NO_TIMESTAMP {
             (!policy.is_within_limits(timestamp, now)).then_some(RecordFault::OutOfRange)
         } else {
-            marked.then_some(RecordFault::MarkedLogAppendTime)
+            is_marked_log_append_time.then_some(RecordFault::MarkedLogAppendTime)
         };
         rejected.extend(fault.map(|fault| RejectedRecord {
             index,
@@ -154,18 +155,18 @@ fn faults_2024(
 
 /// Returns the largest timestamp above −1, and the index of the first record that has it.
 fn largest(batch: &SentBatch<'_>) -> Option<(TimeMs, usize)> {
-    let mut found: Option<(TimeMs, usize)> = None;
+    let mut largest_so_far: Option<(TimeMs, usize)> = None;
     for (index, record) in batch.records.iter().enumerate() {
         let timestamp = effective_timestamp(batch, record);
-        if timestamp > found.map_or(NO_TIMESTAMP, |(max, _)| max) {
-            found = Some((timestamp, index));
+        if timestamp > largest_so_far.map_or(NO_TIMESTAMP, |(max, _)| max) {
+            largest_so_far = Some((timestamp, index));
         }
     }
-    found
+    largest_so_far
 }
 
-/// KAFKA-3026 overwrites the timestamps with LogAppendTime. With CreateTime the wrapper of a
-/// compressed batch gets −1.
+/// Stores a batch by the rules of KAFKA-3026. LogAppendTime overwrites the timestamps. With
+/// CreateTime the wrapper of a compressed batch gets −1.
 fn store_3026(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,
@@ -243,14 +244,14 @@ fn store_0_10(
         max_timestamp,
         timestamp_type: policy.timestamp_type,
     });
-    let of_record = index.map(|index| base + index as Offset);
+    let offset_of_largest = index.map(|index| base + index as Offset);
     StoredBatch {
         header,
         max_timestamp,
         offset_of_max_timestamp: match (rebuilt, compression.is_compressed(), overwritten) {
             (false, false, true) => base,
-            (false, false, false) => of_record.unwrap_or(-1),
-            (true, false, false) => of_record.unwrap_or(last),
+            (false, false, false) => offset_of_largest.unwrap_or(-1),
+            (true, false, false) => offset_of_largest.unwrap_or(last),
             (true, _, true) | (_, true, _) => last,
         },
         rebuilt,
@@ -290,7 +291,7 @@ fn store_2024(
     let compression = target_codec(policy, batch);
     let rebuilt = compression != batch.compression;
     let overwritten = policy.timestamp_type == TimestampType::LogAppendTime;
-    let marked = batch.header.timestamp_type == TimestampType::LogAppendTime;
+    let is_marked_log_append_time = batch.header.timestamp_type == TimestampType::LogAppendTime;
     let last = base + batch.records.len() as Offset - 1;
     let largest = largest(batch);
     let max_timestamp = if overwritten {
@@ -299,7 +300,7 @@ fn store_2024(
         largest.map_or(NO_TIMESTAMP, |(max, _)| max)
     };
     let in_place_compressed = compression.is_compressed() && !rebuilt;
-    let found = overwritten || largest.is_some() || in_place_compressed;
+    let has_max_offset = overwritten || largest.is_some() || in_place_compressed;
     let base_timestamp = if rebuilt {
         effective_timestamp(batch, &batch.records[0])
     } else {
@@ -312,9 +313,9 @@ fn store_2024(
             timestamp_type: policy.timestamp_type,
         }),
         max_timestamp,
-        offset_of_max_timestamp: if found { last } else { -1 },
+        offset_of_max_timestamp: if has_max_offset { last } else { -1 },
         rebuilt,
-        times: if rebuilt && marked {
+        times: if rebuilt && is_marked_log_append_time {
             RecordTimes::All(batch.header.max_timestamp)
         } else {
             RecordTimes::AsSent

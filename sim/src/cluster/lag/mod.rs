@@ -46,6 +46,7 @@ fn is_every_nth(every: Option<u32>, offset: Offset) -> bool {
 pub(super) struct LagActors {
     mirrors: Vec<Mirror>,
     share_groups: Vec<ShareGroup>,
+    /// The time between lag samples.
     watch_interval: SimDuration,
 }
 
@@ -79,6 +80,7 @@ struct PartitionAccess<'a> {
     leader: Option<&'a Replica>,
     /// The process of the reachable leader.
     process: Option<Process>,
+    /// Whether the leader is reachable and has at least `min.insync.replicas` in its ISR.
     is_writable: bool,
 }
 
@@ -217,7 +219,7 @@ impl LagActors {
                     .timers
                     .add(now + self.watch_interval, mirror::Step::SampleLag);
                 mirror.report(source.high_watermark, now, &mut monitor.stats.lag, observer);
-                self.count(&mut monitor.stats.lag);
+                self.copy_counters(&mut monitor.stats.lag);
             }
         }
         None
@@ -260,12 +262,12 @@ impl LagActors {
                 .timers
                 .add(now + self.watch_interval, share::Step::SampleLag);
             group.report(access.high_watermark, now, &mut monitor.stats.lag, observer);
-            self.count(&mut monitor.stats.lag);
+            self.copy_counters(&mut monitor.stats.lag);
         }
     }
 
     /// Copies the counters of all actors to the summary.
-    fn count(&self, summary: &mut LagSummary) {
+    fn copy_counters(&self, summary: &mut LagSummary) {
         let scripts = self.mirrors.iter().map(|mirror| mirror.script);
         let scripts = scripts.chain(self.share_groups.iter().map(|group| group.script));
         summary.script_steps = scripts.clone().map(|script| script.taken).sum();
@@ -322,7 +324,7 @@ impl Mirror {
         None
     }
 
-    /// A poll reaches the leader of the source, which may lack records that the task has polled.
+    /// Rewinds the task if the source's leader lacks records that the task has polled.
     fn find_position(&mut self, leader: &Replica, history: &History) {
         let (term, end, high_watermark) = (
             leader.term(),

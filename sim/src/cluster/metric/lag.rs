@@ -3,15 +3,16 @@
 use super::Unit::Count;
 use super::{Metric, MetricValue, Premise, concat, count, metric};
 
-/// The metrics of one lag rule. `$of` is the path of its counts in `RunSummary::lag`.
+/// The metrics of one lag rule. `$of` is the path of its counts in `RunSummary::lag`. `$prefix`
+/// starts each metric's name, and `$who` names the rule in the descriptions.
 macro_rules! rule_metrics {
     ([$($of:tt)+], $prefix:literal, $who:literal, $premise:expr) => {
         [
-            metric(concat!($prefix, "_last"), Count, $premise, |s| known(s.lag.$($of)+.last),
+            metric(concat!($prefix, "_last"), Count, $premise, |s| optional(s.lag.$($of)+.last),
                 concat!("Last lag reported by ", $who, ", in records; no value if it is unknown.")),
-            metric(concat!($prefix, "_min"), Count, $premise, |s| known(s.lag.$($of)+.min),
+            metric(concat!($prefix, "_min"), Count, $premise, |s| optional(s.lag.$($of)+.min),
                 concat!("Lowest lag reported by ", $who, "; no value if it reported none.")),
-            metric(concat!($prefix, "_max"), Count, $premise, |s| known(s.lag.$($of)+.max),
+            metric(concat!($prefix, "_max"), Count, $premise, |s| optional(s.lag.$($of)+.max),
                 concat!("Highest lag reported by ", $who, "; no value if it reported none.")),
             metric(concat!($prefix, "_below_max"), Count, $premise, |s| signed(s.lag.$($of)+.below_max),
                 concat!("Largest amount by which ", $who, " was too low, in records.")),
@@ -80,7 +81,7 @@ const SCRIPTS: &[Metric] = &[
         "Steps in the scripts that were skipped, because they were not possible at their time."),
 ];
 
-fn known(value: Option<i64>) -> Option<MetricValue> {
+fn optional(value: Option<i64>) -> Option<MetricValue> {
     value.map(MetricValue::Count)
 }
 

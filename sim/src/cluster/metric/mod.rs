@@ -452,7 +452,7 @@ mod tests {
 
     #[test]
     fn most_metrics_are_monotonic() {
-        let others: Vec<&str> = METRICS
+        let non_monotonic: Vec<&str> = METRICS
             .iter()
             .filter(|metric| !metric.is_monotonic())
             .map(|metric| metric.name)
@@ -480,7 +480,7 @@ mod tests {
             "share_lag_last",
             "share_lag_min",
         ];
-        assert_eq!(others, wanted);
+        assert_eq!(non_monotonic, wanted);
     }
 
     #[test]
@@ -499,14 +499,14 @@ mod tests {
         summary.history.health.recovery_time = Some(crate::engine::SimDuration::ZERO);
         summary.first_shrink = Some(SimTime::from_millis(20_000));
         summary.last_isr_change = summary.first_shrink;
-        let known = crate::cluster::LagCounts {
+        let lag_counts = crate::cluster::LagCounts {
             last: Some(1),
             min: Some(-1),
             max: Some(2),
             ..Default::default()
         };
-        summary.lag.mirror = [known; 4];
-        summary.lag.share = known;
+        summary.lag.mirror = [lag_counts; 4];
+        summary.lag.share = lag_counts;
         for metric in METRICS {
             let value = (metric.value)(&summary).unwrap();
             let unit = match value {

@@ -13,9 +13,9 @@ use crate::protocol::node::{Host, ProduceBatch, clock_ms};
 pub(super) struct Outage {
     began: SimTime,
     reason: Unavailability,
-    /// Since when this is the reason.
+    /// The start of the time with this reason that has not been reported yet.
     since: SimTime,
-    /// When it ends without a further event.
+    /// When it will end if nothing else happens; `SimTime::MAX` if it does not end by itself.
     ends: SimTime,
 }
 
@@ -57,13 +57,13 @@ impl Monitor {
             .filter(|&until| until - now > DELAY_THRESHOLD)
             .map(|until| (broker, until));
         for batch in batches {
-            let known = &mut self.partitions[batch.partition].slow_leader;
-            let latest = known
+            let slow_leader = &mut self.partitions[batch.partition].slow_leader;
+            let latest = slow_leader
                 .filter(|&(_, until)| until > now)
                 .into_iter()
                 .chain(slow)
                 .max_by_key(|&(_, until)| until);
-            if std::mem::replace(known, latest) != latest {
+            if std::mem::replace(slow_leader, latest) != latest {
                 self.changed_partitions.push(batch.partition);
             }
         }
@@ -92,7 +92,7 @@ impl Monitor {
         }
     }
 
-    /// Returns why a partition is unavailable, and when that ends without a further event.
+    /// Returns why a partition is unavailable, and the value for `Outage::ends`.
     fn outage_reason(
         &self,
         view: &View<'_>,
@@ -141,7 +141,7 @@ impl Monitor {
             config.leader.lag.time_max,
         );
         let awaited = state.follower_slots().filter_map(|slot| {
-            let (id, known) = (
+            let (id, follower_state) = (
                 config.hosts[slot].broker,
                 broker.follower(leader.replica, slot, view.config),
             );
@@ -152,17 +152,19 @@ impl Monitor {
                 || view.network.cannot_fetch(id, leader.broker);
             // KAFKA-15021: the leader also waits for a follower outside the ISR while that counts
             // as caught up.
-            let lingers = config.leader.waits_for_ineligible
-                && config
-                    .leader
-                    .rules
-                    .high_watermark
-                    .waits_for(&known, false, clock, lag_max);
+            let is_awaited_outside_isr = config.leader.waits_for_ineligible
+                && config.leader.rules.high_watermark.waits_for(
+                    &follower_state,
+                    false,
+                    clock,
+                    lag_max,
+                );
             let ends = match state.isr().contains(slot) {
                 true => Some(SimTime::MAX),
-                false => lingers.then(|| {
+                false => is_awaited_outside_isr.then(|| {
                     SimTime::from_millis(
-                        now.as_millis() + (lag_max - known.caught_up_age(clock) + 1).max(0) as u64,
+                        now.as_millis()
+                            + (lag_max - follower_state.caught_up_age(clock) + 1).max(0) as u64,
                     )
                 }),
             };
@@ -182,11 +184,11 @@ impl Monitor {
             .extend(hosted.map(|replica| replica.partition()));
         for index in 0..self.changed_partitions.len() {
             let partition = self.changed_partitions[index];
-            let (found, outage) = (
+            let (current, outage) = (
                 self.outage_reason(view, partition, now),
                 self.partitions[partition].outage,
             );
-            if found != outage.map(|outage| (outage.reason, outage.ends)) {
+            if current != outage.map(|outage| (outage.reason, outage.ends)) {
                 self.report_outage(partition, out);
                 let record = &mut self.partitions[partition];
                 // An outage continues if the next one begins at the time at which it ends.
@@ -196,7 +198,7 @@ impl Monitor {
                 let began = last
                     .filter(|&(_, ended)| ended == now)
                     .map_or(now, |(began, _)| began);
-                record.outage = found.map(|(reason, ends)| Outage {
+                record.outage = current.map(|(reason, ends)| Outage {
                     began,
                     reason,
                     since: now,
@@ -237,7 +239,7 @@ impl Monitor {
         }
     }
 
-    /// Counts and reports the time for which a partition could not be written for its current reason.
+    /// Counts and reports the part of the current outage that has not been reported yet.
     pub(super) fn report_outage(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
         let Some(outage) = &mut self.partitions[partition].outage else {
             return;

@@ -68,11 +68,12 @@ impl Reporter<'_> {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Monitor {
     pub stats: RunSummary,
-    /// The results of [`Observer::wants_trace`] and [`Observer::wants_idle_steps`].
+    /// The result of [`Observer::wants_trace`].
     pub is_traced: bool,
+    /// Whether the run is traced or [`Observer::wants_idle_steps`] is true.
     pub wants_unchanged: bool,
     checks_properties: bool,
-    /// Each `broker.id`.
+    /// The `broker.id` of each broker, indexed by `BrokerId`.
     pub ids: Vec<i32>,
     producers: usize,
     partitions: Vec<PartitionRecord>,
@@ -80,12 +81,13 @@ pub(super) struct Monitor {
     isr_updates: Vec<IsrUpdate>,
     changed_partitions: Vec<PartitionIndex>,
     changed_brokers: Vec<BrokerId>,
-    /// By broker. A replica can lead before its broker accepts connections. The history records it
-    /// only when the broker does.
+    /// By broker: whether it accepts connections. A replica can become leader before then, but
+    /// `BecameLeader` is only emitted once its broker is serving.
     is_serving: Vec<bool>,
     /// By broker: the latest second in which it got records from leaders, and their bytes.
     replicated: Vec<(u64, u64)>,
     event_counts: [u64; EventKind::NAMES.len()],
+    /// By connection. Only filled in traced runs.
     fetches: Vec<trace::Fetch>,
 }
 
@@ -386,8 +388,8 @@ impl Monitor {
                     out,
                 );
                 if let Some(update) = self.isr_updates.pop() {
-                    let known = |slot| *replica.state().follower(slot);
-                    self.report_isr_change(update, replica.log(), known, out);
+                    let follower_state = |slot| *replica.state().follower(slot);
+                    self.report_isr_change(update, replica.log(), follower_state, out);
                 }
             }
             Event::IsrRefused(replica, error) => {
@@ -495,7 +497,7 @@ impl Monitor {
             let epoch = state.leader_epoch();
             if (0..)
                 .zip(record.epochs)
-                .any(|(other, known)| known == epoch && other != slot)
+                .any(|(other, other_epoch)| other_epoch == epoch && other != slot)
             {
                 let (property, cause) = (Property::OneLeaderPerEpoch, Cause::Unknown);
                 out.history(HistoryEvent::Violated {
@@ -531,7 +533,7 @@ impl Monitor {
         self.changed_partitions.push(partition);
     }
 
-    /// A message is sent, and arrives, at these times.
+    /// Records a message that is sent at `now` and will arrive at `arrives`.
     pub fn on_sent(
         &mut self,
         envelope: &Envelope,
@@ -544,11 +546,11 @@ impl Monitor {
             &envelope.message.body,
             network.link(envelope.connection).peer,
         ) {
-            let (second, (known, bytes)) =
+            let (second, (last_second, bytes)) =
                 (arrives.as_millis() / 1_000, &mut self.replicated[follower]);
-            (*known, *bytes) = (
+            (*last_second, *bytes) = (
                 second,
-                response.bytes + if second == *known { *bytes } else { 0 },
+                response.bytes + if second == *last_second { *bytes } else { 0 },
             );
             self.stats.replicated_bytes_per_s_max =
                 self.stats.replicated_bytes_per_s_max.max(*bytes);
@@ -590,10 +592,10 @@ impl Monitor {
             }
             for update in std::mem::take(&mut self.isr_updates) {
                 let (leader, log) = self.latest_leader(view, update.partition);
-                let known = |slot| {
+                let follower_state = |slot| {
                     view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config)
                 };
-                self.report_isr_change(update, log, known, out);
+                self.report_isr_change(update, log, follower_state, out);
             }
             self.update_availability(view, out);
         }
@@ -651,7 +653,7 @@ impl Monitor {
     }
 }
 
-/// Reports a dropped batch with `acks=0`. Its producer never finds out.
+/// Reports a dropped batch with `acks=0`. Its producer gets no error.
 fn discard(batch: &ProduceBatch, out: &mut Reporter<'_>) {
     if batch.acks == Acks::None {
         out.history(HistoryEvent::Discarded {

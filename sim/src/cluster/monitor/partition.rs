@@ -22,19 +22,23 @@ const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 /// The monitor's state of one partition.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionRecord {
-    /// By slot of the leader: since when its high watermark has stayed below its log end offset.
+    /// By slot of the leader: the time since which its high watermark has been below its log end
+    /// offset without advancing.
     pub behind_since: [Option<SimTime>; REPLICAS_MAX],
-    /// By slot: the latest epoch in which it led.
+    /// By slot: the latest epoch in which that replica led, or -1 if it never did.
     pub epochs: [i32; REPLICAS_MAX],
-    /// The replica that began to lead in the highest epoch, and its log when it resigned.
+    /// The replica that began to lead in the highest epoch.
     pub latest: ReplicaSlot,
+    /// The log of `latest` when it resigned; `None` while it leads.
     pub final_log: Option<FollowerLog>,
+    /// The leader that the controller has chosen. It may not be leading yet.
     pub leader: Option<ReplicaSlot>,
     pub leader_epoch: i32,
     pub replicas: ReplicaSet,
     pub replication_factor: u32,
     pub isr: ReplicaSet,
     pub elr: ReplicaSet,
+    /// The time up to which `count_isr_time` has counted.
     isr_since: SimTime,
     /// Replicas that have left the ISR and have not come back.
     pub removed: ReplicaSet,
@@ -121,18 +125,18 @@ impl Monitor {
         );
         let [isr, elr, replicas] =
             [&state.isr, &state.elr, &state.replicas].map(|list| assignment.slots(list));
-        let is_moving = replicas != record.replicas || !record.isr.is_subset_of(replicas);
-        let by = if is_moving {
+        let is_reassigning = replicas != record.replicas || !record.isr.is_subset_of(replicas);
+        let by = if is_reassigning {
             IsrAuthor::Controller("reassign")
         } else {
             author
         };
-        let (leader, former, old_isr) = (
+        let (leader, old_leader, old_isr) = (
             state.leader.and_then(|leader| assignment.slot_of(leader)),
             record.leader,
             record.isr,
         );
-        let elected = leader.filter(|_| leader != former);
+        let elected = leader.filter(|_| leader != old_leader);
         let is_recovering = state.recovery == LeaderRecovery::Recovering;
         let is_new = |slot| !record.is_recovering || !old_isr.union(record.elr).contains(slot);
         let unclean = is_recovering && elected.is_some_and(is_new);
@@ -141,16 +145,17 @@ impl Monitor {
         (record.elr, record.is_recovering) = (elr, is_recovering);
         record.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
         if let Some(slot) = elected {
-            // Without an eligible replica the controller elects the last known leader, whatever the setting says.
+            // Without an eligible replica, the controller elects the last known leader even if
+            // unclean elections are disabled.
             let is_unclean = unclean && config.settings.unclean_leader_election;
             out.history(HistoryEvent::Elected {
                 replica: self.id_of(config, partition, slot),
                 is_unclean,
             });
         }
-        if leader != former {
+        if leader != old_leader {
             self.stats.leader_changes += 1;
-            let [from, to] = [former, leader]
+            let [from, to] = [old_leader, leader]
                 .map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
             let PartitionState {
                 leader_epoch,
@@ -169,7 +174,7 @@ impl Monitor {
                 by,
             });
         }
-        if is_moving {
+        if is_reassigning {
             // The leader has added the last new replica, and the controller then removes the old ones.
             self.change_isr(partition, old_isr.union(isr), IsrAuthor::Leader, out);
         }
@@ -210,17 +215,17 @@ impl Monitor {
             new_isr,
             by,
         } = update;
-        let (record, stats, left) = (
+        let (record, stats, removed) = (
             &mut self.partitions[partition],
             &mut self.stats,
             old_isr.without(new_isr),
         );
-        let (kind, slots) = if left.is_empty() {
+        let (kind, slots) = if removed.is_empty() {
             (IsrChangeKind::Expand, new_isr.without(old_isr))
         } else {
-            (IsrChangeKind::Shrink, left)
+            (IsrChangeKind::Shrink, removed)
         };
-        if left.is_empty() {
+        if removed.is_empty() {
             stats.isr_expands += slots.len() as u64;
             stats.flaps += slots.intersection(record.removed).len() as u64;
             record.removed = record.removed.without(slots);
@@ -232,9 +237,9 @@ impl Monitor {
         }
         stats.last_isr_change = Some(now);
         let describe = |slot| {
-            let known = follower_state(slot);
+            let follower = follower_state(slot);
             let (since_caught_up_ms, limit) = (
-                lag_ms(known, now),
+                lag_ms(follower, now),
                 config.partitions[partition].leader.lag.time_max,
             );
             let cause = match (by, kind) {
@@ -248,7 +253,7 @@ impl Monitor {
                 slot,
                 broker,
                 cause,
-                known_leo: known.log_end_offset,
+                known_leo: follower.log_end_offset,
                 since_caught_up_ms,
             }
         };
@@ -347,7 +352,7 @@ impl Monitor {
                         slot == record.latest,
                         record.replicas.contains(slot),
                     );
-                    let known = view.brokers[leader.broker.index()].follower(
+                    let follower = view.brokers[leader.broker.index()].follower(
                         leader.replica,
                         slot,
                         view.config,
@@ -356,7 +361,7 @@ impl Monitor {
                         broker: self.id_of(view.config, partition, slot).broker,
                         leo: replica_log.log_end_offset,
                         high_watermark: replica_log.high_watermark,
-                        known_leo: if leads { leo } else { known.log_end_offset },
+                        known_leo: if leads { leo } else { follower.log_end_offset },
                         lag_messages: if is_assigned && !leads {
                             leo - replica_log.log_end_offset
                         } else {
@@ -365,7 +370,7 @@ impl Monitor {
                         lag_ms: if leads {
                             Some(0)
                         } else {
-                            lag_ms(known, at).filter(|_| is_assigned)
+                            lag_ms(follower, at).filter(|_| is_assigned)
                         },
                         in_isr: record.isr.contains(slot),
                         is_assigned,

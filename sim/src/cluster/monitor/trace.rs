@@ -15,7 +15,7 @@ use crate::protocol::{FollowerLog, Offset, OutOfSyncRule};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fetch {
     number: u64,
-    /// All partitions of its session, each with the records in the latest response.
+    /// The index of each partition of its session, and its record count in the latest response.
     partitions: Vec<(usize, Offset)>,
 }
 
@@ -35,7 +35,7 @@ impl Monitor {
         }
     }
 
-    /// `None` for the link of a consumer.
+    /// Describes the latest fetch on a connection; `None` unless it belongs to a replica fetcher.
     pub fn fetch_view(&self, connection: ConnectionId, network: &Network) -> Option<FetchView<'_>> {
         let link = network.link(connection);
         let Peer::Fetcher(follower, index) = link.peer else {

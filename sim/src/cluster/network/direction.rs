@@ -6,14 +6,15 @@ use crate::engine::{SimDuration, SimTime, Stream};
 /// The shortest time after which TCP sends a lost message again.
 const RETRANSMISSION: SimDuration = SimDuration::from_millis(200);
 
-/// A message that is sent later arrives no earlier.
+/// One direction of a link. It delivers messages in the order in which they were sent.
 #[derive(Clone, Debug)]
 pub(super) struct Direction {
     latency: Sampler,
-    /// Bytes per second.
+    /// Bytes per second; `None` for no limit.
     bandwidth: Option<u64>,
-    /// When the latest message has left its sender, and when it arrives.
+    /// When the sender finishes transmitting the latest message.
     wire_free: SimTime,
+    /// When the latest message arrives.
     last_arrival: SimTime,
     /// The latency that faults add.
     pub delay: SimDuration,
@@ -42,7 +43,7 @@ impl Direction {
         }
     }
 
-    /// When a message of `bytes` that is sent at `now` arrives.
+    /// Transmits a message of `bytes` at `now`, and returns its arrival time.
     pub fn arrival(&mut self, now: SimTime, bytes: u64) -> SimTime {
         let mut sent = now;
         if let Some(bandwidth) = self.bandwidth {

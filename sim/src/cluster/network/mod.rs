@@ -29,13 +29,13 @@ pub(super) enum Peer {
 pub(super) struct Link {
     pub peer: Peer,
     pub broker: BrokerId,
-    /// For requests, and for responses.
+    /// Index 0 carries requests, and index 1 responses.
     directions: [Direction; 2],
     /// For a fetcher: its current connection, and whether that was reset. Other clients track their
     /// own.
     generation: Generation,
     is_reset: bool,
-    /// The times at which fetches arrive, where the scenario gives them.
+    /// The remaining arrival times of fetches, if the scenario fixes them.
     script: Option<VecDeque<SimTime>>,
     /// Client and server, as faults name them.
     ends: Box<[Node; 2]>,
@@ -62,8 +62,9 @@ struct ActiveFault {
 #[derive(Clone, Debug)]
 pub(super) struct Network {
     links: Vec<Link>,
-    /// By follower, leader and number.
+    /// By follower, leader and fetcher number.
     fetchers: BTreeMap<(BrokerId, BrokerId, u32), ConnectionId>,
+    /// Indexed by `MessageId`. `free` lists the empty entries.
     in_flight: Vec<Option<Envelope>>,
     free: Vec<MessageId>,
     faults: Vec<ActiveFault>,
@@ -73,7 +74,8 @@ pub(super) struct Network {
 }
 
 impl Network {
-    /// Links each broker to the controller. Then each producer and each consumer gets a link to every broker.
+    /// Links each broker to the controller. Then each producer and each consumer gets a link to
+    /// every broker.
     pub fn new(spec: &ClusterSpec, streams: Streams) -> Self {
         let mut network = Network {
             links: Vec::new(),
@@ -166,7 +168,8 @@ impl Network {
         })
     }
 
-    /// The link of a client to the first broker. Producers come before consumers.
+    /// Returns the link of a client to the first broker. Its links to the other brokers follow.
+    /// `client` counts the producers first, and then the consumers.
     pub fn first_link(&self, client: usize) -> ConnectionId {
         ConnectionId(((1 + client) * self.brokers.len()) as u32)
     }
@@ -207,7 +210,7 @@ impl Network {
             for fault in &self.faults {
                 self.links[connection].apply_fault(
                     fault,
-                    |way| format!("lost messages {way} of fetcher {index}"),
+                    |direction_index| format!("lost messages {direction_index} of fetcher {index}"),
                     &self.streams,
                 );
             }
@@ -219,7 +222,8 @@ impl Network {
         (connection, link.generation)
     }
 
-    /// Ends a fetcher's connection, and loses what is in flight on it. Returns the connection if it was open.
+    /// Closes a fetcher's connection and drops its messages in flight. Returns its generation if it
+    /// was open.
     pub fn reset(&mut self, connection: ConnectionId) -> Option<Generation> {
         let link = &mut self.links[connection];
         (!std::mem::replace(&mut link.is_reset, true)).then_some(link.generation)
@@ -237,7 +241,7 @@ impl Network {
             })
     }
 
-    /// When a message that is sent at `now` arrives.
+    /// Transmits a message at `now`, and returns its arrival time.
     pub fn arrival(&mut self, envelope: &Envelope, now: SimTime) -> SimTime {
         let (link, body) = (&mut self.links[envelope.connection], &envelope.message.body);
         let scripted = link
@@ -325,7 +329,7 @@ impl Network {
         for (index, link) in links.iter_mut().enumerate() {
             link.apply_fault(
                 fault,
-                |way| format!("lost messages {}", 2 * index + way + 1),
+                |direction_index| format!("lost messages {}", 2 * index + direction_index + 1),
                 &self.streams,
             );
         }
@@ -394,16 +398,16 @@ impl Link {
         streams: &Streams,
     ) {
         let affected = affects(&fault.spec.kind, &self.ends);
-        for (way, direction) in self
+        for (direction_index, direction) in self
             .directions
             .iter_mut()
             .enumerate()
-            .filter(|&(way, _)| affected[way])
+            .filter(|&(direction_index, _)| affected[direction_index])
         {
             match fault.spec.kind {
                 FaultKind::LinkDelay { extra, .. } => direction.delay += extra,
                 FaultKind::LinkLoss { one_in, .. } => {
-                    let stream = streams.stream(&fault.spec.name, &purpose(way));
+                    let stream = streams.stream(&fault.spec.name, &purpose(direction_index));
                     direction.losses.push(Loss {
                         fault: fault.spec.name.clone(),
                         one_in,
@@ -416,7 +420,7 @@ impl Link {
     }
 }
 
-/// Whether a fault affects the requests of a link, and its responses.
+/// Returns whether a fault affects each direction of a link, as `[requests, responses]`.
 fn affects(kind: &FaultKind, [client, server]: &[Node; 2]) -> [bool; 2] {
     let selects = |LinkSelector {
                        client: wanted,

@@ -34,7 +34,8 @@ pub struct MirrorSpec {
     pub flush_interval: SimDuration,
     /// `replication.record.lag.metric.refresh.interval` of `end-offsets`; above 0.
     pub sample_interval: SimDuration,
-    /// The time to live of the LRO under the rule `end-offsets`; `None` for no limit.
+    /// The time to live of the last replicated offset (LRO) under the rule `end-offsets`; `None`
+    /// for no limit.
     pub lro_time_to_live: Option<SimDuration>,
     /// When the task restarts, in ascending order.
     pub restarts: Vec<SimTime>,

@@ -94,7 +94,8 @@ impl ClusterSpec {
     }
 }
 
-/// Broker ids of the replicas that a partition has at the start, and then of those that reassignments add.
+/// Returns the broker ids of a partition's initial replicas, followed by those that reassignments
+/// add.
 pub fn replicas_ever(
     partition: &PartitionSpec,
     faults: &[FaultSpec],
@@ -198,7 +199,7 @@ pub enum PartitionStart {
     Established,
     /// The leader is elected at time 0 with every replica in the ISR. No follower has fetched yet.
     Elected,
-    /// The leader is elected at time 0, after terms of its own and of others.
+    /// The leader is elected at time 0, after earlier terms in which it or other brokers led.
     ElectedAfter(Box<EarlierTerms>),
 }
 
@@ -300,7 +301,7 @@ pub struct ConsumerSpec {
     pub topic: usize,
     /// The only partition that it reads; `None` for all.
     pub partition: Option<usize>,
-    /// How long it works on one record.
+    /// The time that it needs to process one record.
     pub record_time: SimDuration,
     /// The client's settings. Backoffs and the metadata age come from its producer settings.
     pub client: ClientProfile,
@@ -532,7 +533,8 @@ pub enum FaultKind {
         length: SimDuration,
         one_in: u32,
     },
-    /// The active controller dies, and another one takes over after `length`; or it pauses.
+    /// The active controller dies, and another one takes over after `length`. With `pauses`, it
+    /// only pauses for `length`.
     ControllerFailover { pauses: bool, length: SimDuration },
     /// The controller moves leadership to `leader`, or re-elects it. The fault has no effect if
     /// `leader` is not in the ISR.

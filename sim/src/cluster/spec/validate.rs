@@ -93,17 +93,17 @@ impl ClusterSpec {
         } else {
             return Ok(());
         };
-        let is_free =
+        let has_no_latency =
             |link: &LinkSpec| is_zero(&link.request_latency) && is_zero(&link.response_latency);
-        let others = self
+        let follower_overrides = self
             .links
             .overrides
             .iter()
             .filter(|other| matches!(other.client, LinkEnd::Broker(_)));
-        let mut links = others
+        let mut links = follower_overrides
             .map(|other| &other.link)
             .chain([&self.links.follower]);
-        if !links.any(is_free)
+        if !links.any(has_no_latency)
             || !self
                 .brokers
                 .iter()

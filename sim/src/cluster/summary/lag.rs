@@ -61,7 +61,7 @@ impl ShareCounts {
 }
 
 impl LagCounts {
-    pub(crate) fn record(&mut self, reported: Option<i64>, truth: i64) {
+    pub(crate) fn record(&mut self, reported: Option<i64>, true_lag: i64) {
         self.samples += 1;
         self.last = reported;
         let Some(lag) = reported else {
@@ -70,7 +70,7 @@ impl LagCounts {
         };
         self.min = Some(self.min.map_or(lag, |min| min.min(lag)));
         self.max = Some(self.max.map_or(lag, |max| max.max(lag)));
-        self.below_max = self.below_max.max(truth - lag);
-        self.above_max = self.above_max.max(lag - truth);
+        self.below_max = self.below_max.max(true_lag - lag);
+        self.above_max = self.above_max.max(lag - true_lag);
     }
 }

@@ -155,7 +155,7 @@ impl TimestampStats {
         self.behind_max_ms = self.behind_max_ms.max(created.saturating_sub(timestamp));
     }
 
-    /// Counts a step of LogAppendTime from `last` to `time`.
+    /// Counts a step back if the LogAppendTime `time` is below the previous one, `last`.
     pub(crate) fn add_step(&mut self, last: i64, time: i64, same_epoch: bool) {
         let back = u64::from(time < last);
         if same_epoch {
@@ -215,19 +215,22 @@ pub struct Exercised {
     pub join_attempts: u64,
     /// Steps after which the invariants were checked.
     pub invariant_checks: u64,
-    /// Steps after which the high watermark was above 0 and an ISR follower had fetched.
+    /// Reads of a partition for an ISR follower's fetch while the high watermark was above 0.
+    /// Partitions that a fetch skips as unchanged do not count.
     pub hw_within_isr_premise: u64,
     /// Requests acknowledged with acks=all.
     pub acks_all_acknowledged: u64,
 }
 
-/// The positions and waits of all consumers. [`crate::history::ReadCounts`] has the records that they read.
+/// The positions and waits of all consumers. [`crate::history::ReadCounts`] counts the records
+/// that they read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ConsumerStats {
     /// Times a consumer had to continue at an earlier offset.
     pub rewinds: u64,
-    /// The most committed records that a consumer found unread.
+    /// The largest lag of a consumer in a partition: committed records that it had not read yet.
     pub lag_max: i64,
-    /// The longest time without records though there were new ones, nanoseconds.
+    /// The longest time in which a consumer got no records although there were new ones,
+    /// in nanoseconds.
     pub gap_max_ns: u64,
 }

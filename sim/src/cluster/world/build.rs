@@ -160,7 +160,7 @@ impl Cluster {
             self.brokers[link.broker].accept(connection);
         }
         for (id, broker_spec) in (0..).map(BrokerId).zip(&spec.brokers) {
-            let drawn = || {
+            let random_phase = || {
                 phase(
                     self.config.heartbeat_interval(),
                     streams,
@@ -168,7 +168,8 @@ impl Cluster {
                     "heartbeat phase",
                 )
             };
-            let first_heartbeat = SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(drawn);
+            let first_heartbeat =
+                SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(random_phase);
             self.broker(id, observer, |broker, cx| broker.begin(first_heartbeat, cx));
         }
         (0..self.producers.len() as u32)
@@ -271,7 +272,7 @@ impl Cluster {
             is_idempotent: producer.settings.enable_idempotence,
             linger: producer.settings.linger,
         });
-        let requests = spec
+        let request_timeouts = spec
             .producers
             .iter()
             .map(|producer| producer.settings.request_timeout);
@@ -286,7 +287,7 @@ impl Cluster {
             spec.replication.replica_lag_time_max,
             fetch,
         ];
-        let quiet_time = requests
+        let quiet_time = request_timeouts
             .chain(delays)
             .chain(timeouts)
             .max()
@@ -406,7 +407,8 @@ fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpo
             .heartbeat(0, &heartbeat)
             .expect("a registered broker");
     }
-    // Each partition is a topic of its own, so that partitions of one topic can differ in their settings.
+    // The controller treats each partition as its own topic, so that partitions of one topic can
+    // have different settings.
     for (partition, partition_spec) in config
         .partitions
         .iter()

@@ -22,6 +22,7 @@ pub(super) struct Fault {
     /// When the next occurrence is due. It starts `delay` later.
     next: Option<SimTime>,
     delay: SimDuration,
+    /// The random stream for `delay`; `None` if the fault has no `spread`.
     delays: Option<Stream>,
     /// The number of occurrences that had an effect.
     pub applied: u64,
@@ -46,6 +47,7 @@ impl Fault {
         fault
     }
 
+    /// Sets the next occurrence to `at` if that is before `until`, and draws its delay.
     fn plan(&mut self, at: Option<SimTime>) {
         self.next = at.filter(|&at| self.spec.until.is_none_or(|until| at < until));
         if let Some(stream) = &mut self.delays {
@@ -101,6 +103,7 @@ impl Cluster {
                     .0
                     .broker
             }
+            // A placeholder: these faults name no broker.
             None => BrokerId(0),
         };
         let end = now + spec.kind.length();
@@ -206,13 +209,13 @@ impl Cluster {
                 let Some(leader) = self.reachable_leader((topic, partition)) else {
                     return false;
                 };
-                let below = self.brokers[leader.broker]
+                let high_watermark = self.brokers[leader.broker]
                     .replica(leader.replica)
                     .log()
                     .high_watermark;
                 for host in self.hosts((topic, partition)) {
                     self.broker(host.broker, observer, |broker, cx| {
-                        broker.delete_records(host.replica, below, cx)
+                        broker.delete_records(host.replica, high_watermark, cx)
                     });
                 }
             }
@@ -293,7 +296,7 @@ impl Cluster {
             .ok()
     }
 
-    fn is_awake(&self, id: BrokerId) -> bool {
+    fn is_responsive(&self, id: BrokerId) -> bool {
         self.brokers[id].is_serving() && !self.environment.machines[id].is_paused()
     }
 
@@ -347,16 +350,16 @@ impl Cluster {
     }
 
     fn release_metadata(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
-        let (now, others) = (self.now(), self.controller.release_metadata(id, fault));
-        // Delays that end together deliver together.
-        if others
+        let (now, other_delays) = (self.now(), self.controller.release_metadata(id, fault));
+        // If another delay of this broker also ends now, the last one delivers the metadata.
+        if other_delays
             .iter()
             .any(|&other| self.faults[other as usize].active.contains(&(id, now)))
         {
             return;
         }
         if let Some(message) = self
-            .is_awake(id)
+            .is_responsive(id)
             .then(|| self.controller.push_metadata(id, &self.config))
             .flatten()
         {
@@ -389,13 +392,13 @@ impl Cluster {
                 }
                 is_removed
             }
-            _ if !self.is_awake(id) => false,
+            _ if !self.is_responsive(id) => false,
             ScriptedStep::Fetch { response_lost } => {
-                let awake: Vec<_> = (0..self.brokers.len() as u16)
-                    .map(|other| self.is_awake(BrokerId(other)))
+                let is_responsive: Vec<_> = (0..self.brokers.len() as u16)
+                    .map(|other| self.is_responsive(BrokerId(other)))
                     .collect();
                 let fetches = self.broker(id, observer, |broker, cx| {
-                    broker.take_fetches(|leader| awake[leader], cx)
+                    broker.take_fetches(|leader| is_responsive[leader], cx)
                 });
                 let has_fetched = !fetches.is_empty();
                 for (connection, message) in fetches {

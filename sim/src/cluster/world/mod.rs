@@ -19,7 +19,7 @@ use crate::protocol::node::{
     Arena, Body, Broker, Config, Consumer, Context, ControllerNode, Timer,
 };
 
-/// All nodes and their environment. A clone continues as the original does.
+/// All nodes and their environment. A clone produces the same future events as the original.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     spec: ClusterSpec,
@@ -73,12 +73,13 @@ pub enum OverloadedNode {
     Producer(String),
 }
 
-/// Events, or samples of a partition, between cancellation checks.
+/// The number of events and partition samples between two checks for cancellation and overload.
 const WORK_PER_CHECK: u64 = 1 << 15;
 /// The most requests and events that may wait. Each takes up to 400 bytes.
 const BACKLOG_MAX: usize = 2_500_000;
 
-/// Borrows the fields of a [`View`](crate::cluster::monitor::View), so that the monitor stays mutable.
+/// Borrows the fields of a [`View`](crate::cluster::monitor::View), so that the monitor stays
+/// mutable.
 macro_rules! view {
     ($cluster:expr) => {
         &$crate::cluster::monitor::View {
@@ -227,7 +228,7 @@ impl Cluster {
                 machines, network, ..
             } = &mut self.environment;
             let machine = &mut machines[network.link(envelope.connection).broker];
-            // It can complete a fetch, which a paused leader must not do.
+            // `Withdraw` can complete a fetch, which a paused leader must not do.
             if matches!(envelope.message.body, Body::Withdraw { .. }) && machine.is_paused() {
                 machine.defer(Event::Deliver(network.store(envelope)));
             } else {

@@ -11,7 +11,8 @@ use crate::protocol::node::broker::BrokerTimer;
 use crate::protocol::node::{Body, ProduceRequest, Timer};
 
 impl Cluster {
-    /// Reports that an event is handled next, or that the broker `paused` defers it.
+    /// Traces an event before it is handled. If `paused` names a broker, the event is traced as
+    /// deferred until that broker's pause ends.
     pub(super) fn trace_event(
         &self,
         event: Event,
@@ -41,7 +42,8 @@ impl Cluster {
         observer.traced(scheduler.now(), &traced);
     }
 
-    /// `None` for a request without records, a response on a closed connection, and the timer of a process that has ended.
+    /// Returns the subject of an event in the trace. It is `None` for a request without records, a
+    /// response on a closed connection, and the timer of a process that has ended.
     fn subject(&self, event: Event) -> Option<Subject<'_>> {
         let Environment {
             monitor, network, ..
@@ -77,7 +79,7 @@ impl Cluster {
                     BrokerTimer::FetchHandled(link, _) | BrokerTimer::FetchExpires(link, _) => {
                         fetch(link)
                     }
-                    BrokerTimer::Fetch(fetcher, _) => fetch(broker.fetcher_link(fetcher)?),
+                    BrokerTimer::Fetch(fetcher, _) => fetch(broker.fetcher_connection(fetcher)?),
                     _ => None,
                 }
             }

@@ -9,7 +9,7 @@ impl<M: Compact> Search<'_, M> {
     /// runs.
     fn name(&self) -> String {
         let symmetry = if self.symmetry { ", with symmetry" } else { "" };
-        let second = if self.wanted.is_empty() {
+        let second = if self.late_violations.is_empty() {
             ""
         } else {
             ", for counterexamples"

@@ -24,17 +24,17 @@ impl Producer {
         record_bytes: u32,
         effects: &mut impl ProducerEffects,
     ) {
-        let left = if self.is_full {
+        let remaining = if self.has_blocked {
             records
         } else {
             self.accept(partition, records, record_bytes, effects)
         };
-        if left > 0 {
+        if remaining > 0 {
             self.block(
                 Blocked {
                     since: effects.now(),
                     partition,
-                    records: left,
+                    records: remaining,
                     record_bytes,
                 },
                 effects,
@@ -43,7 +43,7 @@ impl Producer {
         self.run_deferred(effects);
     }
 
-    /// Puts records into batches while there is memory. Returns how many are left.
+    /// Puts records into batches while there is memory. Returns how many did not fit.
     #[inline(always)]
     fn accept(
         &mut self,
@@ -52,13 +52,13 @@ impl Producer {
         record_bytes: u32,
         effects: &mut impl ProducerEffects,
     ) -> u32 {
-        let (mut left, mut per_batch) = (records, records);
+        let (mut remaining, mut per_batch) = (records, records);
         if !self.settings.arrival_is_request {
-            left -= self.fill_last_batch(partition, records, record_bytes, effects);
+            remaining -= self.fill_last_batch(partition, records, record_bytes, effects);
             per_batch = (self.settings.batch_size / record_bytes).max(1);
         }
-        while left > 0 {
-            let records = left.min(per_batch);
+        while remaining > 0 {
+            let records = remaining.min(per_batch);
             let bytes = records * record_bytes;
             if self.memory_of(bytes) > self.free_bytes {
                 break;
@@ -76,9 +76,9 @@ impl Producer {
             ) = (partition, first_record, records, bytes);
             let id = self.batches.add(batch);
             self.enqueue(partition, id, effects);
-            left -= records;
+            remaining -= records;
         }
-        left
+        remaining
     }
 
     /// Counts accepted records. Returns the index of the first one.
@@ -89,7 +89,7 @@ impl Producer {
         records: u32,
         effects: &mut impl ProducerEffects,
     ) -> u64 {
-        effects.accepted(partition, records, self.is_full);
+        effects.accepted(partition, records, self.has_blocked);
         let count = &mut self.queues[partition].records;
         std::mem::replace(count, *count + u64::from(records))
     }
@@ -171,9 +171,9 @@ impl Producer {
         if self.settings.max_block.is_zero() {
             return records.refuse(effects);
         }
-        // `self.is_full` means that records are already blocked, so the timer is already set. The
+        // `self.has_blocked` means that records are already blocked, so the timer is already set. The
         // retry timer also serves as the `max.block.ms` timeout.
-        if !self.is_full {
+        if !self.has_blocked {
             self.set_timer(
                 Timer::Retry,
                 0,
@@ -181,7 +181,7 @@ impl Producer {
                 effects,
             );
         }
-        self.is_full = true;
+        self.has_blocked = true;
         self.blocked.push_back(records);
         (0..self.connections.len()).for_each(|broker| self.send_ready(broker, effects));
     }
@@ -190,14 +190,15 @@ impl Producer {
     #[cold]
     pub(super) fn accept_blocked(&mut self, effects: &mut impl ProducerEffects) {
         while let Some(&first) = self.blocked.front() {
-            let left = self.accept(first.partition, first.records, first.record_bytes, effects);
-            if left > 0 {
-                self.blocked[0].records = left;
+            let remaining =
+                self.accept(first.partition, first.records, first.record_bytes, effects);
+            if remaining > 0 {
+                self.blocked[0].records = remaining;
                 return;
             }
             self.blocked.pop_front();
         }
-        self.is_full = false;
+        self.has_blocked = false;
     }
 
     /// Fails the records that have waited for memory for `max.block.ms`.
@@ -210,6 +211,6 @@ impl Producer {
             first.refuse(effects);
             self.blocked.pop_front();
         }
-        self.is_full = false;
+        self.has_blocked = false;
     }
 }

@@ -40,7 +40,7 @@ pub(super) struct MetadataRefresh {
     not_before: SimTime,
     /// Consecutive responses without a change.
     unchanged_responses: u32,
-    /// The first candidate for the next request.
+    /// The broker at which the next search for the least loaded broker starts.
     next_broker: usize,
     pub timer: Deadline,
 }

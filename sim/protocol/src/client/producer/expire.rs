@@ -7,7 +7,7 @@ use crate::client::batch::{BatchId, RequestKind};
 use crate::time::{SimDuration, SimTime};
 
 impl Producer {
-    /// Returns how long a batch may live or, before 2.1, wait in the producer.
+    /// Returns the time after which a batch expires. Before 2.1 only the wait in the queue counts.
     #[inline]
     fn lifetime(&self) -> SimDuration {
         match self.settings.rules.delivery_timeout {
@@ -73,14 +73,14 @@ impl Producer {
         let batch = &self.batches[id];
         // An earlier attempt may have been appended.
         if self.settings.enable_idempotence && batch.attempts > 0 {
-            let (queue, next) = (
+            let (queue, end_sequence) = (
                 &mut self.queues[batch.partition],
                 batch.sequence + batch.records,
             );
-            queue.unresolved = if queue.unresolved == NONE {
-                next
+            queue.unresolved_sequence = if queue.unresolved_sequence == NONE {
+                end_sequence
             } else {
-                queue.unresolved.max(next)
+                queue.unresolved_sequence.max(end_sequence)
             };
         }
         self.fail(id, ProduceError::RequestTimedOut, effects);

@@ -36,6 +36,7 @@ pub enum Timer {
     Retry,
     /// A batch may have reached `delivery.timeout.ms`.
     Expiry,
+    /// It is time to request metadata: `metadata.max.age.ms` or a backoff has passed.
     Metadata,
 }
 
@@ -60,7 +61,8 @@ pub trait ProducerEffects {
     /// Closes the current connection. The broker may still process the requests in flight.
     fn close(&mut self, broker: usize);
 
-    /// `broker` is 0 for timers that belong to none.
+    /// Schedules a call of [`Producer::on_timer`] at `at`. `broker` is 0 for timers that do not
+    /// belong to a connection.
     fn schedule(&mut self, timer: Timer, broker: usize, at: SimTime);
 
     /// Returns the leader of a partition in a metadata version.
@@ -87,6 +89,7 @@ pub trait ProducerEffects {
     /// A batch was in flight when its connection closed. [`Self::attempt_failed`] follows.
     fn abandoned(&mut self, batch: &ProducerBatch);
 
+    /// One attempt to send a batch failed. The batch may still be retried.
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError);
 
     /// A batch will be sent again, at `at` or later.
@@ -106,13 +109,14 @@ struct Blocked {
 }
 
 /// One producer, which sends to a range of partitions.
-// `repr(C)` keeps the fields that every record needs together, up to the first settings.
+// `repr(C)` keeps the field order. Every record needs the fields from `free_bytes` to the start of
+// `settings`, so they stay together in memory.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub struct Producer {
     /// Free bytes of `buffer.memory`.
     free_bytes: u64,
-    /// The newest metadata version that it has; 0 for none.
+    /// The newest metadata version that the producer has received; 0 for none.
     metadata: u32,
     /// The least memory that a batch takes. Kafka allocates the full `batch.size`.
     batch_memory: u32,
@@ -121,8 +125,8 @@ pub struct Producer {
     needs_rebuild: bool,
     /// It must request metadata at the end of the current call.
     wants_metadata: bool,
-    /// Records wait for memory.
-    is_full: bool,
+    /// `blocked` is not empty: some records wait for `buffer.memory`.
+    has_blocked: bool,
     batches: BatchTable,
     settings: ProducerSettings,
     retry: Deadline,
@@ -157,7 +161,7 @@ impl Producer {
             expiry: Deadline::NONE,
             needs_rebuild: false,
             wants_metadata: false,
-            is_full: false,
+            has_blocked: false,
             batches: BatchTable::default(),
             settings,
             retry: Deadline::NONE,

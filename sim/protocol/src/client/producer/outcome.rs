@@ -48,7 +48,7 @@ impl Producer {
             // A client handles all responses that have arrived before it sends anything.
             return self.set_timer(Timer::Retry, 0, effects.now(), effects);
         }
-        if self.is_full {
+        if self.has_blocked {
             self.accept_blocked(effects);
         }
         self.send_ready(broker, effects);
@@ -100,21 +100,22 @@ impl Producer {
             settings.enable_idempotence && error == ProduceError::OutOfOrderSequenceNumber;
         if !(may_retry && (error.is_retriable() || is_out_of_order)) {
             if settings.enable_idempotence {
-                queue.unresolved = batch.sequence + batch.records;
+                queue.unresolved_sequence = batch.sequence + batch.records;
                 // A fatal error leaves a gap. A batch that ran out of time or retries may be in the log.
                 queue.needs_new_epoch |= may_retry;
             }
             self.fail(id, error, effects);
             return self.batches.release(id);
         }
-        let expected = if queue.unresolved == NONE {
+        let expected_sequence = if queue.unresolved_sequence == NONE {
             queue.acked_sequence
         } else {
-            queue.unresolved
+            queue.unresolved_sequence
         };
-        // All earlier batches are complete, so the log has a gap (`TransactionManager.canRetry`).
-        if is_out_of_order && batch.sequence == expected {
-            (queue.needs_new_epoch, queue.unresolved) = (true, batch.sequence);
+        // The broker refused the batch although no earlier one is outstanding, so its log has a gap
+        // in the sequence numbers (`TransactionManager.canRetry`).
+        if is_out_of_order && batch.sequence == expected_sequence {
+            (queue.needs_new_epoch, queue.unresolved_sequence) = (true, batch.sequence);
         }
         self.requeue(id, effects);
         let has_leader_hint =
@@ -155,14 +156,14 @@ impl Producer {
     /// nothing of the partition is in flight.
     pub(super) fn resolve_sequences(&mut self, partition: u32) {
         let queue = &mut self.queues[partition];
-        if queue.unresolved == NONE || queue.in_flight > 0 {
+        if queue.unresolved_sequence == NONE || queue.in_flight > 0 {
             return;
         }
         let retries: Vec<_> = queue.batches.retries(&self.batches).collect();
         if !queue.needs_new_epoch && !retries.is_empty() {
             return;
         }
-        queue.unresolved = NONE;
+        queue.unresolved_sequence = NONE;
         if !std::mem::take(&mut queue.needs_new_epoch)
             && queue.acked_sequence == queue.next_sequence
         {

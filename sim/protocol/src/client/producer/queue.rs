@@ -41,9 +41,10 @@ pub(super) struct PartitionQueue {
     /// The sequence number after the last acknowledged record.
     pub acked_sequence: u32,
     /// The sequence number after a batch that may or may not be in the log, or [`NONE`].
-    pub unresolved: u32,
+    pub unresolved_sequence: u32,
     pub state: QueueState,
-    /// Its first batch need not wait for `linger.ms`.
+    /// Its first batch need not wait for `linger.ms`: it is full, a retry, followed by another
+    /// batch, or a request of its own.
     pub is_full: bool,
     /// A new producer epoch begins as soon as nothing is in flight.
     pub needs_new_epoch: bool,
@@ -63,7 +64,7 @@ impl PartitionQueue {
         in_flight: 0,
         next_sequence: 0,
         acked_sequence: 0,
-        unresolved: NONE,
+        unresolved_sequence: NONE,
         state: QueueState::Empty,
         is_full: false,
         needs_new_epoch: false,
@@ -121,7 +122,7 @@ pub(super) struct ReadyList {
     first: u32,
     last: u32,
     pub len: u32,
-    /// The number of those with [`PartitionQueue::is_full`].
+    /// The number of listed partitions with [`PartitionQueue::is_full`] set.
     pub full: u32,
 }
 

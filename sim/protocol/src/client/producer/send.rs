@@ -21,6 +21,7 @@ impl Producer {
             queue.state = QueueState::Empty;
             return None;
         };
+        // Both are metadata versions: the queue's leader may be out of date.
         if queue.metadata < self.metadata {
             self.update_leader(partition, self.metadata, effects);
         }
@@ -36,14 +37,20 @@ impl Producer {
             self.set_timer(Timer::Retry, 0, retry_at, effects);
             return None;
         }
+        // As in Kafka, `max.in.flight.requests.per.connection` = 1 mutes a partition while one of
+        // its batches is in flight. This keeps the batches in order.
         let is_muted = self.settings.max_in_flight == 1
             && queue.in_flight > 0
             && self.settings.acks != Acks::None;
-        if is_muted || ((is_retry || queue.unresolved != NONE) && self.would_break_order(batch)) {
+        if is_muted
+            || ((is_retry || queue.unresolved_sequence != NONE) && self.would_break_order(batch))
+        {
             self.queues[partition].state = QueueState::Blocked;
             return None;
         }
         let queue = &mut self.queues[partition];
+        // A queue counts as full if it need not wait for `linger.ms`. With `arrival_is_request`,
+        // each append is sent as its own request.
         queue.is_full = self.settings.arrival_is_request
             || is_retry
             || batch.bytes >= self.settings.batch_size
@@ -66,7 +73,7 @@ impl Producer {
         self.settings.enable_idempotence
             && (queue.needs_new_epoch
                 || match batch.attempts {
-                    0 => queue.unresolved != NONE,
+                    0 => queue.unresolved_sequence != NONE,
                     _ => {
                         queue.in_flight > 0
                             && self
@@ -95,7 +102,8 @@ impl Producer {
                 return;
             }
             let linger = self.settings.linger;
-            if !linger.is_zero() && connection.ready.full == 0 && !self.is_full {
+            // No batch lingers while records wait for `buffer.memory` (`has_blocked`).
+            if !linger.is_zero() && connection.ready.full == 0 && !self.has_blocked {
                 let oldest = self.queues[partition]
                     .batches
                     .front()

@@ -31,7 +31,7 @@ impl Controller {
     ///
     /// # Errors
     /// If an epoch is stale, the sender does not lead, or the ISR is invalid or has an ineligible
-    /// member. After [`ControllerError::NewLeaderElected`] the change was written.
+    /// member. With [`ControllerError::NewLeaderElected`] the change was written nevertheless.
     pub fn alter_partition(
         &mut self,
         change: &IsrChange<'_>,
@@ -55,8 +55,8 @@ impl Controller {
     fn check_isr_change(&self, change: &IsrChange<'_>) -> Result<(), ControllerError> {
         self.check_epoch(change.sender, change.sender_epoch)?;
         let Some(state) = self.partition(change.partition) else {
-            let names_topics = change.version < 2;
-            return Err(if names_topics {
+            let uses_topic_names = change.version < 2;
+            return Err(if uses_topic_names {
                 ControllerError::UnknownTopicOrPartition
             } else {
                 ControllerError::UnknownTopicId

@@ -45,11 +45,12 @@ pub struct BrokerState {
     /// Set by a controlled shutdown, and kept until another process registers.
     pub in_controlled_shutdown: bool,
     pub last_contact_ms: TimeMs,
-    /// As last reported, or [`UNKNOWN_OFFSET`].
+    /// The metadata offset in its last heartbeat, or [`UNKNOWN_OFFSET`].
     pub metadata_offset: Offset,
-    /// During a controlled shutdown: the record that all active brokers must have applied before the
-    /// broker may stop.
+    /// During a controlled shutdown: the metadata offset that all active brokers must have applied
+    /// before the broker may stop.
     pub shutdown_offset: Option<Offset>,
+    /// The offset of its latest registration record in the metadata log.
     registered_at: Offset,
 }
 
@@ -108,36 +109,39 @@ impl Controller {
             incarnation,
             previous_epoch,
         } = *registration;
-        let known = self.broker(broker).copied();
-        let same_process = known.filter(|known| known.incarnation == incarnation);
+        let previous = self.broker(broker).copied();
+        let same_process = previous.filter(|previous| previous.incarnation == incarnation);
         if same_process.is_none() && self.has_session(now_ms, broker) {
             return Err(ControllerError::DuplicateBrokerRegistration);
         }
-        let epoch = same_process.map_or(self.next_offset, |known| known.epoch);
+        let epoch = same_process.map_or(self.next_offset, |previous| previous.epoch);
         let count = self.brokers.len().max(broker.index() + 1);
         self.brokers.resize(count, None);
         self.index.add_broker(broker);
         if same_process.is_none() {
-            let was_clean = known.is_some_and(|known| Some(known.epoch) == previous_epoch);
+            let was_clean = previous.is_some_and(|previous| Some(previous.epoch) == previous_epoch);
             self.replace_process(broker, was_clean);
             self.end_session(broker);
         }
         let state = BrokerState {
             epoch,
             incarnation,
-            fenced: same_process.is_none_or(|known| known.fenced),
-            in_controlled_shutdown: same_process.is_some_and(|known| known.in_controlled_shutdown),
-            last_contact_ms: same_process.map_or(now_ms, |known| known.last_contact_ms),
+            fenced: same_process.is_none_or(|previous| previous.fenced),
+            in_controlled_shutdown: same_process
+                .is_some_and(|previous| previous.in_controlled_shutdown),
+            last_contact_ms: same_process.map_or(now_ms, |previous| previous.last_contact_ms),
             metadata_offset: UNKNOWN_OFFSET,
             shutdown_offset: None,
             registered_at: self.next_offset,
         };
         self.brokers[broker] = Some(state);
         self.log(MetadataChange::BrokerRegistered(broker));
-        self.touch(now_ms, broker, UNKNOWN_OFFSET);
+        self.record_contact(now_ms, broker, UNKNOWN_OFFSET);
         Ok(epoch)
     }
 
+    /// Updates the ISRs and ELRs when a new process of a broker registers. `was_clean` means that
+    /// the previous process shut down cleanly.
     fn replace_process(&mut self, broker: BrokerId, was_clean: bool) {
         let is_clean = match self.rules.restart {
             RestartRule::KeepsMembership => return,
@@ -283,13 +287,13 @@ impl Controller {
         };
         while let Some(end_ms) = self.session_end_ms().filter(|end_ms| *end_ms < now_ms) {
             let stale = self.sessions.remove(0);
-            let mut alone = before.clone();
-            alone.fence(end_ms, stale);
-            for record in alone.take_records() {
+            let mut scratch = before.clone();
+            scratch.fence(end_ms, stale);
+            for record in scratch.take_records() {
                 if let MetadataChange::PartitionChanged(partition, state) = record.change {
-                    let known = &self.partitions[partition].state;
+                    let current = &self.partitions[partition].state;
                     let (leader_epoch, partition_epoch) =
-                        (known.leader_epoch + 1, known.partition_epoch + 1);
+                        (current.leader_epoch + 1, current.partition_epoch + 1);
                     self.write(
                         partition,
                         PartitionState {
@@ -354,7 +358,7 @@ impl Controller {
     fn registration_changed(&mut self, now_ms: TimeMs, broker: BrokerId, change: MetadataChange) {
         self.log(change);
         if self.rules.registration_change_forgets_offset {
-            self.touch(now_ms, broker, UNKNOWN_OFFSET);
+            self.record_contact(now_ms, broker, UNKNOWN_OFFSET);
         }
     }
 
@@ -397,11 +401,11 @@ impl Controller {
 
     fn record_heartbeat(&mut self, now_ms: TimeMs, heartbeat: &BrokerHeartbeat) {
         self.renew_session(now_ms, heartbeat.broker);
-        self.touch(now_ms, heartbeat.broker, heartbeat.metadata_offset);
+        self.record_contact(now_ms, heartbeat.broker, heartbeat.metadata_offset);
     }
 
     /// Records the contact that comes with a heartbeat or a change of the registration.
-    fn touch(&mut self, now_ms: TimeMs, broker: BrokerId, metadata_offset: Offset) {
+    fn record_contact(&mut self, now_ms: TimeMs, broker: BrokerId, metadata_offset: Offset) {
         let state = self.state_mut(broker);
         state.metadata_offset = metadata_offset;
         let is_fenced = state.fenced;

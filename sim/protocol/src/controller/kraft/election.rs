@@ -81,7 +81,7 @@ impl Controller {
         true
     }
 
-    /// The election that follows when a leader is lost.
+    /// Returns the kind of election that the controller runs when a partition loses its leader.
     pub(super) fn automatic_election(&self, topic: TopicIndex) -> Election {
         let unclean = (self.topic(topic).settings.unclean_leader_election)
             .or(self.topic_defaults.unclean_leader_election)

@@ -18,6 +18,7 @@ pub(super) struct Index {
 pub(super) struct BrokerPartitions {
     pub in_isr: PartitionSet,
     pub in_elr: PartitionSet,
+    /// The number of partitions that the broker leads.
     pub leaderships: u32,
 }
 

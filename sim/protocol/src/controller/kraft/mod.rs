@@ -54,6 +54,7 @@ pub struct Controller {
     index: Index,
     tasks: Tasks,
     next_offset: Offset,
+    /// Records that [`Controller::take_records`] has not drained yet.
     records: Vec<MetadataRecord>,
 }
 
@@ -66,11 +67,11 @@ struct Partition {
 /// Brokers whose registration is about to change. This overrides their stored state in an election.
 #[derive(Clone, Copy, Default)]
 struct BrokerTransition {
-    /// Leaves the ISR and may not lead.
+    /// A broker that is being fenced, shut down or removed. It leaves the ISR and may not lead.
     leaving: Option<BrokerId>,
-    /// Also leaves the ELR.
+    /// A broker that restarted uncleanly. It leaves the ISR and the ELR, and may not lead.
     restarted: Option<BrokerId>,
-    /// May lead.
+    /// A broker that is being unfenced. It may lead.
     arriving: Option<BrokerId>,
 }
 
@@ -166,8 +167,8 @@ impl Controller {
 
     /// `None` if it was never created or its topic is deleted.
     pub fn partition(&self, partition: PartitionIndex) -> Option<&PartitionState> {
-        let found = self.partitions.get(partition.index())?;
-        (!self.topic(found.topic).partitions.is_empty()).then_some(&found.state)
+        let entry = self.partitions.get(partition.index())?;
+        (!self.topic(entry.topic).partitions.is_empty()).then_some(&entry.state)
     }
 
     /// Returns the first property that the state of a partition violates.
@@ -175,6 +176,7 @@ impl Controller {
         let state = self.partition(partition)?;
         let is_fenced = |member: &BrokerId| self.broker(*member).is_none_or(|broker| broker.fenced);
         let has_elr = self.rules.eligible_leader_replicas;
+        // Without ELR the last member stays in the ISR of a leaderless partition, even if fenced.
         let is_last_member = !has_elr && state.isr.len() == 1 && state.leader.is_none();
         if !state
             .isr
@@ -223,6 +225,7 @@ impl Controller {
         self.broker(broker).is_some_and(BrokerState::is_active)
     }
 
+    /// Appends a record to the metadata log.
     fn log(&mut self, change: MetadataChange) {
         self.records.push(MetadataRecord {
             offset: self.next_offset,
@@ -250,10 +253,10 @@ impl Controller {
             restarted: transition.restarted,
         };
         let new = builder.build(wanted, |broker| {
-            let this = Some(broker);
-            this != transition.leaving
-                && this != transition.restarted
-                && (this == transition.arriving || self.is_active(broker))
+            let candidate = Some(broker);
+            candidate != transition.leaving
+                && candidate != transition.restarted
+                && (candidate == transition.arriving || self.is_active(broker))
         });
         let Some(new) = new else { return false };
         self.write(partition, new);

@@ -136,7 +136,8 @@ impl PartitionChangeBuilder<'_> {
         elr
     }
 
-    /// The leader, and whether it may lack committed records.
+    /// Returns the leader, and whether the election is unclean: the leader may lack committed
+    /// records.
     fn elect(
         &self,
         new: &PartitionState,
@@ -170,25 +171,27 @@ impl PartitionChangeBuilder<'_> {
                 _ => {}
             }
         }
-        let any = new
+        let unclean = new
             .replicas
             .iter()
             .find(|b| self.election == Election::Unclean && may_lead(**b));
-        (any.copied(), true)
+        (unclean.copied(), true)
     }
 
+    /// Returns the last known leader to store. `leader_is_written` means that the change raises the
+    /// leader epoch.
     fn last_known_leader(&self, new: &PartitionState, leader_is_written: bool) -> LastKnownLeader {
         let stored = self.old.last_known_leader;
-        let gone = LastKnownLeader::from(self.old.leader);
+        let old_leader = LastKnownLeader::from(self.old.leader);
         if self.rules.keeps_last_known_leader {
             return match (leader_is_written, new.leader) {
-                (true, None) if stored == LastKnownLeader::NotStored => gone,
+                (true, None) if stored == LastKnownLeader::NotStored => old_leader,
                 (true, Some(_)) => LastKnownLeader::NotStored,
                 _ => stored,
             };
         }
         if new.isr.is_empty() && new.isr != self.old.isr {
-            gone
+            old_leader
         } else if new.leader.is_some() {
             LastKnownLeader::NotStored
         } else {
@@ -206,6 +209,7 @@ impl PartitionState {
         self.leader.as_ref() == self.replicas.first()
     }
 
+    /// Completes the reassignment if the ISR has the replicas that `rule` requires.
     fn end_reassignment(&mut self, rule: ReassignmentRule) {
         if !self.is_reassigning() {
             return;

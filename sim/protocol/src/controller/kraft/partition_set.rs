@@ -63,6 +63,7 @@ impl PartitionSet {
     }
 }
 
+/// Returns the index of the partition's word, and the mask of its bit in that word.
 fn position(partition: PartitionIndex) -> (usize, u64) {
     (
         (partition.0 / u64::BITS) as usize,

@@ -24,20 +24,23 @@ impl Controller {
         removing.sort_unstable();
         adding.sort_unstable();
         wanted.replicas = replicas.iter().chain(&removing).copied().collect();
-        // An empty list does not replace that of an earlier request.
+        // If a list is empty, the list from an earlier reassignment stays.
         if !removing.is_empty() {
             wanted.removing = removing;
         }
         if !adding.is_empty() {
             wanted.adding = adding;
         }
-        // Kafka looks for the log directory of the new leader among those of the old replicas. An
-        // added broker can only win if an earlier reassignment left it in the ELR.
-        let winner = wanted
+        // Kafka looks up the new leader's log directory among the old replicas, so it fails if an
+        // added broker is elected. That is only possible if an earlier reassignment left the
+        // broker in the ELR.
+        let new_leader = wanted
             .replicas
             .iter()
             .find(|b| state.elr.contains(b) && self.is_active(**b));
-        if state.isr.is_empty() && winner.is_some_and(|winner| !state.replicas.contains(winner)) {
+        if state.isr.is_empty()
+            && new_leader.is_some_and(|new_leader| !state.replicas.contains(new_leader))
+        {
             return Err(ControllerError::UnknownServerError);
         }
         self.change_partition(

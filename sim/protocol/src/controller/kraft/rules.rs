@@ -16,7 +16,8 @@ pub enum RestartRule {
 /// When an ISR shrink raises the leader epoch (KAFKA-15021).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ShrinkRule {
-    /// Always, even if the last member stays in the ISR after all (3.3 to 3.5).
+    /// Whenever a shrink is requested, even if the ISR stays the same because its last member is
+    /// kept (3.3 to 3.5).
     RaisesEpochIfWanted,
     /// If the smaller ISR is written (a later controller with a metadata version below 3.6).
     RaisesEpoch,
@@ -65,13 +66,14 @@ pub struct ControllerRules {
     pub sessions: SessionRule,
     /// `unclean.leader.election.enable` has an effect. Before 3.9 only a manual election was unclean.
     pub unclean_election_setting: bool,
-    /// When a broker is fenced or unfenced or begins to shut down, that counts as a contact without
-    /// a metadata offset, which is then unknown until the next heartbeat (3.7 on).
+    /// Fencing, unfencing and the start of a controlled shutdown count as a contact with the
+    /// broker. They reset its metadata offset to unknown (3.7 on).
     pub registration_change_forgets_offset: bool,
     /// Version of the AlterPartition requests that brokers of this version send. From 3 on they
     /// carry broker epochs (KIP-903).
     pub alter_partition_version: u8,
-    /// Brokers whose sessions expire together are each fenced based on the old state (KAFKA-13173).
+    /// If several sessions expire together, each broker is fenced based on the state before any of
+    /// them was fenced (KAFKA-13173).
     pub fences_by_old_state: bool,
 }
 

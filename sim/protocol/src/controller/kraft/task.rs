@@ -89,7 +89,8 @@ impl Controller {
         .min()
     }
 
-    /// Runs a task if it is due, and returns when it is due next.
+    /// Runs a task if it is due, and returns when it is due next. `run` returns whether work
+    /// remains; the task then continues after [`SHORT_DELAY_MS`].
     fn run_task(
         &mut self,
         now_ms: TimeMs,

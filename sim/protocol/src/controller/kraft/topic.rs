@@ -87,9 +87,11 @@ impl Controller {
         if assignments.len() != count - existing.len() {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
-        let model = existing[first_in_hash_order(existing.len())];
-        let states =
-            self.new_partitions(assignments, self.partition_or_error(model)?.replicas.len())?;
+        let template = existing[first_in_hash_order(existing.len())];
+        let states = self.new_partitions(
+            assignments,
+            self.partition_or_error(template)?.replicas.len(),
+        )?;
         self.add_partitions(topic, states);
         Ok(())
     }
@@ -121,7 +123,7 @@ impl Controller {
         }
     }
 
-    /// Returns whether the ELRs that the setting concerns have to be emptied.
+    /// Stores and logs a setting. Returns whether the affected ELRs must be cleared.
     fn write_setting(&mut self, topic: Option<TopicIndex>, setting: TopicSetting) -> bool {
         let settings = match topic {
             Some(topic) => &mut self.topics[topic].settings,

@@ -10,7 +10,7 @@ use crate::controller::{BrokerId, PartitionIndex};
 const IMBALANCE_PERCENT: usize = 10;
 
 impl Controller {
-    pub(super) fn partition_numbers(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
+    pub(super) fn partition_indexes(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
         (0..self.partitions.len() as u32).map(PartitionIndex)
     }
 
@@ -35,6 +35,7 @@ impl Controller {
         self.log(MetadataChange::PartitionChanged(partition, state));
     }
 
+    /// Writes the leader and the ISR to ZooKeeper in a new leader epoch, without informing brokers.
     fn store(&mut self, partition: PartitionIndex, leader: Option<BrokerId>, isr: BrokerList) {
         let state = &mut self.partitions[partition].state;
         (state.leader, state.isr) = (leader, isr);
@@ -44,7 +45,7 @@ impl Controller {
 
     /// Elects leaders for all partitions without a live leader.
     pub(super) fn elect_offline(&mut self) {
-        for partition in self.partition_numbers() {
+        for partition in self.partition_indexes() {
             let Partition {
                 state,
                 allows_unclean,
@@ -86,13 +87,13 @@ impl Controller {
 
     /// Removes a dead broker from all ISRs. Partitions that it still led become leaderless.
     pub(crate) fn leave_isrs(&mut self, broker: BrokerId) {
-        for partition in self.partition_numbers() {
+        for partition in self.partition_indexes() {
             self.leave_isr(partition, broker);
         }
     }
 
     fn leave_isr(&mut self, partition: PartitionIndex, broker: BrokerId) {
-        // The controller reads each partition of the broker again.
+        // The controller rereads the broker's partitions from ZooKeeper, which refreshes its cache.
         let Partition {
             state, cached_isr, ..
         } = &mut self.partitions[partition];
@@ -137,7 +138,7 @@ impl Controller {
     pub(super) fn move_leaderships(&mut self, broker: BrokerId) -> bool {
         self.finish_removals();
         let mut is_done = true;
-        for partition in self.partition_numbers() {
+        for partition in self.partition_indexes() {
             let state = &self.partitions[partition].state;
             if state.leader != Some(broker) {
                 self.leave_isr(partition, broker);
@@ -176,21 +177,22 @@ impl Controller {
         may_lead
     }
 
-    /// Runs preferred elections for each broker whose imbalance is above [`IMBALANCE_PERCENT`].
+    /// Runs preferred elections for each broker whose imbalance is above [`IMBALANCE_PERCENT`]. The
+    /// imbalance is the share of its preferred partitions that it does not lead.
     pub(super) fn balance_leaders(&mut self) {
         for broker in (0..self.brokers.len() as u16).map(BrokerId) {
             let preferred = self.partitions.iter().map(|partition| &partition.state);
             let preferred = preferred.filter(|state| state.replicas.first() == Some(&broker));
-            let (count, missing) = preferred.fold((0, 0), |(count, missing), state| {
+            let (count, not_led) = preferred.fold((0, 0), |(count, not_led), state| {
                 (
                     count + 1,
-                    missing + usize::from(state.leader != Some(broker)),
+                    not_led + usize::from(state.leader != Some(broker)),
                 )
             });
-            if missing * 100 <= count * IMBALANCE_PERCENT {
+            if not_led * 100 <= count * IMBALANCE_PERCENT {
                 continue;
             }
-            for partition in self.partition_numbers() {
+            for partition in self.partition_indexes() {
                 let Partition {
                     state, cached_isr, ..
                 } = &self.partitions[partition];

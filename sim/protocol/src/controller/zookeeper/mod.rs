@@ -39,13 +39,15 @@ pub struct Controller {
     partitions: Vec<Partition>,
     /// When the tasks first ran, which is where ZooKeeper's ticks begin.
     ticks_since_ms: Option<TimeMs>,
+    /// When the next check for leader imbalance is due.
     balance_ms: Option<TimeMs>,
     /// It has just become controller, and has not read the live brokers yet.
     is_new: bool,
     /// Brokers that died while the previous controller was paused.
     dead_before: Vec<BrokerId>,
     reassigning: Vec<PartitionIndex>,
-    sessions: BrokerEpoch,
+    /// The number of the latest session of any broker. Session numbers serve as broker epochs.
+    last_session: BrokerEpoch,
     next_offset: Offset,
     records: Vec<MetadataRecord>,
 }
@@ -67,11 +69,11 @@ struct Broker {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Partition {
     state: PartitionState,
-    /// The ISR in the controller's cache, while ZooKeeper has a later one.
+    /// The stale ISR in the controller's cache; `None` if the cache matches ZooKeeper.
     cached_isr: Option<BrokerList>,
     /// `unclean.leader.election.enable`.
     allows_unclean: bool,
-    /// The current controller has written its state.
+    /// The current controller has written this partition's state since it took over.
     is_written: bool,
     /// Its leader died, and no election has succeeded yet.
     is_offline: bool,
@@ -91,7 +93,7 @@ impl Controller {
             is_new: false,
             dead_before: Vec::new(),
             reassigning: Vec::new(),
-            sessions: 0,
+            last_session: 0,
             next_offset: 1,
             records: Vec::new(),
         }
@@ -173,16 +175,16 @@ impl Controller {
         registration: &BrokerRegistration,
     ) -> Result<BrokerEpoch, ControllerError> {
         self.end_sessions(now_ms);
-        let number = registration.broker.index();
+        let index = registration.broker.index();
         self.brokers
-            .resize(self.brokers.len().max(number + 1), Broker::default());
-        let broker = &mut self.brokers[number];
+            .resize(self.brokers.len().max(index + 1), Broker::default());
+        let broker = &mut self.brokers[index];
         if broker.has_session && broker.incarnation != registration.incarnation {
             return Err(ControllerError::DuplicateBrokerRegistration);
         }
-        self.sessions += 1;
+        self.last_session += 1;
         *broker = Broker {
-            epoch: self.sessions,
+            epoch: self.last_session,
             has_session: true,
             incarnation: registration.incarnation,
             last_ping_ms: now_ms,
@@ -190,7 +192,7 @@ impl Controller {
             shutdown: None,
             notifier: Notifier::new(now_ms),
         };
-        Ok(self.sessions)
+        Ok(self.last_session)
     }
 
     /// Handles a session's ping, or a request for a controlled shutdown.
@@ -220,17 +222,17 @@ impl Controller {
     /// Tries to move everything away from a broker. Returns whether it stops now, which it also does
     /// after the last attempt. Its session then ends.
     fn shut_down(&mut self, now_ms: TimeMs, broker: BrokerId) -> bool {
-        let number = broker.index();
-        let (attempts, due_ms) = self.brokers[number].shutdown.unwrap_or((0, now_ms));
+        let index = broker.index();
+        let (attempts, due_ms) = self.brokers[index].shutdown.unwrap_or((0, now_ms));
         if now_ms < due_ms {
             return false;
         }
         if attempts == 0 {
             self.log(MetadataChange::BrokerShuttingDown(broker));
         }
-        self.brokers[number].shutdown = Some((attempts + 1, now_ms + SHUTDOWN_BACKOFF_MS));
+        self.brokers[index].shutdown = Some((attempts + 1, now_ms + SHUTDOWN_BACKOFF_MS));
         let stops = attempts == SHUTDOWN_ATTEMPTS || self.move_leaderships(broker);
-        self.brokers[number].has_session = !stops;
+        self.brokers[index].has_session = !stops;
         stops
     }
 
@@ -243,7 +245,7 @@ impl Controller {
         &mut self,
         change: &IsrChange<'_>,
     ) -> Result<&PartitionState, ControllerError> {
-        let known = self
+        let current = self
             .partition(change.partition)
             .ok_or(ControllerError::UnknownTopicOrPartition)?;
         let isr: BrokerList = change.isr.iter().map(|member| member.broker).collect();
@@ -251,8 +253,8 @@ impl Controller {
             if self.live_epoch(change.sender) != Some(change.sender_epoch) {
                 return Err(ControllerError::StaleBrokerEpoch);
             }
-            if change.leader_epoch != known.leader_epoch {
-                let is_newer = change.leader_epoch > known.leader_epoch;
+            if change.leader_epoch != current.leader_epoch {
+                let is_newer = change.leader_epoch > current.leader_epoch;
                 let error = if is_newer {
                     ControllerError::NotController
                 } else {
@@ -260,11 +262,11 @@ impl Controller {
                 };
                 return Err(error);
             }
-            if isr == known.isr && !self.rules.refuses_repeated_changes {
+            if isr == current.isr && !self.rules.refuses_repeated_changes {
                 return Ok(&self.partitions[change.partition].state);
             }
         }
-        if change.partition_epoch != known.partition_epoch {
+        if change.partition_epoch != current.partition_epoch {
             return Err(ControllerError::InvalidUpdateVersion);
         }
         // Controllers before 3.3 do not check the members.
@@ -335,7 +337,7 @@ impl Controller {
     /// ignore its requests, so the leaders miss the change.
     pub(super) fn finish_after_replacement(&mut self) {
         for broker in std::mem::take(&mut self.dead_before) {
-            for partition in self.partition_numbers() {
+            for partition in self.partition_indexes() {
                 if !self.partitions[partition].is_written {
                     self.leave_isr_unnoticed(partition, broker);
                 }
@@ -343,20 +345,23 @@ impl Controller {
         }
     }
 
+    /// Returns when the session expires without another ping: at the first tick after its timeout.
     fn session_end_ms(&self, broker: &Broker) -> TimeMs {
         let start_ms = self.ticks_since_ms.unwrap_or(0);
-        let silent_ms = broker.last_ping_ms + self.settings.session_timeout_ms - start_ms;
-        start_ms + (silent_ms / TICK_MS + 1) * TICK_MS
+        let timeout_since_start_ms =
+            broker.last_ping_ms + self.settings.session_timeout_ms - start_ms;
+        start_ms + (timeout_since_start_ms / TICK_MS + 1) * TICK_MS
     }
 
     fn end_sessions(&mut self, now_ms: TimeMs) {
-        for number in 0..self.brokers.len() {
-            let has_ended = self.session_end_ms(&self.brokers[number]) <= now_ms;
-            self.brokers[number].has_session &= !has_ended;
+        for index in 0..self.brokers.len() {
+            let has_ended = self.session_end_ms(&self.brokers[index]) <= now_ms;
+            self.brokers[index].has_session &= !has_ended;
         }
     }
 
-    /// Handles the failure of brokers that have a new session. They then start like any other.
+    /// Treats each live broker that has a new session as failed. `handle_session_changes` then
+    /// handles its start.
     fn handle_bounced_brokers(&mut self) {
         let mut bounced = Vec::new();
         for (id, broker) in (0..).map(BrokerId).zip(&mut self.brokers) {
@@ -381,9 +386,9 @@ impl Controller {
     fn handle_session_changes(&mut self) {
         let mut dead = Vec::new();
         let mut has_changes = false;
-        for number in 0..self.brokers.len() {
-            let id = BrokerId(number as u16);
-            let broker = &mut self.brokers[number];
+        for index in 0..self.brokers.len() {
+            let id = BrokerId(index as u16);
+            let broker = &mut self.brokers[index];
             let session = broker.has_session.then_some(broker.epoch);
             if broker.live == session {
                 continue;

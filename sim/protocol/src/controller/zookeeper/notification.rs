@@ -8,6 +8,7 @@ use crate::TimeMs;
 use crate::controller::kraft::BrokerList;
 use crate::controller::{BrokerId, PartitionIndex};
 
+/// How often a broker checks whether to notify the controller.
 const CHECK_PERIOD_MS: TimeMs = 2_500;
 /// A broker notifies when its ISRs have not changed for this time.
 const QUIET_MS: TimeMs = 5_000;
@@ -18,8 +19,9 @@ const INTERVAL_MS: TimeMs = 60_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Notifier {
     partitions: Vec<PartitionIndex>,
+    /// When the broker last changed an ISR.
     changed_ms: TimeMs,
-    /// Its last notification or its start. The checks count from here.
+    /// When the broker last sent a notification, or started. Its periodic checks count from here.
     sent_ms: TimeMs,
 }
 
@@ -31,6 +33,7 @@ impl Notifier {
         }
     }
 
+    /// Returns the time of the first check that sends the notification.
     fn due_ms(&self) -> TimeMs {
         let after_ms =
             (self.sent_ms + INTERVAL_MS).clamp(self.changed_ms, self.changed_ms + QUIET_MS);

@@ -26,7 +26,7 @@ impl Controller {
         replicas: &[BrokerId],
     ) -> Result<(), ControllerError> {
         self.finish_removals();
-        let known = self
+        let current = self
             .partition(partition)
             .ok_or(ControllerError::UnknownTopicOrPartition)?;
         if self.reassigning.contains(&partition) && !self.rules.replaces_reassignments {
@@ -36,25 +36,26 @@ impl Controller {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
         let (removing, adding) = (
-            without(&known.replicas, replicas),
-            without(replicas, &known.replicas),
+            without(&current.replicas, replicas),
+            without(replicas, &current.replicas),
         );
-        let (leader, isr, recovery) = (known.leader, known.isr.clone(), known.recovery);
-        let waits = !contains_all(&isr, replicas);
+        let (leader, isr, recovery) = (current.leader, current.isr.clone(), current.recovery);
+        let waits_for_isr = !contains_all(&isr, replicas);
         let Partition {
             state, removal_ms, ..
         } = &mut self.partitions[partition];
         state.replicas = replicas.iter().chain(&removing).copied().collect();
         (state.adding, state.removing, *removal_ms) = (adding, removing, None);
-        if waits {
+        if waits_for_isr {
             self.write(partition, leader, isr, recovery);
         }
-        self.reassigning.retain(|known| *known != partition);
+        self.reassigning.retain(|other| *other != partition);
         self.reassigning.push(partition);
         Ok(())
     }
 
-    /// The controller has one thread. It ends the removal of replicas before it handles its next request.
+    /// Completes all pending removals of replicas immediately. Kafka's controller has one thread,
+    /// so it finishes them before it handles the next request.
     pub(super) fn finish_removals(&mut self) {
         for partition in std::mem::take(&mut self.reassigning) {
             let is_removing = self.partitions[partition].removal_ms.is_some();
@@ -64,7 +65,7 @@ impl Controller {
         }
     }
 
-    /// Returns when to call again.
+    /// Advances all reassignments. Returns when the next removal of replicas is due.
     pub(super) fn continue_reassignments(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         for partition in std::mem::take(&mut self.reassigning) {
             if !self.continue_reassignment(partition, now_ms) {
@@ -107,11 +108,11 @@ impl Controller {
         let Partition {
             state, removal_ms, ..
         } = &mut self.partitions[partition];
-        let is_over = state.removing.is_empty();
-        *removal_ms = (!is_over).then_some(now_ms + REMOVAL_MS);
+        let is_finished = state.removing.is_empty();
+        *removal_ms = (!is_finished).then_some(now_ms + REMOVAL_MS);
         state.replicas = replicas;
         state.adding.clear();
         self.write(partition, leader, isr, recovery);
-        is_over
+        is_finished
     }
 }

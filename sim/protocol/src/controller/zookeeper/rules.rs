@@ -5,7 +5,8 @@ pub struct ControllerRules {
     /// The version of AlterPartition requests (KIP-497). `None` up to 2.6, where leaders write their
     /// ISR to ZooKeeper themselves.
     pub alter_partition_version: Option<u8>,
-    /// A request for the current ISR is refused if its partition epoch is stale (KAFKA-14144).
+    /// A request that repeats the current ISR is refused if its partition epoch is stale
+    /// (KAFKA-14144).
     pub refuses_repeated_changes: bool,
     /// The last member of an ISR stays there when it dies, even if the topic allows unclean
     /// elections (1.1 on).
@@ -32,6 +33,7 @@ pub struct ControllerRules {
 impl ControllerRules {
     /// The rules of a version, such as `(0, 10)` or `(3, 9)`.
     pub const fn of(major: u8, minor: u8) -> ControllerRules {
+        // 2.6 becomes 206, and 0.10 becomes 10.
         let version = 100 * major as u32 + minor as u32;
         ControllerRules {
             alter_partition_version: match version {

@@ -21,8 +21,11 @@ use crate::{FollowerLog, Offset, ReplicaSlot};
 /// The limits of one fetch, and how much of them its response has used.
 #[derive(Clone, Copy, Debug)]
 struct Budget {
+    /// The bytes in the response so far.
     bytes: u64,
+    /// The bytes that the response can still take.
     left: u64,
+    /// The limit in bytes for one partition.
     partition_max: u64,
     min_bytes: u64,
     max_wait: SimDuration,
@@ -90,11 +93,11 @@ impl Replica {
         (count, self.batches.bytes_of(count))
     }
 
-    fn check_leader(&self, epoch: i32, is_fenced: bool) -> Result<(), FetchError> {
+    fn check_leader(&self, epoch: i32, checks_epoch: bool) -> Result<(), FetchError> {
         check_leader(
             self.state.is_leading(),
             self.leader_epoch,
-            is_fenced.then_some(epoch),
+            checks_epoch.then_some(epoch),
         )
     }
 
@@ -123,15 +126,15 @@ impl Replica {
     fn validate_consumer(
         &self,
         position: FetchPosition,
-        is_fenced: bool,
+        checks_epoch: bool,
         cx: &Context<'_>,
     ) -> Result<Option<EndOfEpoch>, FetchError> {
-        self.check_leader(position.leader_epoch, is_fenced)?;
-        let epoch = (is_fenced && position.term != self.term)
+        self.check_leader(position.leader_epoch, checks_epoch)?;
+        let epoch = (checks_epoch && position.term != self.term)
             .then(|| cx.arena.records.history.epoch(position.term));
         match epoch
             .and_then(|epoch| self.end_of_epoch(epoch, cx))
-            .filter(|known| known.end < position.offset)
+            .filter(|epoch_end| epoch_end.end < position.offset)
         {
             None if position.offset > self.state.log_end_offset() => {
                 Err(FetchError::OffsetOutOfRange)
@@ -163,7 +166,7 @@ impl Replica {
             Ok(None) => {
                 FetchOutcome::Records(budget.take(self, position.offset, end, &cx.arena.records))
             }
-            Ok(Some(known)) => FetchOutcome::Diverged(known),
+            Ok(Some(epoch_end)) => FetchOutcome::Diverged(epoch_end),
             Err(error) => FetchOutcome::Error(error),
         };
         let FollowerLog {
@@ -186,7 +189,7 @@ impl Replica {
     }
 
     /// Whether a reader with this result is fully caught up, so that further fetches only change
-    /// its times.
+    /// the follower's last fetch time and last caught-up time.
     fn is_idle_for(&self, reader: &Reader, result: &FetchResult) -> bool {
         let (offset, state) = (reader.position.offset, &self.state);
         let is_up_to_date = |slot| {
@@ -223,7 +226,8 @@ impl Broker {
         }
     }
 
-    /// Reads for the first time. Later reads of a waiting fetch do not change the follower's state.
+    /// Does the first read of a fetch, then responds or waits for data. Only this read updates
+    /// the follower's state.
     pub(super) fn serve_fetch(&mut self, socket: Socket, cx: &mut Context<'_>) {
         let Socket {
             connection,
@@ -261,7 +265,8 @@ impl Broker {
         }
     }
 
-    /// Reads the active partitions. Also returns whether the response has an error or a new high watermark.
+    /// Reads the active partitions. Also returns whether the broker must respond immediately:
+    /// after an error, a divergence, or a new high watermark that the follower must get.
     fn read_session(
         &mut self,
         connection: ConnectionId,
@@ -313,10 +318,10 @@ impl Broker {
         let offset = position.offset;
         self.record_unchanged_fetches(index, cx);
         let replica = &mut self.replicas[index];
-        let (log, mut is_new) = (replica.log(), false);
+        let (log, mut has_new_high_watermark) = (replica.log(), false);
         match result.outcome {
             FetchOutcome::Records(_) => {
-                is_new = std::mem::replace(
+                has_new_high_watermark = std::mem::replace(
                     &mut replica.leadership.read_high_watermarks[slot],
                     log.high_watermark,
                 ) < log.high_watermark;
@@ -381,7 +386,7 @@ impl Broker {
             self.on_high_watermark(index, log.high_watermark, cx);
         }
         self.replicas[index].verify(cx);
-        is_new && cx.config.profile.responds_on_new_high_watermark
+        has_new_high_watermark && cx.config.profile.responds_on_new_high_watermark
     }
 
     /// Emits the current fetch for each inactive partition.
@@ -467,7 +472,8 @@ impl Broker {
         }
     }
 
-    /// A waiting fetch counts up to `replica.fetch.max.bytes` of each partition (`DelayedFetch.tryComplete`).
+    /// Completes a follower's waiting fetch if `replica.fetch.min.bytes` are available. Each
+    /// partition counts for at most `replica.fetch.max.bytes` (`DelayedFetch.tryComplete`).
     fn complete_if_enough(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
         let (settings, mut bytes) = (&cx.config.settings, 0);
         for member in 0..self.session(connection).active.len() {
@@ -529,11 +535,13 @@ impl Broker {
         let rotates =
             is_follower && cx.config.profile.fetch_size_rule > FetchSizeRule::PartitionLimit;
         let results = std::mem::replace(&mut session.results, cx.arena.results.take());
-        let mut each = results.iter();
+        let mut unvisited_results = results.iter();
         session.active.retain_mut(|(order, index)| {
             let (replica, result) = (
                 &mut self.replicas[*index],
-                each.next().expect("each active partition was read"),
+                unvisited_results
+                    .next()
+                    .expect("each active partition was read"),
             );
             let at = replica
                 .readers

@@ -2,6 +2,8 @@
 //!
 //! Up to Kafka 0.10.2 a follower truncates to its own high watermark. From 0.11 to 2.6 it first
 //! asks the leader where the epoch of its last record ends. From 2.7 on fetches carry that epoch.
+//!
+//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 
 use super::{Broker, BrokerTimer, Replica};
 use crate::client::Deadline;
@@ -23,24 +25,30 @@ use crate::{FollowerLog, FollowerTruncation, Offset, TermId};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fetcher {
     leader: BrokerId,
+    /// Which of the `num.replica.fetchers` threads for this leader it is, from 0.
     number: u32,
     socket: Socket,
+    /// A request is in flight, or its response is being written to the disk.
     is_busy: bool,
     /// Advances when a request is lost, which cancels the pending fetch timers.
-    timers: Generation,
+    timer_generation: Generation,
     /// When the request in flight times out.
     timeout_at: Option<SimTime>,
+    /// The timer that checks `timeout_at`. It may still be set for an earlier request.
     timeout: Deadline,
     /// The response that it is writing to the disk.
     writing: Vec<FetchResult>,
-    /// The number of its latest fetch.
+    /// The sequence number of its latest fetch, from 1; 0 before the first.
     fetches: u64,
     /// The partitions in its fetch session.
     members: Vec<PartitionIndex>,
-    /// Session changes that the next fetch must send.
+    /// Replicas whose position the next fetch must send.
     changed: Vec<ReplicaIndex>,
+    /// Partitions that the next fetch removes from the session.
     forgotten: Vec<PartitionIndex>,
+    /// Replicas that the next request adds, as a query or to the fetch session.
     joining: Vec<ReplicaIndex>,
+    /// Replicas whose OffsetForLeaderEpoch or ListOffsets request is in flight.
     querying: Vec<ReplicaIndex>,
     /// Replicas that had an error, and when each joins again.
     delayed: Vec<(SimTime, ReplicaIndex)>,
@@ -66,7 +74,7 @@ impl Replica {
             .is_some_and(|following| (following.fetcher, following.stage) == (fetcher, stage))
     }
 
-    /// Appends the records of a response, and applies its high watermark.
+    /// Appends the records of a response, and applies its high watermark. `records` is a count.
     fn replicate(
         &mut self,
         term: TermId,
@@ -102,13 +110,13 @@ impl Replica {
         }
     }
 
-    fn truncation_for(&self, known: Option<EndOfEpoch>, cx: &Context<'_>) -> TruncationStep {
+    fn truncation_for(&self, epoch_end: Option<EndOfEpoch>, cx: &Context<'_>) -> TruncationStep {
         let rule = cx.config.profile.follower_truncation;
         truncation_step(
             rule,
             &self.epochs(&cx.arena.records.history),
             self.state.high_watermark(),
-            known,
+            epoch_end,
         )
     }
 }
@@ -123,11 +131,11 @@ impl Broker {
     ) -> FetcherIndex {
         let number = cx.config.partitions[self.replicas[index].partition].fetcher;
         let fetchers = &mut self.process.fetchers;
-        let known = fetchers
+        let existing = fetchers
             .iter()
             .position(|fetcher| (fetcher.leader, fetcher.number) == (leader, number));
-        let fetcher = FetcherIndex(known.unwrap_or(fetchers.len()) as u16);
-        if known.is_none() {
+        let fetcher = FetcherIndex(existing.unwrap_or(fetchers.len()) as u16);
+        if existing.is_none() {
             let (connection, generation) = cx.effects.connect(leader, number);
             let socket = Socket {
                 connection,
@@ -152,13 +160,13 @@ impl Broker {
     pub fn start_fetcher(&self, fetcher: FetcherIndex, at: SimTime, cx: &mut Context<'_>) {
         self.set_timer(
             at,
-            BrokerTimer::Fetch(fetcher, self.process.fetchers[fetcher].timers),
+            BrokerTimer::Fetch(fetcher, self.process.fetchers[fetcher].timer_generation),
             cx,
         );
     }
 
-    /// The link of a fetcher of the current process.
-    pub fn fetcher_link(&self, fetcher: FetcherIndex) -> Option<ConnectionId> {
+    /// Returns a fetcher's connection; `None` if the current process has no such fetcher.
+    pub fn fetcher_connection(&self, fetcher: FetcherIndex) -> Option<ConnectionId> {
         Some(
             self.process
                 .fetchers
@@ -269,7 +277,7 @@ impl Broker {
         generation: Generation,
         cx: &mut Context<'_>,
     ) {
-        if self.process.fetchers[id].timers == generation {
+        if self.process.fetchers[id].timer_generation == generation {
             self.resume_fetcher(id, cx);
         }
     }
@@ -281,19 +289,20 @@ impl Broker {
             is_busy,
             ..
         } = &mut self.process.fetchers[id];
-        let first = joining.len();
+        let first_resumed = joining.len();
         joining.extend(
             delayed
                 .extract_if(.., |&mut (until, _)| until <= cx.now)
                 .map(|(_, index)| index),
         );
-        joining[first..].reverse();
+        joining[first_resumed..].reverse();
         if !*is_busy {
             self.send_next(id, cx);
         }
     }
 
-    /// Sends queries if a replica needs them, or else a fetch. A second round of queries follows the next fetch.
+    /// Sends offset queries if a replica needs them, or else a fetch. A replica that needs another
+    /// query waits until after the next fetch, or for a backoff if there is nothing to fetch.
     fn send_next(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
         let fetcher = &mut self.process.fetchers[id];
         let has_queried = !fetcher.joining.is_empty() && std::mem::take(&mut fetcher.has_queried);
@@ -351,13 +360,14 @@ impl Broker {
     }
 
     pub(super) fn on_fetch_timeout(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
-        if self.process.fetchers[id].timeout.fire(cx.now) && !self.times_out(id, cx) {
+        if self.process.fetchers[id].timeout.fire(cx.now) && !self.disconnect_if_overdue(id, cx) {
             self.set_timeout(id, cx);
         }
     }
 
-    /// A fetcher closes its connection if a response is overdue (`BrokerBlockingSender`). Returns whether it does.
-    fn times_out(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> bool {
+    /// Closes the fetcher's connection if a response is overdue (`BrokerBlockingSender`). Returns
+    /// whether it was overdue.
+    fn disconnect_if_overdue(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> bool {
         let Fetcher {
             socket, timeout_at, ..
         } = self.process.fetchers[id];
@@ -370,10 +380,14 @@ impl Broker {
     }
 
     /// Returns the fetcher of a response; `None` if the request has timed out, as after a long pause.
-    fn receiver(&mut self, socket: Socket, cx: &mut Context<'_>) -> Option<FetcherIndex> {
+    fn fetcher_for_response(
+        &mut self,
+        socket: Socket,
+        cx: &mut Context<'_>,
+    ) -> Option<FetcherIndex> {
         let id = self
             .fetcher_on(socket)
-            .filter(|&id| !self.times_out(id, cx))?;
+            .filter(|&id| !self.disconnect_if_overdue(id, cx))?;
         self.process.fetchers[id].timeout_at = None;
         Some(id)
     }
@@ -421,15 +435,15 @@ impl Broker {
         )
     }
 
-    /// Returns the next fetch of each idle fetcher whose leader passes `is_awake`. For scripted
+    /// Returns the next fetch of each idle fetcher whose leader passes `is_responsive`. For scripted
     /// faults.
     pub fn take_fetches(
         &mut self,
-        is_awake: impl Fn(BrokerId) -> bool,
+        is_responsive: impl Fn(BrokerId) -> bool,
         cx: &mut Context<'_>,
     ) -> Vec<(ConnectionId, Message)> {
         let is_ready = |fetcher: &Fetcher| {
-            !fetcher.is_busy && !fetcher.members.is_empty() && is_awake(fetcher.leader)
+            !fetcher.is_busy && !fetcher.members.is_empty() && is_responsive(fetcher.leader)
         };
         let all = (0..self.process.fetchers.len() as u16).map(FetcherIndex);
         let ready: Vec<_> = all
@@ -447,17 +461,17 @@ impl Broker {
         results: Vec<FetchResult>,
         cx: &mut Context<'_>,
     ) {
-        let Some(id) = self.receiver(socket, cx) else {
+        let Some(id) = self.fetcher_for_response(socket, cx) else {
             return;
         };
-        // It appends before it fetches again (`AbstractFetcherThread.processFetchRequest`).
-        let written = results
+        // The append precedes the next fetch (`AbstractFetcherThread.processFetchRequest`).
+        let written_at = results
             .iter()
             .any(|result| result.records() > 0)
             .then(|| cx.effects.write_to_disk())
             .flatten();
         self.process.fetchers[id].writing = results;
-        match written {
+        match written_at {
             Some(at) => self.set_timer(at, BrokerTimer::FetchWritten(id, socket.generation), cx),
             None => self.on_fetch_written(id, socket.generation, cx),
         }
@@ -515,8 +529,8 @@ impl Broker {
         let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
         match result.outcome {
             FetchOutcome::Records(_) => {}
-            FetchOutcome::Diverged(known) => {
-                let to = replica.truncation_for(Some(known), cx).to;
+            FetchOutcome::Diverged(epoch_end) => {
+                let to = replica.truncation_for(Some(epoch_end), cx).to;
                 if cx.has(Defect::Kafka14704) {
                     let (before, mut log) = (replica.log(), replica.log());
                     log.append(0, result.high_watermark);
@@ -558,6 +572,7 @@ impl Broker {
             FetchError::FencedLeaderEpoch if replica.leader_epoch == leader_epoch => {
                 replica.set_stage(FetchStage::Failed, None)
             }
+            // The follower cannot process the response (KAFKA-12996).
             FetchError::Unusable => {
                 replica.set_stage(FetchStage::Failed, None);
                 cx.emit(Event::Stalled(replica.partition, Defect::Kafka12996));
@@ -577,7 +592,7 @@ impl Broker {
         results: Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>,
         cx: &mut Context<'_>,
     ) {
-        let Some(id) = self.receiver(socket, cx) else {
+        let Some(id) = self.fetcher_for_response(socket, cx) else {
             return;
         };
         self.process.fetchers[id].querying.clear();
@@ -674,7 +689,7 @@ impl Broker {
         fetcher.socket.generation = cx.effects.connect(fetcher.leader, fetcher.number).1;
         (fetcher.changed, fetcher.has_queried, fetcher.timeout_at) = (members, false, None);
         if std::mem::take(&mut fetcher.is_busy) {
-            fetcher.timers.advance();
+            fetcher.timer_generation.advance();
             self.start_fetcher(
                 id,
                 cx.now + cx.config.settings.replica_fetch_backoff * 2,

@@ -15,7 +15,7 @@ const ALTER_RETRY: SimDuration = SimDuration::from_millis(50);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Proposals {
-    /// Leaders with a proposal to send.
+    /// The leader replicas that have an ISR proposal to send.
     unsent: Vec<ReplicaIndex>,
     is_in_flight: bool,
 }
@@ -25,7 +25,9 @@ pub(super) struct Proposals {
 #[derive(Clone, Debug)]
 pub(super) struct Lock {
     pub replica: ReplicaIndex,
+    /// The out-of-sync followers that the blocked write removes from the ISR.
     late: ReplicaSet,
+    /// The produce batches that wait for the lock.
     pub batches: Vec<BatchId>,
 }
 
@@ -129,7 +131,7 @@ impl Broker {
     /// follower in sync.
     fn late_members(&self, index: ReplicaIndex, cx: &Context<'_>) -> ReplicaSet {
         let replica = &self.replicas[index];
-        let is_excused = |&slot: &ReplicaSlot| {
+        let has_caught_up_pending_fetch = |&slot: &ReplicaSlot| {
             let leader_end = replica.state.follower(slot).last_fetch_leader_leo;
             let offset = self.pending_fetch_offset(index, slot);
             !cx.has(Defect::Kafka8733)
@@ -140,7 +142,7 @@ impl Broker {
             .state
             .out_of_sync(replica.settings(cx), cx.clock())
             .iter()
-            .filter(|slot| !is_excused(slot))
+            .filter(|slot| !has_caught_up_pending_fetch(slot))
             .collect()
     }
 
@@ -358,8 +360,9 @@ mod tests {
         fn check_timestamps(&mut self, _: &ProduceBatch, _: Offset) -> Result<(), ProduceError> { unreachable!() }
     }
 
-    /// A follower outside the ISR fetches under each of `epochs`. The leader knows it under the epoch 6, and repeats its
-    /// proposal after each fetch. Returns the follower's epoch in each proposal.
+    /// A follower outside the ISR fetches under each of `epochs`. Its epoch in the leader's
+    /// metadata is 6. The leader repeats its proposal after each fetch.
+    /// Returns the follower's epoch in each proposal.
     fn proposed_epochs(profile: &str, epochs: &[BrokerEpoch]) -> Vec<Option<BrokerEpoch>> {
         let (profile, partition): (Profile, _) = (profile.parse().unwrap(), PartitionIndex(0));
         let settings = ReplicationSettings {

@@ -12,20 +12,22 @@ use crate::time::{SimDuration, SimTime};
 use crate::{FollowerLog, Offset};
 
 /// The time between heartbeats while a starting broker catches up with the metadata.
-const STARTING_HEARTBEATS: SimDuration = SimDuration::from_millis(10);
+const STARTUP_HEARTBEAT_INTERVAL: SimDuration = SimDuration::from_millis(10);
 /// From the first heartbeat of a controlled shutdown to the second.
-const SHUTDOWN_HEARTBEAT: SimDuration = SimDuration::from_millis(50);
-/// From the response that a broker is unfenced until it accepts connections. Fitted: recorded brokers took 16 to 80 ms.
-const PORTS_OPEN: SimDuration = SimDuration::from_millis(20);
-/// From the death of a process until its connections close. Fitted: recorded producers lost the requests of 60 to 100 ms.
-const KILLED_CLOSES: SimDuration = SimDuration::from_millis(60);
+const SHUTDOWN_HEARTBEAT_DELAY: SimDuration = SimDuration::from_millis(50);
+/// The time from the response that unfences a broker until it accepts connections. Real brokers
+/// took 16 to 80 ms in our recordings.
+const OPEN_PORTS_DELAY: SimDuration = SimDuration::from_millis(20);
+/// The time from the death of a process until its connections close. In our recordings, real
+/// producers lost the requests that they sent during 60 to 100 ms.
+const CLOSE_DELAY_AFTER_KILL: SimDuration = SimDuration::from_millis(60);
 const FIRST_BACKOFF_MS: u64 = 100;
 
 /// The state of a broker's disk after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disk<'a> {
     Kept,
-    /// After a power loss: the end of each replica's log.
+    /// After a power loss: the end offset of the flushed part of each log, by replica index.
     Flushed(&'a [Offset]),
     Empty,
 }
@@ -44,9 +46,11 @@ pub(super) struct Lifecycle {
     /// The number of the latest heartbeat.
     heartbeat: u32,
     awaits_heartbeat: bool,
-    /// When ZooKeeper last responded, and whether the client has dropped that connection.
+    /// When the controller or ZooKeeper last responded.
     responded_at: SimTime,
+    /// The ZooKeeper client has dropped a connection that did not respond.
     is_reconnecting: bool,
+    /// Consecutive failed registrations or heartbeats. Sets the backoff.
     failures: u32,
 }
 
@@ -90,19 +94,19 @@ impl Broker {
     pub(super) fn start(&mut self, cx: &mut Context<'_>) {
         self.process.lifecycle.is_running = true;
         cx.emit(Event::Process(self.id, BrokerChangeKind::Started));
-        let registers = cx.now + cx.effects.draw(Delay::Startup);
+        let registers_at = cx.now + cx.effects.draw(Delay::Startup);
         let recovery = cx.effects.draw(Delay::Recovery);
-        let loaded = if self.clean_epoch.is_some() {
-            registers
+        let loaded_at = if self.clean_epoch.is_some() {
+            registers_at
         } else {
-            registers + recovery
+            registers_at + recovery
         };
         // With ZooKeeper it registers when it has loaded its logs.
         if !cx.has_zookeeper() {
-            self.set_timer(registers, BrokerTimer::Register, cx);
+            self.set_timer(registers_at, BrokerTimer::Register, cx);
         }
-        self.set_timer(loaded, BrokerTimer::LogsLoaded, cx);
-        self.schedule_checkpoint(loaded, cx);
+        self.set_timer(loaded_at, BrokerTimer::LogsLoaded, cx);
+        self.schedule_checkpoint(loaded_at, cx);
     }
 
     pub(super) fn on_logs_loaded(&mut self, cx: &mut Context<'_>) {
@@ -227,11 +231,11 @@ impl Broker {
             return self.stop(epoch, Disk::Kept, cx);
         }
         let interval = if !lifecycle.is_caught_up || (is_ready && response.is_fenced) {
-            STARTING_HEARTBEATS
+            STARTUP_HEARTBEAT_INTERVAL
         } else if lifecycle.is_stopping
             && !std::mem::replace(&mut lifecycle.is_shutdown_deferred, true)
         {
-            SHUTDOWN_HEARTBEAT
+            SHUTDOWN_HEARTBEAT_DELAY
         } else {
             cx.config.heartbeat_interval()
         };
@@ -241,7 +245,7 @@ impl Broker {
                 if opens_early {
                     cx.now
                 } else {
-                    cx.now + PORTS_OPEN
+                    cx.now + OPEN_PORTS_DELAY
                 },
                 BrokerTimer::OpenPorts,
                 cx,
@@ -291,6 +295,8 @@ impl Broker {
             .for_each(|replica| cx.emit(Event::Stalled(replica.partition, Defect::Kafka3410)));
     }
 
+    /// Ends the process. `clean_epoch` is its broker epoch after a controlled shutdown, and `None`
+    /// after a crash.
     fn stop(&mut self, clean_epoch: Option<BrokerEpoch>, disk: Disk<'_>, cx: &mut Context<'_>) {
         let process: Process = std::mem::take(&mut self.process);
         self.clean_epoch = clean_epoch;
@@ -299,7 +305,7 @@ impl Broker {
         let closes_at = if clean_epoch.is_some() {
             cx.now
         } else {
-            cx.now + KILLED_CLOSES
+            cx.now + CLOSE_DELAY_AFTER_KILL
         };
         process.producers.disconnect(closes_at, cx);
         cx.emit(Event::Process(self.id, BrokerChangeKind::Stopped));

@@ -33,6 +33,7 @@ impl Metadata {
         }
     }
 
+    /// Returns the offset of the last record received, or −1.
     pub fn offset(&self) -> Offset {
         self.received.unwrap_or(-1)
     }
@@ -44,8 +45,8 @@ impl Broker {
         self.process.metadata.offset().max(0) as u32
     }
 
-    /// Whether it has loaded its logs and the metadata, and so can take roles. Recorded KRaft
-    /// brokers can do so before their registration is accepted.
+    /// Whether it has loaded its logs and the metadata, and so can lead or follow. In our
+    /// recordings, real KRaft brokers do so before their registration is accepted.
     pub(super) fn has_roles(&self) -> bool {
         let metadata = &self.process.metadata;
         self.process.lifecycle.has_loaded_logs
@@ -65,17 +66,21 @@ impl Broker {
         let had_roles = self.has_roles();
         let metadata = &mut self.process.metadata;
         let was_awaited = update.is_snapshot && std::mem::take(&mut metadata.needs_snapshot);
-        let known = if was_awaited { -1 } else { metadata.offset() };
-        metadata.received = Some(update.offset.max(known));
+        let last_seen = if was_awaited { -1 } else { metadata.offset() };
+        metadata.received = Some(update.offset.max(last_seen));
         metadata.active.resize(cx.config.brokers, None);
         let mut have_brokers_changed = false;
-        for &(_, broker, epoch) in update.brokers.iter().filter(|(offset, ..)| *offset > known) {
+        for &(_, broker, epoch) in update
+            .brokers
+            .iter()
+            .filter(|(offset, ..)| *offset > last_seen)
+        {
             (metadata.active[broker], have_brokers_changed) = (epoch, true);
         }
         let changes = update
             .partitions
             .into_iter()
-            .filter(|(offset, ..)| *offset > known);
+            .filter(|(offset, ..)| *offset > last_seen);
         if had_roles {
             // Eligibility is based on the brokers' state after the whole update.
             self.indices()
@@ -110,7 +115,7 @@ impl Broker {
     ) {
         let index = self.index_of(partition, cx);
         let replica = &self.replicas[index];
-        let known = Epochs {
+        let old = Epochs {
             leader: replica.leader_epoch,
             partition: replica.partition_epoch,
         };
@@ -129,7 +134,7 @@ impl Broker {
         // A new leader fails if its high watermark is not in its local log.
         let high_watermark = replica.state.high_watermark().max(replica.deleted_below);
         let fails = cx.has(Defect::Kafka16452) && high_watermark < replica.local_start_offset;
-        let change = RoleChange::of(&cx.config.profile, known, new, assignment);
+        let change = RoleChange::of(&cx.config.profile, old, new, assignment);
         match change {
             RoleChange::Stale => return,
             RoleChange::Ignore => return self.update_eligible(index, cx),
@@ -150,7 +155,7 @@ impl Broker {
                 self.lead(index, isr, replicas, cx);
             }
             RoleChange::UpdateLeader => {
-                if let Some(slot) = replica.proposed_member().filter(|_| new == known) {
+                if let Some(slot) = replica.proposed_member().filter(|_| new == old) {
                     replica.leadership.forgotten.insert(slot);
                     let (from, known_cause) = (
                         replica.state.high_watermark(),
@@ -169,7 +174,7 @@ impl Broker {
                 self.commit_isr(index, isr, cx);
             }
             RoleChange::BecomeFollower
-                if !self.keeps_following(index, state.leader, known.leader, cx) =>
+                if !self.keeps_following(index, state.leader, old.leader, cx) =>
             {
                 self.resign(index, cx);
                 self.stop_fetching(index, cx);
@@ -195,8 +200,8 @@ impl Broker {
     ) -> bool {
         let replica = &self.replicas[index];
         let has_missed_none = cx.has(Defect::Kafka7164) || old_epoch + 1 >= replica.leader_epoch;
-        let same = leader.filter(|&leader| self.fetches_from(index) == Some(leader));
-        let kept = same.filter(|_| has_missed_none && !cx.config.fences_followers());
+        let same_leader = leader.filter(|&leader| self.fetches_from(index) == Some(leader));
+        let kept = same_leader.filter(|_| has_missed_none && !cx.config.fences_followers());
         kept.inspect(|&leader| {
             cx.emit(Event::Reconciled {
                 replica,
@@ -216,11 +221,11 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         let replica = &mut self.replicas[index];
-        let forgets_none = cx.has(Defect::Kafka1097) && replica.state.is_leading();
+        let keeps_removed_replicas = cx.has(Defect::Kafka1097) && replica.state.is_leading();
         if !replica.state.is_leading() {
             replica.leadership = Leadership::default();
         }
-        replica.state.set_replicas(if forgets_none {
+        replica.state.set_replicas(if keeps_removed_replicas {
             replicas.union(replica.state.replicas())
         } else {
             replicas

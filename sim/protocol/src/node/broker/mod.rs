@@ -29,9 +29,9 @@ pub struct Broker {
     id: BrokerId,
     /// Every replica that it hosts at some time, in partition order.
     replicas: Vec<Replica>,
-    /// Its epoch when it last stopped cleanly.
+    /// The broker epoch of its last process; `None` unless that had a controlled shutdown.
     clean_epoch: Option<BrokerEpoch>,
-    /// Counts its processes.
+    /// Identifies the current process. Advances whenever a process ends.
     incarnation: Generation,
     process: Process,
 }
@@ -62,8 +62,9 @@ pub enum BrokerTimer {
     AlterPartition,
     /// A blocked write to ZooKeeper returns.
     Unlock,
-    /// A handler has spent its time on the current request of a connection.
+    /// A request handler thread has finished the current produce request of a connection.
     ProduceHandled(ConnectionId, Generation),
+    /// A request handler thread has finished the current fetch of a connection.
     FetchHandled(ConnectionId, Generation),
     /// A waiting fetch may have reached its deadline.
     FetchExpires(ConnectionId, Generation),

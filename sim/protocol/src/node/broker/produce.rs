@@ -21,7 +21,8 @@ use crate::{Acks, Offset, ProduceError, TermId};
 #[derive(Clone, Debug, Default)]
 struct Connection {
     generation: Generation,
-    /// After the client has closed it: how many more requests the broker reads from its socket buffer.
+    /// How many more requests the broker reads from the socket buffer of a closed connection.
+    /// `None` while the connection is open.
     reads_left: Option<u8>,
     current: Option<ProduceRequest>,
     /// The number of batches in the current request that have no outcome yet.
@@ -59,7 +60,8 @@ impl Connections {
         });
     }
 
-    /// Drops the idle connections before this one. Messages on a link arrive in order, so they get no more.
+    /// Drops the link's older idle connections. Messages on a link arrive in order, so no further
+    /// request can arrive on them.
     fn drop_older(&mut self, socket: Socket) {
         let Some(all) = self.links.get_mut(socket.connection) else {
             return;
@@ -367,21 +369,29 @@ impl Broker {
             .append(replica.settings(cx), records, acks, cx.clock())
             == Ok(true);
         // Up to Kafka 0.10.2 a fetch can end between any two records.
-        let is_whole = cx.config.profile.fetch_size_rule == FetchSizeRule::WholeBatches;
+        let fetches_whole_batches =
+            cx.config.profile.fetch_size_rule == FetchSizeRule::WholeBatches;
         let unit = BatchSize {
-            records: if is_whole { size.records } else { 1 },
+            records: if fetches_whole_batches {
+                size.records
+            } else {
+                1
+            },
             ..size
         };
         if replica.batches != unit {
             let (state, base) = (&replica.state, before.log_end_offset);
-            let lowest = || {
+            let min_follower_end = || {
                 state
                     .follower_slots()
                     .map(|slot| state.follower(slot).log_end_offset)
                     .min()
                     .unwrap_or(base)
             };
-            replica.batches = cx.arena.records.append(replica.term, base, unit, lowest);
+            replica.batches = cx
+                .arena
+                .records
+                .append(replica.term, base, unit, min_follower_end);
         }
         cx.emit(Event::Appended {
             replica,
@@ -417,14 +427,14 @@ impl Broker {
             .pop_front_if(|waiter| waiter.end <= high_watermark)
         {
             let replica = &mut self.replicas[index];
-            let is_short = replica.state.is_maximal_isr_under_min(replica.settings(cx));
-            if !is_short {
+            let is_under_min_isr = replica.state.is_maximal_isr_under_min(replica.settings(cx));
+            if !is_under_min_isr {
                 replica.leadership.previous.acknowledge(waiter.end);
                 cx.emit(Event::BatchCommitted);
             }
             self.complete_batch(
                 waiter.batch,
-                is_short.then_some(ProduceError::NotEnoughReplicasAfterAppend),
+                is_under_min_isr.then_some(ProduceError::NotEnoughReplicasAfterAppend),
                 cx,
             );
         }

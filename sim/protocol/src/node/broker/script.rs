@@ -7,9 +7,14 @@ use crate::{FollowerLog, FollowerState, Offset, ReplicaSlot};
 
 impl Broker {
     /// Moves the start of a log (DeleteRecords).
-    pub fn delete_records(&mut self, index: ReplicaIndex, below: Offset, cx: &mut Context<'_>) {
+    pub fn delete_records(
+        &mut self,
+        index: ReplicaIndex,
+        before_offset: Offset,
+        cx: &mut Context<'_>,
+    ) {
         self.activate_readers(index, cx);
-        self.replicas[index].deleted_below = below;
+        self.replicas[index].deleted_below = before_offset;
     }
 
     /// Moves the records up to the checkpoint to tiered storage.
@@ -43,11 +48,12 @@ impl Broker {
     /// Makes a leader propose its current ISR.
     pub fn propose_same_isr(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) -> bool {
         let replica = &mut self.replicas[index];
-        let asks = replica.settings(cx).uses_alter_partition && replica.state.propose_same_isr();
-        if asks {
+        let proposes =
+            replica.settings(cx).uses_alter_partition && replica.state.propose_same_isr();
+        if proposes {
             self.propose(index, cx);
         }
-        asks
+        proposes
     }
 
     /// Serves a fetch without waiting for a handler.
@@ -70,18 +76,18 @@ impl Broker {
         follower: BrokerId,
         cx: &Context<'_>,
     ) -> Vec<(ReplicaIndex, ReplicaSlot)> {
-        let found = self.indices().filter_map(|index| {
+        let followed = self.indices().filter_map(|index| {
             let replica = &self.replicas[index];
             let slot = cx.config.partitions[replica.partition].slot_of(follower)?;
             (replica.state.is_leading()
                 && replica.state.follower_slots().any(|other| other == slot))
             .then_some((index, slot))
         });
-        let found: Vec<_> = found.collect();
-        found
+        let followed: Vec<_> = followed.collect();
+        followed
             .iter()
             .for_each(|&(index, _)| self.activate_readers(index, cx));
-        found
+        followed
     }
 
     /// Processes a follower's last fetch again. Returns whether that led to a proposal to add it.

@@ -2,7 +2,8 @@
 //!
 //! A fetch visits only the *active* partitions of its session. A partition becomes inactive when
 //! its reader is caught up, and active again with any change of the replica. In between, a fetch
-//! would change only the follower's times. Those are computed on demand.
+//! would change only the follower's last fetch time and last caught-up time. Those are computed
+//! on demand.
 
 use super::{Broker, Replica};
 use crate::controller::PartitionIndex;
@@ -31,9 +32,11 @@ pub(super) struct Session {
     pub generation: Generation,
     pub client: Option<FetchClient>,
     pub stage: Stage,
+    /// All partitions in the session, active or not.
     pub members: Vec<ReplicaIndex>,
     /// The active members, each with its [`Reader::order`].
     pub active: Vec<(u64, ReplicaIndex)>,
+    /// The highest [`Reader::order`] that was given to a follower's partition.
     pub next_order: u64,
     /// The number of fetches served.
     pub fetches: u64,
@@ -42,8 +45,10 @@ pub(super) struct Session {
     /// An expiry timer is pending. One that fires too early is set again, so most fetches need no
     /// timer of their own.
     pub has_timer: bool,
-    /// Partitions that were withdrawn from the fetches up to a number.
+    /// Partitions that the follower has stopped fetching, each with the number of the last fetch
+    /// request in which to ignore it.
     withdrawn: Vec<(PartitionIndex, u64)>,
+    /// The results of the latest read, in the order of `active`.
     pub results: Vec<FetchResult>,
 }
 
@@ -206,12 +211,12 @@ impl Broker {
     ) {
         let index = self.index_of(position.partition, cx);
         let readers = &mut self.replicas[index].readers;
-        if let Some(known) = readers
+        if let Some(existing) = readers
             .iter()
             .position(|reader| reader.connection == connection)
         {
-            self.activate(index, known, cx);
-            self.replicas[index].readers[known].position = position;
+            self.activate(index, existing, cx);
+            self.replicas[index].readers[existing].position = position;
             return;
         }
         let session = self.process.sessions.entry(connection);
@@ -239,7 +244,8 @@ impl Broker {
         session.active.push((order, index));
     }
 
-    /// Call before any change of a replica that a fetch could notice.
+    /// Makes a partition active in all its sessions. Call this before any change of the replica
+    /// that affects a fetch.
     pub(super) fn activate_readers(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
         (0..self.replicas[index].readers.len()).for_each(|reader| self.activate(index, reader, cx));
     }
@@ -257,7 +263,7 @@ impl Broker {
         }
     }
 
-    /// Brings the times of a leader's followers up to date.
+    /// Updates the followers' fetch and caught-up times for the fetches that skipped the partition.
     pub(super) fn record_unchanged_fetches(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
         (0..self.replicas[index].readers.len())
             .for_each(|reader| self.record_unchanged_fetch(index, reader, cx.config));
@@ -271,7 +277,8 @@ impl Broker {
         }
     }
 
-    /// The state of a follower after the fetches that skipped its partition; `None` if there were none.
+    /// Returns a follower's slot, the session's fetch count, and the follower's state after the
+    /// fetches that skipped its partition. `None` if there were no such fetches.
     fn after_unchanged_fetches(
         &self,
         index: ReplicaIndex,

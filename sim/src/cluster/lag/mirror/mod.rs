@@ -37,6 +37,7 @@ pub(super) enum Step {
     Flush {
         generation: u32,
     },
+    /// The mirror requests the source's end offset.
     SampleSent,
     SampleArrives,
     SampleReturns {
@@ -46,6 +47,7 @@ pub(super) enum Step {
     Restart,
     Recreate,
     Scripted(MirrorStep),
+    /// The simulator compares each rule's lag with the true lag.
     SampleLag,
 }
 
@@ -103,8 +105,9 @@ pub(super) struct Mirror {
     task: SourceTask,
     /// The number of times that the task has started.
     generation: u32,
-    /// The last flushed offset.
-    stored: Option<Offset>,
+    /// The source offset that the task last flushed. A restarted task resumes from it.
+    flushed_offset: Option<Offset>,
+    /// One for each rule, in the order of `LagRule::ALL`.
     pub(super) meters: [LagMeter; 4],
     /// By rule: whether it has read an end offset since the source topic was last recreated.
     has_current_end: [bool; 4],
@@ -112,7 +115,7 @@ pub(super) struct Mirror {
     /// high watermark.
     base: Offset,
     in_target: Target,
-    /// The source's log as far as the task has polled it.
+    /// The term and simulated end offset of the part of the source's log that the task has polled.
     pub(super) polled: (TermId, Offset),
     /// For a scripted mirror: the responses in flight.
     poll: Response,
@@ -144,7 +147,7 @@ impl Mirror {
             timers: TimerQueue::default(),
             task: SourceTask::start(None, 0),
             generation: 0,
-            stored: None,
+            flushed_offset: None,
             meters: LagRule::ALL.map(|rule| LagMeter::new(rule, time_to_live)),
             has_current_end: [false; 4],
             base: 0,
@@ -181,9 +184,9 @@ impl Mirror {
     /// Starts the task from its last flushed offset.
     fn begin(&mut self, now: SimTime) {
         self.generation += 1;
-        self.task = SourceTask::start(self.stored, 0);
+        self.task = SourceTask::start(self.flushed_offset, 0);
         for meter in &mut self.meters {
-            meter.task_started(self.stored, millis(now));
+            meter.task_started(self.flushed_offset, millis(now));
         }
         self.has_current_end = [false; 4];
     }
@@ -208,7 +211,7 @@ impl Mirror {
         is_every_nth(self.spec.gap_every, offset) || self.spec.gaps.binary_search(&offset).is_ok()
     }
 
-    /// Records below a source offset.
+    /// Counts the records below the source offset `end`. Gaps hold no records.
     fn records_below(&self, end: Offset) -> Offset {
         let every = self.spec.gap_every;
         let listed = self.spec.gaps.iter().filter(|&&gap| gap < end);
@@ -228,9 +231,9 @@ impl Mirror {
 
     /// Records below a source offset that are not in the target.
     fn missing_below(&self, end: Offset) -> Offset {
-        let Target { below, .. } = self.in_target;
-        let beyond = self.in_target.beyond(end) as Offset;
-        self.records_below(end) - self.records_below(below.min(end)) - beyond
+        let Target { contiguous_end, .. } = self.in_target;
+        let out_of_order = self.in_target.out_of_order_below(end) as Offset;
+        self.records_below(end) - self.records_below(contiguous_end.min(end)) - out_of_order
     }
 
     /// Counts the unreplicated records below the end offset that a rule uses. `None` if the rule
@@ -241,20 +244,21 @@ impl Mirror {
             .leo
             .filter(|_| self.has_current_end[rule])?;
         // `last-polled` stores the offset of the last record, which is one below the end.
-        let past = Offset::from(LagRule::ALL[rule] == LagRule::LastPolled);
-        Some(self.missing_below(leo.offset + past))
+        let to_end_offset = Offset::from(LagRule::ALL[rule] == LagRule::LastPolled);
+        Some(self.missing_below(leo.offset + to_end_offset))
     }
 
-    /// Passes a poll to every rule, and remembers which ones used its end offset.
+    /// Passes a poll to every rule, and remembers which ones used its end offset. `ends` holds the
+    /// offsets of the first and last polled record.
     fn on_polled(&mut self, reading: Reading, ends: Option<(Offset, Offset)>) {
-        for (meter, known) in self.meters.iter_mut().zip(&mut self.has_current_end) {
-            *known |= meter.polled(reading, ends);
+        for (meter, has_current_end) in self.meters.iter_mut().zip(&mut self.has_current_end) {
+            *has_current_end |= meter.polled(reading, ends);
         }
     }
 
     fn on_sampled(&mut self, reading: Reading, now: SimTime) {
-        for (meter, known) in self.meters.iter_mut().zip(&mut self.has_current_end) {
-            *known |= meter.sampled(reading, millis(now));
+        for (meter, has_current_end) in self.meters.iter_mut().zip(&mut self.has_current_end) {
+            *has_current_end |= meter.sampled(reading, millis(now));
         }
     }
 
@@ -294,7 +298,7 @@ impl Mirror {
             Step::WriteArrives(write) => {
                 let Write { base, from, to, .. } = write;
                 if base == self.base {
-                    self.in_target.below = self.in_target.below.max(to);
+                    self.in_target.contiguous_end = self.in_target.contiguous_end.max(to);
                 }
                 return MirrorEffect::Append(
                     self.records_below(to) - self.records_below(from),
@@ -333,7 +337,7 @@ impl Mirror {
                 }
             }
             Step::Flush { generation } if generation == self.generation => {
-                self.stored = self.task.committable();
+                self.flushed_offset = self.task.committable();
                 self.timers
                     .add(now + self.spec.flush_interval, Step::Flush { generation });
             }
@@ -377,7 +381,7 @@ impl Mirror {
     pub(super) fn rewind(&mut self, offset: Offset) {
         let to = self.end_of(offset).max(0);
         self.task.reset(self.task.position().min(to));
-        self.in_target.below = self.in_target.below.min(to);
+        self.in_target.contiguous_end = self.in_target.contiguous_end.min(to);
     }
 
     /// Resets the task to offset 0 if its position is beyond the end of the log.
@@ -407,9 +411,9 @@ impl Mirror {
     }
 
     fn poll_returned(&mut self, end: Offset, read_at: SimTime, now: SimTime) {
-        let (from, any) = self.take_poll(end, read_at);
+        let (from, has_records) = self.take_poll(end, read_at);
         let generation = self.generation;
-        if any {
+        if has_records {
             let write = Write {
                 generation,
                 base: self.base,

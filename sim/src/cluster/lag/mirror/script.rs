@@ -34,7 +34,7 @@ impl Mirror {
                     .for_each(|meter| meter.replicated(offset, millis(now)));
                 return Some(MirrorEffect::Append(1, None));
             }
-            MirrorStep::Flush => self.stored = self.task.committable(),
+            MirrorStep::Flush => self.flushed_offset = self.task.committable(),
             MirrorStep::Restart { written } => {
                 let waiting = self
                     .task

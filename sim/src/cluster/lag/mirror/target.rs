@@ -8,23 +8,23 @@ use crate::protocol::Offset;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
     /// All records below this offset are in the target.
-    pub below: Offset,
+    pub contiguous_end: Offset,
     /// Further records, which arrived out of order.
     out_of_order: BTreeSet<Offset>,
 }
 
 impl Target {
     pub fn add(&mut self, offset: Offset) {
-        if offset >= self.below {
+        if offset >= self.contiguous_end {
             self.out_of_order.insert(offset);
         }
-        while self.out_of_order.remove(&self.below) {
-            self.below += 1;
+        while self.out_of_order.remove(&self.contiguous_end) {
+            self.contiguous_end += 1;
         }
     }
 
     /// Counts the out-of-order records below `end`.
-    pub fn beyond(&self, end: Offset) -> usize {
+    pub fn out_of_order_below(&self, end: Offset) -> usize {
         self.out_of_order.range(..end).count()
     }
 }
@@ -39,10 +39,17 @@ mod tests {
         target.add(2);
         target.add(1);
         assert_eq!(
-            (target.below, target.beyond(2), target.beyond(3)),
+            (
+                target.contiguous_end,
+                target.out_of_order_below(2),
+                target.out_of_order_below(3)
+            ),
             (0, 1, 2)
         );
         target.add(0);
-        assert_eq!((target.below, target.beyond(3)), (3, 0));
+        assert_eq!(
+            (target.contiguous_end, target.out_of_order_below(3)),
+            (3, 0)
+        );
     }
 }

@@ -126,7 +126,7 @@ pub(super) struct ShareGroup {
     pub(super) counts: ShareCounts,
     /// The active faults of writes to the share coordinator.
     pub(super) faults: WriteFaults,
-    /// When the last write sent arrives.
+    /// The arrival time of the most recently sent write.
     last_arrival: SimTime,
     /// For a scripted group: the writes in flight, oldest first.
     in_flight: VecDeque<StateWrite>,
@@ -367,15 +367,16 @@ impl ShareGroup {
             Read::Summary(summary) => (summary, end, read_at, now),
             Read::EndOffset(end) => (self.persisted.summary(), end, now, read_at),
         };
-        let known = summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
-        let lag = known.then_some(share_offset(Ok(summary), Some(end)).lag);
-        if let (Some(lag), Some((before, before_end))) = (lag, self.last_lag)
-            && before_end == end
-            && lag > before
+        let is_lag_known =
+            summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
+        let lag = is_lag_known.then_some(share_offset(Ok(summary), Some(end)).lag);
+        if let (Some(lag), Some((previous_lag, previous_end))) = (lag, self.last_lag)
+            && previous_end == end
+            && lag > previous_lag
         {
             // A quiet rise: the reported lag grew although no record was appended.
             self.counts.quiet_rises += 1;
-            self.counts.quiet_rise_max = self.counts.quiet_rise_max.max(lag - before);
+            self.counts.quiet_rise_max = self.counts.quiet_rise_max.max(lag - previous_lag);
         }
         self.last_lag = lag.map(|lag| (lag, end));
         self.reported = ReportedLag {
@@ -418,7 +419,8 @@ impl ShareGroup {
         self.schedule_lock_check();
     }
 
-    /// Returns the end offset of a fetch of `max.poll.records` available records.
+    /// Returns the exclusive end offset of a fetch that starts at `from` and covers
+    /// `max.poll.records` available records.
     fn fetch_end(&self, from: Offset) -> Offset {
         let skipped = self
             .leader

@@ -48,10 +48,10 @@ impl ShareGroup {
     }
 
     /// Accepts, releases or rejects one record.
-    fn acknowledge_one(&mut self, offset: Offset, id: i8, now: SimTime) -> Option<()> {
-        let batch = AcknowledgeBatch::all(offset, offset, id);
+    fn acknowledge_one(&mut self, offset: Offset, ack_type: i8, now: SimTime) -> Option<()> {
+        let batch = AcknowledgeBatch::all(offset, offset, ack_type);
         let write = self.leader.acknowledge(MEMBER, &[batch]).ok()??;
-        self.counts.acknowledged += u64::from(id != RELEASE);
+        self.counts.acknowledged += u64::from(ack_type != RELEASE);
         self.send(write, now);
         Some(())
     }
