@@ -26,6 +26,7 @@ impl OutputOptions {
         }
     }
 
+    /// Writes the JUnit file if `--junit` is given, and prints annotations inside GitHub Actions.
     fn annotate(&self, name: &str, cases: &[Case]) -> Result<(), RunError> {
         if let Some(path) = &self.junit {
             write_junit(path, name, cases)?;

@@ -23,6 +23,7 @@ use crate::{interrupt, scenario};
 /// The number of seeds for each `--what-if` trial. The logs do not show the exact timing of
 /// heartbeats and ISR checks, so each seed picks it at random.
 const WHAT_IF_SEEDS: u64 = 50;
+/// How often `--follow` checks the files for new lines.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Args)]

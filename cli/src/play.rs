@@ -16,6 +16,7 @@ use crate::scenario::Changes;
 use crate::{output, scenario};
 
 const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The file name of the simulator's WebAssembly build.
 const MODULE: &str = "isrlab_playground.wasm";
 
 pub fn play(args: &PlayArgs) -> ExitCode {
@@ -100,6 +101,7 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
 /// Keeps one simulation running at a time: a new request stops the previous one.
 #[derive(Default)]
 struct Runs {
+    /// The flag that stops the current run. Each run gets a new one.
     stop_flag: Mutex<Arc<AtomicBool>>,
     percent_done: AtomicU32,
 }

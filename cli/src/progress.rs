@@ -21,6 +21,7 @@ pub fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T
 pub struct Bar {
     bar: ProgressBar,
     is_shown: bool,
+    /// The time between progress lines when standard error is not a terminal.
     line_interval: Duration,
     state: Mutex<State>,
 }
@@ -30,6 +31,7 @@ struct State {
     last_drawn: Option<Instant>,
 }
 
+/// The time before the bar first appears.
 const BAR_DELAY: Duration = Duration::from_secs(1);
 const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a line is written without a terminal, as in the log of a CI system.

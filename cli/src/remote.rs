@@ -1,4 +1,8 @@
 //! `isrlab sweep --on`, and the hidden commands that its jobs run.
+//!
+//! A round splits the missing runs of a sweep into shards of consecutive runs, which workers
+//! execute. A worker appends each finished run to a journal file. The `round` arguments are the
+//! path of a round's instructions.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;

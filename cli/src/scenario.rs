@@ -8,7 +8,7 @@ use isrlab_scenarios::{LoadError, Properties, Scenario, library};
 use crate::args::key_value;
 use crate::output;
 
-// A doc comment would become the description of each command.
+// The options that change a scenario. A doc comment would become the description of each command.
 #[derive(Debug, Default, clap::Args)]
 pub struct Changes {
     /// Change a setting of the scenario, such as replica.lag.time.max.ms=5s or

@@ -13,6 +13,7 @@ use isrlab_sim::protocol::Profile;
 use crate::args::Format;
 use crate::output::{self, Error};
 
+/// Shown below the help of `snapshot`.
 pub const AFTER_HELP: &str = "\
 The files can hold the output of these commands, each with --bootstrap-server. Only the first is required:
   kafka-topics --describe

@@ -13,6 +13,7 @@ use isrlab_scenarios::file::{Named, Producer, Rate};
 /// A producer with `acks=all` that sends to a topic `per_second` times a second.
 fn producer(topic: &str, per_second: f64) -> Producer {
     Producer {
+        // At most 249 characters, the limit for a topic name.
         name: format!("to-{topic:.246}"),
         topic: Some(topic.to_owned()),
         acks: Some(Named(isrlab_protocol::Acks::All)),

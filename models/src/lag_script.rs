@@ -14,6 +14,7 @@ use crate::script::ReplayError;
 
 /// Length of a model's tick. It is the resolution of the brokers' clocks.
 const TICK_US: u64 = 1_000;
+/// Time between two steps within a tick.
 const STEP_INTERVAL_US: u64 = 20;
 /// Lags are sampled at each step and halfway between two steps.
 const SAMPLE_INTERVAL_US: u64 = STEP_INTERVAL_US / 2;

@@ -59,6 +59,7 @@ impl Parameter {
         )
     }
 
+    /// Declares a number without a default value.
     pub(crate) const fn optional(name: &'static str, about: &'static str) -> Self {
         Self::new(name, ParameterKind::Number { default: None }, about)
     }
@@ -143,6 +144,7 @@ impl Values {
             .map(|(_, argument)| argument)
     }
 
+    /// Adds a warning for the user.
     pub(crate) fn note(&self, note: String) {
         self.notes.borrow_mut().push(note);
     }

@@ -115,6 +115,7 @@ struct HeldUpdate {
 /// The faults and writes that make a simulated cluster follow a counterexample.
 #[derive(Default)]
 pub(crate) struct Script {
+    /// The time that the script has reached. Each new fault advances it by [`TICK`].
     pub now: u64,
     /// The step of the counterexample that new faults are named after.
     pub step: usize,
@@ -122,6 +123,7 @@ pub(crate) struct Script {
     /// The time of each write.
     writes: Vec<u64>,
     held: Vec<HeldUpdate>,
+    /// One line for each difference from the counterexample, for the scenario's description.
     notes: String,
 }
 
@@ -177,6 +179,7 @@ impl Script {
         });
     }
 
+    /// Ends a fault at the next tick. `fault` is an index from [`Self::begin`].
     pub fn end(&mut self, fault: usize) {
         self.now += TICK;
         self.faults[fault].end.get_or_insert(self.now);
@@ -190,7 +193,8 @@ impl Script {
         ))
     }
 
-    /// Withholds the controller's next decision from a broker until [`Self::learn`].
+    /// Withholds the controller's next metadata update from a broker until [`Self::learn`].
+    /// `decision` is the caller's number for that update; later updates have higher numbers.
     pub fn hold(&mut self, broker: u8, decision: usize) {
         let fault = self.begin(broker_fault(FaultKind::MetadataDelay, broker));
         self.held.push(HeldUpdate {

@@ -20,12 +20,9 @@ pub const SETTING_TABLES: [&str; 4] = ["[settings]", "[[producer]]", "[[consumer
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Edit {
     /// Appends a number to the fault's name if the name is taken.
-    AddFault {
-        fault: Box<Fault>,
-    },
-    RemoveFault {
-        index: usize,
-    },
+    AddFault { fault: Box<Fault> },
+    /// `index` counts the scenario's faults from 0, in the order of the text.
+    RemoveFault { index: usize },
     SetFaultKey {
         index: usize,
         key: String,

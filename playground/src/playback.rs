@@ -66,6 +66,7 @@ struct History {
     outages: Vec<(f64, f64, String)>,
     /// Large clusters only keep the samples of the partitions with the most changes.
     sample_times: Vec<f64>,
+    /// In the order of [`Partition::brokers`].
     replicas: Vec<Replica>,
 }
 
@@ -80,9 +81,11 @@ struct Replica {
 /// A fault of the links between two groups of nodes. An empty group is every broker and client.
 #[derive(Serialize)]
 struct LinkFault {
+    /// Each node is a broker id, `clients` or `controller`.
     ends: [Vec<String>; 2],
     /// `cut`, `stalled`, `slow` or `lossy`.
     state: &'static str,
+    /// The intervals in which the fault is active.
     windows: Vec<(f64, f64)>,
 }
 

@@ -36,6 +36,7 @@ pub extern "C" fn respond() -> usize {
     buffer.len()
 }
 
+/// Returns the address of the response, which is UTF-8 JSON. Call it after `respond`.
 #[unsafe(no_mangle)]
 pub extern "C" fn response_ptr() -> *const u8 {
     BUFFER

@@ -1,4 +1,6 @@
 // Draws the cluster of one playback (src/playback.rs) at one time.
+// Times are milliseconds. A card shows a node's details; a tile is a small button that selects a
+// broker. A tone is a CSS class: good, bad, unsure, or empty for normal.
 "use strict";
 isrlab.drawCluster = (() => {
   const { el, button, faultActions } = isrlab;

@@ -67,6 +67,7 @@ isrlab.faultActions = (() => {
     ];
   }
 
+  // `name` is like `orders-0`. `candidates` are the ids of the ISR members other than `leader`.
   function ofPartition(name, leader, candidates) {
     const [, topic, partition] = /^(.*)-(\d+)$/.exec(name);
     const election = { kind: "election", topic, partition: Number(partition) };

@@ -1,5 +1,7 @@
 // The playground's page. The scenario's TOML text is its only model: each click edits the text and runs it again.
 // Times are milliseconds of virtual time.
+// A profile is the rule set of one Kafka version. A playback is the recorded run of one profile
+// (src/playback.rs).
 "use strict";
 (() => {
   const { el, button, select, drawCluster } = isrlab;
@@ -179,6 +181,7 @@
   // ---- Showing a run
 
   let figure = null;
+  // The id of the timeout that will save the scenario in the URL.
   let linkTimer = 0;
 
   async function showRun(response) {

@@ -1,4 +1,7 @@
 // Renders the figures of reports/src/figure on a canvas, with zoom down to a single step of the leader.
+// A step is one append, fetch or ISR check of a leader. A figure has panels (one for each run,
+// partition or profile), a panel has subplots, and a subplot has marks (a data series with its
+// style). A lane is one row of a subplot. A band shades the time in which a fault is active.
 "use strict";
 isrlab.figure = (() => {
   const { el, colour, select, button } = isrlab;
@@ -64,6 +67,7 @@ isrlab.figure = (() => {
 
   /** Returns the position of a value on a scale: 0 at `low`, 1 at `high`. */
   function position({ kind, low, high }, value) {
+    // The third kind is symlog: linear within 1000 ms of 0, and logarithmic beyond.
     const at = (value) =>
       kind === "log"
         ? Math.log10(Math.max(value, 1e-300))
@@ -850,9 +854,11 @@ isrlab.figure = (() => {
       this.to = this.from + width;
       this.draw();
     }
+    // Multiplies the view's width by `factor`, and keeps the time `at` in place.
     zoom(factor, at = this.cursor ?? (this.from + this.to) / 2) {
       this.set(at - (at - this.from) * factor, at + (this.to - at) * factor);
     }
+    // Moves the view by a fraction of its width. A negative `share` moves to earlier times.
     pan(share) {
       const by = (this.to - this.from) * share;
       this.set(this.from + by, this.to + by);

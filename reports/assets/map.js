@@ -1,4 +1,7 @@
 // The heat map of a sweep: one metric over two varied keys. Selecting a cell shows its command and a line chart of its row.
+// A cell is one profile (the rules of a Kafka version) with one value for each varied key. Its
+// number is a mixed-radix integer: the keys' value indexes, then the profile's index as the last
+// digit.
 "use strict";
 for (const host of document.querySelectorAll("[data-map]"))
   (() => {
@@ -29,6 +32,7 @@ for (const host of document.querySelectorAll("[data-map]"))
     const metricIndex = (name) => metrics.findIndex((metric) => metric.name === name);
     const flapped = metricIndex("flapped"),
       differs = flapped >= 0 && metrics[flapped].mean.some((share) => share > 0 && share < 1);
+    // `x` and `y` are the indexes of the keys on the axes; negative if there are too few keys.
     const state = {
       metric: Math.max(0, differs && plots[0] === "isr_flaps" ? flapped : metricIndex(plots[0])),
       x: keys.length - 1,
@@ -72,6 +76,7 @@ for (const host of document.querySelectorAll("[data-map]"))
         low = values.reduce((a, b) => Math.min(a, b), 0);
       return { low, high, share: (value) => (high > low ? (value - low) / (high - low) : 0) };
     }
+    // Returns the red, green and blue (0 to 255) of a palette colour.
     const channels = (name) => [1, 3, 5].map((i) => parseInt(colour(name).slice(i, i + 2), 16));
     function heatStyle(share) {
       const position = Math.max(0, Math.min(1, share)) * 4,

@@ -140,7 +140,8 @@ const isrlab = (() => {
     repaint();
   });
 
-  // DOM helpers for the other scripts.
+  // DOM helpers for the other scripts. `el` creates an element. The attribute `text` sets its text,
+  // and attributes such as `onclick` add listeners.
   const el = (tag, attributes = {}, ...children) => {
     const element = document.createElement(tag);
     for (const [name, value] of Object.entries(attributes)) {

@@ -1,4 +1,7 @@
 //! The results of a replay, and the statistics of one cell.
+//!
+//! The *premise* of an expectation is the event that must occur for it to be tested. A *share* is
+//! the fraction of runs in which something happened.
 
 use isrlab_runner::evaluate::{RunViolation, VerdictKind};
 use isrlab_runner::folder::Manifest;
@@ -24,7 +27,7 @@ pub struct MetricStats {
 /// Its memory does not grow with the number of runs.
 #[derive(Clone, Debug)]
 pub struct CellResult {
-    /// The profile or criterion.
+    /// The name of the profile.
     pub name: String,
     pub partitions: usize,
     /// In the order of their first runs.
@@ -41,7 +44,7 @@ pub struct CellResult {
     pub hits: [u64; SHARES.len()],
     /// In the order of the scenario.
     pub expectations: Vec<ExpectationResult>,
-    /// Sums over all runs.
+    /// Counts of events, faults and checks, summed over all runs.
     pub exercised: Exercised,
     /// The incidents of the first run. Empty in a sweep.
     pub incidents: Vec<Incident>,
@@ -60,7 +63,7 @@ pub struct ExpectationResult {
     pub place: String,
     /// The share of runs in which it must hold; `None` for all runs.
     pub share: Option<ShareRule>,
-    /// The number of runs with this verdict, as in the next three fields.
+    /// The number of runs in which it held. The next three fields also count runs.
     pub held: u64,
     pub premise_never_met: u64,
     pub violated: u64,
@@ -290,6 +293,7 @@ pub struct CellViolation {
 /// A run that was interrupted or never started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct MissingRun {
+    /// The name of the profile.
     pub criterion: String,
     pub seed: u64,
     /// Virtual time up to which there are rows; `None` if the run never started.

@@ -1,4 +1,7 @@
 //! Statistics over seeds: mean with a t interval, share with a Wilson interval, quantiles.
+//!
+//! A *share* is a fraction from 0 to 1. `hits` is the number of runs, out of `total`, in which an
+//! event occurred.
 
 use std::collections::BTreeMap;
 

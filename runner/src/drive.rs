@@ -2,6 +2,9 @@
 //!
 //! A run that finishes early waits in a reorder buffer. A run may start only a limited number of
 //! runs ahead of the oldest unfinished one, so the buffer stays small.
+//!
+//! A cell is one combination of varied values under one profile. A run is a cell with one seed.
+//! To deliver a run is to pass it to the [`Output`].
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -181,6 +184,7 @@ struct Shared<'a, O: Output> {
     driver: &'a Driver<'a, O>,
     queue: Mutex<RunQueue<O>>,
     queue_changed: Condvar,
+    /// The runs that were finished before a resume. `runs_done` does not include them.
     runs_done_before: usize,
     runs_done: AtomicUsize,
     virtual_ns_done: AtomicU64,
@@ -341,6 +345,7 @@ struct ActiveRun<'a, O: Output> {
     shared: &'a Shared<'a, O>,
     run: usize,
     wants_flush: Cell<bool>,
+    /// Set when the observer sees that the plan has failed. It stops this run.
     has_failed: Cell<bool>,
 }
 

@@ -1,4 +1,7 @@
 //! Evaluates one run: its violations, its expectations, and the exit code that follows from them.
+//!
+//! An expectation is an `[[expect]]` table of the scenario. Its premise is the event that must
+//! occur for the expectation to be tested.
 
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::RunSummary;
@@ -62,7 +65,9 @@ pub struct RunVerdict {
     /// The index of the `[[expect]]` table in the scenario.
     pub index: usize,
     pub kind: VerdictKind,
+    /// The observed result, as text for the user.
     pub got: String,
+    /// The expected result, as text for the user.
     pub wanted: String,
     /// The event that must occur for the expectation to be tested.
     pub premise: String,

@@ -8,9 +8,11 @@ pub enum ExitCode {
     Held = 0,
     /// A guarantee or an expectation was violated.
     Violated = 1,
+    /// An option or an input file is invalid.
     BadInput = 2,
     /// A limit, an interrupt or an I/O failure; with `--strict`, also something that was not tested.
     Inconclusive = 3,
+    /// There was nothing to run or show, such as a trace without lines.
     NothingRan = 4,
     /// A self-check failed: this is a bug in isrlab.
     Bug = 5,

@@ -69,7 +69,7 @@ impl Journal {
         Ok(length)
     }
 
-    /// The run in the last complete line. Only the end of the file is read.
+    /// Returns the run number in the last complete line. Only the end of the file is read.
     pub fn last_run(path: &Path) -> Result<Option<usize>, RunError> {
         let Some(mut file) = open_member(path)? else {
             return Ok(None);

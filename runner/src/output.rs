@@ -1,4 +1,7 @@
 //! The traits through which results leave the runner.
+//!
+//! A cell is one combination of varied values under one profile. A run is a cell with one seed.
+//! A shard is the part of a sweep that one machine or worker runs.
 
 use std::ops::Range;
 use std::path::Path;

@@ -37,7 +37,7 @@ pub struct Plan {
     /// Without a folder, nothing is written.
     pub out: Option<PathBuf>,
     pub replace: Replace,
-    /// The metrics, or shares of runs, that a sweep draws.
+    /// The names of the metrics and of the fractions of runs ([`SHARES`]) to plot.
     pub plots: Vec<String>,
     /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
     pub strict: bool,
@@ -99,7 +99,7 @@ impl Plan {
         self.cells().saturating_mul(self.seeds.count as usize)
     }
 
-    /// The cell (its number in the whole sweep) and the seed of a run of this shard.
+    /// Returns the cell (its number in the whole sweep) and the seed of a run of this shard.
     pub fn run(&self, run: usize) -> (usize, u64) {
         let seeds = self.seeds.count as usize;
         let cell =

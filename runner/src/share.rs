@@ -3,6 +3,7 @@
 /// The fraction of runs in which something happened, that is, in which a metric is above 0.
 pub struct Share {
     pub name: &'static str,
+    /// The event that is counted, as a clause.
     pub doc: &'static str,
     /// The name of the metric in [`METRICS`](isrlab_sim::cluster::METRICS).
     pub metric: &'static str,

@@ -1,4 +1,4 @@
-//! The interface to the simulator. Tests replace the simulator with a script.
+//! The interface to the simulator. Tests replace the simulator with a fake.
 
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{ClusterSpec, Observer, RunEnd, RunOptions, RunSummary};
@@ -9,12 +9,13 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 pub enum RunStop {
     Finished(RunSummary),
     Interrupted(RunSummary),
-    /// The simulator does not accept the cluster.
+    /// The cluster is invalid, or it overloaded the simulator during the run.
     Refused(String),
 }
 
 /// Does one run.
 pub trait Simulator: Sync {
+    /// `sample_every` is the virtual time between two samples; `None` takes no samples.
     /// `keep_going` is called regularly with the virtual time; `false` interrupts the run.
     fn run(
         &self,

@@ -1,4 +1,8 @@
 //! Loading a scenario, and applying overrides to it.
+//!
+//! An *override* replaces one value of the file, like `--set KEY=VALUE`. "As written" means that
+//! overrides have not changed the cluster. A *cell* of a sweep is one value of each varied key.
+//! *Recorded files* are CSV files with the times at which a producer sends.
 
 use std::collections::HashSet;
 use std::io::{self, Read};
@@ -40,7 +44,9 @@ pub struct Scenario {
     overrides: Vec<(String, String)>,
     /// Warnings about the overrides; see [`Scenario::notes`].
     notes: Vec<String>,
+    /// The texts of the file and of the overrides, for positions in error messages.
     sources: Sources,
+    /// The validated file, from which the cluster for each profile is built.
     blueprint: Blueprint,
     /// The duration in the file, before overrides.
     written_duration: SimDuration,
@@ -52,6 +58,7 @@ pub struct Scenario {
 #[derive(Clone, Debug)]
 struct Input {
     name: String,
+    /// The name of the file in messages.
     origin: String,
     text: String,
     recordings: Recordings,

@@ -2,6 +2,9 @@
 //!
 //! [`SchemaNode`] reads it for the loader and the reference page. [`schema`] turns it into standard
 //! JSON Schema for editors.
+//!
+//! A *kind* is one value of a table's `kind` key, such as `crash` in `[[fault]]`. The module
+//! [`crate::file`] explains the `x-` keywords.
 
 use std::sync::LazyLock;
 
@@ -259,6 +262,7 @@ impl SchemaNode {
         format!("{array}, each element {element}")
     }
 
+    /// Whether a single value may stand for an array with one element.
     pub fn is_one_or_many(self) -> bool {
         self.get("x-one-or-many") == true
     }

@@ -311,7 +311,7 @@ impl<T: SharedOptions> Subcommand for ModelArgs<T> {
     }
 }
 
-/// A quantity that cannot be parsed, with the accepted forms.
+/// A size or duration that cannot be parsed. The field describes the accepted forms.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("accepted are {0}")]
 struct InvalidQuantity(&'static str);
@@ -346,6 +346,7 @@ fn parse_duration(text: &str) -> Result<Duration, InvalidQuantity> {
         .map(Duration::from_millis)
 }
 
+/// Parses a size such as `1.5GiB`, and returns it in bytes.
 fn parse_size(text: &str) -> Result<u64, InvalidQuantity> {
     let units = [
         ("", 1),

@@ -54,7 +54,8 @@ pub fn serve(args: &ExploreArgs) -> Result<(), RunError> {
         .map_err(|error| RunError::refused(format!("failed to serve: {error}")))
 }
 
-/// Buffers the whole response, so that a slow client does not block the server.
+/// Sends the request's method and path to stateright's server. Buffers the whole response, so that
+/// a slow client does not block the server.
 fn forward(request: &Request, server: SocketAddr) -> io::Result<Response> {
     let deadline = Instant::now() + START_TIMEOUT;
     let mut stream = loop {

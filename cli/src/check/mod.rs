@@ -1,4 +1,8 @@
 //! `isrlab check` and `isrlab explore`.
+//!
+//! A variant is one version of a model, selected by the check's first parameter. A [`Cell`] is the
+//! result of one property for one variant and, if the check has conditions, one condition. ITF is
+//! the Informal Trace Format, a JSON format for counterexamples.
 
 mod args;
 mod explore;

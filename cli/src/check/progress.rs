@@ -13,6 +13,7 @@ const PRINT_INTERVAL: Duration = Duration::from_secs(1);
 pub struct ProgressPrinter {
     /// Print only notes and warnings.
     quiet: bool,
+    /// Whether the output is a terminal.
     terminal: bool,
     /// The latest report of the current search.
     last: Option<Progress>,
@@ -104,6 +105,7 @@ impl ProgressPrinter {
         let _ = if self.terminal {
             // Return to the start of the line, write, and erase the rest of it.
             // A line that wraps cannot be overwritten, so only the last one may wrap.
+            // `ESC[?7l` turns line wrapping off, and `ESC[?7h` turns it on again.
             let (start, end) = if is_final {
                 ("", "\n")
             } else {

@@ -1,4 +1,8 @@
 //! Finds the cause of each removal from an ISR, with the log lines that show it.
+//!
+//! An episode is a group of removals with the same cause, usually close in time. A [`Finding`]
+//! combines the episodes of one cause on one broker. A follower "flaps" if it repeatedly leaves the
+//! ISR and rejoins soon after.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +54,9 @@ pub enum Cause {
     Follower,
     /// Like `Follower`, but the version has KAFKA-4485, which may also be the cause.
     FollowerOrSmallRequests,
+    /// The logs do not show why the replica was removed.
     Unknown,
+    /// The broker began a controlled shutdown.
     ShutDown,
 }
 
@@ -94,6 +100,7 @@ impl Cause {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     pub cause: Cause,
+    /// The broker that the finding is about; `None` if the log lines do not name it.
     pub broker: Option<i32>,
     /// The start of each occurrence, and its end if known, in milliseconds since 1970. Never empty.
     pub times: Vec<(i64, Option<i64>)>,
@@ -139,7 +146,7 @@ struct Episode<'a> {
     /// The broker that caused it.
     broker: i32,
     removals: Vec<&'a Change>,
-    /// The line that names the cause, if one does.
+    /// The index in [`Entries::all`] of the line that names the cause, if one does.
     line: Option<usize>,
 }
 
@@ -151,6 +158,7 @@ struct Analysis<'a> {
     episodes: Vec<Episode<'a>>,
 }
 
+/// Returns all findings in order of their first occurrence, with shutdowns last.
 pub fn findings(history: &History, entries: &Entries) -> Vec<Finding> {
     let is_old = |text: &str| text.contains("Expanding ISR for partition [");
     let has_kafka_4485 = entries.all.iter().any(|entry| is_old(&entry.text));
@@ -364,6 +372,7 @@ impl<'a> Analysis<'a> {
             .for_each(|removals| self.add(cause, broker, removals));
     }
 
+    /// Combines episodes of one cause and one broker into a finding. `episodes` must not be empty.
     fn episode_finding(&self, episodes: &[Episode<'_>]) -> Finding {
         let Episode { cause, broker, .. } = episodes[0];
         let all = || {
@@ -409,6 +418,7 @@ impl<'a> Analysis<'a> {
         }
     }
 
+    /// Whether the broker restarted within `RESTART_MS` after the start of one of the episodes.
     fn was_restarted(&self, episodes: &[Episode<'_>]) -> bool {
         let starts = self.history.brokers.iter().filter(|change| {
             (change.broker, change.event) == (episodes[0].broker, BrokerEvent::Restarted)

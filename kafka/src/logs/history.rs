@@ -27,6 +27,7 @@ pub struct Change {
     /// Index in [`History::partitions`].
     pub partition: usize,
     pub replica: i32,
+    /// `true` if the replica joined the ISR, `false` if it left.
     pub joined: bool,
     pub old_isr: Ids,
     pub new_isr: Ids,
@@ -46,6 +47,7 @@ pub struct Election {
     pub partition: usize,
     pub from: Option<i32>,
     pub to: Option<i32>,
+    /// The leader epoch after the election.
     pub epoch: i32,
 }
 
@@ -55,6 +57,7 @@ pub struct Partition {
     pub number: u32,
     /// Every broker that was ever in the ISR.
     pub replicas: Ids,
+    /// The latest ISR; `None` until a line shows one.
     pub isr: Option<Ids>,
     /// The ISR at the beginning of the logs.
     pub first_isr: Option<Ids>,
@@ -63,7 +66,8 @@ pub struct Partition {
     epoch: i32,
     /// The leader changed, and no line says when.
     has_moved: bool,
-    /// The index of the first change that the leader's next line about the ISR will confirm.
+    /// The index in [`History::changes`] of the first change that the leader has not confirmed yet.
+    /// The leader's next line about the ISR confirms it.
     unconfirmed: Option<usize>,
     /// The number of ISR expansions for which neither the replica nor its removal is logged.
     pub unattributed_expansions: u64,
@@ -73,6 +77,7 @@ pub struct Partition {
     pub under_min: Vec<(i64, bool)>,
 }
 
+/// A broker was fenced, returned, shut down or restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BrokerChange {
     pub at: i64,
@@ -99,7 +104,7 @@ pub struct History {
     pub changes: Vec<Change>,
     pub elections: Vec<Election>,
     pub brokers: Vec<BrokerChange>,
-    /// Indices of the lines that say, or show, that an ISR change was refused.
+    /// The indexes in [`Entries::all`] of the lines that state or imply a rejected ISR change.
     pub refusals: Vec<usize>,
     index_by_name: BTreeMap<(String, u32), usize>,
 }
@@ -127,6 +132,7 @@ impl History {
         history
     }
 
+    /// Sets `rejoined_at` of each removal after which the replica joined again.
     fn record_rejoins(&mut self) {
         let mut pending_removals = BTreeMap::new();
         for index in 0..self.changes.len() {
@@ -177,7 +183,7 @@ impl History {
                 let by = broker.map_or(Author::Controller, Author::Leader);
                 let state = &mut self.partitions[index];
                 let is_confirmed = state.unconfirmed.take().is_some();
-                // From 2.8 on there is no other line about a replica's return.
+                // From Kafka 2.8 on, this is the only line that shows that a replica rejoined.
                 if state.isr.is_none()
                     && !is_confirmed
                     && let Some(rejoined) = self.last_failed_of(isr)
@@ -313,7 +319,8 @@ impl History {
     }
 
     /// A replica joined that was never seen in the ISR: the controller removed it when it failed, or it
-    /// was out when the logs began.
+    /// was outside the ISR when the logs began. Records that removal. `isr` is the ISR before the
+    /// join, and `joined` is the index of the join's line in [`Entries::all`].
     fn infer_removal(&mut self, index: usize, replica: i32, isr: &Ids, joined: usize) {
         let failed = self
             .brokers
@@ -350,6 +357,7 @@ impl History {
         last_failure.map(|change| change.broker)
     }
 
+    /// Whether `leader` proposed an ISR change of partition `index` that is not confirmed yet.
     fn is_unconfirmed_by(&self, index: usize, leader: Option<i32>) -> bool {
         let proposal = self.partitions[index]
             .unconfirmed
@@ -393,6 +401,8 @@ impl History {
         }
     }
 
+    /// Sets the leader of partition `index`, and records an election if the leader changed.
+    /// `before` is the former leader, if the log line names it.
     fn elect(
         &mut self,
         index: usize,

@@ -51,6 +51,7 @@ pub struct Entries {
     pub span: Option<(i64, i64)>,
     /// The position in each file at which `read_appended` continues.
     bytes_read: Vec<u64>,
+    /// The number of lines read so far from each file.
     lines_read: Vec<u64>,
 }
 
@@ -197,12 +198,15 @@ fn decode_zstd(path: &Path, _: impl BufRead) -> Result<Box<dyn BufRead>, Error> 
     Err(Error::ZstdDisabled(path.to_owned()))
 }
 
+/// Parses the lines of one file into entries.
 struct Reader<'a> {
     entries: &'a mut Entries,
+    /// One substring searcher for the marker of each row of `KINDS`, in the same order.
     finders: &'a [Finder<'static>],
+    /// An index into [`Entries::files`].
     file: usize,
     line: u64,
-    /// The last time in this file.
+    /// The timestamp last parsed in this file, in milliseconds since 1970.
     last: Option<i64>,
     /// The index in `KINDS` and the text of a line that could not be parsed. It may continue in
     /// the next line.

@@ -5,6 +5,7 @@
 
 use super::scan::{Ids, after, between, id_after, ids, number, partition};
 
+/// The fact that a log line reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// The leader changes the ISR. From Kafka 2.7 on this is only a proposal (KIP-497).
@@ -18,6 +19,7 @@ pub enum Event {
     /// The ISR after a committed change.
     Isr {
         isr: Ids,
+        /// Whether the line says that the ISR is smaller than `min.insync.replicas`.
         under_min: bool,
     },
     /// The leader's proposal was rejected. The reason is Kafka's name for the error, or
@@ -47,6 +49,7 @@ pub enum BrokerEvent {
     Fenced,
     /// It was unfenced, or registered in ZooKeeper again.
     Returned,
+    /// It began a controlled shutdown.
     ShutsDown,
     /// Its process was started again.
     Restarted,
@@ -92,14 +95,16 @@ pub struct Observation {
     pub event: Event,
     /// The topic and the partition number; `None` for an event of a whole broker.
     pub partition: Option<(String, u32)>,
-    /// The leader, or the broker that failed.
+    /// The leader for an ISR change, and the affected broker for a [`BrokerEvent`]. Otherwise the
+    /// broker that wrote the line. `None` if the line names no such broker.
     pub broker: Option<i32>,
 }
 
 /// Returns `None` if the line is malformed, and an empty list if it is irrelevant.
 type Parser = fn(&str) -> Option<Vec<Observation>>;
 
-/// The marker text of each kind of line, and its parser. The first matching row wins.
+/// The marker text of each kind of line, and its parser. The first matching row wins. Some markers
+/// omit their first letter, so that they match it in upper and lower case.
 pub const KINDS: [(&str, Parser); 26] = [
     ("Shrinking ISR", change),
     ("Expanding ISR", change),

@@ -19,6 +19,7 @@ const MARGIN_MS: i64 = 20_000;
 const QUIET_MS_MAX: i64 = 60_000;
 /// The scenario keeps this many partitions: those whose ISR changed most.
 const PARTITIONS_MAX: usize = 50;
+/// The scenario keeps at most this many replicas of each partition.
 const REPLICAS_MAX: usize = 8;
 
 const CONTROLLER_PAUSED: &str = "The simulation assumes that the controller paused for the session timeout, not the \
@@ -28,7 +29,8 @@ const FETCHES_STALLED: &str = "The simulation assumes that only the fetches of t
 const LEADER_FENCED: &str = "The simulation assumes that the leader paused for longer than the session timeout, so it \
     loses its session. The logs may not show this: check that the settings are those of that time.";
 
-/// A failure of a broker, or of the controller that fenced it.
+/// A failure of a broker, or of the controller that fenced it. In the second case, `broker` is the
+/// fenced broker.
 struct Fault {
     kind: FaultKind,
     broker: i32,
@@ -337,7 +339,7 @@ impl Logs {
         faults
     }
 
-    /// Delays that made leaders remove followers.
+    /// Returns the pauses and stalled fetches that explain why leaders removed followers.
     /// `session_timeout_ms` is `None` if the settings do not have it.
     fn inferred_faults(&self, lag_time_ms: i64, session_timeout_ms: Option<i64>) -> Vec<Fault> {
         let mut faults = Vec::new();

@@ -76,6 +76,7 @@ pub struct Broker {
     pub state: State,
 }
 
+/// Whether a broker is running, as far as the output of the tools shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum State {
     Up,
@@ -107,7 +108,9 @@ pub struct Partition {
     pub leader: Option<i32>,
     pub replicas: Vec<i32>,
     pub isr: Vec<i32>,
+    /// The topic's own value, or else the default of the leader; `None` if it could not be read.
     pub min_insync_replicas: Option<usize>,
+    /// The growth of the end offset between two readings; `None` if it was not measured.
     pub records_per_second: Option<f64>,
 }
 

@@ -28,8 +28,9 @@ pub(super) struct Outputs {
     min_insync_replicas: BTreeMap<String, MinIsr>,
     /// From `kafka-features`.
     metadata_version: Option<String>,
+    /// The finalized level of the feature Eligible Leader Replicas (ELR, KIP-966).
     elr_level: Option<String>,
-    /// From `kafka-get-offsets`: each reading, with its time.
+    /// From `kafka-get-offsets`: each end offset that was read, with the time of the reading.
     offsets: BTreeMap<PartitionName, Vec<(SystemTime, i64)>>,
 }
 

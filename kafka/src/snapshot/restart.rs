@@ -2,6 +2,7 @@
 
 use super::{Partition, Snapshot, State};
 
+/// Whether brokers can be restarted. Ordered from best to worst: the worst partition decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Answer {
     Yes,

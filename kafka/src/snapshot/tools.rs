@@ -186,6 +186,7 @@ impl Tools {
                 self.timeout.as_secs()
             )),
         };
+        // After a failure the last line may be incomplete, so drop it.
         if reason.is_some() {
             text.truncate(text.rfind('\n').unwrap_or(0));
         }

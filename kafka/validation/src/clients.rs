@@ -19,6 +19,7 @@ pub(crate) struct ClientEvent<'a> {
     pub number: i64,
     /// Milliseconds since 1970.
     pub at: i64,
+    /// The error message of a `failed` event; empty if the line has none.
     pub error: &'a str,
 }
 
@@ -27,6 +28,7 @@ pub struct Clients {
     process: Child,
     stdout: Receiver<String>,
     stderr_path: PathBuf,
+    /// The lines received from `stdout` so far.
     lines: Vec<String>,
 }
 

@@ -1,4 +1,6 @@
 //! A cluster of released Kafka brokers on this machine.
+//!
+//! A node is a broker, the controller or the ZooKeeper server. An `id` is the id of a node.
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;

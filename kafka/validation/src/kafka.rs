@@ -13,6 +13,7 @@ pub struct Version {
     /// For example `4.0.2`.
     pub name: String,
     pub profile: Profile,
+    /// The parts of `name`, such as `[4, 0, 2]`.
     numbers: Vec<u32>,
 }
 
@@ -53,6 +54,7 @@ pub struct Kafka {
     pub(crate) version: Version,
 }
 
+/// This crate's folder, which holds `java/` and `log4j2.xml`.
 const SOURCES: &str = env!("CARGO_MANIFEST_DIR");
 
 impl Kafka {
@@ -119,6 +121,7 @@ impl Kafka {
         run_tool("javac", &mut javac)
     }
 
+    /// Returns a command that runs the Java main class `class` and logs to the file `log`.
     pub(crate) fn java(&self, class: &str, log: &Path) -> Command {
         let mut java = Command::new("java");
         java.args([

@@ -110,6 +110,8 @@ fn link_between<'a>(spec: &'a ClusterSpec, ends: [&Node; 2]) -> &'a LinkSpec {
     }
 }
 
+/// Whether a connection goes from `client` to `broker`. `None` matches any client or any broker.
+/// `ends` are the client and the server of the connection.
 fn selector_matches(client: Option<&LinkEnd>, broker: Option<i32>, ends: [&Node; 2]) -> bool {
     let is_client = client.is_none_or(|client| match (client, ends[0]) {
         (LinkEnd::Broker(one), Node::Broker(other)) => one == other,

@@ -29,7 +29,9 @@ pub struct Plan {
     pub(crate) spec: ClusterSpec,
     /// Sorted by time.
     pub(crate) actions: Vec<ScheduledAction>,
+    /// The scenario's broker settings, as `key=value` lines.
     pub(crate) server_properties: String,
+    /// The settings of the scenario's only topic, as `key=value` lines.
     pub(crate) topic_properties: String,
     /// The name and content of each properties file that `Clients.java` reads.
     pub(crate) client_properties: [(&'static str, String); 3],

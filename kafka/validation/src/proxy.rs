@@ -20,6 +20,7 @@ pub struct Message {
     /// The id of the node behind the proxy.
     pub server: i32,
     pub is_response: bool,
+    /// When the proxy received the message from its sender.
     pub sent: Instant,
 }
 
@@ -40,7 +41,7 @@ impl Message {
     }
 }
 
-/// Blocks until the message may arrive.
+/// A callback that delays a message. The proxy forwards the message when the call returns.
 pub type Gate = Arc<dyn Fn(&Message) + Send + Sync>;
 
 pub(crate) struct Proxy {
@@ -131,6 +132,7 @@ fn forward(
     });
 }
 
+/// Reads one Kafka message, and returns it with its 4-byte big-endian length prefix.
 fn read_frame(mut stream: &TcpStream) -> io::Result<Vec<u8>> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;

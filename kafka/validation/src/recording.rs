@@ -23,8 +23,9 @@ pub struct Recording {
     pub last_heartbeats_ms: BTreeMap<i32, i64>,
     /// Sorted by time.
     pub events: Vec<Event>,
-    /// Indexed by partition.
+    /// The measurements of both the producer and the consumer, by partition number.
     pub produce: BTreeMap<usize, ClientStats>,
+    /// The numbers of acknowledged, failed, missing and duplicated records.
     pub check: RecordCounts,
     /// Pairs of a time and the lag that `kafka-share-groups` reported, in records.
     #[serde(default)]
@@ -66,11 +67,16 @@ impl Recording {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Action {
+    /// Sends SIGSTOP.
     Pause,
+    /// Sends SIGCONT.
     Resume,
+    /// Sends SIGKILL.
     Kill,
+    /// Sends SIGTERM, which starts a controlled shutdown.
     #[serde(rename = "term")]
     Terminate,
+    /// Starts the process again after it has exited.
     Start,
 }
 

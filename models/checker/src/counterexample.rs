@@ -1,4 +1,7 @@
 //! Builds a [`Trace`] from the states on a violating path, and the reverse.
+//!
+//! With symmetry reduction, one state (the representative) stands for all states that differ from
+//! it only by a permutation of ids.
 
 use super::Describe;
 use crate::trace::{Change, Message, PathStep, PropertyValue, Step, Trace, ViolatedProperty};

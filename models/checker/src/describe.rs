@@ -1,4 +1,7 @@
 //! Optional additions to [`Model`]: descriptions for reports, and symmetry reduction.
+//!
+//! The premise of a property is the condition under which a state really tests it. See
+//! [`PropertyInfo::premise`].
 
 use std::fmt::Debug;
 use std::hash::Hash;

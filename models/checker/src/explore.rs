@@ -16,8 +16,10 @@ trait Numbered: Send + Sync {
     fn init_states(&self) -> Vec<usize>;
     /// Returns the label and the next state of each enabled action.
     fn steps(&self, state: usize) -> Vec<(String, usize)>;
+    /// Returns the state's variables, one `name = value` per line.
     fn text(&self, state: usize) -> String;
     fn properties(&self) -> Vec<(Expectation, &'static str)>;
+    /// Evaluates the property with this index in `properties`.
     fn condition(&self, index: usize, state: usize) -> bool;
 }
 

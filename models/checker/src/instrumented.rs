@@ -12,7 +12,9 @@ use crate::{Describe, Evaluator, Indexed, MAX_ACTION_KINDS, MAX_PROPERTIES};
 /// Counters of a search. One thread writes them, and another reads them for progress.
 #[derive(Default)]
 pub(super) struct Counters {
+    /// Once set, no further state is counted or expanded.
     pub stop: AtomicBool,
+    /// The number of distinct states visited.
     pub states: AtomicU64,
     /// Transitions by action kind.
     pub taken: [AtomicU64; MAX_ACTION_KINDS],

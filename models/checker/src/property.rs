@@ -1,4 +1,7 @@
 //! Properties with a premise, as pairs of stateright properties.
+//!
+//! A premise is the condition under which a state really tests a property. If the premise is true
+//! in no state, the property holds only vacuously and is reported as not tested.
 
 use serde::Serialize;
 use stateright::{Model, Property};
@@ -99,7 +102,9 @@ pub trait Indexed: Model {
 /// The properties in one state. Bit *i* stands for entry *i* of [`property_info`](crate::Describe::property_info).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PropertyResults {
+    /// A bit is set if the premise of that property is true.
     pub premises: u32,
+    /// A bit is set if that property is false.
     pub violated: u32,
 }
 

@@ -1,4 +1,6 @@
 //! The result of a search.
+//!
+//! The premise of a property is the condition under which a state really tests it.
 
 use serde::Serialize;
 use strum::IntoStaticStr;
@@ -44,8 +46,11 @@ pub(super) struct Counts {
     pub depth: Option<u32>,
     /// `None` if the search is complete.
     pub stopped: Option<StopReason>,
+    /// The number of transitions of each action kind.
     pub taken: [u64; MAX_ACTION_KINDS],
+    /// The number of states in which each property's premise is true.
     pub premises: [u64; MAX_PROPERTIES],
+    /// The number of states that violate each property.
     pub violated: [u64; MAX_PROPERTIES],
 }
 

@@ -75,6 +75,7 @@ pub(super) fn check<M: Describe>(model: &M, options: &Options, progress: OnProgr
         Some(counterexample::trace(model, index, &path))
     });
     Report {
+        // stateright compares 64-bit fingerprints, so the bound for n states is n² / 2⁶⁵.
         collision_chance: Some((counts.states as f64).powi(2) / 2f64.powi(65)),
         ..report
     }

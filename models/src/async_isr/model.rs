@@ -29,27 +29,19 @@ pub enum AsyncIsrVariant {
 #[strum(serialize_all = "kebab-case")]
 pub enum AsyncIsrAction {
     /// The controller removes a failed follower from the ISR.
-    ControllerShrinkIsr {
-        replica: u8,
-    },
+    ControllerShrinkIsr { replica: u8 },
     /// The controller grants a request that was made for its current version.
-    ControllerHandleRequest {
-        isr: u8,
-    },
-    LeaderRequestShrink {
-        replica: u8,
-    },
-    LeaderRequestExpand {
-        replica: u8,
-    },
+    ControllerHandleRequest { isr: u8 },
+    /// The leader asks the controller to remove a follower from the ISR.
+    LeaderRequestShrink { replica: u8 },
+    /// The leader asks the controller to add a follower that has reached the high watermark.
+    LeaderRequestExpand { replica: u8 },
+    /// The leader appends one record.
     Write,
     /// The leader learns of a newer ISR.
-    LeaderHandleUpdate {
-        version: u8,
-    },
-    Replicate {
-        replica: u8,
-    },
+    LeaderHandleUpdate { version: u8 },
+    /// A follower copies one record, and the leader learns its new offset in the same step.
+    Replicate { replica: u8 },
 }
 
 pub(super) const PROPERTY: PropertyDef<AsyncIsr> = PropertyDef {

@@ -1,4 +1,7 @@
 //! Converts a counterexample into a scenario in which a simulated cluster takes the same steps.
+//!
+//! A `Script` builds the scenario: it turns each step into faults, and confirms that the simulator
+//! shows the same violation.
 
 use isrlab_checker::retrace;
 use isrlab_checker::trace::Trace;

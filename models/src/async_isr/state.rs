@@ -13,9 +13,11 @@ const VERSIONS: usize = AsyncIsrConstants::MAX_VERSION + 1;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AsyncIsrState {
     pub controller_isr: u8,
+    /// The version of `controller_isr`. It starts at 0, and each change adds 1.
     pub controller_version: u8,
     /// The ISR in the latest update that the leader has received.
     pub leader_isr: u8,
+    /// The version of the leader's latest update.
     pub leader_version: u8,
     /// The union of the ISRs that the leader has requested since that update.
     pub pending_isr: u8,

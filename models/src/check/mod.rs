@@ -134,11 +134,13 @@ impl Check {
 /// One model of a check, with the labels of its results.
 pub struct StateSpace {
     pub checker: Checker,
+    /// The name of the version of the rules, such as `as-released`.
     pub(crate) variant: String,
     /// The value of the parameter `condition` that selects it.
     pub(crate) condition: Option<&'static str>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
     pub(crate) when: String,
+    /// Converts a counterexample into a scenario.
     pub(crate) replay: Arc<dyn Replay + Send + Sync>,
 }
 

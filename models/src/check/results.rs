@@ -1,4 +1,8 @@
 //! The results of a check, in one structure for all models. It serializes to the input of reports.
+//!
+//! A *cell* is the result for one property of one model. A *variant* is a version of the rules, and
+//! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
+//! must hold.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +19,9 @@ use crate::script::ReplayError;
 /// The output of [`Check::run`](super::Check::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]
 pub struct Results {
+    /// The name of the check.
     pub check: &'static str,
+    /// The help text of the check.
     pub about: &'static str,
     /// Whether the user selected no variant, rule or bound. Such a run is called a survey. It
     /// passes if its violations are the ones in `models/expected`. Any other run fails on each
@@ -68,7 +74,9 @@ pub struct Cell {
     /// The exact bound, for properties that are about one: a number, `unbounded` or `never`.
     pub value: Option<String>,
     pub counterexample_states: Option<usize>,
+    /// How the result compares with the expected one.
     pub comparison: Comparison,
+    /// False only if `comparison` is [`Comparison::Changed`].
     pub as_expected: bool,
     /// The expected exact bound as a formula.
     pub formula: Option<&'static str>,

@@ -26,9 +26,11 @@ pub enum Event<'a> {
     },
     /// A warning about how the parameters were applied.
     Note(&'a str),
+    /// A report about the saved searches of [`Request::resume`].
     Save(SaveEvent),
 }
 
+/// Runs the searches of one request. They share one timeout, counted from `started`.
 pub(crate) struct Search<'a> {
     pub request: &'a Request,
     pub on_event: &'a mut dyn FnMut(Event<'_>),

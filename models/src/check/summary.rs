@@ -1,4 +1,8 @@
 //! Summarises the results of a check in sentences.
+//!
+//! A *cell* is the result for one property of one model. A *variant* is a version of the rules, and
+//! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
+//! must hold.
 
 use isrlab_checker::{PropertyKind, Verdict};
 use itertools::Itertools;

@@ -4,6 +4,10 @@
 //! which a run can reach each state is a fixed point over the graph, and runs of any length are
 //! covered. A counter is unbounded exactly if some reachable cycle increases it and never resets
 //! it.
+//!
+//! A *measure* is a quantity that is counted along a run, such as the ticks outside the ISR. A
+//! *setting* is one ISR rule with one choice of parameters. A step *observes* a measure if the
+//! measure's premise is true for it. Only observed values count.
 
 use super::cycle::{Cycle, growing_cycle};
 use super::graph::Graph;
@@ -17,6 +21,7 @@ const CAP: u8 = 250;
 pub enum Extent {
     /// The premise of the measure is never true.
     Never,
+    /// The extreme in ticks, as a count, or as 0 or 1 for a yes/no measure.
     Exactly(u8),
     /// The measure grows forever in this cycle.
     Unbounded(Cycle),
@@ -25,6 +30,7 @@ pub enum Extent {
 /// The result of [`exact_bound`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bound {
+    /// The extreme value.
     pub extent: Extent,
     /// The number of edges on which the premise is true.
     pub observations: u64,
@@ -83,6 +89,7 @@ fn more_extreme(extreme: Extreme, one: u8, other: u8) -> u8 {
 
 /// The effect of each edge on a measure, in the order of [`Graph::all_edges`].
 struct EdgeEffects {
+    /// How the edge changes each of the two counters.
     updates: Vec<[Update; 2]>,
     /// Whether the measure's premise is true after the edge: see [`Measure::observes`].
     observed: Vec<bool>,

@@ -1,5 +1,11 @@
 //! `isrlab check isr`: finds exact bounds by graph analysis, confirms them as properties of a stateright model, and
 //! compares them with the table of formulas.
+//!
+//! A *setting* is one ISR rule with one choice of parameters. A *measure* is a quantity that is
+//! counted along a run, such as the ticks outside the ISR. An *extent* is the extreme value of a
+//! measure over all runs: a number, unbounded, or never observed. A *diligent* follower fetches at
+//! least once every F ticks (`Setting::gap`). A *promise* is a sentence of the summary: see
+//! `promises.rs`.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -448,6 +454,7 @@ fn property(setting: &Setting, finding: &Finding) -> PropertyReport {
     }
 }
 
+/// Returns the entry of [`Results::matrix`] for a finding. `report` indexes [`Results::reports`].
 fn cell(
     setting: Setting,
     finding: &Finding,

@@ -4,6 +4,8 @@
 //! value through these copies. Its nodes are pairs of a state and the counter that holds the value.
 //! Its edges keep, increase or copy the value. The measure is unbounded if a cycle has an
 //! increasing edge, and an observation of the first counter is reachable from it.
+//!
+//! An *observation* is a step for which the measure's premise is true, so that its value counts.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -19,6 +21,7 @@ use super::step::Action;
 /// A run that can repeat a cycle any number of times. Each round increases the measure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cycle {
+    /// The initial state of the run.
     pub start: State,
     /// The actions from `start` to the cycle.
     pub prefix: Vec<Action>,
@@ -47,7 +50,9 @@ impl Cycle {
 #[derive(Clone, Copy)]
 struct Link {
     action: Action,
+    /// Whether the step adds 1 to the value.
     grows: bool,
+    /// Whether the step observes the measure while the value is in the first counter.
     observed: bool,
 }
 

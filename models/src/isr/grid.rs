@@ -1,4 +1,7 @@
 //! The predefined lists of settings. D, P, F, w, M, b and K are as in [`Setting`].
+//!
+//! A *setting* is one ISR rule with one choice of parameters. The *grid* is the large list of
+//! settings that combines many small parameter values.
 
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 use itertools::iproduct;

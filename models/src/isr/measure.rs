@@ -1,4 +1,7 @@
 //! The quantities that are measured along a run, as counters.
+//!
+//! A *diligent* follower fetches at least once every F ticks (`Setting::gap`). The *join test* is
+//! the condition under which a fetch adds a follower to the ISR.
 
 use std::fmt;
 
@@ -14,20 +17,35 @@ use super::step::{Action, Effect, Invariant};
 /// first follower. [`Measure::info`] defines each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, VariantArray)]
 pub enum Measure {
+    /// Ticks since the leader knew this ISR member to be at or above the high watermark.
     KnownBelowHighWatermark,
+    /// Age in ticks of the oldest record that this ISR member does not have.
     BehindByHeld,
+    /// Age in ticks of the oldest record that the leader does not know this ISR member to have.
     BehindByKnown,
+    /// 1 if the follower is removed from the ISR while it is diligent.
     DiligentRemoved,
+    /// Ticks from its last read up to the leader's log end to its removal. The minimum counts.
     ReadBeforeRemoval,
+    /// Consecutive ticks that it is diligent and outside the ISR.
     Outside,
+    /// 1 if it is removed while its last fetch offset would pass the join test.
     LastFetchWouldJoin,
+    /// 1 if it is removed while its next fetch offset would pass the join test.
     NextFetchWouldJoin,
+    /// 1 if its next fetch offset would pass the join test right after its removal.
     NextFetchJoinsAfter,
+    /// The number of its removals while it is diligent.
     Removals,
+    /// 1 if a step violates an invariant that is not about lag.
     InvariantViolated,
+    /// 1 if lag in records rises without an append, or lag in time rises faster than the clock.
     LagRises,
+    /// Ticks without appends until a diligent follower has all records.
     DrainByHeld,
+    /// Ticks without appends until the leader knows that a diligent follower has all records.
     DrainByKnown,
+    /// Consecutive ticks with uncommitted records while the leader is the only ISR member.
     AloneUncommitted,
 }
 
@@ -35,6 +53,7 @@ pub enum Measure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Update {
     Keep,
+    /// Adds 1.
     Grow,
     Set(u8),
     /// Takes the value that the other counter had before the step.

@@ -10,6 +10,9 @@
 //! 6. A [`Refutation`] of a tighter bound becomes a [`Schedule`], and then a [`scenario`](scenario()).
 //!
 //! `docs/findings/isr.md` describes the results.
+//!
+//! A *tick* is the unit of time. A *diligent* follower fetches at least once every F ticks
+//! (`Setting::gap`). A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers.
 
 mod bound;
 mod check;

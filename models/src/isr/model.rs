@@ -3,6 +3,8 @@
 //! A liveness question, such as how long a follower can stay outside the ISR, becomes an `always`
 //! property about a counter in the state. stateright's `eventually` only checks acyclic paths, and
 //! can miss a violation where two paths join.
+//!
+//! A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{

@@ -1,4 +1,11 @@
 //! The guarantees of an ISR rule and the promises of KAFKA-4485, as sentences about exact bounds.
+//!
+//! KAFKA-4485 promises two guarantees. G1: the log end of a follower in the ISR has reached the
+//! high watermark within the lag time. G2: a follower is only removed if no fetch has reached the
+//! log end within the lag time.
+//!
+//! A *diligent* follower fetches at least once every F ticks (`Setting::gap`). An *extent* is the
+//! extreme value of a measure over all runs: a number, unbounded, or never observed.
 
 use isrlab_checker::PropertyKind::{self, Guarantee, Probe};
 use isrlab_checker::Verdict;
@@ -113,6 +120,7 @@ pub(super) fn has_promise(measure: Measure) -> bool {
     PROMISES.iter().any(|promise| promise.measure == measure)
 }
 
+/// Whether the summary has a sentence about this measure in this setting.
 pub(super) fn is_promised(setting: &Setting, measure: Measure) -> bool {
     promise_about(setting, measure).is_some()
 }

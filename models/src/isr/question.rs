@@ -17,9 +17,11 @@ pub enum Question {
     /// 3: the second guarantee of KAFKA-4485. How long before its removal did a follower last
     /// read up to the LEO, and can it stay outside the ISR?
     G2,
-    /// 4: is a replica removed that could join immediately, and can it flap forever?
+    /// 4: is a replica removed that could rejoin immediately? Can it leave and rejoin the ISR
+    /// forever?
     Flap,
-    /// 5: is committed data safe, and does data stay uncommitted without need?
+    /// 5: is committed data safe? How long can records stay uncommitted while the leader is the
+    /// only ISR member?
     Invariants,
     /// 6: does lag grow only when records are appended or time passes? Once appends stop, does it
     /// reach 0 in bounded time?

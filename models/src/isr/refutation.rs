@@ -1,4 +1,7 @@
 //! A run that refutes a bound: a counterexample, or some rounds of a cycle.
+//!
+//! An *extent* is the extreme value of a measure over all runs: a number, unbounded, or never
+//! observed.
 
 use isrlab_checker::{Describe, Options, StopReason};
 

@@ -2,6 +2,9 @@
 //!
 //! One tick is one millisecond, the unit of the brokers' clocks. Microseconds order the events within a tick. A record
 //! has one byte, so a limit on bytes is a limit on records. Links take no time, and fetches return immediately.
+//!
+//! A *refutation* is a run that violates a bound. A *slot* numbers a replica: 0 is the leader, and
+//! 1 and 2 are the followers. Slot `n` is broker `n + 1`.
 
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectationScope, Link, Millis, Named,

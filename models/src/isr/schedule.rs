@@ -1,4 +1,7 @@
 //! A path of the model as timed events with absolute offsets, for the simulator and for people.
+//!
+//! A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers. Lists of followers
+//! start with slot 1.
 
 use std::fmt;
 

@@ -18,7 +18,7 @@ const MAX_RECORDS: u8 = 60;
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Hash, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Behaviour {
-    /// Its next fetch always arrives 1 … F ticks after its last.
+    /// Its next fetch always arrives 1 to F ticks after its last. F is [`Setting::gap`].
     Diligent,
     /// It fetches at any time, at most once a tick, and may stop for any length of time.
     Any,
@@ -43,7 +43,7 @@ pub enum Start {
     Established,
     /// A clean election has just happened, and no follower has fetched from the new leader. The ISR
     /// is any set with the leader, and its members have all committed records. [`NewLeaderReset`]
-    /// decides which times the leader keeps from an earlier term.
+    /// decides which times the leader keeps from an earlier epoch in which it led.
     Election,
 }
 

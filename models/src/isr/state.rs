@@ -49,7 +49,7 @@ pub struct Follower {
     pub caught_up_age: u8,
     /// Age of its last fetch: 0 when it has fetched in this tick.
     pub fetch_age: u8,
-    /// Whether it must fetch at least every F ticks from now on.
+    /// Whether it must fetch at least once every [`Setting::gap`] ticks from now on.
     pub diligent: bool,
 }
 
@@ -64,7 +64,7 @@ pub struct State {
     pub epoch_start: u8,
     /// The ISR, with one bit for each slot. The leader has slot 0.
     pub isr: u8,
-    /// Ticks since the last multiple of P.
+    /// Ticks since the last tick with an ISR check: 0 to `Setting::period` − 1.
     pub phase: u8,
     /// Whether the ISR check of this tick is still to come.
     pub check_due: bool,

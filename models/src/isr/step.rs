@@ -1,4 +1,8 @@
 //! The initial states and the actions of the model. Each action runs the protocol's own code.
+//!
+//! A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers. A follower's `index`
+//! is its slot minus 1. A *diligent* follower fetches at least once every F ticks (`Setting::gap`).
+//! P is the number of ticks between two ISR checks.
 
 use std::fmt;
 
@@ -56,7 +60,9 @@ impl fmt::Display for Action {
 /// a fetch adds a follower to the ISR.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effect {
+    /// The ISR check removed it from the ISR.
     pub removed: bool,
+    /// Its fetch added it to the ISR.
     pub joined: bool,
     /// Its fetch has read up to the leader's log end offset.
     pub reached_leo: bool,
@@ -230,15 +236,16 @@ fn elections(setting: &Setting) -> Vec<State> {
 /// The state of one follower before an election.
 #[derive(Clone, Copy, Debug, Default)]
 struct FollowerHistory {
-    /// The age of the last caught-up time that the new leader has from an earlier term.
+    /// The age of the last caught-up time that the new leader has from an earlier leader epoch.
     caught_up_age: i64,
-    /// The new leader's log end offset at the follower's last fetch in an earlier term, or −1.
+    /// The new leader's log end offset at the follower's last fetch in an earlier epoch, or −1.
     leader_leo_at_fetch: Offset,
     actual_leo: Offset,
     /// Age of the follower's last fetch, from the old leader.
     fetch_age: u8,
 }
 
+/// Calls `visit` with each combination of the followers' states before an election.
 fn for_each_follower_choice(
     setting: &Setting,
     high_watermark: Offset,
@@ -351,6 +358,7 @@ fn appends(setting: &Setting, state: &State) -> impl Iterator<Item = u8> + use<>
     fewest..=most
 }
 
+/// Whether time may advance: no ISR check, diligent fetch or steady append is still due.
 fn may_tick(setting: &Setting, state: &State) -> bool {
     let in_time = |follower: &Follower| !follower.diligent || follower.fetch_age < setting.gap;
     let producer_done = !setting.steady || appends(setting, state).next().is_none();

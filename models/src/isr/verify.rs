@@ -1,5 +1,9 @@
 //! Cross-checks the graph analysis. The checker must confirm each bound as a property, and refute
 //! the next tighter one. Each cycle is executed.
+//!
+//! A *measure* is a quantity that is counted along a run, such as the ticks outside the ISR. An
+//! *extent* is the extreme value of a measure over all runs: a number, unbounded, or never
+//! observed.
 
 use std::fmt;
 

@@ -40,6 +40,7 @@ pub enum Action {
     KeepWaiting {
         broker: Id,
     },
+    /// The controller accepts or rejects an AlterPartition request.
     HandleAlter {
         request: AlterPartitionRequest,
         leader: Id,

@@ -1,4 +1,8 @@
 //! The brokers' steps: roles, fetches, the high watermark, and stops.
+//!
+//! *The specification* is Jack Vanlightly's TLA+ specification of KIP-966. `released` is set in the
+//! variant `as-released`, which runs the simulator's rules for Kafka 4.4 instead. Offsets start at
+//! 1. A handler's `index` is the position of its message in `State::network`.
 
 use std::cmp::Ordering;
 

@@ -1,6 +1,10 @@
 //! The controller's steps: registrations, elections, ISR changes and reassignments.
 //!
 //! Callbacks that take an [`Id`] receive each possible outcome: the leader and the next state.
+//!
+//! The ELR is the set of eligible leader replicas. `released` is set in the variant `as-released`,
+//! which runs the simulator's rules for Kafka 4.4. A handler's `index` is the position of its
+//! message in `State::network`.
 
 use super::action::Action;
 use super::message::{AlterPartitionRequest, AlterPartitionResponse, Message, RegistrationRequest};

@@ -1,4 +1,6 @@
 //! Messages between brokers and the controller. Each packs into a `u64`, which keeps states small.
+//!
+//! Offsets start at 1. An *incarnation* is a number that identifies one start of a broker process.
 
 use isrlab_checker::Fields;
 use strum::{EnumDiscriminants, FromRepr};

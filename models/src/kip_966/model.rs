@@ -25,6 +25,7 @@ pub struct Kip966<const PROCESSED: usize> {
     /// The simulator's rules. If present, they replace `rules`.
     pub(super) released: Option<Released<PROCESSED>>,
     pub(super) limits: Limits,
+    /// The permutations of broker ids and record values for symmetry reduction.
     pub(super) renamings: Vec<Renaming>,
 }
 

@@ -1,4 +1,7 @@
 //! Converts a counterexample into a scenario in which a simulated cluster takes the same steps.
+//!
+//! A `Script` builds the scenario: it turns each step into faults, and confirms that the simulator
+//! shows the same violation.
 
 use isrlab_checker::retrace;
 use isrlab_checker::trace::Trace;
@@ -101,6 +104,7 @@ fn proposer<const PROCESSED: usize>(step: &Step<PROCESSED>) -> Option<Id> {
     (Some(proposal) != step.before.broker(broker).pending_proposal()).then_some(broker)
 }
 
+/// Translates the model's steps into a script.
 #[derive(Default)]
 struct Writer {
     script: Script,
@@ -147,6 +151,7 @@ impl Writer {
         }
     }
 
+    /// Adds one step to the script. `later` are the steps after it.
     fn take<const PROCESSED: usize>(
         &mut self,
         step: &Step<PROCESSED>,
@@ -225,6 +230,7 @@ impl Writer {
         self.script.now += FENCING_MS;
     }
 
+    /// Ends the faults that keep a broker from the controller, and waits until it is unfenced.
     fn bring_back(&mut self, broker: Id) {
         for (_, fault) in self.absences.extract_if(.., |absence| absence.0 == broker) {
             self.script.end(fault);

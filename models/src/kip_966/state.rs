@@ -1,4 +1,6 @@
 //! The state of the controller, the brokers, the network and the clients.
+//!
+//! Offsets start at 1, so an empty log has log end offset 1 and high watermark 1.
 
 use std::hash::{Hash, Hasher};
 
@@ -23,9 +25,14 @@ pub type Visit<'a, const PROCESSED: usize> = &'a mut dyn FnMut(Action, State<PRO
 pub struct Partition {
     pub replicas: BrokerSet,
     pub isr: BrokerSet,
+    /// Eligible leader replicas: former ISR members that can still be elected.
     pub elr: BrokerSet,
+    /// Replicas that left the ELR while the ISR was below `min.insync.replicas`. `as-released`
+    /// stores the last known leader here.
     pub last_known_elr: BrokerSet,
+    /// Replicas that the current reassignment adds.
     pub adding: BrokerSet,
+    /// Replicas that the current reassignment removes.
     pub removing: BrokerSet,
     pub leader: Id,
     pub leader_epoch: u8,
@@ -85,6 +92,7 @@ pub struct Metadata {
 pub enum Status {
     #[default]
     Running,
+    /// Started, and waiting for the response to its registration.
     Starting,
     /// Stopped, with its log.
     Stopped,
@@ -105,6 +113,7 @@ pub enum Role {
 pub struct Fetcher {
     /// The offset to fetch next; 0 if the partition is not fetched from there.
     pub offset: u8,
+    /// The leader epoch of the last record before `offset`; 0 if there is none.
     pub last_epoch: u8,
     /// Whether the fetcher is backing off after an error.
     pub delayed: bool,
@@ -145,6 +154,7 @@ pub struct Peer {
 pub struct Broker {
     pub status: Status,
     pub role: Role,
+    /// Whether this process has received the response to its registration.
     pub registered: bool,
     /// Its broker epoch; 0 after an unclean stop, until it has registered again.
     pub epoch: u8,
@@ -384,10 +394,13 @@ pub struct Registration {
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct State<const PROCESSED: usize> {
     pub broker_count: u8,
+    /// The latest broker epoch that the controller has assigned.
     pub last_broker_epoch: u8,
+    /// The number that identifies the next broker process to start.
     pub next_incarnation: u8,
-    /// How often this fault has happened. The next four fields count the other faults.
+    /// The number of stops that kept the log. The next four fields also count events so far.
     pub stops: u8,
+    /// Stops that lost the log.
     pub wipes: u8,
     pub fencings: u8,
     pub shrinks: u8,
@@ -408,6 +421,7 @@ pub struct State<const PROCESSED: usize> {
     pub(super) metadata_len: u8,
     /// The partition epoch of the first metadata record.
     pub first_epoch: u8,
+    /// The messages in flight.
     pub network: MessageSet<MESSAGES_MAX>,
     /// Messages that were taken out of the network: all of them with [`ALL_MESSAGES`], otherwise
     /// only AlterPartition requests.

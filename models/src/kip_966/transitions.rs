@@ -1,4 +1,7 @@
 //! State changes that are the same in the specification and in `as-released`.
+//!
+//! *The specification* is Jack Vanlightly's TLA+ specification of KIP-966. The variant
+//! `as-released` runs the simulator's rules. Offsets start at 1.
 
 use super::log::Log;
 use super::message::{

@@ -42,11 +42,17 @@ pub enum Variant {
     /// The protocol before KIP-966.
     #[strum(serialize = "kafka-3.5")]
     Kafka35,
+    /// The high watermark can rise while the ISR is smaller than `min.insync.replicas`.
     NoMinIsrGuard,
+    /// A broker that registers after an unclean shutdown is not removed from the ISR and the ELR.
     NoUncleanCheck,
+    /// The controller ignores the broker epochs of new ISR members.
     NoBrokerEpoch,
+    /// The controller ignores the partition epoch of a proposed ISR.
     NoPartitionEpoch,
+    /// A follower can join the ISR before it reaches the high watermark.
     NoHighWatermarkCheck,
+    /// A follower can join the ISR before it reaches the first offset of the leader's epoch.
     NoEpochStartCheck,
 }
 

@@ -1,4 +1,8 @@
 //! Labels, variables and conclusions of counterexamples.
+//!
+//! The *task* is MirrorMaker's source task. The *rule* calculates the reported lag from the
+//! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
+//! request for that end offset.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};

@@ -1,4 +1,8 @@
 //! The state and its packed form. Sets of offsets are bit sets.
+//!
+//! The *task* is MirrorMaker's source task. The *rule* calculates the reported lag from the
+//! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
+//! request for that end offset.
 
 use isrlab_checker::Fields;
 use isrlab_sim::protocol::Offset;
@@ -53,9 +57,11 @@ pub struct MirrorState {
     pub committable: Option<u8>,
     /// The offset in the offset store.
     pub stored: Option<u8>,
+    /// The response to a poll, while it is in flight.
     pub poll: Option<Response>,
     /// Ticks since the last poll returned.
     pub since_poll: u8,
+    /// The response to a sample request, while it is in flight.
     pub sample: Option<Response>,
     /// Ticks since the last sample was taken.
     pub since_sample: u8,

@@ -22,6 +22,7 @@ const HOUR: SimDuration = SimDuration::from_secs(3_600);
 /// Length in microseconds of the phase with elections. Each crash adds two more phases.
 const PHASE_US: u64 = 15_000_000;
 
+/// The number of each kind of event in one random run.
 #[derive(Clone, Copy)]
 struct Size {
     records: u32,
@@ -33,6 +34,7 @@ struct Size {
 struct ModelObserver {
     model: Replication<u128>,
     state: State<u128>,
+    /// The actions that the model has taken so far.
     path: Vec<Action>,
     /// The model's epoch for each epoch of the simulator. The model needs two epochs to replace a dead leader.
     epochs: Vec<u8>,
@@ -79,6 +81,7 @@ impl ModelObserver {
         observer
     }
 
+    /// Takes a step in the model, and panics if the model does not allow it.
     fn take(&mut self, action: Action) {
         let mut specified = self.model.clone();
         specified.rules.handles_out_of_range = false;
@@ -133,6 +136,7 @@ impl ModelObserver {
         self.model.rules.fetch == Fencing::LeaderEpoch
     }
 
+    /// Lets a follower fetch in the model until its log end offset reaches `end`.
     fn fetch(&mut self, broker: i32, end: Offset) {
         let follower = broker as u8 - 1;
         while Offset::from(self.replica(broker).end_offset) < end {

@@ -2,7 +2,7 @@
 
 use crate::parameter::{ParameterError, in_range};
 
-/// The size of the model. The names are those of the specification's constants.
+/// The size of the model. The names follow the TLA+ specification by Kafka's committers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Constants {
     /// Replicas, 1 to 8.

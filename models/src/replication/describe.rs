@@ -1,4 +1,7 @@
 //! Labels, variables and conclusions of counterexamples.
+//!
+//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
+//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo, PropertyResults, Word};

@@ -2,6 +2,9 @@
 //!
 //! Derived values are not stored. Each epoch has one LeaderAndIsr request, so an epoch determines its leader. A record's
 //! id determines its epoch, and a log's records determine its end offset.
+//!
+//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
+//! The *history* is the optional set of records that a true leader ever committed.
 
 use std::array;
 
@@ -67,6 +70,7 @@ pub(super) struct Layout {
     /// Epoch plus 1; 0 is none.
     pub quorum_epoch: Field,
     pub quorum_isr: Field,
+    /// The id of the next record, which is also the number of records written so far.
     pub next_record: Field,
     /// One bit for each record that was ever committed by a true leader; no bits without history.
     pub committed: Field,

@@ -1,4 +1,7 @@
 //! The model type and its packed state.
+//!
+//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
+//! The *history* is the optional set of records that a true leader ever committed.
 
 use std::marker::PhantomData;
 
@@ -30,6 +33,7 @@ pub struct Replication<W> {
     pub(super) rules: Rules,
     pub(super) constants: Constants,
     pub(super) layout: Layout,
+    /// Every order of the replica indexes, for symmetry reduction.
     pub(super) permutations: Vec<Vec<u8>>,
     word: PhantomData<W>,
 }

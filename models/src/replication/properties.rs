@@ -1,4 +1,7 @@
 //! The safety properties of the replication model.
+//!
+//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
+//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_checker::{PropertyInfo, PropertyResults};
 
@@ -37,6 +40,7 @@ pub(super) const PROPERTIES: [PropertyInfo; 4] = [
 #[inline]
 pub(super) fn evaluate(view: &View<'_>) -> PropertyResults {
     let mut results = PropertyResults::default();
+    // `property` indexes `PROPERTIES`. `premise` is true if the state gives it something to test.
     let mut mark = |property: u32, premise: bool, violated: bool| {
         results.premises |= u32::from(premise) << property;
         results.violated |= u32::from(violated) << property;

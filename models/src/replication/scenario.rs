@@ -1,4 +1,7 @@
 //! Converts a counterexample into a scenario in which a cluster of the variant's Kafka version takes the same steps.
+//!
+//! A [`Script`] is the timed list of faults and writes. It takes broker ids, which are replica
+//! indexes plus 1.
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Word, retrace};
@@ -16,6 +19,7 @@ use crate::script::{ClusterSetup, Replay, ReplayError, Script, broker_fault, in_
 const SESSION_LASTS_MS: u64 = 3_600;
 /// After this much more time, the session has expired.
 const SESSION_ENDS_MS: u64 = 5_200;
+/// The time allowed for a restarted broker to start before the controller resumes.
 const STARTUP_MS: u64 = 200;
 
 struct Step<'a> {
@@ -31,7 +35,8 @@ impl Step<'_> {
         end(&self.after) < end(&self.before)
     }
 
-    /// Returns the epoch if a follower truncates although its leader stays the same. Kafka does not do that.
+    /// Returns the epoch of the request if a follower truncates although its leader stays the same.
+    /// Kafka truncates only when the leader changes, so the scenario needs an extra election.
     fn needs_other_leader(&self) -> Option<usize> {
         let Action::BecomeFollower { replica, epoch } = self.action else {
             return None;
@@ -198,6 +203,7 @@ impl Writer {
             .fault(broker_fault(FaultKind::IsrRemoval, broker));
     }
 
+    /// Delivers the request of `epoch` to `replica` (an index), which becomes a follower.
     fn follow(&mut self, replica: u8, epoch: usize, step: &Step<'_>) {
         let (follower, leader) = (replica + 1, step.after.requests()[epoch].leader);
         if step.needs_other_leader().is_some() {

@@ -1,4 +1,7 @@
 //! The enabled actions of a state, and their next states. This is the search's hot path.
+//!
+//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
+//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_checker::Word;
 use isrlab_sim::protocol::FollowerTruncation;

@@ -7,6 +7,7 @@ use super::model::{Replication, State};
 use crate::bit_set::permute;
 
 impl<W: Word> Replication<W> {
+    /// Returns the state under every permutation of the replicas.
     pub(super) fn renamings(&self, state: State<W>) -> impl Iterator<Item = State<W>> {
         self.permutations
             .iter()

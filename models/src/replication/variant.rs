@@ -20,12 +20,14 @@ pub enum TruncateWhen {
     BecomingFollower,
     /// On becoming follower, and only if the leader is in the same epoch.
     BecomingFollowerOfSameEpoch,
+    /// When a fetch shows that its log diverges from the leader's.
     Fetching,
 }
 
 /// The rules in which the generations differ. Tests change one at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Rules {
+    /// The rule that chooses the offset to truncate to.
     pub truncation: FollowerTruncation,
     pub truncate_when: TruncateWhen,
     /// Applies to fetches that copy records.

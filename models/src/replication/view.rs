@@ -1,4 +1,7 @@
 //! An unpacked, read-only view of a state.
+//!
+//! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
+//! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_checker::Word;
 use isrlab_sim::protocol::FollowerTruncation;
@@ -27,6 +30,7 @@ pub(super) struct ReplicaView {
 pub(super) struct RequestView {
     /// The leader's index plus 1; 0 is none.
     pub leader: u8,
+    /// Bit set of replica indexes.
     pub isr: u8,
 }
 
@@ -42,7 +46,9 @@ pub(super) struct View<'a> {
     pub quorum_epoch: u32,
     /// The leader's index plus 1; 0 is none.
     pub quorum_leader: u32,
+    /// Bit set of replica indexes.
     pub quorum_isr: u32,
+    /// The id of the next record, which is also the number of records written so far.
     pub next_record: u32,
     /// Bit set of the ids of all records that a true leader ever committed. 0 without history.
     pub committed: u32,
@@ -207,6 +213,7 @@ impl<'a> View<'a> {
 pub(super) struct LogView<'a> {
     view: &'a View<'a>,
     replica: &'a ReplicaView,
+    /// Whether each record counts as its own epoch, encoded as `epoch << 4 | (id + 1)`.
     compares_records: bool,
 }
 

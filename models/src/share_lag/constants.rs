@@ -11,7 +11,8 @@ use crate::parameter::{ParameterError, counted, in_range};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum ShareVariant {
-    /// KIP-1226: the group coordinator reads the summary first, then the end offset.
+    /// KIP-1226: the group coordinator first reads the share coordinator's summary (start offset
+    /// and delivery complete count), then the log end offset.
     #[strum(serialize = "kip-1226")]
     Kip1226,
     /// The group coordinator reads the end offset first, then the summary.
@@ -77,7 +78,7 @@ impl ShareConstants {
     /// `group.share.delivery.count.limit`
     pub(super) const DELIVERIES: u16 = 2;
     pub(super) const RECORDS_MAX: u32 = 3;
-    /// Maximum writes in flight.
+    /// Maximum writes in flight from the leader to the share coordinator.
     pub(super) const WRITES: usize = 2;
 
     /// Returns a bound without faults.

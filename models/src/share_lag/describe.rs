@@ -1,4 +1,8 @@
 //! Labels, variables and conclusions of counterexamples.
+//!
+//! The group coordinator computes the lag from two *readings*: the share coordinator's *summary*
+//! (start offset and delivery complete count) and the log end offset. To *alter* is to reset the
+//! group's offset.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
@@ -65,6 +69,7 @@ impl Describe for ShareLag {
         .to_vec()
     }
 
+    /// Returns the sender and the receiver, as indexes into `participants`.
     fn message(&self, action: &ShareAction) -> Option<(usize, usize)> {
         match action {
             ShareAction::Produce => Some((0, 2)),

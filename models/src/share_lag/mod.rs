@@ -23,8 +23,10 @@ pub use constants::{ShareConstants, ShareVariant};
 pub use model::{ShareAction, ShareLag};
 pub use state::ShareLagState;
 
+/// No faults. The 0 records are replaced by the `records` parameter.
 const PLAIN: ShareConstants = ShareConstants::plain(0);
 
+/// The sets of allowed faults. Each variant is checked once under each set.
 const CONDITIONS: [Condition<ShareConstants>; 6] = [
     Condition {
         name: "plain",

@@ -1,4 +1,8 @@
 //! Converts a counterexample into a scenario in which a simulated share group takes the same steps.
+//!
+//! The group coordinator computes the lag from two *readings*: the share coordinator's *summary*
+//! (start offset and delivery complete count) and the log end offset. To *alter* is to reset the
+//! group's offset.
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Describe, retrace};

@@ -1,4 +1,7 @@
 //! The state and its packed form.
+//!
+//! The *state epoch* rises with each reset of the group's offset. The share coordinator uses it to
+//! reject writes from before the reset.
 
 use isrlab_checker::Fields;
 use isrlab_sim::protocol::share::{OffsetRange, RecordState, StateBatch};
@@ -12,6 +15,7 @@ const RECORDS: usize = ShareConstants::RECORDS_MAX as usize;
 pub struct RecordSlot {
     /// `None` if the record is not in flight.
     pub state: Option<RecordState>,
+    /// The record's delivery count.
     pub deliveries: u8,
     /// The write that persists `state` is in flight.
     pub pending: bool,
@@ -27,6 +31,7 @@ pub struct InFlightWrite {
     pub start_offset: u8,
     /// The delivery complete count.
     pub count: u8,
+    /// The offset of the record whose state is written.
     pub offset: u8,
     pub state: RecordState,
     pub deliveries: u8,
@@ -57,6 +62,7 @@ pub struct PersistedState {
     pub count: Option<u8>,
     /// By offset. `None` if nothing is stored for the record.
     pub states: [Option<RecordState>; RECORDS],
+    /// The delivery count of each record, by offset.
     pub deliveries: [u8; RECORDS],
 }
 
@@ -104,6 +110,7 @@ pub struct ShareLagState {
     pub start_offset: u8,
     /// The share-partition end offset (SPEO), exclusive.
     pub end_offset: u8,
+    /// Indexed by offset.
     pub records: [RecordSlot; RECORDS],
     /// The writes in flight, oldest first.
     pub writes: [Option<InFlightWrite>; ShareConstants::WRITES],

@@ -10,8 +10,10 @@ use super::constants::ShareVariant;
 use super::state::{InFlightWrite, PersistedState, RecordSlot, ShareLagState, batch};
 use crate::bit_set::below;
 
+/// The only member of the share group.
 pub(super) const MEMBER: MemberId = 1;
 
+/// What the network does with a write from the leader to the share coordinator.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum WriteOutcome {
     Delivered,
@@ -25,6 +27,7 @@ fn write_id(offset: u8, awaited: bool) -> u64 {
 }
 
 impl ShareLagState {
+    /// Returns the leader's state as the protocol's type.
     pub(super) fn partition(&self, variant: ShareVariant) -> SharePartition {
         let records = (0..).zip(&self.records).filter_map(|(offset, slot)| {
             let state = slot.state?;
@@ -94,6 +97,7 @@ impl ShareLagState {
         Some(next)
     }
 
+    /// Returns the share coordinator's state as the protocol's type.
     pub(super) fn share_state(&self) -> ShareState {
         let persisted = &self.persisted;
         ShareState::restored(

@@ -13,6 +13,8 @@ fn broker(number: u8) -> String {
     format!("broker {}", number + 1)
 }
 
+/// Formats a timestamp in ticks. `WRAPPING` is so low that its difference from a clock can
+/// overflow.
 fn time(time: i64) -> String {
     if time == WRAPPING {
         "−2⁶³ + 1".to_owned()

@@ -31,9 +31,11 @@ pub struct Entry {
 /// The clocks, the leader and the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TimestampState {
+    /// Each broker's clock, in ticks.
     pub clocks: [i64; BROKERS],
     /// How often a clock has stepped back so far.
     pub steps_back: u8,
+    /// The leader's index into `clocks`.
     pub leader: u8,
     pub epoch: u8,
     /// The number of records in the log.

@@ -12,6 +12,7 @@ pub struct TimestampVariant {
     pub policy: TimestampPolicy,
     /// Producers also send a time so far back that Kafka's 64-bit difference wraps around.
     pub wraps: bool,
+    /// Whether a broker's clock may move back by one tick.
     pub clock_steps_back: bool,
     /// A deliberate defect that Kafka does not have: the broker appends the valid records of a rejected batch.
     pub keeps_good_records: bool,

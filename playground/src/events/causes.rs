@@ -1,4 +1,7 @@
 //! Explains an event with a chain of causes that leads back to a fault. Times are nanoseconds.
+//!
+//! A *burst* is a series of produce errors of one kind in quick succession. An *outage* is a period
+//! in which producers cannot write to a partition.
 
 use isrlab_reports::human::{count, duration, plural, time};
 use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording};
@@ -17,6 +20,7 @@ pub struct Causes<'a> {
     pub spec: &'a ClusterSpec,
     pub run: &'a RunRecording,
     pub layout: &'a Layout,
+    /// In the order of `layout.partitions`. Each `partition` argument is an index into both.
     pub partitions: &'a [&'a PartitionRecording],
 }
 
@@ -249,6 +253,7 @@ impl Causes<'_> {
         because(sentence, self.of_failure(since, broker))
     }
 
+    /// Explains a change of a broker's state. `change` is its name, such as `fenced`.
     pub fn of_broker(&self, at: u64, broker: i32, change: &str) -> Vec<String> {
         match change {
             "stopped" | "paused" | "shutting-down" => self.of_failure(at, broker),
@@ -433,6 +438,7 @@ impl Causes<'_> {
         causes
     }
 
+    /// Returns the interval between a leader's checks for lagging followers.
     fn check_period_ms(&self) -> f64 {
         let settings = &self.spec.replication;
         let lag_time_ms = settings.replica_lag_time_max.as_millis() as i64;

@@ -1,4 +1,7 @@
 //! The notable events of a run, each with a summary and a chain of causes.
+//!
+//! A *burst* is a series of produce errors of one kind in quick succession. An *outage* is a period
+//! in which producers cannot write to a partition.
 
 mod causes;
 mod kafka_errors;
@@ -66,6 +69,7 @@ enum PartitionEvent {
     OutageEnded {
         length_ns: u64,
     },
+    /// A broker still acts as the leader after it was replaced.
     StaleLeader {
         broker: i32,
     },
@@ -308,6 +312,7 @@ fn partition_events<'a>(
     groups
 }
 
+/// Returns the leader's broker id at `at` (nanoseconds), or `None` if there is no leader.
 fn leader_at(timeline: &PartitionTimeline, at: u64) -> Option<i32> {
     timeline
         .leaders

@@ -1,4 +1,7 @@
 //! Converts results to test cases: one for each expectation, and one for all properties.
+//!
+//! An *expectation* is an `[[expect]]` table of a scenario. A *cell* is one profile (the rules of a
+//! Kafka version) with one value for each setting that a sweep varies.
 
 use std::collections::BTreeMap;
 
@@ -36,6 +39,7 @@ pub enum Outcome {
     },
 }
 
+/// The name of the one test case that covers all properties.
 const PROPERTIES: &str = "no property is violated unexpectedly";
 
 impl Case {
@@ -69,7 +73,9 @@ impl Case {
 struct Evidence<'a> {
     got: &'a str,
     wanted: &'a str,
+    /// What must happen in a run for the expectation to be tested.
     premise: &'a str,
+    /// The shell command that repeats the run.
     command: &'a str,
 }
 

@@ -1,6 +1,10 @@
 //! The document of `isrlab check`. It has the same form for every model.
 //!
 //! This crate does not depend on the models: it reads their results from JSON, where a property is called a `claim`.
+//!
+//! A violated *guarantee* can fail the check; a *probe* does not affect the exit code. A property's
+//! *premise* is true in the states that test it. A *bound* is the size limit of a model, but an
+//! *exact bound* is a value that the search computed for a property.
 
 use std::collections::BTreeSet;
 
@@ -64,6 +68,7 @@ pub struct CheckView {
 #[derive(Deserialize)]
 struct PropertyResult {
     variant: String,
+    /// The name of the assumptions that the model was checked under, such as its allowed faults.
     condition: Option<String>,
     /// The `model` of the matching entry in `CheckResults::reports`.
     model: String,
@@ -71,6 +76,7 @@ struct PropertyResult {
     property: String,
     /// `guarantee` or `probe`.
     kind: String,
+    /// `holds` or `violated`. Any other value is shown as inconclusive.
     verdict: String,
     /// Whether this result makes the check fail.
     fails: bool,
@@ -80,6 +86,7 @@ struct PropertyResult {
     /// The comparison with the documented result, in words.
     comparison: String,
     as_expected: bool,
+    /// The documented formula for the exact bound.
     formula: Option<String>,
     why: Option<String>,
     evidence: Option<String>,
@@ -93,7 +100,9 @@ struct ModelReport {
     distinct_states: u64,
     transitions: u64,
     depth: Option<u64>,
+    /// Why the search ended early; `None` if it is complete.
     stopped: Option<Value>,
+    /// An upper limit on the probability that two states had the same hash.
     collision_chance: Option<f64>,
     actions: Vec<ActionCount>,
     #[serde(rename = "claims")]

@@ -31,6 +31,7 @@ pub struct Counterexample {
     #[serde(default)]
     pub(super) model: String,
     pub(super) violated: ViolatedProperty,
+    /// The columns of the sequence diagram. Empty if the model has none.
     pub(super) participants: Vec<String>,
     /// The first step is the initial state.
     pub(super) steps: Vec<Step>,

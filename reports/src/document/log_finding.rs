@@ -1,4 +1,6 @@
 //! The sentences for a finding in broker logs.
+//!
+//! A *finding* is all occurrences of one cause on one broker.
 
 use isrlab_kafka::logs::{Cause, Finding, Logs, Removals, format_time};
 

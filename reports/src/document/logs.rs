@@ -33,10 +33,12 @@ pub struct Trial {
 struct Row {
     /// The index into the history's partitions.
     index: usize,
+    /// How often a replica left the ISR, including removals that only a later expansion implies.
     removals: u64,
     /// Removed replicas that rejoined the ISR.
     returns: u64,
     under_replicated_ms: i64,
+    /// `None` if neither the user nor the logs give a way to compute it.
     under_min_isr_ms: Option<i64>,
 }
 

@@ -81,6 +81,7 @@ impl From<VerdictKind> for Status {
 pub struct Verdict {
     pub status: Status,
     pub headline: String,
+    /// Further sentences, shown below the headline.
     pub findings: Vec<String>,
 }
 

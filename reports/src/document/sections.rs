@@ -1,4 +1,6 @@
 //! Sections and phrases that several documents share. Most are built from the manifest.
+//!
+//! The *manifest* describes a result folder: its scenario, profiles, seeds, progress and files.
 
 use std::path::Path;
 
@@ -104,6 +106,7 @@ pub fn file_list(files: &[FileEntry]) -> String {
         .join(", ")
 }
 
+/// Lists the files in `folder`. `replaced` is whether they replaced an earlier result.
 pub fn files(manifest: &Manifest, folder: &Path, replaced: bool) -> Section {
     let replaced = if replaced {
         ", replacing an earlier result"

@@ -133,6 +133,7 @@ impl RestartCheck<'_> {
     }
 }
 
+/// Formats broker ids: `Broker 1`, `Brokers 1 and 2`.
 fn names(brokers: &[i32]) -> String {
     format!(
         "{} {}",
@@ -149,6 +150,7 @@ fn partitions(number: usize) -> String {
     counted(number, "partition")
 }
 
+/// Returns the status, headline and exit code if the user named no brokers to restart.
 fn verdict(snapshot: &Snapshot, per_broker: &[RestartCheck<'_>]) -> (Status, String, ExitCode) {
     let running_with_answer = |answer| -> Vec<i32> {
         let ids = per_broker
@@ -270,6 +272,7 @@ fn reasons(snapshot: &Snapshot, checks: &[RestartCheck<'_>]) -> Block {
     Block::items(items)
 }
 
+/// Explains why `partition` may prevent the restart, and what to do about it.
 fn reason(snapshot: &Snapshot, check: &RestartCheck<'_>, partition: &Partition) -> String {
     let Some(min_isr) = partition.min_insync_replicas else {
         return format!(

@@ -1,4 +1,8 @@
 //! The document of `isrlab sweep`. A *cell* is one profile with one value of each varied key, over all seeds.
+//!
+//! The type [`Cell`] is unrelated: it is one entry of a table. A *grid* is a terminal table of one
+//! metric over the varied keys. `shrunk` is the share of runs in which a replica left the ISR, and
+//! `flapped` the share in which one left and came back.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -535,6 +539,8 @@ fn grid_rows(report: &SweepReport, metric: &MetricColumns, profile: usize) -> Ve
     rows.into_values().collect()
 }
 
+/// Returns the data of the interactive heat map, with the parts of the command that replays a cell.
+/// Returns `None` if no cell is finished.
 fn heat_map(report: &SweepReport) -> Option<Block> {
     report.cells.first()?;
     let manifest = &report.manifest;

@@ -120,6 +120,7 @@ fn table(table: &Table) -> String {
     parts.iter().map(|part| side_by_side(part)).join("\n")
 }
 
+/// Returns whether the columns fit into [`WIDTH`], with two spaces between them.
 fn fits(column_widths: impl Iterator<Item = usize>) -> bool {
     column_widths.map(|width| width + 2).sum::<usize>() <= WIDTH + 2
 }

@@ -1,4 +1,7 @@
 //! The lag that each rule reports for a mirror or share group, drawn over the true lag.
+//!
+//! A *mirror* is a MirrorMaker task. A *rule* is one way to compute its lag, or that of a share
+//! group. The *true lag* is the number of records still to be replicated or delivered.
 
 use itertools::Itertools;
 
@@ -60,6 +63,7 @@ fn extremes<'a>(lags: impl Iterator<Item = &'a i64>) -> (f64, f64) {
     })
 }
 
+/// Plots one rule. `low` and `high` are the range of all lags in the figure, in records.
 fn subplot(lag: &LagSeries, rule_index: usize, low: f64, high: f64) -> Subplot {
     let rule = &lag.rules[rule_index];
     let times = lag.points.iter().map(|point| point.at_ns).collect_vec();

@@ -1,11 +1,13 @@
 //! A subplot with one lane per replica. A lane shows when the replica was in the ISR and when it led.
+//!
+//! A *lane* is a horizontal strip along the time axis.
 
 use itertools::Itertools;
 
 use super::{Data, LegendEntry, Scale, Shape, Style, Subplot, palette, spans_where};
 use crate::human::ms;
 
-/// In points.
+/// In points (1/72 inch).
 const LANE_HEIGHT: f64 = 10.6;
 const LEADS: Style = Style::new("ink", Shape::Bar);
 const LEFT: Style = Style::new("bad", Shape::Down);

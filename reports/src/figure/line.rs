@@ -123,6 +123,7 @@ pub fn draw(vertices: &[(f64, f64)], paths: &mut Paths) {
     }
 }
 
+/// Returns the items whose index is at most `radius` away from the index `at`.
 fn around<T>(columns: &[T], at: usize, radius: usize) -> &[T] {
     &columns[at.saturating_sub(radius)..(at + radius + 1).min(columns.len())]
 }

@@ -3,6 +3,9 @@
 //!
 //! A figure has panels, a panel has subplots that share the x axis, and a subplot has marks.
 //! To add a figure of a replay, write one file that builds it and add it to `FIGURES`.
+//!
+//! A *mark* is one data series with its style. A *lane* is a horizontal strip of a subplot, usually
+//! for one replica. Lengths are in points (1/72 inch).
 
 mod lag;
 mod lanes;
@@ -137,6 +140,7 @@ pub struct Panel {
     pub in_svg: bool,
     pub bands: Vec<Band>,
     pub subplots: Vec<Subplot>,
+    /// The single leader events that the HTML page shows when zoomed in.
     pub steps: Option<Steps>,
 }
 
@@ -225,7 +229,8 @@ pub enum Data {
     },
     /// A horizontal line across the subplot.
     Level { y: f64 },
-    /// A heat map, row by row from the top. `low` and `high` are the ends of the colour scale.
+    /// A heat map, row by row from the top. `texts` has the label of each value. `low` and `high`
+    /// are the ends of the colour scale.
     Cells {
         values: Vec<Vec<Option<f64>>>,
         texts: Vec<Vec<String>>,

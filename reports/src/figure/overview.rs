@@ -1,4 +1,6 @@
 //! The whole cluster over time: throughput, produce latency, and unhealthy partitions.
+//!
+//! A record is *offered* when the application passes it to a producer.
 
 use isrlab_sim::history::Interval;
 use itertools::Itertools;

@@ -1,5 +1,8 @@
 //! The named colours of figures and pages, for the light and the dark theme. Lines use the Okabe–Ito hues, which
 //! colour-blind readers can distinguish, and each has its own dash pattern for greyscale printing.
+//!
+//! `paper` is the page background, `ink` is text, and `soft` is secondary text. `band` shades
+//! faults. `c0` to `c7` are for lines, and `m0` to `m4` for heat maps.
 
 use super::Shape::Line;
 use super::Style;

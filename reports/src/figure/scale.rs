@@ -42,6 +42,7 @@ pub struct Scale {
 }
 
 impl Scale {
+    /// Creates a linear scale. If `high` is not above `low`, it ends at `low + 1`.
     pub(super) fn linear(unit: Unit, low: f64, high: f64) -> Scale {
         let high = if high > low { high } else { low + 1.0 };
         Scale {

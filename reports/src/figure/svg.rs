@@ -45,11 +45,13 @@ struct Frame<'a> {
     outer: f64,
     /// The left edge of the plot area.
     left: f64,
+    /// The width of the plot area.
     width: f64,
     margin_right: f64,
 }
 
 impl Frame<'_> {
+    /// Converts a data value to an x coordinate, clamped to the plot area.
     fn x_of(&self, x: f64) -> f64 {
         self.left + self.width * self.x.position(x).clamp(0.0, 1.0)
     }

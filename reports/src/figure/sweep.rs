@@ -1,4 +1,8 @@
 //! The figures of a sweep: a heat map over the last two varied keys, and lines over the last one.
+//!
+//! A *cell* is one profile with one value of each varied key, over all seeds. `shrunk` is the share
+//! of runs in which a replica left the ISR, and `flapped` the share in which one left and came
+//! back.
 
 use std::collections::BTreeMap;
 
@@ -104,7 +108,8 @@ pub fn regions(report: &SweepReport) -> Option<Figure> {
 struct ProfileGroup {
     /// Separated by commas.
     names: String,
-    /// The index into the metric's columns, by the coordinates of the cell.
+    /// Maps a cell's coordinates (the index of each key's value) to its index in the vectors of
+    /// [`MetricColumns`].
     indexes: BTreeMap<Vec<usize>, usize>,
 }
 

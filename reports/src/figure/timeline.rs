@@ -1,4 +1,8 @@
 //! The timeline of each partition: its leaders, its ISR, and the lag of its followers.
+//!
+//! A *step* is an append, a follower fetch or an ISR check at the leader. A *slot* is a replica's
+//! index in the partition's list of brokers. A *stale leader* still acts as leader after the
+//! controller replaced it.
 
 use isrlab_sim::cluster::StepKind;
 use itertools::Itertools;
@@ -342,6 +346,7 @@ fn exact_lag(samples: &Samples, steps: &[StepRecord]) -> Subplot {
     }
 }
 
+/// Plots the leader's log end offset and high watermark, and each follower's fetch offset.
 fn offsets(samples: &Samples, steps: &[StepRecord]) -> Subplot {
     fn line<'a>(offsets: impl Iterator<Item = (&'a StepRecord, i64)>) -> Data {
         let changes = offsets.dedup_by(|a, b| a.1 == b.1);

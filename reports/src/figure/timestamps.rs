@@ -76,6 +76,8 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     })
 }
 
+/// Returns the zero line, the limits and the records. Limits are milliseconds from the leader's
+/// clock.
 fn marks(series: &TimestampSeries, visible_limits: &[i64]) -> Vec<Mark> {
     let mut marks = vec![TRUE_TIME.mark("", Data::Level { y: 0.0 })];
     let limits = series

@@ -1,4 +1,6 @@
 //! The table of runs as partitioned Parquet: `runs.dataset/criterion=NAME/FIRST-END.parquet`.
+//!
+//! `NAME` is a profile. `FIRST-END` is a range of run numbers, with `END` exclusive.
 
 use std::collections::BTreeMap;
 use std::io::{Seek, Write};

@@ -1,4 +1,6 @@
 //! Observes one run of a replay for its expectations, its tables and its recording.
+//!
+//! A *spool* buffers the rows of one run and one table until all earlier runs are written.
 
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{RunError, RunObserver, RunOutcome, RunOutput};
@@ -32,12 +34,15 @@ pub struct ReplayObserver<'a, O> {
     pub layout: &'a Layout,
     pub tables: Vec<Box<dyn RunTable>>,
     pub incidents: IncidentRecorder,
+    /// `None` if this seed is not recorded for figures.
     pub recorder: Option<RunRecorder>,
     pub spools: Vec<Spool>,
     pub output: &'a dyn RunOutput<O>,
 }
 
 impl<O: AsMut<[CsvFile]>> ReplayObserver<'_, O> {
+    /// Spools the rows if a buffer is full or the runner requests it. Also writes them to the files
+    /// if all earlier runs are written.
     fn flush_if_due(&mut self) {
         let is_full = self
             .tables

@@ -1,4 +1,7 @@
 //! Replays: all tables, figures and the page in one pass.
+//!
+//! In a replay, a *cell* is one profile with all its seeds. An *event table* is a CSV file whose
+//! rows come from observing a run.
 
 use std::path::Path;
 

@@ -15,6 +15,7 @@ pub struct Spool {
     /// The folder for the temporary file; `None` for the system's temporary folder.
     folder: Option<PathBuf>,
     buffer: Option<SpooledTempFile>,
+    /// The number of rows in `buffer`.
     rows: u64,
 }
 

@@ -2,6 +2,9 @@
 //!
 //! Figures and Parquet files are made from the CSV files. So a sweep, a resumed sweep and a merge of
 //! shards give the same bytes.
+//!
+//! A *cell* is one profile with one value of each varied key, over all seeds. Of N *shards*, each
+//! runs every Nth cell.
 
 use std::ops::Range;
 use std::path::Path;
@@ -254,6 +257,7 @@ impl Tables<'_> {
         Ok(())
     }
 
+    /// Writes the statistics and expectations of cell `number`, and resets the current cell.
     fn end_cell(&mut self, number: usize) -> Result<(), RunError> {
         let cell = std::mem::replace(&mut self.cell, CellResult::new("", 0));
         let identity = identity_fields(self.plan, number, None);

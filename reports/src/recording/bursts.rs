@@ -4,6 +4,7 @@ use isrlab_sim::engine::SimTime;
 
 /// Errors of one kind that are closer together than this form one burst.
 const GAP_NS: u64 = 5_000_000_000;
+/// The maximum number of bursts per run. Later ones are dropped.
 const BURSTS_MAX: usize = 500;
 
 /// Produce errors of one kind in quick succession.
@@ -13,6 +14,7 @@ pub struct Burst {
     pub error: Option<&'static str>,
     pub from_ns: u64,
     pub until_ns: u64,
+    /// The number of errors, over all partitions.
     pub count: u64,
     /// The partition of the first batch, and when that batch was created.
     pub partition: usize,

@@ -1,4 +1,7 @@
 //! Downsamples long series without losing their extremes.
+//!
+//! A *score* is a number that the caller gives for each point, such as a lag. Points are numbered
+//! by their position in the input, from 0.
 
 /// Keeps about `capacity` points of a series of unknown length. The series is divided into buckets of equal length.
 /// Each bucket keeps its first point, and the highest point by each of the `SCORES` scores.

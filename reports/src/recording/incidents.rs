@@ -1,6 +1,9 @@
 //! Incidents: the periods in which clients were affected or leaders changed, with the reasons.
 //!
 //! The history checker finds waits and losses. The brokers report the reasons.
+//!
+//! An *episode* is a period in which one partition affected clients or changed its leader. An
+//! *incident* is a group of episodes that are close in time.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -37,7 +40,8 @@ pub struct Incident {
     pub episodes: Vec<Episode>,
 }
 
-/// An uninterrupted period of trouble in one partition.
+/// A period in which one partition had waits, errors, losses, duplicates, outages or elections. A
+/// gap of more than one second ends it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Episode {
     pub partition: String,
@@ -131,7 +135,8 @@ pub struct IncidentRecorder {
     /// Bursts of produce errors, by partition.
     errors: Vec<Vec<Impact>>,
     events: Vec<BrokerEvent>,
-    /// The name of each fault, and the time windows in which it was active.
+    /// The name of each fault, and its active periods in nanoseconds. A period ends at `u64::MAX`
+    /// while the fault is active.
     faults: Vec<(String, Vec<Range<u64>>)>,
 }
 

@@ -1,4 +1,7 @@
 //! Records the true lag of a mirror or share group, and the lag that each rule reports.
+//!
+//! A *mirror* is a MirrorMaker task. A *rule* is one way to compute its lag, or that of a share
+//! group.
 
 use isrlab_sim::cluster::LagSample;
 
@@ -21,7 +24,7 @@ pub struct LagSeries {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LagRule {
     pub name: String,
-    /// The number of points at which it reported no lag.
+    /// The number of points at which the rule had no value. A lag of 0 is a value.
     pub unknown: u64,
     /// The number of points at which it reported a wrong lag.
     pub wrong: u64,

@@ -1,5 +1,10 @@
 //! The data of a replay that figures and documents need. Long series are downsampled while they are recorded, so that
 //! memory does not grow with the length of a run. Downsampling keeps the extremes.
+//!
+//! A *step* is an append, a follower fetch or an ISR check at the leader. A *sample* is the state
+//! of a partition, taken at a fixed interval. An *episode* is a period in which one partition
+//! affected clients or changed its leader. An *incident* is a group of episodes that are close in
+//! time.
 
 mod bursts;
 mod downsampler;
@@ -38,7 +43,8 @@ pub struct Recording {
     pub seeds_total: usize,
     /// The partitions that figures show, the same in every run. Those with the most ISR and leader changes come first.
     pub partitions: Vec<PartitionName>,
-    /// The index of each of `partitions` among all partitions of the cluster.
+    /// The index of each of `partitions` among all partitions of the cluster. It is not the
+    /// partition number within a topic.
     pub numbers: Vec<usize>,
     pub partitions_total: usize,
     /// Partitions whose ISR or leader changed in any recorded run.
@@ -100,6 +106,7 @@ impl Default for LagLimit {
 pub struct PartitionRecording {
     pub samples: Samples,
     pub steps: Steps,
+    /// The number of replicas removed from the ISR. `expands` counts those added.
     pub shrinks: u64,
     pub expands: u64,
     pub first_shrink_ns: Option<u64>,
@@ -137,8 +144,9 @@ pub struct ReplicaSeries {
     pub broker: i32,
     /// The log end offset and high watermark of the replica's log.
     pub log: Vec<(i64, i64)>,
+    /// The number of records that the leader has and the replica does not.
     pub lag_messages: Vec<i64>,
-    /// `None` if the replica was never caught up under this leader.
+    /// The time since the replica was last caught up. `None` if it never was under this leader.
     pub lag_ms: Vec<Option<i64>>,
     /// Each change of ISR membership, also between samples: the time in nanoseconds, and whether
     /// the replica is in the ISR from then on. `None` while the broker has no replica.
@@ -152,10 +160,13 @@ pub struct Change {
     pub at: u64,
     /// Such as `orders-0`.
     pub partition: String,
+    /// `true` if the replica joined the ISR, `false` if it left.
     pub joined: bool,
+    /// The broker id.
     pub replica: i32,
     /// The broker ids in the ISR after the change, such as `1;2`.
     pub isr: String,
+    /// `lag-time`, `lag-messages`, `fetch` or `controller`, as in `isr_changes.csv`.
     pub cause: &'static str,
     pub leo: i64,
     pub hw: i64,

@@ -1,4 +1,7 @@
 //! Records the samples, ISR membership and stale leaders of one partition.
+//!
+//! A *slot* is a replica's index in the partition's list of brokers. A *stale leader* still acts as
+//! leader after the controller replaced it.
 
 use isrlab_sim::cluster::{
     IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, ReplicaSample, Sample,
@@ -10,6 +13,7 @@ use super::{PartitionRecording, ReplicaSeries, Samples, Steps};
 /// A leader that learns of its successor within this time is not reported as stale.
 const STALE_NS: u64 = 100_000_000;
 
+/// An owned copy of a [`Sample`]. `at` is in nanoseconds.
 struct SampleState {
     at: u64,
     leader: i32,
@@ -88,6 +92,7 @@ impl PartitionRecorder {
             .retain(|&(broker, _)| still_leads(broker));
     }
 
+    /// Starts or ends the stale period of each acting leader at `at` (nanoseconds).
     fn update_stale_leaders(&mut self, at: u64, is_stale: impl Fn(i32) -> bool) {
         for (broker, since) in &mut self.acting_leaders {
             if is_stale(*broker) {
@@ -101,6 +106,8 @@ impl PartitionRecorder {
         }
     }
 
+    /// Records whether a replica is in the ISR from `at` (nanoseconds) on. `None` means that the
+    /// broker has no replica.
     fn set_membership(&mut self, slot: usize, at: u64, is_in: Option<bool>) {
         let Some(isr) = self.isr.get_mut(slot) else {
             return;

@@ -1,4 +1,7 @@
 //! Records one run.
+//!
+//! A *step* is an append, a follower fetch or an ISR check at the leader. *Scripted events* are
+//! those that the scenario schedules for a mirror or share group, such as a task restart.
 
 use std::sync::Arc;
 
@@ -19,10 +22,12 @@ use super::steps::{StepRecorder, Steps};
 use super::timestamps::TimestampRecorder;
 use super::{Change, FaultRecording, Incidents, LagLimit, PartitionRecording, RunRecording};
 
+/// The maximum number of recorded ISR changes, over all partitions.
 const CHANGES_MAX: usize = 5_000;
 /// The maximum number of recorded truncations, and of rejected ISR changes.
 const LIST_MAX: usize = 500;
 const FAULT_WINDOWS_MAX: usize = 2_000;
+/// The maximum number of mirrors and share groups whose lag is recorded.
 const LAGS_MAX: usize = 16;
 const TIMESTAMP_SERIES_MAX: usize = 6;
 /// The maximum number of partitions whose samples stay in memory when a run ends.
@@ -38,7 +43,7 @@ pub struct RunRecorder {
     steps: Vec<StepRecorder>,
     lags: Vec<LagRecorder>,
     timestamps: Vec<TimestampRecorder>,
-    /// The start time of each fault, while it is active.
+    /// By fault index: the start time in nanoseconds, or `None` if the fault is not active.
     open_faults: Vec<Option<u64>>,
     recording: RunRecording,
 }

@@ -1,4 +1,7 @@
 //! Records the steps of a leader. A short run is kept completely; a long one only around ISR changes and faults.
+//!
+//! A *step* is an append, a follower fetch or an ISR check at the leader. A *span* is a time range
+//! in which every step is kept.
 
 use std::collections::VecDeque;
 

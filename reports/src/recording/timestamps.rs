@@ -36,6 +36,7 @@ pub struct TimestampPoint {
 }
 
 pub struct TimestampRecorder {
+    /// The index among all partitions of the cluster.
     pub partition: usize,
     series: TimestampSeries,
     points: Downsampler<TimestampPoint, 3>,

@@ -1,4 +1,8 @@
 //! The results of a sweep, read back from its CSV files. Documents, figures and CI reports are all built from them.
+//!
+//! The *premise* of an expectation is the event that must occur for it to be tested. `shrunk` is
+//! the share of runs in which a replica left the ISR, and `flapped` the share in which one left and
+//! came back.
 
 mod quantity;
 
@@ -72,6 +76,7 @@ pub struct MetricColumns {
     pub high: Vec<f64>,
     pub min: Vec<f64>,
     pub max: Vec<f64>,
+    /// The number of runs in which the metric has a value.
     pub runs: Vec<u32>,
 }
 
@@ -93,10 +98,14 @@ struct CellRow {
 pub struct CellVerdict {
     pub cell: usize,
     pub expectation: String,
+    /// The location of the expectation, as `file:line`.
     pub place: String,
     pub verdict: VerdictKind,
     runs: f64,
+    /// The number of runs in which the expectation did not hold.
     violated: f64,
+    /// The fraction of runs in which it must hold; `None` for all. The next two fields are the
+    /// confidence bounds of the measured fraction.
     share_wanted: Option<f64>,
     share_low: Option<f64>,
     share_high: Option<f64>,
@@ -125,8 +134,10 @@ pub struct Failure {
     /// `expectation`, or the name of a [`ViolationKind`].
     pub kind: String,
     pub cell: usize,
+    /// The name of the profile.
     pub criterion: String,
     pub seed: u64,
+    /// The name of the violated property, or the sentence of the expectation.
     pub what: String,
     pub got: String,
     pub wanted: String,

@@ -1,4 +1,6 @@
 //! Presents a varied key of a sweep as the quantity that a reader thinks in, such as a request rate.
+//!
+//! A *varied key* is a scenario setting for which the sweep tries several values.
 
 use isrlab_runner::folder::VariedKey;
 use isrlab_scenarios::Axis;

@@ -1,4 +1,6 @@
 //! `cells.csv`: the statistics of each cell of a sweep.
+//!
+//! A *cell* is one profile with one value of each varied key, over all seeds.
 
 use super::rows::Digits;
 use super::{Columns, Table};
@@ -17,6 +19,7 @@ pub enum CellRow<'a> {
     Share {
         name: &'a str,
         runs: u64,
+        /// The number of runs in which the event occurred.
         hits: u64,
     },
 }

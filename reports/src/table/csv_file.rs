@@ -101,6 +101,8 @@ pub struct TableFile<T: Table> {
 }
 
 impl<T: Table> TableFile<T> {
+    /// Creates the file. `has_seed` adds the column `seed`, for tables whose rows belong to one
+    /// run.
     pub fn create(folder: Option<&Folder>, plan: &Plan, has_seed: bool) -> Result<Self, RunError> {
         let (omit, columns) = (omitted_columns(plan), plan_columns::<T>(plan, has_seed));
         Ok(TableFile {

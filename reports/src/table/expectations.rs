@@ -1,4 +1,7 @@
 //! `expectations.csv`: the verdict on each expectation in each cell of a sweep.
+//!
+//! A *cell* is one profile with one value of each varied key, over all seeds. The *premise* of an
+//! expectation is the event that must occur for it to be tested.
 
 use super::rows::Digits;
 use super::{Columns, Table};

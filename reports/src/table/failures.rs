@@ -5,6 +5,7 @@ use super::{Columns, Millis, Table};
 pub struct Failures;
 
 pub struct FailureRow<'a> {
+    /// `guarantee`, `allowed-loss`, `self-check` or `expectation`.
     pub kind: &'a str,
     /// The name of the violated property, or the failed expectation.
     pub what: &'a str,

@@ -1,4 +1,7 @@
 //! `incidents.csv`: when clients were affected or leaders changed, and why.
+//!
+//! An *episode* is a period in which one partition affected clients or changed its leader. An
+//! *incident* is a group of episodes that are close in time.
 
 use isrlab_sim::cluster::Observer;
 use itertools::Itertools;
@@ -18,7 +21,7 @@ impl Table for Incidents {
     const NAME: &'static str = "incidents";
     const ROW: &'static str =
         "one incident: a period in which records waited, failed or were lost, or leaders changed";
-    const NOTE: &'static str = "Written at the end of the run. An incident ends after 10 quiet seconds. The 20th includes all later ones.";
+    const NOTE: &'static str = "Written at the end of the run. An incident ends after 10 quiet seconds. A run has at most 20 rows: the last one also covers all later incidents.";
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()

@@ -1,4 +1,7 @@
 //! `lag.csv`: the lag that each rule reports, and the true one.
+//!
+//! A *mirror* is a MirrorMaker task. A *rule* is one way to compute its lag, or that of a share
+//! group.
 
 use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::{ClusterSpec, LagSample, Observer};

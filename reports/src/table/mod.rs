@@ -3,6 +3,9 @@
 //! Each table is one file here, which defines each column's name, unit, meaning and value. A table of the events in a
 //! run implements [`Observer`] for its [`Writer`] and is listed in [`EVENT_TABLES`]. The other tables get their rows
 //! from the results of finished runs.
+//!
+//! The *identity* of a row is its leading fields, which name its run or sweep cell. A *cell* is one
+//! profile with one value of each varied key, over all seeds.
 
 mod brokers;
 mod cells;
@@ -314,6 +317,7 @@ where
 /// A type-erased [`Table`] whose rows are the events of a run.
 pub struct EventTable {
     pub name: &'static str,
+    /// [`Table::ROW`]. `name`, `note` and `applies` also copy the constants of [`Table`].
     pub row: &'static str,
     pub note: &'static str,
     pub columns: fn() -> Vec<Column>,

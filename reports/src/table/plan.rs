@@ -1,4 +1,7 @@
 //! The columns that depend on the plan.
+//!
+//! A *plan* is a scenario with its profiles, seeds and varied keys (axes). A *cell* is one profile
+//! with one value of each varied key, over all seeds.
 
 use isrlab_runner::Plan;
 use isrlab_runner::folder::FolderKind;

@@ -39,8 +39,10 @@ pub struct Chunk {
 /// Collects rows in the format of RFC 4180.
 pub struct Rows {
     writer: csv::Writer<Vec<u8>>,
+    /// A reused buffer for formatting one value.
     scratch: String,
     rows: u64,
+    /// The approximate size of the buffered rows. It ignores quoting.
     bytes: usize,
 }
 

@@ -1,4 +1,6 @@
 //! Finds the event on which `--around` centres the window: the anchor.
+//!
+//! The window is the interval of virtual time that a trace shows.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};

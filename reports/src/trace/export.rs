@@ -14,6 +14,7 @@ pub enum TraceSource<'a> {
     Event(&'a TraceEvent<'a>),
     IsrChange(&'a IsrChange),
     Lag(&'a LagSample<'a>),
+    /// The line has no further data.
     Other,
 }
 

@@ -61,6 +61,7 @@ impl Window {
 /// Keeps a line if it matches each of the three lists. An empty list matches every line.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Filter {
+    /// Cluster-wide partition indexes.
     pub(super) partitions: Vec<usize>,
     pub(super) brokers: Vec<i32>,
     kinds: Vec<String>,

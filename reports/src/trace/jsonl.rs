@@ -16,6 +16,7 @@ pub struct JsonLinesExporter<'a> {
     pub out: &'a mut dyn Write,
 }
 
+/// `event` is the number of the simulator event; `None` for the `begin` and `end` objects.
 fn common_fields(at: SimTime, event: Option<u64>, kind: &str) -> JsonObject {
     JsonObject::new()
         .time("time_ms", at)

@@ -13,7 +13,7 @@ pub struct Line<'a> {
     pub event: u64,
     /// A name from [`KINDS`](super::kinds::KINDS).
     pub kind: &'static str,
-    /// For an arriving message, the sender.
+    /// The participant that acts. For an arriving message, this is the sender.
     pub actor: Actor,
     /// Receiver of an arriving message, or target of a fault.
     pub receiver: Option<Actor>,
@@ -21,7 +21,7 @@ pub struct Line<'a> {
     pub sends: bool,
     /// The brokers that `--broker` matches.
     pub brokers: Vec<i32>,
-    /// The partitions that `--partition` matches.
+    /// The cluster-wide indexes of the partitions that `--partition` matches.
     pub partitions: Vec<usize>,
     /// The fields that depend on the kind.
     pub fields: JsonObject,

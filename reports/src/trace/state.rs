@@ -50,7 +50,8 @@ pub struct TrackedRequest {
     /// Counts the run's requests from 1.
     pub number: u64,
     pub view: RequestView,
-    /// A broker may still read an attempt that timed out, so such a request stays in the map.
+    /// A broker may still read an attempt that timed out, so such a request stays tracked
+    /// after it completes.
     has_timed_out: bool,
     /// Whether the producer knows the outcome.
     pub is_complete: bool,
@@ -206,7 +207,7 @@ impl State {
                     },
                 );
             }
-            // A scripted fetch is read without being sent, so it may not be tracked yet.
+            // A fetch that the scenario dictates has no `FetchSent`, so it may not be tracked yet.
             TraceEvent::FetchRead {
                 fetch,
                 partition,

@@ -23,6 +23,7 @@ pub struct TextExporter<'a> {
     /// Empty if there are too many actors.
     columns: Vec<Actor>,
     headings: Vec<String>,
+    /// In characters, like `kind_width`.
     column_width: usize,
     kind_width: usize,
 }

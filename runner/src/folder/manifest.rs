@@ -1,5 +1,7 @@
 //! `manifest.json`: the files of a folder and the command that reproduces them. It has no date,
 //! host name or wall time, so the same run gives the same bytes.
+//!
+//! A cell is one combination of varied values under one profile. A run is a cell with one seed.
 
 use std::fmt;
 use std::path::Path;
@@ -191,16 +193,19 @@ pub struct Manifest {
     pub profiles: Vec<String>,
     pub seeds: Seeds,
     pub shard: Shard,
-    /// The metrics, or shares of runs, that a sweep draws.
+    /// The names of the metrics and of the fractions of runs ([`crate::SHARES`]) to plot.
     pub plots: Vec<String>,
     pub skipped: Vec<Skipped>,
     /// The client settings that differ between the profiles of a replay, such as `acks 1 or all`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub client_differences: Vec<String>,
+    /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
     pub strict: bool,
     /// Virtual length of a run.
     pub duration_ns: u64,
+    /// The virtual time between two samples of the cluster's state.
     pub sample_every_ns: Option<u64>,
+    /// Counts only this shard, like `runs`.
     pub cells: usize,
     pub runs: usize,
     pub runs_finished: usize,

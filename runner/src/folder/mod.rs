@@ -51,7 +51,7 @@ pub struct Folder {
     path: PathBuf,
     /// Whether an earlier result was replaced.
     pub replaced: bool,
-    /// Locked as long as it is open.
+    /// The folder's own handle, which holds the lock. `None` if the system cannot open a folder.
     _lock: Option<File>,
 }
 
@@ -280,7 +280,7 @@ impl<W: Write> Write for Hashed<W> {
     }
 }
 
-/// A file to rename when it is complete.
+/// Creates a temporary file in `folder`. The caller renames it when it is complete.
 fn temporary_file(folder: &Path) -> io::Result<tempfile::NamedTempFile> {
     tempfile::Builder::new()
         .prefix(TEMPORARY_PREFIX)

@@ -1,4 +1,6 @@
 //! Sweeps on Dask. Dask has only a Python client, so `dask_client.py` runs as a child process.
+//!
+//! See [`shards`] for the terms shard and round.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -21,7 +23,9 @@ enum Message {
     /// The first count is the number of workers. Each later one is the number of runs in a shard
     /// that was just saved.
     Count(usize),
+    /// The request is invalid, so a retry would fail again.
     Refused(String),
+    /// The sweep ended early. A retry may succeed.
     Failed(String),
 }
 
@@ -108,6 +112,7 @@ impl Client {
         Ok(Client { child, messages })
     }
 
+    /// Passes the folder of a round to the client.
     fn send(&mut self, round: &Path) {
         // If the client has ended, `next_count` reports it.
         let _ = writeln!(

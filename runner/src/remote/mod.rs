@@ -1,4 +1,6 @@
 //! Runs the shards of a sweep on Slurm or Dask. Each worker is a process of `isrlab worker`.
+//!
+//! A shard is a range of runs that one worker does. A round is one attempt to do all missing runs.
 
 pub mod dask;
 pub mod slurm;
@@ -68,6 +70,7 @@ pub fn work(worker: Worker<'_>, round: &Path) -> Result<(), RunError> {
     })
 }
 
+/// Fails with the worker's message if the round's folder has a [`REFUSAL`] file.
 fn check_refusal(round: &Path) -> Result<(), RunError> {
     std::fs::read_to_string(round.join(REFUSAL))
         .map_or(Ok(()), |reason| Err(RunError::refused(reason)))

@@ -1,5 +1,6 @@
-//! Sweeps on Slurm. A round is an array of workers and a merge job that depends on it. If runs are
-//! missing, the merge job submits the next round. So a sweep needs no process on the login node.
+//! Sweeps on Slurm. A round (see [`shards`]) is a job array of workers and a merge job that
+//! depends on it. If runs are missing, the merge job submits the next round. So a sweep needs no
+//! process on the login node.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -49,6 +50,7 @@ struct Jobs {
     runs_done: usize,
     /// The number of consecutive rounds that finished no run.
     idle_rounds: u32,
+    /// The nodes on which a worker failed. Later rounds avoid them if they can.
     failed_nodes: BTreeSet<String>,
 }
 
@@ -287,6 +289,7 @@ impl Jobs {
             .unwrap_or_default()
     }
 
+    /// Whether `squeue` still lists a job of this sweep, waiting or running.
     fn are_queued(&self) -> Result<bool, RunError> {
         Ok(!call(
             "squeue",

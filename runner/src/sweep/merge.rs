@@ -1,4 +1,6 @@
 //! Merges the folders of `sweep --shard`. The result has the same bytes as a sweep without shards.
+//!
+//! Here a shard is every Nth cell of a sweep: see [`Shard`].
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,7 @@
 //! Sweeps: a grid of values under every profile and many seeds.
+//!
+//! A cell is one combination of varied values under one profile. A run is a cell with one seed.
+//! An axis is a varied key with its values. The journal is the file that lists the finished runs.
 
 mod merge;
 pub mod shards;

@@ -1,4 +1,7 @@
 //! The `[[producer]]` and `[[consumer]]` tables.
+//!
+//! A `[[producer]]` table with `count = N` makes N copies of the producer, called clones.
+//! An arrival is the moment at which the application passes records to its producer.
 
 use std::collections::HashSet;
 
@@ -246,6 +249,7 @@ pub(super) fn producers_under(
     Ok(producers)
 }
 
+/// Returns the client profile of `client.version`, or else that of the brokers' version.
 fn client_profile(version: Option<ClientVersion>, brokers: &Profile) -> ClientProfile {
     version.map_or(ClientProfile::of_brokers(brokers), |version| version.0)
 }
@@ -268,7 +272,8 @@ fn producer_settings(table: &Producer, profile: &Profile) -> ProducerSettings {
     set(&mut settings.max_block, table.max_block_ms);
     set(&mut settings.metadata_max_age, table.metadata_max_age_ms);
     settings.arrival_is_request = table.records_per_request.is_some();
-    // Adjust the defaults of these two to fit the other settings. Explicit values override them.
+    // Adjust the defaults of idempotence and the delivery timeout to fit the other settings.
+    // Explicit values override them.
     settings.enable_idempotence &=
         settings.acks == Acks::All && settings.max_in_flight <= 5 && settings.retries > 0;
     settings.delivery_timeout = settings

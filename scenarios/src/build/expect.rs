@@ -1,4 +1,6 @@
 //! The `[[expect]]` tables.
+//!
+//! An axis is a key that a sweep varies. A cell is one value of each axis under one profile.
 
 use isrlab_sim::cluster::metric::{Metric, Unit};
 use isrlab_sim::cluster::spec::PartitionRef;
@@ -29,6 +31,7 @@ const COMMON: [&str; 6] = [
     "confidence",
 ];
 const COMPARISONS: [&str; 4] = ["equals", "at.least", "at.most", "between"];
+/// The keys that check a partition's state at the time `when`.
 const PARTITION_STATE: [&str; 5] = [
     "isr",
     "high.watermark",
@@ -36,6 +39,7 @@ const PARTITION_STATE: [&str; 5] = [
     "known.log.ends",
     "violates",
 ];
+/// The state keys that both mirrors and share groups have.
 const LAG_STATE: [&str; 3] = ["reported.lag", "true.lag", "end.age"];
 const MIRROR_STATE: [&str; 3] = ["lag.then", "leo", "lro"];
 const SHARE_STATE: [&str; 5] = [
@@ -417,6 +421,7 @@ impl CheckBuilder<'_> {
         Ok((topic, number))
     }
 
+    /// Returns the name and the cluster-wide index of a partition.
     fn describe(&self, (topic, number): PartitionRef) -> Partition {
         let name = format!("{}-{number}", self.blueprint.topics[topic].name);
         Partition {
@@ -425,6 +430,7 @@ impl CheckBuilder<'_> {
         }
     }
 
+    /// Converts the times under `key`. They must be sorted and within the run.
     fn times(
         &self,
         key: &str,

@@ -258,7 +258,7 @@ impl FaultBuilder<'_> {
     }
 
     /// Resolves one side of a network partition. The name of a producer with `count` stands for
-    /// all its clones.
+    /// all its clones (the `count` copies of it).
     fn nodes(&self, key: &str, nodes: &[Node]) -> Result<Vec<spec::Node>, Problem> {
         let mut resolved = Vec::new();
         for (node, at) in self.at.zip(key, nodes) {
@@ -291,6 +291,7 @@ impl FaultBuilder<'_> {
         Ok(resolved)
     }
 
+    /// Returns all brokers and clients and the controller, except those in `excluded`.
     fn other_nodes(&self, excluded: &[spec::Node]) -> Vec<spec::Node> {
         let Blueprint {
             brokers,

@@ -1,4 +1,7 @@
 //! The `[[mirror]]` and `[[share-group]]` tables.
+//!
+//! A mirror copies one partition to another. A script is a list of steps at fixed times, which the
+//! scenario gives for a mirror or share group.
 
 use std::collections::HashSet;
 

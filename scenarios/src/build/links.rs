@@ -7,6 +7,7 @@ use super::{Blueprint, set};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Link};
 
+/// Returns the link to the controller, from `[link.controller]`.
 pub(super) fn controller(blueprint: &Blueprint) -> LinkSpec {
     link(
         blueprint.file.links.get("controller"),
@@ -78,6 +79,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
     Ok(links)
 }
 
+/// Applies the table's values to the defaults in `link`.
 fn link(table: Option<&Link>, mut link: LinkSpec) -> LinkSpec {
     if let Some(table) = table {
         set(

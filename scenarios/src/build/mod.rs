@@ -47,18 +47,22 @@ const DEFAULT_SAMPLES: u64 = 30_000;
 #[derive(Clone, Debug)]
 pub(crate) struct Blueprint {
     pub file: ScenarioFile,
+    /// The location of the file's top-level table, for error messages.
     root: Location,
     /// The profiles to run: those in `compare`, or the defaults if it is absent.
     pub compare: Vec<Profile>,
+    /// The virtual time between two samples of the cluster's state.
     pub sample_every: SimDuration,
     pub expectations: Vec<Expectation>,
     pub sweep: Option<SweepSpec>,
     /// Sorted by id.
     brokers: Vec<BrokerSpec>,
     topics: Vec<TopicSpec>,
-    /// With one element for each clone. The client settings depend on the profile, and are set later.
+    /// A table with `count = N` adds N producers (clones). The client settings depend on the
+    /// profile, and are set later.
     producers: Vec<ProducerSpec>,
     faults: Vec<FaultSpec>,
+    /// The mirrors and share groups.
     lag: LagSpec,
 }
 

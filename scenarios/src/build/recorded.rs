@@ -2,6 +2,8 @@
 //!
 //! Messages name lines of a CSV file but never quote them. A scenario from a stranger must not be
 //! able to print the user's files.
+//!
+//! An arrival is the moment at which the application passes records to its producer.
 
 use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};

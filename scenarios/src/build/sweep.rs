@@ -1,4 +1,6 @@
 //! The `[sweep]` table.
+//!
+//! Each element of `vary` becomes an [`Axis`]: a key and the values that it takes.
 
 use crate::diagnostic::Problem;
 use crate::document::Location;

@@ -127,6 +127,8 @@ fn start(table: &Topic, assignment: &[Vec<i32>], at: &Location) -> Result<Partit
 }
 
 /// Reads the `earlier.…` keys: the state that a leader finds when it is elected at time 0.
+///
+/// A term is one period of leadership. A slot is an index into `replicas`; slot 0 is the leader.
 fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<EarlierTerms, Problem> {
     let mut isr = ReplicaSet::EMPTY;
     for id in table.earlier_isr.as_deref().unwrap_or(replicas) {
@@ -222,6 +224,7 @@ fn timestamps(table: &Topic, at: &Location) -> Result<Option<TimestampPolicy>, P
     const BEFORE: &str = "message.timestamp.before.max.ms";
     const AFTER: &str = "message.timestamp.after.max.ms";
     const DIFFERENCE: &str = "message.timestamp.difference.max.ms";
+    // The name of the limit in the rules of KAFKA-3026.
     const DIFFERENCE_3026: &str = "max.message.time.difference.ms";
     let limits: Vec<&str> = [BEFORE, AFTER, DIFFERENCE, DIFFERENCE_3026]
         .into_iter()

@@ -2,6 +2,9 @@
 //!
 //! serde would also find unknown keys and wrong types, but it knows neither the ranges nor the keys
 //! of each `kind`, and it cannot suggest a name.
+//!
+//! The schema is the JSON Schema derived from the file's types. A short form is, for example, a
+//! single value in place of an array.
 
 use isrlab_sim::protocol::Profile;
 use toml::de::{DeArray, DeTable, DeValue};

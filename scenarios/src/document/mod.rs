@@ -33,7 +33,9 @@ pub(crate) struct Location {
     /// The path in messages, such as `producer.p.acks`.
     path: String,
     schema: SchemaNode,
+    /// The values of a table, by key. Empty for other types.
     entries: BTreeMap<String, Location>,
+    /// The elements of an array. Empty for other types.
     pub elements: Vec<Location>,
 }
 

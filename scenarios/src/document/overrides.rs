@@ -269,6 +269,7 @@ fn named_tables<'t, 'a>(
     }
 }
 
+/// Returns the table under `name`, and creates it if it is absent. `None` if it is not a table.
 fn table_or_insert<'t, 'a>(
     parent: &'t mut DeTable<'a>,
     name: &str,

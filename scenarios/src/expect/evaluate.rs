@@ -1,4 +1,6 @@
 //! Compares the results of a run with the expectations.
+//!
+//! A premise is an event that must happen for a check to test anything.
 
 use std::cmp::Ordering;
 
@@ -20,7 +22,7 @@ pub struct Verdict {
     pub expectation: String,
     /// Its index among the `[[expect]]` tables, from 0.
     pub index: usize,
-    /// The share of runs in which it must hold; `None` if it must hold in all.
+    /// The fraction of runs in which it must hold; `None` if it must hold in all.
     pub share: Option<ShareRule>,
     pub held: bool,
     /// Whether the check had something to test.
@@ -33,9 +35,10 @@ pub struct Verdict {
     pub wanted: String,
 }
 
-/// The duration in the file, which the expectations assume, and the duration of the run.
+/// The planned and the actual virtual duration of a run. An override can make them differ.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RunLength {
+    /// The duration in the scenario file, which the expectations assume.
     pub written: SimDuration,
     pub actual: SimDuration,
 }

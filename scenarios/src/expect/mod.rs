@@ -1,5 +1,7 @@
 //! Expectations: the checks of `[[expect]]` tables, the observer that collects their data during a
 //! run, and their verdicts.
+//!
+//! A cell of a sweep is one combination of varied values under one profile. It runs once per seed.
 
 mod evaluate;
 mod observer;
@@ -19,7 +21,7 @@ pub(crate) use state::{State, StateValue, Subject};
 use crate::source::Span;
 use crate::sweep::Cells;
 
-/// The share of a sweep cell's runs in which an expectation must hold.
+/// The fraction of a sweep cell's runs in which an expectation must hold. Not about share groups.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ShareRule {
     /// The required fraction of runs over all possible seeds, from 0 to below 1.
@@ -36,9 +38,11 @@ pub struct Expectation {
     pub(crate) in_scope: bool,
     pub(crate) cells: Cells,
     pub(crate) share: Option<ShareRule>,
+    /// The expectation as a sentence.
     pub(crate) that: String,
-    /// `None` stands for every profile.
+    /// The profiles that it applies to; `None` for every profile.
     pub(crate) under: Option<Vec<Profile>>,
+    /// The names of the faults that must happen for the expectation to count as tested.
     pub(crate) given_faults: Vec<String>,
     pub(crate) check: Check,
     pub(crate) span: Span,
@@ -153,6 +157,7 @@ pub(crate) struct IsrCheck {
     pub partition: Partition,
     /// `None` stands for all replicas.
     pub broker: Option<i32>,
+    /// `None` is not checked, and an empty list means never. The same holds for `expands`.
     pub shrinks: Option<Vec<SimTime>>,
     pub expands: Option<Vec<SimTime>>,
     pub within: SimDuration,
@@ -162,6 +167,7 @@ pub(crate) struct IsrCheck {
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderCheck {
     pub partition: Partition,
+    /// The id of the broker that leads at the start of the run.
     pub first_leader: i32,
     /// An element is `None` while the partition has no leader.
     pub leaders: Option<Vec<Option<i32>>>,

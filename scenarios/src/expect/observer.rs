@@ -8,7 +8,7 @@ use isrlab_sim::protocol::Profile;
 
 use super::{Check, Expectation, State, Subject, state};
 
-/// Number of events beyond the expected ones that are kept for the message.
+/// Number of events that are kept beyond the expected ones, to show them if the check fails.
 const EXTRA_EVENTS: usize = 8;
 
 /// Collects the data for a scenario's expectations during one run. Its memory does not grow with the
@@ -23,6 +23,7 @@ pub struct ExpectationObserver {
     probes: BTreeMap<SimTime, Vec<(usize, Subject)>>,
 }
 
+/// When replicas left and joined the ISR of one partition.
 #[derive(Clone, Debug)]
 pub(super) struct IsrHistory {
     partition: usize,
@@ -32,6 +33,7 @@ pub(super) struct IsrHistory {
     pub expands: EventTimes,
 }
 
+/// The leaders of one partition, and when they changed.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderHistory {
     partition: usize,
@@ -43,6 +45,7 @@ pub(super) struct LeaderHistory {
 /// The times of the first events of one type, and the number of later ones.
 #[derive(Clone, Debug)]
 pub(super) struct EventTimes {
+    /// Maximum length of `first`.
     capacity: usize,
     pub first: Vec<SimTime>,
     pub omitted: u64,

@@ -10,6 +10,7 @@ use super::{Partition, StateCheck};
 #[derive(Clone, Debug)]
 pub(crate) enum Subject {
     Partition(Partition),
+    /// The lag of a mirror (a MirrorMaker 2 task) or of a share group.
     Lag {
         /// The name of a mirror or share group.
         actor: String,
@@ -95,6 +96,7 @@ pub(super) fn violated_properties(
     )
 }
 
+/// Returns the state of a mirror or share group. [`Expect`](crate::file::Expect) explains each key.
 pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
     let mut state = vec![
         ("reported.lag", StateValue::Number(sample.reported)),

@@ -1,4 +1,7 @@
 //! The `[link.NAME]` tables.
+//!
+//! A link is the network path from a client to a broker, or from a broker to the controller. Clones
+//! are the copies of a producer that its `count` key creates.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

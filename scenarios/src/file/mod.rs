@@ -28,6 +28,10 @@
 //! };
 //! assert!(Scenario::parse(&file.to_toml(), "idle.toml").is_ok());
 //! ```
+//!
+//! A *profile* is the rules, defaults and defects of one Kafka version. A *sweep* runs a scenario
+//! with every combination of the values of some keys. Each varied key is an *axis*, and each
+//! combination is a *cell*.
 
 mod broker;
 mod consumer;

@@ -1,4 +1,7 @@
 //! The `[[share-group]]` tables.
+//!
+//! A "write" is a `WriteShareGroupState` request from the share-partition leader to the share
+//! coordinator. The "summary" is the persisted start offset and delivery complete count.
 
 use isrlab_sim::cluster::spec::FirstReading;
 use schemars::JsonSchema;

@@ -1,4 +1,7 @@
 //! The `[[topic]]` tables.
+//!
+//! The `earlier.` keys describe the state before time 0. An "earlier term" is an earlier leader
+//! epoch in which the same broker was the leader.
 
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
 use isrlab_sim::protocol::timestamp::{Compression, TimestampRules, TimestampType};

@@ -26,7 +26,7 @@ pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,249}$";
 
 const DURATION_PATTERN: &str = r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h)$";
 
-/// A value and the reason why it is refused. The message follows the key.
+/// Why a value is refused. The message continues a sentence that starts with the key.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ValueError {
     #[error("is {0}")]
@@ -403,7 +403,7 @@ scalar! {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Node {
     Broker(i32),
-    /// The name of a consumer, of a producer, or of one clone.
+    /// The name of a consumer, of a producer, or of one clone (a copy made by `count`).
     Client(String),
     Controller,
 }
@@ -428,6 +428,7 @@ scalar! {
 /// How a producer chooses partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partitioner {
+    /// Always the partition with this number.
     Fixed(usize),
     RoundRobin,
     /// Clone `i` writes to partition `i`, modulo the number of partitions.

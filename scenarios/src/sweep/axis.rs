@@ -173,7 +173,8 @@ impl FromStr for Axis {
     }
 }
 
-/// Returns the value of one item of the list, or the values of a range.
+/// Returns the value of one list item, or all values if the item is a range. Each comes as text for
+/// `--set` and in parsed form.
 fn expand(key: &str, item: &str) -> Result<Vec<(String, Quantity)>, RangeError> {
     let Some((first, rest)) = item
         .split_once("..")

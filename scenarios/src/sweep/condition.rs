@@ -1,4 +1,6 @@
 //! The cells of a sweep that an expectation applies to.
+//!
+//! A cell is one combination of the values of the varied keys (the axes).
 
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 use std::str::FromStr;

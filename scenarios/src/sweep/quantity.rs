@@ -13,6 +13,7 @@ pub(super) enum Quantity {
     Nanos(u64),
     /// A size in bytes.
     Bytes(i64),
+    /// An integer without a unit.
     Whole(i64),
     /// A finite number without a unit.
     Real(f64),

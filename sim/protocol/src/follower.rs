@@ -12,8 +12,8 @@ pub struct FollowerLog {
 }
 
 impl FollowerLog {
-    /// Appends `records` from a fetch response. The high watermark becomes the smaller of the
-    /// leader's and the log end offset, so it can fall. Follows
+    /// Appends the records of a fetch response; `records` is their number. The high watermark
+    /// becomes the smaller of the leader's and the log end offset, so it can fall. Follows
     /// `ReplicaFetcherThread.processPartitionData`.
     #[inline]
     pub fn append(&mut self, records: Offset, leader_high_watermark: Offset) {

@@ -1,4 +1,8 @@
 //! The leader of one partition.
+//!
+//! A *slot* is the index of a replica within its partition; see [`ReplicaSlot`]. A *proposal* is an
+//! ISR change that the controller has not approved yet (KIP-497). The *committed* ISR does not
+//! include that change. A parameter `records` is a number of records.
 
 use super::criterion::{
     HighWatermarkRule, IsrRules, JoinRule, JoinView, LagLimits, NewLeaderReset,
@@ -19,16 +23,19 @@ pub struct LeaderSettings {
     /// `min.insync.replicas`.
     pub min_insync_replicas: u32,
     pub new_leader_reset: NewLeaderReset,
+    /// Which fetches make the leader recompute the high watermark.
     pub high_watermark_on_fetch: HighWatermarkOnFetch,
-    /// KAFKA-15583: no high watermark movement below `min.insync.replicas`.
+    /// KAFKA-15583: the high watermark does not rise while the ISR is smaller than
+    /// `min.insync.replicas`.
     pub high_watermark_frozen_below_min_isr: bool,
-    /// `min.insync.replicas` counts as the number of replicas if it is larger.
+    /// `min.insync.replicas` is capped at the number of replicas.
     pub min_isr_capped_by_replicas: bool,
     /// The leader proposes ISR changes to the controller, which must approve them (KIP-497).
     pub uses_alter_partition: bool,
     /// KAFKA-13091: the high watermark is not evaluated when the controller has approved an ISR change.
     pub approval_keeps_high_watermark: bool,
-    /// KAFKA-15021: the high watermark also waits for replicas that may not join.
+    /// KAFKA-15021: the high watermark also waits for caught-up replicas that the controller would
+    /// not accept into the ISR, such as fenced ones.
     pub waits_for_ineligible: bool,
     /// The fix for KAFKA-19996: below `min.insync.replicas` only a caught-up follower may join.
     pub joins_caught_up_below_min_isr: bool,

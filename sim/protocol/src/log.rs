@@ -36,14 +36,15 @@ pub const NO_EPOCH: i32 = -1;
 struct Term {
     /// The term of the record before `start`.
     before: TermId,
-    /// The original term of these records. It differs from this term only if a follower appended
-    /// them after a diverged prefix, which old truncation rules allowed.
+    /// The term in which a leader first wrote these records. Usually that is this term. It differs
+    /// if a follower copied the records onto a diverged log, which old truncation rules allowed:
+    /// the copy needs a term of its own, with another `before`.
     written_as: TermId,
     epoch: i32,
     start: Offset,
 }
 
-/// A run of records of one term in a log.
+/// Consecutive records of one term in a log: a [`Span`] with its leader epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Run {
     /// The original term of the records.

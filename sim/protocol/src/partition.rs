@@ -3,6 +3,8 @@
 //!
 //! They are pure functions of plain values. The simulated broker and the `as-released` model of
 //! the model checker both use them, although they store their state differently.
+//!
+//! A *proposal* is an ISR that the leader has requested and the controller has not confirmed yet.
 
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
@@ -80,7 +82,9 @@ pub fn check_position(
 /// The version of a partition's metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Epochs {
+    /// The leader epoch.
     pub leader: i32,
+    /// The partition epoch.
     pub partition: i32,
 }
 

@@ -1,4 +1,6 @@
 //! A set of replicas of one partition, such as its ISR.
+//!
+//! A *slot* is the index of a replica among the replicas of its partition.
 
 use super::types::ReplicaSlot;
 

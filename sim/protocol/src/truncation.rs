@@ -27,7 +27,9 @@ pub trait EpochLog {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogView<'a> {
     pub history: &'a History,
+    /// Identifies the log: the term (one leader's appends in one epoch) that it ends in.
     pub term: TermId,
+    /// The log end offset.
     pub end: Offset,
 }
 

@@ -5,7 +5,7 @@ use crate::cluster::spec::{Arrivals, RecordedArrival};
 use crate::engine::{Distribution, SimDuration, SimTime, Streams};
 
 /// The state of [`Arrivals`]. Large variants are boxed, because thousands of producers compete for
-/// the cache.
+/// the CPU cache.
 #[derive(Clone, Debug)]
 enum Process {
     Constant {
@@ -21,12 +21,14 @@ enum Process {
 
 #[derive(Clone, Debug)]
 struct Poisson {
+    /// The time of the previous arrival.
     last: SimTime,
+    /// Draws the time between two arrivals.
     gaps: Sampler,
 }
 
-#[derive(Clone, Debug)]
 /// Poisson arrivals with random pauses. Arrivals during a pause are delayed until it ends.
+#[derive(Clone, Debug)]
 struct Paused {
     poisson: Poisson,
     /// The time from the end of one pause to the start of the next.
@@ -37,9 +39,12 @@ struct Paused {
     to: SimTime,
 }
 
+/// Repeated cycles of a burst (arrivals at a constant interval) and a silence.
 #[derive(Clone, Debug)]
 struct OnOff {
+    /// The length of a burst.
     on: SimDuration,
+    /// The length of a burst plus the silence after it.
     cycle: SimDuration,
     /// The time from the start of a cycle to its first arrival.
     first: SimDuration,
@@ -57,6 +62,7 @@ struct Ramp {
     over_s: f64,
     from_per_s: f64,
     to_per_s: f64,
+    /// The number of arrivals so far.
     count: u64,
 }
 

@@ -1,4 +1,6 @@
 //! Everything outside the nodes, and how their [`Effects`] change it.
+//!
+//! A *handler* is a node's function for one message or timer. A *machine* is the host of a broker.
 
 use std::collections::VecDeque;
 
@@ -25,7 +27,7 @@ pub(super) struct Environment {
     /// Indexed by broker.
     pub machines: Vec<Machine>,
     pub monitor: Monitor,
-    /// Decides the races between threads.
+    /// The random stream that decides races between threads.
     pub races: Stream,
     /// `None` unless a topic has a timestamp policy.
     pub timestamps: Option<Box<Timestamps>>,

@@ -15,12 +15,15 @@ pub(crate) enum Event {
     /// An application passes records to this producer.
     Arrival(u32),
     ProducerTimer(u32, BrokerId, client::Timer),
+    /// The broker's periodic check for followers that are out of sync.
     IsrCheck(BrokerId),
     FaultStarts(u32),
     FaultEnds(u32),
-    /// The last flush of the logs before this power loss.
+    /// The last flush of the logs before the power-loss fault with this index.
     Flush(u32),
+    /// The next step in the timer queue of this mirror is due.
     MirrorStep(u32),
+    /// The next step in the timer queue of this share group is due.
     ShareStep(u32),
 }
 

@@ -29,6 +29,7 @@ pub(super) struct Machine {
     delays: [Sampler; 3],
     /// The time between ISR checks.
     check_period: SimDuration,
+    /// When the next ISR check is due.
     pub next_check: SimTime,
 }
 
@@ -70,7 +71,7 @@ impl Machine {
         !self.pauses.is_empty()
     }
 
-    /// Starts a pause. Returns whether the process was running.
+    /// Starts a pause by the fault with this index. Returns true unless it was already paused.
     pub fn pause(&mut self, fault: u32) -> bool {
         self.pauses.push(fault);
         self.pauses.len() == 1

@@ -238,6 +238,7 @@ pub struct LagSample<'a> {
     pub partition: usize,
     /// The mirror's or group's name.
     pub actor: &'a str,
+    /// The name of the rule that computed the lag: one of a mirror's four, or `kip-1226`.
     pub rule: &'a str,
     /// The reported lag in records; `None` if it is unknown.
     pub reported: Option<i64>,

@@ -1,4 +1,6 @@
 //! A producer: it generates records, and connects the protocol's client to the network.
+//!
+//! An arrival is a group of records that the application passes to the producer at one time.
 
 use std::ops::Range;
 

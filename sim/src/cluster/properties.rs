@@ -2,6 +2,9 @@
 //!
 //! A saved counterexample uses them to check that the simulator reaches the same violation as the
 //! model.
+//!
+//! A term ([`TermId`]) identifies the records that one leader appended, and the log before them.
+//! A term and an end offset therefore identify the contents of a log.
 
 use crate::cluster::spec::REPLICAS_MAX;
 use crate::engine::SimTime;
@@ -144,6 +147,7 @@ impl PartitionState<'_> {
             .filter_map(|replica| Some((replica, replica.leader?)))
     }
 
+    /// Whether the replica's log lacks the last record of the prefix. False for an empty prefix.
     fn lacks(&self, replica: &ReplicaState<'_>, (log, end): Prefix) -> bool {
         let written_as = || self.history.written_as(self.history.at(log, end));
         end > 0

@@ -20,6 +20,7 @@ use crate::protocol::{Offset, ProduceError, TimeMs};
 
 /// The timestamps at the end of the log after one batch.
 #[derive(Clone, Copy, Debug)]
+/// A summary of the timestamps in the log, up to the end of one batch.
 struct Mark {
     end_offset: Offset,
     /// The largest timestamp up to `end_offset`.
@@ -70,6 +71,7 @@ impl PartitionTimestamps {
 pub(crate) struct Timestamps {
     /// By topic.
     policies: Vec<Option<TimestampPolicy>>,
+    /// Indexed by `BrokerId`.
     broker_clocks: Vec<ClockSpec>,
     producers: Vec<ProducerTimestamps>,
     partitions: Vec<PartitionTimestamps>,

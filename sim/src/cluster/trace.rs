@@ -39,7 +39,8 @@ pub enum TraceEvent<'a> {
     },
     /// The producer rejected records because `buffer.memory` is full.
     RequestRefused { arrival: ArrivalView },
-    /// A request waits in its producer, for a free slot on its connection or for an earlier retry.
+    /// A request waits in its producer: its connection has too many requests in flight, or an
+    /// earlier request must be retried first.
     RequestWaits(RequestView),
     /// A request is sent to the leader.
     RequestSent {
@@ -78,7 +79,9 @@ pub enum TraceEvent<'a> {
     FetchRead {
         fetch: FetchView<'a>,
         partition: usize,
+        /// The follower's index in the partition's assignment.
         slot: ReplicaSlot,
+        /// The fetch offset, which the leader stores as the follower's log end offset.
         offset: Offset,
         /// Records that were read.
         records: Offset,

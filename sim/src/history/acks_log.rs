@@ -1,4 +1,7 @@
 //! The `acks` setting of every record that a leader appended for a producer.
+//!
+//! A span is a range of offsets within one term. A term is the run of records that one leader
+//! appended in one epoch; see [`crate::protocol::log`].
 
 use super::Span;
 use crate::protocol::{Acks, Offset};

@@ -1,4 +1,6 @@
 //! Explanations of violations.
+//!
+//! [`Cause::describe`] explains each cause.
 
 use crate::protocol::profile::Defect;
 

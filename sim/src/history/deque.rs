@@ -1,4 +1,6 @@
 //! A queue that stores its first item inline.
+//!
+//! A stream is the sequence of records that one producer sends to one partition.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,7 @@
 //! The input of the history checker.
+//!
+//! A span is a range of offsets within one term. A term is the run of records that one leader
+//! appended in one epoch; see [`crate::protocol::log`].
 
 use super::{Cause, Span};
 use crate::properties::Property;
@@ -98,6 +101,7 @@ pub enum HistoryEvent {
         replica: Replica,
         epoch: i32,
     },
+    /// A broker stopped acting as the leader.
     Resigned {
         replica: Replica,
     },
@@ -136,6 +140,7 @@ pub enum HistoryEvent {
         cause: Cause,
     },
 
+    /// A fault began. Without a matching `FaultEnded`, it lasts until the end of the run.
     FaultStarted,
     FaultEnded,
     /// A fault stopped a broker, or began its shutdown.

@@ -1,4 +1,7 @@
 //! The output of the history checker.
+//!
+//! The final log of a partition is the log of its elected leader when the run ends. An allowance
+//! is a setting under which Kafka does not promise to keep a record, such as `acks=1`.
 
 use super::{Allowance, Cause, HealthSummary, LatencyQuantiles, Overview, Stall};
 use crate::engine::{SimDuration, SimTime};
@@ -22,7 +25,7 @@ pub struct Findings {
     pub latency_by_acks: Vec<(Acks, LatencyQuantiles)>,
     /// The longest wait of any record: until it was acknowledged or failed, or until the run ended.
     pub wait_max: SimDuration,
-    /// By partition, then by time.
+    /// The periods in which delayed records were waiting; by partition, then by time.
     pub stalls: Vec<Stall>,
     /// The elapsed time in which any delayed record was waiting.
     pub stalled: SimDuration,

@@ -1,4 +1,7 @@
 //! The checks that need the final logs.
+//!
+//! A span is a range of offsets within one term. A term is the run of records that one leader
+//! appended in one epoch; see [`crate::protocol::log`].
 
 use super::acks_log::ACKS;
 use super::latency::LatencyRecorder;

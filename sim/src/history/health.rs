@@ -1,4 +1,7 @@
 //! The health of the cluster over time, and whether it recovers after the last fault.
+//!
+//! A partition is unhealthy if it is under-replicated, offline or unavailable. The quiet time is
+//! the time without faults after which every partition must be healthy.
 
 use std::collections::BTreeSet;
 
@@ -63,6 +66,7 @@ struct PartitionHealth {
     behind_at: Option<SimTime>,
     /// The first fetch from outside the ISR that could have joined, since the status last changed.
     caught_up_at: Option<SimTime>,
+    /// The defect that keeps the partition from making progress, if one was reported.
     stalled_by: Option<Cause>,
 }
 
@@ -70,9 +74,11 @@ struct PartitionHealth {
 pub(super) struct HealthTracker {
     partitions: Vec<PartitionHealth>,
     pub counts: PartitionCounts,
+    /// When a status last changed. The two durations below are counted up to this time.
     changed_at: SimTime,
-    /// The number of unhealthy partitions, and since when there have been any.
+    /// The number of unhealthy partitions.
     unhealthy: u32,
+    /// When `unhealthy` last rose from 0.
     unhealthy_since: SimTime,
     /// When all partitions last became healthy.
     healed_at: SimTime,

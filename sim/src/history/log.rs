@@ -1,4 +1,7 @@
 //! Logs as ranges of records.
+//!
+//! A span is a range of offsets within one term. A term is the run of records that one leader
+//! appended in one epoch; see [`crate::protocol::log`].
 
 use crate::protocol::Offset;
 pub use crate::protocol::log::Span;
@@ -6,8 +9,9 @@ pub use crate::protocol::log::Span;
 /// The content of one replica, from offset 0 and without gaps.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Log {
+    /// All spans but the last, in order of offset.
     earlier: Vec<Span>,
-    /// Inline, because every append changes it.
+    /// The last span; `None` if the log is empty. It is inline because every append changes it.
     last: Option<Span>,
 }
 

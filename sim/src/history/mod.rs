@@ -81,8 +81,9 @@ struct Contradiction;
 #[derive(Clone, Debug, Default)]
 struct PartitionHistory {
     replicas: Replicas,
+    /// The records that leaders appended for producers, with their `acks` settings.
     written: AcksLog,
-    /// By consumer.
+    /// Each consumer's index and its reads, sorted by that index.
     readers: Vec<(u32, Reader)>,
     /// Batches with acks=0 that no broker appended.
     discarded: Vec<Loss>,
@@ -92,6 +93,7 @@ struct PartitionHistory {
 #[derive(Clone, Debug)]
 struct ProducerHistory {
     info: ProducerInfo,
+    /// One for each partition in `info.partitions`, in order.
     streams: Vec<StreamHistory>,
 }
 
@@ -319,6 +321,7 @@ impl HistoryChecker {
     }
 
     #[inline]
+    /// Counts records that an application passes to its producer now.
     fn offer(&mut self, records: u32, was_blocked: bool) -> Offer {
         self.findings.records.offered += u64::from(records);
         self.findings.overview.current().offered += u64::from(records);

@@ -13,8 +13,9 @@ pub struct Overview {
     intervals: Vec<Interval>,
     /// When the run ended.
     pub(super) end: SimTime,
-    /// The interval of the latest event, and when the next one begins.
+    /// The index of the interval of the latest event.
     current: usize,
+    /// When the interval after `current` begins.
     next_begins: SimTime,
 }
 
@@ -106,6 +107,7 @@ impl Overview {
         interval.wait_sum += u128::from(wait.as_nanos()) * u128::from(records);
     }
 
+    /// Raises the current interval's maxima to at least `counts`.
     pub(super) fn add_counts(&mut self, counts: PartitionCounts) {
         let highest = &mut self.current().partitions;
         highest.under_replicated = highest.under_replicated.max(counts.under_replicated);

@@ -1,4 +1,7 @@
 //! The records that one consumer has read from one partition.
+//!
+//! A span is a range of offsets within one term. A term is the run of records that one leader
+//! appended in one epoch; see [`crate::protocol::log`].
 
 use super::Span;
 use crate::protocol::Offset;

@@ -1,4 +1,7 @@
 //! The logs of one partition: which records survive, and why the others do not.
+//!
+//! A span is a range of offsets within one term. A term is the run of records that one leader
+//! appended in one epoch; see [`crate::protocol::log`].
 
 use std::collections::BTreeMap;
 
@@ -92,7 +95,9 @@ pub(super) struct Replicas {
     pub replication_factor: u32,
     step: Step,
     leader: Option<LatestLeader>,
+    /// Every election and every start of leadership, oldest first.
     tenures: Vec<Tenure>,
+    /// The records that brokers truncated or lost, by their term, oldest removal first.
     removed: BTreeMap<TermId, Vec<Removed>>,
     /// Records that a leader treated as replicated although the broker may have lacked them.
     assumed_replicated: Vec<Evidence>,
@@ -193,6 +198,8 @@ impl Replicas {
         }
     }
 
+    /// Handles the end of a follower's truncation. `rule` is the defect of its truncation rule.
+    ///
     /// Returns how many records the follower kept although its leader has others at their offsets.
     pub fn reconcile(&mut self, broker: i32, leader: i32, rule: Defect) -> u64 {
         let (step, cause) = (self.step, Cause::Defect(rule));
@@ -359,6 +366,8 @@ impl Replicas {
     }
 
     /// Explains the loss of records with the same history, which were sent with `acks`.
+    ///
+    /// `end` is reported as the time of the loss if no election or removal gives one.
     pub fn explain(&self, span: Span, acks: Acks, end: SimTime) -> Explanation {
         let held: Vec<_> = self
             .logs

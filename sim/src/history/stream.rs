@@ -1,4 +1,7 @@
 //! The records of one producer for one partition, from `send` to their outcome.
+//!
+//! This sequence is called a stream. Its records are numbered from 0, in the order in which they
+//! enter the producer's buffer.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -28,11 +31,13 @@ pub(super) enum Outcome {
 /// A batch, and where leaders appended it.
 #[derive(Clone, Debug)]
 pub(super) struct Copies {
+    /// The number of the batch's first record in its stream.
     first: u64,
     pub records: u32,
     pub outcome: Outcome,
     /// A broker may append it after the producer has its outcome.
     is_uncertain: bool,
+    /// The term and offsets of each append of the batch, oldest first.
     pub spans: SmallVec<[Span; 1]>,
 }
 
@@ -48,8 +53,10 @@ pub(super) struct AppendAnomalies {
 /// The parts of a stream that are empty in a healthy cluster.
 #[derive(Clone, Debug, Default)]
 struct Irregularities {
+    /// Offers that wait for `buffer.memory`, oldest first.
     blocked: VecDeque<Offer>,
-    /// Batches with an outcome, other than those that were appended once and acknowledged.
+    /// Batches with an outcome that may need a check at the end, by their first record number.
+    /// The others were appended once and acknowledged, or failed and were never appended.
     irregular: BTreeMap<u64, Copies>,
 }
 
@@ -64,7 +71,7 @@ pub(super) struct StreamHistory {
     irregularities: Option<Box<Irregularities>>,
     /// Every irregular batch starts below this record number. Later batches skip the lookup.
     irregular_end: u64,
-    /// The latest append that was in order, by the number of its first record.
+    /// The latest append that was in order: the number of its first record, and its offsets.
     newest: Option<(u64, Span)>,
 }
 

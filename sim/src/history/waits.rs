@@ -28,7 +28,9 @@ pub struct Stall {
 pub(super) struct WaitTracker {
     /// The latencies of acknowledged records, indexed by `acks` in the order of `ACKS`.
     pub latency: [LatencyRecorder; ACKS.len()],
+    /// The longest wait of any record.
     pub longest: SimDuration,
+    /// The number of delayed records; see [`DELAY_THRESHOLD`].
     pub delayed: u64,
     /// By partition.
     pub stalls: Vec<Vec<Stall>>,

@@ -1,4 +1,7 @@
 //! Copies into a scenario the values that the simulator cannot predict: timer phases and start-up times.
+//!
+//! The phase of a periodic timer is the offset of its ticks from the start of the scenario, modulo
+//! its interval. Times are milliseconds since the start of the scenario.
 
 use std::collections::BTreeMap;
 

@@ -16,11 +16,14 @@ use crate::{Error, Result};
 
 struct TimelineBuilder {
     timeline: Timeline,
-    /// Replicas of each partition, in the order of their slots.
+    /// The broker ids of each partition's replicas. The simulator identifies a replica by its index
+    /// in this list, which it calls a slot.
     replicas: Vec<Vec<i32>>,
     /// The current leader of each partition; -1 if it has none.
     leaders: Vec<i32>,
+    /// The time of each partition's latest acknowledgement; 0 before the first.
     last_ack_ms: Vec<i64>,
+    /// The time at which a consumer last read from each partition; 0 before the first read.
     last_read_ms: Vec<i64>,
 }
 

@@ -9,6 +9,7 @@ use crate::recording::{EventKind, Recording, TimestampStats};
 pub struct Timeline {
     pub partitions: Vec<PartitionTimeline>,
     pub brokers: Vec<BrokerEvent>,
+    /// The number of records that replicas deleted by truncating their logs.
     pub truncated_records: i64,
     /// The number of acknowledged records that were lost, or that the consumer never received.
     pub lost: u64,
@@ -49,6 +50,7 @@ pub enum ChangedBy {
 pub struct LeaderEvent {
     pub at_ms: i64,
     pub leader: Option<i32>,
+    /// The leader epoch after the change.
     pub epoch: i32,
 }
 

@@ -1,4 +1,7 @@
 //! The rules and tolerances by which a recorded run and its simulation must agree.
+//!
+//! "Observed" and "recorded" both mean the run on real Kafka. A gap is the time between two
+//! acknowledgements, or between two reads of the consumer.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;

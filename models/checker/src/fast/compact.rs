@@ -8,8 +8,8 @@ pub trait Compact: Describe<State: Copy + Default, Action: Copy> {
     /// The packed state: `u64` or `u128`.
     type Word: Word;
 
-    /// Whether a word holds the whole state. If not, it is a fingerprint, and the search keeps the states that it has
-    /// not yet expanded in the form of [`Compact::write`].
+    /// Whether a word holds the whole state. If not, it is a fingerprint (a hash), and the search
+    /// keeps the states that it has not yet expanded in the form of [`Compact::write`].
     const LOSSLESS: bool = true;
 
     /// Visits the fields of a state in a fixed order, to pack or unpack them. Different states pack differently, and

@@ -58,7 +58,7 @@ pub(super) struct Level {
     indices: AHashMap<u64, u32>,
     /// The dictionary.
     numbers: Vec<u64>,
-    /// A direct-mapped cache of `indices`.
+    /// A direct-mapped cache of `indices`, as `(number, index)` pairs.
     recent: Vec<(u64, u32)>,
 }
 
@@ -169,9 +169,11 @@ impl Level {
     }
 }
 
+/// Decodes the states of a [`Level`] in order.
 pub(super) struct Reader<'a> {
     level: &'a Level,
     block: usize,
+    /// The byte offset of the next state in the block with index `block`.
     at: usize,
 }
 

@@ -1,4 +1,6 @@
 //! Estimates the remaining size of a search.
+//!
+//! A level is the set of states at one depth of the breadth-first search.
 
 /// The number of recent levels that the estimate uses.
 const LEVELS: usize = 8;

@@ -7,6 +7,10 @@
 //! A level is expanded in chunks. Each chunk puts its successors into one bucket for each shard,
 //! and each shard then inserts its buckets in the order of the chunks. That order does not depend
 //! on the threads, so no count, verdict or counterexample does.
+//!
+//! A level is the set of states at one depth. To expand a state is to compute its successors. A
+//! chunk is a group of consecutive states of a level that one thread expands. A word is the `u64`
+//! or `u128` into which a state is packed. A fingerprint is a word that is only a hash.
 
 mod compact;
 mod encoded;

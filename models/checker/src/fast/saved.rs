@@ -66,6 +66,7 @@ impl SavedSearches {
         })
     }
 
+    /// Returns the file of the search with the name `search`.
     pub(super) fn path(&self, search: &str) -> PathBuf {
         self.folder
             .join(format!("{:08x}.search", crc32fast::hash(search.as_bytes())))
@@ -135,6 +136,7 @@ impl Parts {
         }
     }
 
+    /// Adds `bytes` to the running checksum, and returns the checksum of all parts so far.
     fn checksum_with(&mut self, bytes: &[u8]) -> u64 {
         self.checksum.update(bytes);
         self.checksum.clone().finalize().into()

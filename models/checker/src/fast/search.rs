@@ -1,5 +1,8 @@
 //! The search loop. In each round the threads expand chunks, then fill shards, and then one thread
 //! adds up the counts.
+//!
+//! A round covers part of one breadth-first level. The [parent module](super) defines level, chunk,
+//! shard, word and fingerprint. A `number` parameter is the index of a shard.
 
 mod resuming;
 
@@ -143,6 +146,7 @@ struct Round {
     /// The round expands the positions `from..to` of the level.
     from: usize,
     to: usize,
+    /// Whether the whole search has ended, so that the threads must return.
     finished: bool,
 }
 
@@ -179,10 +183,13 @@ struct Search<'a, M: Compact> {
     shards: Vec<RwLock<Shard<M::Word>>>,
     expansions: Vec<RwLock<Expansion<M::Word>>>,
     round: RwLock<Round>,
+    /// The index of the next chunk of this round that no thread has taken.
     next_chunk: AtomicUsize,
+    /// The index of the next shard that no thread has started to fill in this round.
     next_shard: AtomicUsize,
-    /// In bytes, like `memory`.
+    /// The maximum for `memory`, in bytes.
     memory_limit: u64,
+    /// The bytes that the shards use or have reserved.
     memory: AtomicU64,
     /// Whether a shard has run out of memory or of ids.
     full: AtomicBool,

@@ -1,5 +1,8 @@
 //! One shard of the visited set: an open-addressing table, and the states in the order found with
 //! their parents.
+//!
+//! The visited set is split by hash into `SHARDS` parts, which threads can fill in parallel. A slot
+//! is a position in the table. A level is the set of states at one depth of the search.
 
 use serde::{Deserialize, Serialize};
 
@@ -43,9 +46,11 @@ pub(super) struct Candidate<W> {
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Shard<W> {
+    /// The index of this shard, below `SHARDS`.
     number: usize,
     /// A hash table with linear probing. [`Word::EMPTY`] marks a free slot.
     table: Vec<W>,
+    /// The number of states in `table`.
     len: usize,
     /// The first `order_max` states in breadth-first order. `parents[i]` is the parent of `order[i]`.
     order: Vec<W>,

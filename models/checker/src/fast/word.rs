@@ -40,6 +40,7 @@ pub trait Word:
 /// The multiplier of Fibonacci hashing: 2⁶⁴ divided by the golden ratio.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
+/// Hashes 64 bits: multiplies by `GOLDEN`, and XORs the two halves of the 128-bit product.
 #[inline]
 fn fold(word: u64) -> u64 {
     let product = u128::from(word ^ (word >> 32)) * u128::from(GOLDEN);
@@ -89,7 +90,9 @@ impl Word for u128 {
 /// A visitor that packs the fields of a state into one word, or unpacks them.
 pub struct Fields<W = u128> {
     word: W,
+    /// The bit position of the next field, counted from the lowest bit.
     shift: u32,
+    /// `true` copies fields into `word`; `false` copies them out of it.
     packing: bool,
 }
 

@@ -85,6 +85,7 @@ pub struct ViolatedProperty {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct PropertyValue {
     pub name: &'static str,
+    /// Whether this state really tests the property.
     pub premise: bool,
     pub holds: bool,
 }

@@ -1,4 +1,9 @@
 //! The longer formulas of the table, and the conditions that its rows share.
+//!
+//! D is the lag time, P the period of the ISR check, and F the longest gap between two fetches of a
+//! *diligent* (regularly fetching) follower, all in ticks. w is the most records appended per tick,
+//! and M is `replica.lag.max.messages`. b is the most records per fetch, K the largest backlog, and
+//! n the number of followers.
 
 use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
 

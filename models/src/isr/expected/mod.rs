@@ -44,7 +44,9 @@ pub struct Expectation {
     start: Option<Start>,
     /// A further condition on the setting.
     only_if: fn(&Setting) -> bool,
+    /// The formula as text, for the user.
     pub formula: &'static str,
+    /// Computes the formula.
     value: fn(Wide<'_>) -> Predicted,
     /// The reason for the formula, for the user.
     pub why: &'static str,

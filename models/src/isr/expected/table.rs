@@ -1,4 +1,13 @@
 //! The table of formulas.
+//!
+//! D is the lag time, P the period of the ISR check, and F the longest gap between two fetches of a
+//! *diligent* (regularly fetching) follower, all in ticks. w is the most records appended per tick,
+//! and M is `replica.lag.max.messages`. b is the most records per fetch, K the largest backlog, and
+//! n the number of followers.
+//!
+//! KAFKA-4485 promises two guarantees. G1: the log end of a follower in the ISR has reached the
+//! high watermark within the lag time. G2: a follower is only removed if no fetch has reached the
+//! log end within the lag time.
 
 use isrlab_sim::protocol::IsrCriterion::{
     self, EpochStart, EqualLeo, MaxMessages, Post4485, Pre4485, Proposed4485,
@@ -22,8 +31,10 @@ const ALL: &[IsrCriterion] = &IsrCriterion::ALL;
 const MERGED: &[IsrCriterion] = &[Post4485, EpochStart, EqualLeo];
 /// The rules whose high watermark only waits for members of the ISR.
 const ISR_ONLY: &[IsrCriterion] = &[MaxMessages, Pre4485, Proposed4485];
+/// The behaviours in which the follower may stop fetching.
 const MAY_STOP: &[Behaviour] = &[Any, Returning];
 const EVERY: &[Behaviour] = &Behaviour::ALL;
+/// The behaviours in which the follower is diligent, or can become so.
 const NEEDS_DILIGENCE: &[Behaviour] = &[Diligent, Returning];
 
 fn always(_: &Setting) -> bool {
@@ -76,7 +87,7 @@ const JOINED_BY_CHANCE: &str = "it joins at its first fetch because the other fo
 /// follower.
 #[rustfmt::skip]
 pub static TABLE: &[Expectation] = &[
-    // Question 1, as written.
+    // Question 1: G1 as the ticket words it.
     row(M::KnownBelowHighWatermark, ALL, EVERY, Some(Established), always, "0", |_| Exactly(0),
         "the HW is the smallest known LEO of the members, and a follower only joins at or above it"),
     row(M::KnownBelowHighWatermark, ALL, MAY_STOP, Some(Election), resets_members,
@@ -91,7 +102,7 @@ pub static TABLE: &[Expectation] = &[
     row(M::KnownBelowHighWatermark, ALL, &[Diligent], Some(Election), always,
         "F − 1", |s| exactly(s.gap - 1),
         "until its first fetch"),
-    // Question 1, as probably meant.
+    // Question 1: G1 read more strictly, as the age of the oldest missing record.
     row(M::BehindByHeld, ALL, MAY_STOP, None, always, "D + P", |s| exactly(s.lag + s.period),
         "it stops at a fetch; the first check more than D later removes it"),
     row(M::BehindByHeld, ALL, &[Diligent], None, always,
@@ -119,7 +130,7 @@ pub static TABLE: &[Expectation] = &[
     row(M::BehindByKnown, MERGED, &[Diligent], None, always,
         "min(2F, max(D, F) + P)", |s| exactly((2 * s.gap).min(s.lag.max(s.gap) + s.period)),
         "a fetch confirms the records of the previous fetch, and counts from the time of that fetch"),
-    // Question 2.
+    // Question 2: can a diligent follower be removed?
     row(M::DiligentRemoved, ALL, &[Diligent], Some(Established), |s| !keeps_up(s),
         "1 as b < w(F + 1)", |_| Exactly(1),
         "appends of F + 1 ticks can lie between two of its fetches, so a follower that reads at most w·F \
@@ -143,7 +154,7 @@ pub static TABLE: &[Expectation] = &[
         "each of its fetches meets the ISR rule"),
     row(M::DiligentRemoved, ALL, &[Returning], None, always, "1", |_| Exactly(1),
         "its first fetch after a pause does not undo the pause; the next check may come before its second"),
-    // Question 3, at a removal.
+    // Question 3: G2 at the time of a removal.
     row(M::ReadBeforeRemoval, &[MaxMessages], &[Diligent], Some(Established), |s| s.reads.is_some() && keeps_up(s),
         "as with unlimited reads", |s| last_read_before_message_limit(s.setting),
         "its backlog does not grow"),
@@ -168,7 +179,7 @@ pub static TABLE: &[Expectation] = &[
         "a read counts from the fetch before it, up to F earlier"),
     row(M::ReadBeforeRemoval, ALL, EVERY, None, always, "0", |_| Exactly(0),
         "the read in the tick of its removal counts only from the fetch before it, or not at all"),
-    // Question 3, while out.
+    // Question 3: how long a diligent follower stays outside the ISR.
     row(M::Outside, MERGED, &[Returning], Some(Established), |s| s.reads.is_some() && keeps_up(s),
         "F·(2 + ⌈(K + w − b)/(b − wF)⌉) if 2F ≤ D, else unbounded", |s| if removable(s.setting) { Unbounded } else { exactly(back_after_backlog(s.setting)) },
         "it reads its backlog while the producer continues, and needs two more fetches"),
@@ -184,7 +195,7 @@ pub static TABLE: &[Expectation] = &[
     row(M::Outside, ALL, NEEDS_DILIGENCE, None, always, "unbounded", |_| Unbounded,
         "a leader that is alone in the ISR commits immediately, and a fetch is at the HW only if nothing was appended since the \
          one before"),
-    // Question 4.
+    // Question 4: can a follower leave and rejoin the ISR repeatedly?
     row(M::LastFetchWouldJoin, &[Proposed4485], &[Diligent], Some(Election), always,
         "1 if F > D, else 0", |s| yes_if(removable(s.setting)),
         "it has no last fetch if it is removed before its first"),
@@ -224,7 +235,7 @@ pub static TABLE: &[Expectation] = &[
         "it may come back with more than M records missing"),
     row(M::Removals, ALL, NEEDS_DILIGENCE, None, always, "1 if not", |_| Exactly(1),
         "at most once: because of the pause, or of a time from before the election"),
-    // Questions 5 and 6.
+    // Questions 5 and 6: the invariants, and how lag rises and returns to 0.
     row(M::InvariantViolated, ALL, EVERY, None, always, "0", |_| Exactly(0),
         "no step violates an invariant"),
     row(M::LagRises, ALL, EVERY, None, always, "0", |_| Exactly(0),

@@ -1,4 +1,8 @@
 //! The steps of the model.
+//!
+//! The *task* is MirrorMaker's source task. The *rule* calculates the reported lag from the
+//! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
+//! request for that end offset.
 
 pub(super) mod properties;
 
@@ -20,6 +24,7 @@ use crate::parameter::ParameterError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum MirrorAction {
+    /// A record is appended to the source.
     Produce,
     /// An offset of the source holds no record.
     Gap,
@@ -27,6 +32,7 @@ pub enum MirrorAction {
     Stop,
     /// The source reads its end offset for a poll.
     ServePoll,
+    /// The poll's response reaches the task, which sends its records to the target.
     PollReturns,
     /// The producer's callback runs.
     Acknowledge {
@@ -40,6 +46,7 @@ pub enum MirrorAction {
     },
     /// The source reads its end offset for a sample.
     ServeSample,
+    /// The sampled end offset reaches the rule.
     SampleReturns,
     /// The source topic is deleted and recreated.
     Recreate,

@@ -1,4 +1,7 @@
 //! The properties of a reported lag.
+//!
+//! *Quiet* means that the source's producers have stopped for good. A *guarantee* must hold. A
+//! *probe* is a question, and its violation alone is not a failure.
 
 use isrlab_checker::{PropertyDef, PropertyInfo};
 
@@ -109,6 +112,8 @@ fn lag_of_this_topic(state: &MirrorState) -> Option<i64> {
     state.reported().filter(|_| state.seen_this_topic)
 }
 
+/// Whether the producers have stopped, all records (at least one) are in the target, and two
+/// responses have arrived since.
 fn is_settled(state: &MirrorState) -> bool {
     state.quiet && state.is_done() && state.in_target != 0 && state.responses_since_done == 2
 }

@@ -1,4 +1,8 @@
 //! The steps of the model.
+//!
+//! The group coordinator computes the lag from two *readings*: the share coordinator's *summary*
+//! (start offset and delivery complete count) and the log end offset. To *alter* is to reset the
+//! group's offset.
 
 pub(super) mod properties;
 
@@ -39,9 +43,11 @@ pub enum ShareAction {
     },
     /// The oldest write reaches the share coordinator, and its response reaches the leader.
     WriteArrives,
+    /// The oldest write never reaches the share coordinator.
     WriteLost,
     /// The oldest write is applied, but its response is lost.
     ResponseLost,
+    /// A new leader takes over, and reads the persisted state.
     FailOver,
     MoveLogStart {
         offset: u8,

@@ -51,6 +51,7 @@ pub enum TimestampAction {
     Elect,
 }
 
+/// How often a clock may move back in one run, counted over both brokers.
 const STEPS_BACK_MAX: u8 = 1;
 
 /// The model of one variant within one bound.

@@ -1,4 +1,7 @@
 //! The properties of stored timestamps.
+//!
+//! A *wrapper* is the outer message that holds a compressed batch in message format 1. Format 2 has
+//! a batch header instead. A *probe* is a property that does not affect the exit code.
 
 use isrlab_checker::{PropertyDef, PropertyInfo};
 use isrlab_sim::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};

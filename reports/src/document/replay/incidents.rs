@@ -17,6 +17,7 @@ const ROWS_MAX: usize = 8;
 /// The maximum number of brokers whose events the terminal lists, over all incidents.
 const BROKERS_MAX: usize = 4;
 
+/// Returns a summary and a table for each group of profiles that have the same incidents.
 pub fn blocks(report: &Report) -> Vec<Block> {
     let mut blocks = Vec::new();
     let cells = report

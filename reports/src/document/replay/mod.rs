@@ -1,4 +1,7 @@
 //! The document of `isrlab replay`. A *variant* is one profile (ISR rule or Kafka version) with all its seeds.
+//!
+//! A *mirror* is a MirrorMaker task. A *rule* is one way to compute its lag, or that of a share
+//! group. The *premise* of an expectation is the event that must occur for it to be tested.
 
 mod incidents;
 mod verdict;
@@ -285,6 +288,7 @@ fn lags(report: &Report) -> Block {
     table.build()
 }
 
+/// Tabulates the mean of each of [`RESULT_COLUMNS`], with one row per variant.
 fn results(report: &Report, with_max_lag: bool) -> Vec<Block> {
     if report.manifest.runs_finished == 0 {
         return Vec::new();
@@ -444,6 +448,7 @@ fn describe_outcome(result: &ExpectationResult, runs: u64) -> String {
 }
 
 /// Lists the expectations that did not hold, then the others, each in the order of the scenario.
+/// `with_premises` adds the premise of each.
 fn expectation_list(mut groups: Vec<ExpectationGroup<'_>>, with_premises: bool) -> Section {
     groups.sort_by_key(|group| group.worst == VerdictKind::Held);
     let items = groups.iter().map(|ExpectationGroup { worst, results }| {
@@ -750,6 +755,7 @@ fn omissions(recording: &Recording) -> Vec<String> {
     notes
 }
 
+/// Builds the data for JSON output. The key `criterion` holds the name of a profile.
 fn data(report: &Report) -> Value {
     let variants = report.cells.iter().map(|variant| {
         let runs = variant.runs_finished;

@@ -1,4 +1,9 @@
 //! The verdict of a replay: data loss, client delays and their reasons, and the time to recover.
+//!
+//! A *variant* is one profile with all its seeds. The *headline* is the first sentence of the
+//! verdict, and the *findings* are the sentences below it. An *episode* is a period in which one
+//! partition affected clients or changed its leader. An *incident* is a group of episodes that are
+//! close in time.
 
 use isrlab_runner::ExitCode;
 use isrlab_runner::evaluate::{VerdictKind, ViolationKind};
@@ -21,7 +26,8 @@ const STARVED_MS_MIN: f64 = 2_000.0;
 const PLAUSIBLE_BYTES_PER_S: f64 = 1.25e9;
 /// The maximum number of problems in the headline, and of reasons in a finding.
 const NAMED_MAX: usize = 3;
-/// Records without an outcome are reported if their share is above this.
+/// Records that were neither acknowledged nor failed at the end are reported if they exceed this
+/// fraction of the offered records.
 const PENDING_SHARE_MIN: f64 = 0.1;
 
 /// Each function returns the clauses of one finding about one variant.
@@ -263,6 +269,7 @@ fn losses(variant: &CellResult) -> Vec<String> {
     clauses
 }
 
+/// Returns clauses about delayed, failed and pending records, and unwritable partitions.
 fn producers(variant: &CellResult) -> Vec<String> {
     let reasons_of_worst = |key: fn(&&Impact) -> u64| {
         let episodes = variant
@@ -351,6 +358,7 @@ fn consumers(variant: &CellResult) -> Vec<String> {
     starved.into_iter().chain(missed).collect()
 }
 
+/// Returns clauses about halted brokers, recovery time, under-replication and ISR changes.
 fn health(variant: &CellResult) -> Vec<String> {
     let halted = variant
         .broker_events

@@ -1,6 +1,7 @@
 //! The Trace Event Format of Perfetto and `chrome://tracing`.
 //!
 //! Partitions and actors are processes. Requests and faults are spans, and offsets and lags are counters.
+//! A process is a group of rows (tracks) in the viewer. A span is a bar, and a counter is a graph.
 
 mod counters;
 mod spans;
@@ -39,7 +40,9 @@ pub struct ChromeExporter<'a> {
 #[derive(Clone, Copy)]
 struct PendingFetch {
     fetcher: usize,
+    /// Counts the fetcher's fetches from 1.
     number: u64,
+    /// A broker id, like `leader`.
     follower: i32,
     leader: i32,
 }

@@ -126,6 +126,7 @@ impl ChromeExporter<'_> {
     }
 }
 
+/// Adds the latency, or marks the span as still in flight at the end of the window.
 fn with_latency(arguments: JsonObject, time: Range<SimTime>, is_complete: bool) -> JsonObject {
     if is_complete {
         arguments.duration("latency_ms", time.end - time.start)

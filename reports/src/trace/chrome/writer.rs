@@ -12,6 +12,7 @@ use crate::trace::names::{Actor, Names};
 /// A group of tracks in the viewer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Process {
+    /// Holds the cluster-wide partition index.
     Partition(usize),
     Actor(Actor),
 }
@@ -40,7 +41,7 @@ pub struct EventWriter<'a> {
     window_start: SimTime,
     pids: BTreeMap<Process, usize>,
     tids: BTreeMap<Track, usize>,
-    /// Written before the next event. It has no comma before the first one.
+    /// Written before the next event: a newline at first, then a comma and a newline.
     separator: &'static str,
 }
 

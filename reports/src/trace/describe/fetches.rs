@@ -87,6 +87,7 @@ impl<'a> TraceFormatter<'a> {
         })
     }
 
+    /// Describes an event from the simulator's queue that is about a fetch.
     pub(super) fn handled_fetch(self, kind: &'static str, fetch: &FetchView<'_>) -> Line<'a> {
         let &FetchView {
             number,

@@ -137,6 +137,7 @@ impl<'a> TraceFormatter<'a> {
         Some(line.describe_partition(error))
     }
 
+    /// Describes a mirror's or share group's reported lag and its actual lag, in records.
     pub fn lag(self, sample: &LagSample<'_>) -> Line<'a> {
         let actor = self.names.lag_actor(sample.actor);
         let is_mirror = matches!(actor, Actor::Mirror(_));

@@ -214,6 +214,7 @@ impl<'a> TraceFormatter<'a> {
             ))
     }
 
+    /// Starts a line whose actor is the partition's leader. `leader` is a broker id.
     fn leader_line(self, kind: &'static str, partition: usize, leader: i32) -> Line<'a> {
         self.line(kind, Actor::Broker(leader))
             .partition(partition)

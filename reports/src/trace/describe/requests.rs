@@ -63,6 +63,7 @@ impl<'a> TraceFormatter<'a> {
         })
     }
 
+    /// Describes an event from the simulator's queue that is about a produce request.
     pub(super) fn handled_request(self, kind: &'static str, request: &RequestView) -> Line<'a> {
         let (producer, broker) = (
             Actor::Producer(request.producer),

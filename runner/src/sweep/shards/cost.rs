@@ -1,5 +1,7 @@
 //! Splits runs into shards by their estimated time. The wall clock affects which worker does a run,
 //! but never a result.
+//!
+//! A cell is one combination of varied values under one profile. A run is a cell with one seed.
 
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -116,6 +118,7 @@ impl Costs {
         runs.clone()
     }
 
+    /// Returns the estimated wall time of the runs.
     fn seconds(&self, runs: &Range<usize>) -> f64 {
         self.parts(runs)
             .map(|(part, run_s)| part.len() as f64 * run_s)
@@ -179,7 +182,7 @@ mod tests {
         }
     }
 
-    /// The longest wait of a worker at the end, as a share of the whole time.
+    /// The longest wait of a worker at the end, as a fraction of the whole time.
     fn wait(estimated: &Costs, real: &Costs, count: usize) -> f64 {
         let mut busy = vec![0.0f64; count];
         for shard in estimated.cut(

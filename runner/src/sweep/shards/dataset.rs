@@ -1,5 +1,8 @@
 //! Assembles the partitioned data set of a sweep. Each worker writes the files of its own runs, so the
 //! data set is ready before the merge.
+//!
+//! The data set holds the runs as Parquet files. Its partitions are folders, not Kafka partitions.
+//! A segment is a range of consecutive runs in one journal.
 
 use std::path::{Path, PathBuf};
 
@@ -68,6 +71,7 @@ pub fn write_segment(
     rename(&staged, &folder_of(segment))
 }
 
+/// Returns the folder of a segment's own data set, beside its journal.
 fn folder_of(segment: &Segment) -> PathBuf {
     segment
         .path

@@ -38,6 +38,7 @@ pub struct Sharded<'a> {
 pub struct Round {
     /// The argument of [`Worker::work`].
     pub folder: PathBuf,
+    /// The number of shards in the round.
     pub shards: usize,
 }
 

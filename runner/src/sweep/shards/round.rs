@@ -1,4 +1,6 @@
 //! The instructions for a round, and the worker that follows them.
+//!
+//! A round cuts the missing runs of a sweep into shards: ranges of consecutive runs.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -72,6 +74,7 @@ pub struct Worker<'a> {
     pub reporter: &'a dyn SweepReporter,
     /// Interrupts the worker when set.
     pub stop: &'a AtomicBool,
+    /// Called after each finished run, to report progress.
     pub after_run: &'a (dyn Fn() + Sync),
 }
 

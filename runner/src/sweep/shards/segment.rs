@@ -23,6 +23,7 @@ pub fn journal_path(round: &Path, first_run: usize) -> PathBuf {
     round.join(format!("{first_run}.jsonl"))
 }
 
+/// Parses the number of a journal's first run from its file name.
 fn first_run(journal: &Path) -> Option<usize> {
     journal
         .file_name()?
@@ -33,6 +34,7 @@ fn first_run(journal: &Path) -> Option<usize> {
 }
 
 impl Segment {
+    /// Passes each run in `self.runs` to `visit`. Fails if the journal is damaged.
     pub fn read(
         &self,
         plan: &Plan,
@@ -135,6 +137,7 @@ struct Import {
     round: PathBuf,
     header: String,
     journal: Option<Journal>,
+    /// The run number that would continue the current journal.
     next: usize,
 }
 

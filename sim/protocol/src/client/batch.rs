@@ -11,7 +11,7 @@ use crate::time::SimTime;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
     Produce,
-    /// The response has the version of the broker's metadata.
+    /// The response has only a version number, which identifies the leaders that the broker knows.
     Metadata,
     /// ApiVersions, the first request on a new connection.
     Versions,
@@ -35,6 +35,7 @@ pub struct ProducerBatch {
     pub partition: u32,
     /// The broker that it was last sent to, or [`NONE`].
     pub broker: u32,
+    /// The number of records.
     pub records: u32,
     /// The total size of its records.
     pub bytes: u32,
@@ -42,8 +43,9 @@ pub struct ProducerBatch {
     pub sequence: u32,
     /// The next batch in the same request, or [`NONE`].
     pub(super) next_in_request: BatchId,
+    /// The next batch in the same [`BatchQueue`], or [`NONE`].
     next_in_queue: BatchId,
-    /// The request that was sent before it on the same connection.
+    /// In the first batch of a request: the previous request on the same connection.
     previous_request: BatchId,
     /// Failed attempts so far.
     pub attempts: u16,
@@ -205,8 +207,8 @@ impl BatchQueue {
     }
 }
 
-/// The requests in flight on one connection. Responses come in order, so the newest request and the
-/// count identify them.
+/// The requests in flight on one connection, as a list that is linked from `newest` through
+/// `previous_request`. Responses come in order, so removing the oldest only lowers `count`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct InFlight {
     newest: BatchId,

@@ -1,4 +1,7 @@
 //! The partition leaders in each version of the metadata.
+//!
+//! A version is a number that identifies the leaders of all partitions at one time. A higher one is
+//! newer. It is not Kafka's `metadata.version` feature level.
 
 use super::NONE;
 

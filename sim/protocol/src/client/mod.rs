@@ -3,6 +3,10 @@
 //! The caller passes records, responses and timers to a [`Producer`], which acts through
 //! [`ProducerEffects`]. That is a generic parameter, so a running producer needs no allocation and
 //! no dynamic dispatch.
+//!
+//! Brokers and partitions are identified by their indexes. A *metadata version* is a number that
+//! identifies the leaders of all partitions at one time; see [`VersionedLeaders`]. A higher one is
+//! newer, and 0 means no metadata. It is not Kafka's `metadata.version` feature level.
 
 mod batch;
 mod metadata;

@@ -2,8 +2,8 @@
 
 use crate::time::SimTime;
 
-/// The time of a timer's earliest pending event. Events cannot be cancelled, so a superseded one is
-/// ignored, and none is scheduled while an earlier one is pending.
+/// The time of a timer's earliest scheduled event. Events cannot be cancelled. So a later deadline
+/// schedules no event, and an earlier one schedules a new event and ignores the old one.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline(SimTime);
 

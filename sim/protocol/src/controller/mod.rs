@@ -190,6 +190,7 @@ impl Controller {
         matches!(self, Controller::ZooKeeper(controller) if controller.is_reassigning())
     }
 
+    /// Returns the offset that the next [`MetadataRecord`] will get.
     pub fn next_offset(&self) -> Offset {
         either!(self, controller => controller.next_offset())
     }

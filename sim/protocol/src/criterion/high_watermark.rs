@@ -1,4 +1,6 @@
 //! The rules for which followers the high watermark waits for.
+//!
+//! The "lag time" is `replica.lag.time.max.ms`.
 
 use crate::follower_state::FollowerState;
 use crate::types::TimeMs;

@@ -26,7 +26,8 @@ pub enum JoinRule {
     /// At or above the high watermark, and the start offset of the leader's epoch (KAFKA-7128,
     /// 2.0.1 and later).
     AtHighWatermarkAndEpochStart,
-    /// At or above the start offset of the leader's epoch. No release has it.
+    /// At or above the start offset of the leader's epoch, without a check of the high watermark.
+    /// No release has it; the defect `NoHighWatermarkCheck` selects it.
     AtEpochStart,
 }
 

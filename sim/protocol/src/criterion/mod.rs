@@ -3,6 +3,9 @@
 //! A criterion consists of a check period and four rules: [`CaughtUpRule`], [`OutOfSyncRule`],
 //! [`JoinRule`] and [`HighWatermarkRule`]. To add a criterion, add a row to
 //! [`IsrCriterion::rules`].
+//!
+//! Scenarios and reports call a criterion an "ISR rule". The "lag time" is
+//! `replica.lag.time.max.ms`. In names, 4485 stands for KAFKA-4485.
 
 mod caught_up;
 mod high_watermark;

@@ -1,4 +1,6 @@
 //! The rules for leaving the ISR.
+//!
+//! The "lag time" is `replica.lag.time.max.ms`.
 
 use crate::follower_state::FollowerState;
 use crate::types::{Offset, TimeMs};

@@ -1,4 +1,6 @@
 //! The rules for the replication offset lag.
+//!
+//! LEO is the log end offset of the source. LRO is the last replicated source offset.
 
 use crate::{Offset, TimeMs};
 
@@ -10,8 +12,8 @@ named_enum! {
         /// LEO − LRO − 1, because the LEO is exclusive. Unknown if either offset is unknown, or if
         /// they are inconsistent.
         JiraCorrected = "jira-corrected",
-        /// The LEO is the offset after the last polled record. An unknown LRO counts as 0. Negative
-        /// values are ignored.
+        /// The LEO is the offset after the last polled record. An unknown LRO counts as 0. If the
+        /// result is negative, the previous lag stays.
         LastPolled = "last-polled",
         /// KIP-971: a timer samples the end offsets, and the LRO expires after its time to live.
         EndOffsets = "end-offsets",

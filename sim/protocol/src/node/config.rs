@@ -1,4 +1,6 @@
 //! The static configuration that all nodes share.
+//!
+//! A *slot* is the index of a replica among the replicas of its partition.
 
 use super::ReplicaIndex;
 use crate::controller::BrokerId;
@@ -10,6 +12,7 @@ use crate::{FollowerTruncation, LeaderSettings, Offset, Profile, ReplicaSet, Rep
 pub struct Config {
     pub profile: Profile,
     pub settings: ReplicationSettings,
+    /// The number of brokers.
     pub brokers: usize,
     /// Indexed by [`PartitionIndex`](crate::controller::PartitionIndex).
     pub partitions: Vec<PartitionConfig>,

@@ -1,5 +1,9 @@
 //! A consumer. It reads a range of partitions up to the high watermark, from the leaders in its
 //! metadata.
+//!
+//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! A *link* is the path between two nodes that a `ConnectionId` names. Each new connection on a
+//! link has a new `Generation`.
 
 use super::{
     Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
@@ -39,13 +43,17 @@ struct Connection {
     failures: u16,
     /// The end of the reconnect backoff.
     retry_at: SimTime,
+    /// When the current fetch or attempt to connect times out.
     timeout_at: SimTime,
+    /// The pending `ConsumerTimer::Poll` timer.
     poll: Deadline,
+    /// The pending `ConsumerTimer::Timeout` timer.
     timeout: Deadline,
     /// The number of partitions in the fetch session.
     partitions: usize,
     /// Indices into `Consumer::positions` that the next fetch has to add, update or remove.
     changed: Vec<usize>,
+    /// Partitions that the next fetch removes from the session.
     forgotten: Vec<PartitionIndex>,
     /// When the latest response arrived.
     responded_at: SimTime,
@@ -101,6 +109,7 @@ pub struct Consumer {
     unchanged_responses: u32,
     /// The first candidate for the next metadata request.
     next_broker: u16,
+    /// The pending `ConsumerTimer::Metadata` timer.
     refresh: Deadline,
 }
 

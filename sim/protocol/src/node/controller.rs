@@ -38,6 +38,7 @@ fn respond(broker: BrokerId, generation: Generation, body: Body, cx: &mut Contex
 #[derive(Clone, Debug)]
 pub struct ControllerNode {
     state: Controller,
+    /// Indexed by broker id.
     subscribers: Vec<Subscriber>,
     /// The records that some running broker has not applied yet.
     log: VecDeque<MetadataRecord>,
@@ -45,6 +46,7 @@ pub struct ControllerNode {
     prune_at: usize,
     /// When the timer for the controller's next background tasks fires.
     tasks_at: Option<SimTime>,
+    /// Why no controller is active; `None` while one is.
     outage: Option<Outage>,
     /// When a paused controller is replaced.
     replaced_at: Option<SimTime>,
@@ -218,6 +220,7 @@ impl ControllerNode {
         self.check_for_brokers(cx);
     }
 
+    /// With ZooKeeper, starts an outage if no broker is registered to run the controller.
     fn check_for_brokers(&mut self, cx: &Context<'_>) {
         if cx.has_zookeeper()
             && !self
@@ -442,7 +445,7 @@ impl ControllerNode {
         }
     }
 
-    /// Reports the new records, and sends them to the brokers that wait for metadata.
+    /// Emits events for the new records, and sends them to the brokers that wait for metadata.
     fn publish(&mut self, cx: &mut Context<'_>) {
         let (mut changed, mut fenced) = (Vec::new(), 0);
         for record in self.state.take_records() {
@@ -509,6 +512,7 @@ impl ControllerNode {
         }
     }
 
+    /// Drops the records that all brokers have, if the log has reached `prune_at`.
     fn prune(&mut self) {
         if self.log.len() >= self.prune_at {
             let applied = self
@@ -523,6 +527,7 @@ impl ControllerNode {
         }
     }
 
+    /// Returns the last metadata offset that a broker may get. A fault can hold it back.
     fn last_offset_for(&self, broker: BrokerId) -> Offset {
         self.subscribers[broker]
             .holds

@@ -1,4 +1,7 @@
 //! The events that nodes emit for metrics, traces and checks.
+//!
+//! A *slot* is the index of a replica among the replicas of its partition. A *handler* is one of
+//! Kafka's request handler threads (`num.io.threads`).
 
 use super::replica::Replica;
 use super::{ConnectionId, ProduceBatch, ProduceRequest, REPLICAS_MAX};
@@ -16,6 +19,7 @@ pub enum Event<'a> {
     Process(BrokerId, BrokerChangeKind),
     LogsLoaded(BrokerId),
     PortsOpened(BrokerId),
+    /// A broker writes its high watermark checkpoints.
     Checkpointed(BrokerId),
 
     /// A request waits behind another one of its connection.
@@ -38,7 +42,7 @@ pub enum Event<'a> {
 
     BecameLeader(&'a Replica),
     Resigned(&'a Replica),
-    /// A follower has another leader, or a leader has another ISR.
+    /// A follower has begun to follow in a new epoch, or a leader has applied a committed ISR.
     RoleChanged(PartitionIndex),
     /// A leader has evaluated its high watermark, which was `from`.
     HighWatermark {
@@ -55,6 +59,7 @@ pub enum Event<'a> {
     IsrChecked(&'a Replica),
     /// A leader up to Kafka 2.6 has changed its ISR.
     IsrWritten(&'a Replica),
+    /// The controller or ZooKeeper has refused a leader's ISR change.
     IsrRefused(&'a Replica, ControllerError),
     /// A leader assumes that a follower has the offsets `from..to`, which it may lack.
     AssumedReplicated {
@@ -70,6 +75,7 @@ pub enum Event<'a> {
         connection: ConnectionId,
         partitions: &'a [PartitionIndex],
     },
+    /// A broker begins the first read for a follower's fetch.
     FetchServed,
     /// A leader has processed a follower's fetch. `log` and `before` are the states before it.
     FetchRead {
@@ -85,6 +91,7 @@ pub enum Event<'a> {
         /// emitted if [`super::Effects::emits_unchanged`] is true.
         is_unchanged: bool,
     },
+    /// A follower's fetch waits for data, at most until `deadline`.
     FetchWaits {
         connection: ConnectionId,
         deadline: SimTime,
@@ -136,6 +143,7 @@ pub enum Event<'a> {
 
     /// A defect keeps a partition from recovering.
     Stalled(PartitionIndex, Defect),
+    /// A property check has failed. `known_cause` is `None` if no known defect explains it.
     Violated {
         partition: PartitionIndex,
         property: Property,

@@ -1,4 +1,7 @@
 //! The messages between nodes.
+//!
+//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! A *slot* is the index of a replica among the replicas of its partition.
 
 use super::{Generation, REPLICAS_MAX};
 use crate::client::RequestKind;
@@ -121,7 +124,7 @@ pub struct ProduceBatch {
     /// The sequence number of its first record; `None` without idempotence.
     pub sequence: Option<u32>,
     pub is_first_of_epoch: bool,
-    /// The number of its first record among those of its producer for the partition.
+    /// The index of its first record among all records of this producer for this partition.
     pub first_record: u64,
     pub created: SimTime,
     /// Failed attempts before this one.
@@ -140,12 +143,13 @@ pub struct FetchRequest {
     pub partitions: usize,
     /// Partitions that leave the session. They leave before `changed` is applied.
     pub forgotten: Vec<PartitionIndex>,
+    /// Partitions that join the session, or whose position has changed.
     pub changed: Vec<FetchPosition>,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub enum FetchClient {
-    /// With its broker epoch (KIP-903).
+    /// A follower's broker id, and its broker epoch (KIP-903) if it has registered.
     Follower(BrokerId, Option<BrokerEpoch>),
     Consumer(ConsumerSettings),
 }
@@ -185,7 +189,7 @@ pub struct FetchResult {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchOutcome {
-    /// This many records, from the fetch offset on.
+    /// The number of records returned, starting at the fetch offset.
     Records(Offset),
     /// The client's last epoch ends earlier in the leader's log.
     Diverged(EndOfEpoch),
@@ -231,6 +235,7 @@ pub struct Proposal {
     pub registrations: Registrations,
 }
 
+/// The state of a partition after an accepted [`Proposal`].
 #[derive(Clone, Copy, Debug)]
 pub struct AlteredPartition {
     pub leader_epoch: i32,

@@ -50,7 +50,7 @@ pub fn clock_ms(now: SimTime) -> TimeMs {
 pub struct ConnectionId(pub u32);
 
 impl ConnectionId {
-    /// The first links lead from each broker to the controller.
+    /// Returns the link from a broker to the controller. Its id equals the broker's id.
     pub fn to_controller(broker: BrokerId) -> Self {
         ConnectionId(broker.0.into())
     }
@@ -195,6 +195,7 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
+    /// Whether the simulated Kafka version has this defect.
     fn has(&self, defect: Defect) -> bool {
         self.config.profile.defects.contains(defect)
     }
@@ -203,6 +204,7 @@ impl Context<'_> {
         self.config.profile.controller.has_zookeeper()
     }
 
+    /// Returns the broker's clock in milliseconds; see [`clock_ms`].
     fn clock(&self) -> TimeMs {
         clock_ms(self.now)
     }

@@ -1,4 +1,7 @@
 //! A broker's copy of a partition.
+//!
+//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! A *slot* is the index of a replica among the replicas of its partition.
 
 use std::collections::VecDeque;
 
@@ -29,7 +32,7 @@ pub struct Replica {
     pub(super) term: TermId,
     pub(super) leader_epoch: i32,
     pub(super) partition_epoch: i32,
-    /// The size of all batches in a leader's log, if they are equal.
+    /// The size of all batches in a leader's log, or `BatchSize::MIXED` if they differ.
     pub(super) batches: BatchSize,
     /// The high watermark on the disk.
     pub(super) checkpoint: Offset,
@@ -42,6 +45,7 @@ pub struct Replica {
     pub(super) readers: Vec<Reader>,
     /// Batches with `acks=all` that wait for the high watermark.
     pub(super) waiters: VecDeque<Waiter>,
+    /// The log offsets and, for a leader, the ISR and follower states. Followers use it too.
     pub(super) state: PartitionLeader<REPLICAS_MAX>,
     pub(super) leadership: Leadership,
 }
@@ -108,7 +112,8 @@ pub(super) struct Leadership {
     pub previous: InvariantState,
     /// Followers whose proposal a repeated metadata record has cleared.
     pub forgotten: ReplicaSet,
-    /// The high watermark at each follower's latest read. A response after a wait does not move it.
+    /// The high watermark when each follower's latest fetch was first read, indexed by slot.
+    /// The second read, after the fetch has waited for data, does not update it.
     pub read_high_watermarks: [Offset; REPLICAS_MAX],
     /// The broker epoch in each follower's latest fetch (KIP-903).
     pub registrations: Registrations,
@@ -235,6 +240,7 @@ impl Replica {
             .filter(|epoch_end| epoch_end.epoch != NO_EPOCH)
     }
 
+    /// Starts a new term at the log end offset, for a leader in `epoch`.
     pub(super) fn begin_term(&mut self, epoch: i32, records: &mut Records) {
         let end = self.state.log_end_offset();
         self.term = records.begin(self.term, end, epoch);

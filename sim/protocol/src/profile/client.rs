@@ -140,6 +140,7 @@ impl ClientProfile {
         ClientProfile::up_to(&version).unwrap_or(OLDEST)
     }
 
+    /// Returns the latest entry that is not newer than `version`, such as `[3, 5]`.
     fn up_to(version: &[u32]) -> Option<ClientProfile> {
         let is_released = |client: &ClientProfile| {
             version_number(client.name).is_some_and(|first| first[..] <= *version)

@@ -1,4 +1,6 @@
 //! Kafka versions as sets of rules, defaults and defects.
+//!
+//! A *criterion* is a set of rules for which followers count as in sync; see [`IsrCriterion`].
 
 mod client;
 mod defect;

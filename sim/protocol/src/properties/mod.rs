@@ -2,6 +2,8 @@
 //!
 //! The simulator calls [`check_step`] after every event on the partition that it touched, and the models use the same
 //! function. The history checker checks the properties that are about whole runs.
+//!
+//! The *maximal ISR* is the committed ISR plus any follower that the leader has proposed to add.
 
 pub mod timestamps;
 

@@ -1,4 +1,7 @@
 //! The byte sizes, batch boundaries and producer sequences of all logs.
+//!
+//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
+//! A log is identified by the term of its last record, so `log` parameters are `TermId`s.
 
 mod sequence;
 
@@ -9,7 +12,7 @@ pub(crate) use sequence::{BatchSequence, SequenceCheck};
 
 use crate::{History, Offset, TermId};
 
-/// A term first prunes its runs at this count. A run is a range of batches of equal size.
+/// The minimum number of runs at which a term is pruned. A run is a range of equal-sized batches.
 const RUNS_KEPT: usize = 64;
 /// Beyond this many runs, neighbouring batches are merged.
 const RUNS_MAX: usize = 1 << 14;
@@ -114,6 +117,8 @@ impl TermSizes {
         self.prune_at = RUNS_KEPT.max(2 * self.runs.len());
     }
 
+    /// Merges pairs of neighbouring runs into one batch each, if it fits into `MERGED_BYTES_MAX`.
+    /// Its records get the mean size. `end` is the term's end offset.
     fn merge_pairs(&mut self, end: Offset) {
         let mut merged: VecDeque<(Offset, BatchSize)> = VecDeque::with_capacity(self.runs.len());
         let mut last_is_merged = false;

@@ -1,5 +1,7 @@
 //! The sequence numbers of idempotent producers (`ProducerStateManager`, KIP-98). As in Kafka, each
 //! replica derives them from the batches in its own log.
+//!
+//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 
 use smallvec::SmallVec;
 
@@ -17,6 +19,7 @@ pub(crate) struct BatchSequence {
     /// The sequence number of its first record.
     pub first: u32,
     pub records: u32,
+    /// It is the first batch of a producer epoch, so it may skip sequence numbers.
     pub is_first_of_epoch: bool,
 }
 

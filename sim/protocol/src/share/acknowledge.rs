@@ -1,4 +1,7 @@
 //! The ways in which an acquisition ends: acknowledgement, release and lock expiry.
+//!
+//! A *run* is a range of offsets that share one stored state: a whole batch, or one offset of a
+//! batch that was split. A *write* sends new states to the share coordinator.
 
 use super::partition::{ShareError, SharePartition};
 use super::persister::{StateBatch, StateWrite};
@@ -14,7 +17,7 @@ pub struct AcknowledgeBatch {
 }
 
 impl AcknowledgeBatch {
-    /// One type for all offsets from `first` to `last`.
+    /// Acknowledges `first..=last` with one type. `id` is as in [`AcknowledgeType::of_id`].
     pub fn all(first: Offset, last: Offset, id: i8) -> AcknowledgeBatch {
         AcknowledgeBatch {
             range: OffsetRange::new(first, last),
@@ -237,7 +240,7 @@ impl SharePartition {
         self.write(write_number, entries)
     }
 
-    /// Completes a write: its states become final, or are rolled back if it failed. The start
+    /// Completes a write: its states become final if `written`, or else are rolled back. The start
     /// offset then advances over terminal records.
     pub fn complete_write(&mut self, write_number: u64, written: bool) {
         let changed = self.end_pending(write_number, written);

@@ -1,4 +1,6 @@
 //! Acquisition of records by a member, under a lock.
+//!
+//! *In-flight* records are those from the share partition's start offset up to its end offset.
 
 use super::partition::{SharePartition, ShareStatus};
 use super::record::{Lock, MemberId, OffsetRange, Record, RecordState};

@@ -1,4 +1,7 @@
-//! Advances the start offset over terminal records, and when the log start offset moves.
+//! Advances the start offset of a share partition, past settled records or to a new log start.
+//!
+//! A record is *terminal* if it is Acknowledged or Archived, and *settled* if it also has no
+//! pending write to the share coordinator.
 
 use super::batch::Batch;
 use super::partition::SharePartition;

@@ -1,4 +1,7 @@
 //! A batch of in-flight records (Kafka's `InFlightBatch`).
+//!
+//! A *run* is a range of offsets that share one stored state: a whole batch, or one offset of a
+//! batch that was split.
 
 use super::record::{Lock, OffsetRange, Record};
 use crate::Offset;

@@ -1,4 +1,7 @@
 //! The offsets and the lag that the group coordinator reports (KIP-1226).
+//!
+//! The *delivery complete count* is the number of Acknowledged or Archived records from the start
+//! offset on.
 
 use super::persister::{PersisterError, StateSummary, UNINITIALIZED_OFFSET, UNKNOWN_COUNT};
 use crate::Offset;

@@ -1,4 +1,7 @@
 //! A share partition on its leader.
+//!
+//! A record is *terminal* if it is Acknowledged or Archived, and *settled* if it also has no
+//! pending write to the share coordinator.
 
 use std::collections::BTreeMap;
 
@@ -90,10 +93,11 @@ pub struct SharePartition {
     pub(super) start_offset: Offset,
     /// One above the last record in flight, or the start offset.
     pub(super) end_offset: Offset,
-    /// By first offset; they do not overlap.
+    /// The in-flight batches, keyed by their first offset. They do not overlap.
     pub(super) batches: BTreeMap<Offset, Batch>,
     /// The number of the latest lock; see [`Self::next_lock_number`].
     pub(super) lock_count: u64,
+    /// The number of the latest [`StateWrite`].
     write_count: u64,
 }
 

@@ -1,4 +1,7 @@
 //! The state that the share coordinator persists for a share partition, and its fencing.
+//!
+//! A record is *terminal* if it is Acknowledged or Archived. The *state epoch* rises whenever the
+//! group's offset is altered or deleted.
 
 use super::record::{OffsetRange, RecordState};
 use crate::Offset;

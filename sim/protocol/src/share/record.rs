@@ -1,4 +1,7 @@
 //! The state of an in-flight record.
+//!
+//! A *write* sends a record's new state to the share coordinator. It is *pending* until it has
+//! succeeded or failed.
 
 use crate::{Offset, TimeMs};
 
@@ -83,7 +86,7 @@ impl AcknowledgeType {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Lock {
     pub deadline: TimeMs,
-    /// Counts the locks of a partition.
+    /// The lock's sequence number within its partition.
     pub number: u64,
 }
 

@@ -11,7 +11,7 @@ pub enum RecordFault {
     OutOfRange,
     /// It is marked LogAppendTime, which only a broker may do.
     MarkedLogAppendTime,
-    /// Its time is negative and not −1, and the batch has to be rebuilt (`2024`).
+    /// Its time is negative and not −1, and the batch has to be rebuilt (rule set `2024`).
     Negative,
 }
 

@@ -1,4 +1,6 @@
 //! An accepted batch in the log, and the timestamps that consumers read from it.
+//!
+//! *Format* is Kafka's message format. In format 1, a *wrapper* message holds compressed messages.
 
 use super::batch::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use crate::types::{Offset, TimeMs};

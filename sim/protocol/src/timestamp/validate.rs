@@ -1,4 +1,8 @@
 //! Validation and assignment of timestamps before an append (Kafka's `LogValidator`).
+//!
+//! *Format* is Kafka's message format. In format 1, a *wrapper* message holds compressed messages.
+//! The *type bit* marks a timestamp as CreateTime or LogAppendTime. The suffixes `3026`, `0_10` and
+//! `2024` name the variants of [`TimestampRules`].
 
 use super::batch::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use super::error::{RecordFault, RejectedRecord, TimestampError};

@@ -2,6 +2,9 @@
 //!
 //! Each of these actors keeps its pending steps in its own timer queue. The scheduler's event only
 //! names the actor, which keeps all events small.
+//!
+//! A mirror is a MirrorMaker 2 task that copies one partition. A script is a list of timed steps
+//! that an actor takes instead of its normal behaviour.
 
 mod mirror;
 mod share;
@@ -149,6 +152,7 @@ impl LagActors {
         }
     }
 
+    /// Describes the mirror's next step for the trace.
     pub fn next_mirror_step(&self, mirror: usize) -> Subject<'static> {
         let actor = &self.mirrors[mirror];
         Subject::Mirror {
@@ -158,6 +162,7 @@ impl LagActors {
         }
     }
 
+    /// Describes the share group's next step for the trace.
     pub fn next_share_step(&self, group: usize) -> Subject<'static> {
         let actor = &self.share_groups[group];
         Subject::ShareGroup {
@@ -185,6 +190,7 @@ impl LagActors {
         }
     }
 
+    /// Takes or postpones a mirror's next step. Returns any records to append to its target.
     pub fn step_mirror(
         &mut self,
         index: u32,

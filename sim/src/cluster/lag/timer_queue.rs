@@ -8,6 +8,7 @@ use crate::engine::SimTime;
 #[derive(Clone, Debug)]
 pub(crate) struct TimerQueue<S> {
     steps: BTreeMap<(SimTime, u64), S>,
+    /// The number of steps added so far. It orders steps that have the same time.
     inserted: u64,
     /// The times of the steps that have no event in the scheduler yet.
     pub unscheduled: Vec<SimTime>,

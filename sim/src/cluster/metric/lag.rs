@@ -1,4 +1,7 @@
 //! The lag metrics. Each rule of a mirror has the same ones, and so do share groups.
+//!
+//! A mirror is a MirrorMaker 2 task. A rule is one way to compute the reported lag. "Too low" and
+//! "too high" compare that with the true lag, which the simulator knows.
 
 use super::Unit::Count;
 use super::{Metric, MetricValue, Premise, concat, count, metric};

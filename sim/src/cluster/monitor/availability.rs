@@ -20,6 +20,7 @@ pub(super) struct Outage {
 }
 
 impl Monitor {
+    /// Records that a broker's process changed state, so that `flush` rechecks its partitions.
     pub(super) fn on_process(&mut self, broker: BrokerId, kind: BrokerChangeKind) {
         if kind == BrokerChangeKind::Stopped {
             self.partitions.iter_mut().for_each(|record| {
@@ -211,6 +212,7 @@ impl Monitor {
         self.changed_partitions.clear();
     }
 
+    /// Emits `StatusChanged` if the partition's status differs from the last one emitted.
     pub(super) fn emit_status(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
         let (minimum, record) = (
             self.min_insync_replicas(out.config, partition),

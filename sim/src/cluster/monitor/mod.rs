@@ -2,6 +2,8 @@
 //!
 //! The monitor can read every broker through a [`View`], but it changes none. No node can read the
 //! monitor.
+//!
+//! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
 
 mod availability;
 mod partition;
@@ -70,11 +72,13 @@ pub(super) struct Monitor {
     pub stats: RunSummary,
     /// The result of [`Observer::wants_trace`].
     pub is_traced: bool,
-    /// Whether the run is traced or [`Observer::wants_idle_steps`] is true.
+    /// Whether to report fetches that change no offset. True if the run is traced or
+    /// [`Observer::wants_idle_steps`] is true.
     pub wants_unchanged: bool,
     checks_properties: bool,
     /// The `broker.id` of each broker, indexed by `BrokerId`.
     pub ids: Vec<i32>,
+    /// The number of producers.
     producers: usize,
     partitions: Vec<PartitionRecord>,
     /// The changes that [`Self::flush`] has not reported yet.
@@ -147,6 +151,7 @@ impl Monitor {
         self.event_counts[kind as usize] += 1;
     }
 
+    /// Converts a slot to the partition index and `broker.id` that the history checker uses.
     fn id_of(
         &self,
         config: &Config,

@@ -1,4 +1,6 @@
 //! The controller's view of each partition: leader changes, ISR changes and samples.
+//!
+//! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
 
 use super::availability::Outage;
 use super::{Monitor, Reporter, View};
@@ -37,6 +39,7 @@ pub(super) struct PartitionRecord {
     pub replicas: ReplicaSet,
     pub replication_factor: u32,
     pub isr: ReplicaSet,
+    /// The eligible leader replicas (KIP-966).
     pub elr: ReplicaSet,
     /// The time up to which `count_isr_time` has counted.
     isr_since: SimTime,

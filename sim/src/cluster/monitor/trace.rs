@@ -14,6 +14,7 @@ use crate::protocol::{FollowerLog, Offset, OutOfSyncRule};
 /// The latest fetch of a fetcher.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fetch {
+    /// The number of fetches on this link so far, including this one.
     number: u64,
     /// The index of each partition of its session, and its record count in the latest response.
     partitions: Vec<(usize, Offset)>,

@@ -18,6 +18,7 @@ pub(super) struct Direction {
     last_arrival: SimTime,
     /// The latency that faults add.
     pub delay: SimDuration,
+    /// A fault holds messages: none arrives before this time.
     pub stalled_until: SimTime,
     pub losses: Vec<Loss>,
 }
@@ -25,8 +26,10 @@ pub(super) struct Direction {
 /// A fault loses one message in `one_in`. Lost messages are sent again.
 #[derive(Clone, Debug)]
 pub(super) struct Loss {
+    /// The name of the fault.
     pub fault: String,
     pub one_in: u32,
+    /// The random numbers that decide which messages are lost.
     pub stream: Stream,
 }
 

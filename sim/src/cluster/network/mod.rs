@@ -1,4 +1,7 @@
 //! The links between nodes, the messages in flight, and the faults of the network.
+//!
+//! A link joins one client and one server. It lasts for the rest of the run, and its index is a
+//! `ConnectionId`. Successive connections on the same link have different `Generation`s.
 
 mod direction;
 
@@ -269,6 +272,7 @@ impl Network {
         self.links[ConnectionId::to_controller(broker)].directions[0].arrival(now, 0)
     }
 
+    /// Keeps a message in flight until [`Self::take`] removes it.
     pub fn store(&mut self, envelope: Envelope) -> MessageId {
         let id = self.free.pop().unwrap_or_else(|| {
             self.in_flight.push(None);

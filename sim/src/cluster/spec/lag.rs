@@ -1,4 +1,7 @@
 //! The specification of mirrors and share groups.
+//!
+//! A mirror is a MirrorMaker 2 task that copies one partition. In a share group, a "write" sends
+//! the state of records from the leader to the share coordinator.
 
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;

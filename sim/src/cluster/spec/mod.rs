@@ -1,4 +1,9 @@
 //! The specification of a cluster: plain data with every default filled in.
+//!
+//! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
+//!
+//! A term is a period in which one broker leads a partition. An arrival is a group of records that
+//! an application passes to its producer at one time.
 
 mod lag;
 mod validate;

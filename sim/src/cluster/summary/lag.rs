@@ -24,7 +24,9 @@ pub struct LagCounts {
 pub struct LagSummary {
     /// By rule, in the order of [`LagRule::ALL`].
     pub mirror: [LagCounts; LagRule::ALL.len()],
+    /// The lags that the group coordinator reported for share groups.
     pub share: LagCounts,
+    /// The counters of all share groups together.
     pub groups: ShareCounts,
     /// Scripted steps that were taken.
     pub script_steps: u64,

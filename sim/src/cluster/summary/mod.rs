@@ -215,8 +215,9 @@ pub struct Exercised {
     pub join_attempts: u64,
     /// Steps after which the invariants were checked.
     pub invariant_checks: u64,
-    /// Reads of a partition for an ISR follower's fetch while the high watermark was above 0.
-    /// Partitions that a fetch skips as unchanged do not count.
+    /// How often the check of the high watermark against the ISR had something to test: reads of
+    /// a partition for an ISR follower's fetch while the high watermark was above 0. Partitions
+    /// that a fetch skips as unchanged do not count.
     pub hw_within_isr_premise: u64,
     /// Requests acknowledged with acks=all.
     pub acks_all_acknowledged: u64,

@@ -34,7 +34,8 @@ use crate::protocol::{
     UNKNOWN_OFFSET,
 };
 
-/// A replica's log and role, and the term (period of leadership) that wrote its last record.
+/// A replica's log and role, and the term of its last record. A term is the run of records that
+/// one leader appended in one epoch.
 type ReplicaState = (PartitionLeader<REPLICAS_MAX>, TermId);
 
 impl Cluster {
@@ -430,7 +431,7 @@ fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpo
 }
 
 /// Gives the controller the initial ISR of a leader. Returns the leader epoch and the partition
-/// epoch.
+/// epoch. `epochs` holds the broker epochs, indexed by `BrokerId`.
 fn set_isr(
     controller: &mut Controller,
     partition: PartitionIndex,

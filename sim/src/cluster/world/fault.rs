@@ -130,7 +130,8 @@ impl Cluster {
         }
     }
 
-    /// Returns whether the fault had an effect.
+    /// Applies the fault with this `index` to broker `id` until `end`. Faults that name no broker
+    /// ignore `id`. Returns whether the fault had an effect.
     fn apply_fault(
         &mut self,
         index: u32,
@@ -310,6 +311,7 @@ impl Cluster {
         }
     }
 
+    /// Pauses the controller if `pauses`, and kills it otherwise. Returns whether it was active.
     fn stop_controller(&mut self, pauses: bool, observer: &mut dyn Observer) -> bool {
         let was_active = self.controller(observer, |node, cx| node.stop(pauses, cx));
         if was_active && !pauses && self.spec.profile.controller.has_zookeeper() {

@@ -29,6 +29,7 @@ pub(crate) struct Cluster {
     controller: ControllerNode,
     producers: Vec<Producer>,
     consumers: Vec<Consumer>,
+    /// The mirrors (MirrorMaker 2 tasks) and share groups.
     lag: LagActors,
     faults: Vec<Fault>,
     environment: Environment,
@@ -375,6 +376,7 @@ impl Cluster {
         self.lag.schedule(&mut self.environment.scheduler);
     }
 
+    /// Returns the node with the largest backlog if the total exceeds `BACKLOG_MAX`.
     fn overload(&self, now: SimTime) -> Option<Overload> {
         let machines = &self.environment.machines;
         let brokers = self

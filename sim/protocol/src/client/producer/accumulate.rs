@@ -5,6 +5,7 @@ use super::{Blocked, Producer, ProducerEffects, Timer};
 use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
 
 impl Blocked {
+    /// Reports that these records failed because `buffer.memory` had no room in time.
     fn refuse(&self, effects: &mut impl ProducerEffects) {
         effects.refused(
             self.partition,

@@ -23,6 +23,7 @@ pub(super) enum State {
 pub(super) struct Connection {
     pub in_flight: InFlight,
     pub ready: ReadyList,
+    /// When `linger.ms` ends for the first partition in `ready`.
     pub linger: Deadline,
     /// The timeout of a request or of the connection attempt, or the end of the reconnect backoff.
     pub deadline: Deadline,
@@ -33,6 +34,7 @@ pub(super) struct Connection {
     pub state: State,
 }
 
+/// The state of the producer's Metadata requests.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct MetadataRefresh {
     is_in_flight: bool,

@@ -2,6 +2,9 @@
 //!
 //! A record passes through `accumulate` (into a batch), `queue`, `send` (into a request) and `outcome`
 //! or `expire`. `connections` handles connections and metadata.
+//!
+//! Each broker has a *ready list*: the partitions that it leads and whose first batch may be sent.
+//! Every `metadata: u32` is a version number of [`VersionedLeaders`](super::VersionedLeaders).
 
 mod accumulate;
 mod connections;
@@ -118,8 +121,10 @@ pub struct Producer {
     free_bytes: u64,
     /// The newest metadata version that the producer has received; 0 for none.
     metadata: u32,
-    /// The least memory that a batch takes. Kafka allocates the full `batch.size`.
+    /// The minimum number of bytes of `buffer.memory` that a batch takes. Kafka allocates the full
+    /// `batch.size`.
     batch_memory: u32,
+    /// The pending [`Timer::Expiry`].
     expiry: Deadline,
     /// A failure or a leader change has invalidated the ready lists.
     needs_rebuild: bool,
@@ -129,6 +134,7 @@ pub struct Producer {
     has_blocked: bool,
     batches: BatchTable,
     settings: ProducerSettings,
+    /// The pending [`Timer::Retry`].
     retry: Deadline,
     blocked: VecDeque<Blocked>,
     /// The partition that comes first when the ready lists are rebuilt.

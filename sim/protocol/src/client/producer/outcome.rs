@@ -142,6 +142,7 @@ impl Producer {
         self.ensure_expiry_timer(effects);
     }
 
+    /// Frees the buffer memory of a batch, and reports that it has failed permanently.
     pub(super) fn fail(
         &mut self,
         id: BatchId,

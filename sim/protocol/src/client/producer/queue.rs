@@ -17,6 +17,7 @@ pub(super) enum QueueState {
     Backoff,
     /// Its first batch must wait for one that is in flight.
     Blocked,
+    /// It has a batch, but the producer's metadata names no leader.
     Leaderless,
 }
 
@@ -43,8 +44,8 @@ pub(super) struct PartitionQueue {
     /// The sequence number after a batch that may or may not be in the log, or [`NONE`].
     pub unresolved_sequence: u32,
     pub state: QueueState,
-    /// Its first batch need not wait for `linger.ms`: it is full, a retry, followed by another
-    /// batch, or a request of its own.
+    /// Its first batch need not wait for `linger.ms`. That holds if the batch is full, is a retry
+    /// or has another batch behind it, and always with `arrival_is_request`.
     pub is_full: bool,
     /// A new producer epoch begins as soon as nothing is in flight.
     pub needs_new_epoch: bool,

@@ -14,7 +14,9 @@ pub struct IsrChange<'a> {
     pub sender_epoch: BrokerEpoch,
     pub partition: PartitionIndex,
     pub leader_epoch: i32,
+    /// The partition epoch that the change is based on.
     pub partition_epoch: i32,
+    /// The proposed ISR.
     pub isr: &'a [IsrMember],
     pub recovery: LeaderRecovery,
 }
@@ -102,6 +104,8 @@ impl Controller {
         Ok(())
     }
 
+    /// Whether a broker may be in the ISR: it is active and, from request `version` 3 on, has the
+    /// broker epoch that the leader names. This is unrelated to the ELR.
     fn is_eligible(&self, member: &IsrMember, version: u8) -> bool {
         let epoch = member.epoch.filter(|_| version > 2);
         self.broker(member.broker).is_some_and(|state| {

@@ -54,11 +54,13 @@ pub struct BrokerState {
     registered_at: Offset,
 }
 
+/// A broker's state in the heartbeat protocol (Kafka's `BrokerControlState`).
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Fenced,
     Unfenced,
     ShuttingDown,
+    /// The controller allows the broker to stop now. It is stored as fenced.
     Stopped,
 }
 
@@ -278,8 +280,8 @@ impl Controller {
         Some(stale)
     }
 
-    /// KAFKA-13173: fences each expired broker based on the same initial state. If two of them
-    /// change a partition, the later change wins.
+    /// KAFKA-13173: fences all brokers whose sessions have expired. Each decision uses the state
+    /// from before any of them was fenced. If two decisions change a partition, the later one wins.
     pub(super) fn fence_by_old_state(&mut self, now_ms: TimeMs) {
         let before = Controller {
             records: Vec::new(),
@@ -404,7 +406,8 @@ impl Controller {
         self.record_contact(now_ms, heartbeat.broker, heartbeat.metadata_offset);
     }
 
-    /// Records the contact that comes with a heartbeat or a change of the registration.
+    /// Stores the metadata offset of a broker after a heartbeat or a registration change. With
+    /// [`SessionRule::Unfenced`] it also renews the session, or ends it if the broker is fenced.
     fn record_contact(&mut self, now_ms: TimeMs, broker: BrokerId, metadata_offset: Offset) {
         let state = self.state_mut(broker);
         state.metadata_offset = metadata_offset;

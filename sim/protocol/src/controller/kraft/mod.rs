@@ -2,6 +2,9 @@
 //!
 //! [`Controller`] has one method per request. Its decisions become [`MetadataRecord`]s, which the
 //! caller drains and delivers to the brokers.
+//!
+//! A broker is *active* if it is registered, unfenced and not in a controlled shutdown. The ELR is
+//! the set of eligible leader replicas (KIP-966).
 
 mod alter_partition;
 mod broker;
@@ -45,6 +48,7 @@ use crate::property::Property;
 pub struct Controller {
     rules: ControllerRules,
     settings: ControllerSettings,
+    /// Indexed by [`BrokerId`]; `None` if the broker is not registered.
     brokers: Vec<Option<BrokerState>>,
     /// Brokers with a session, ordered by last contact.
     sessions: Vec<BrokerId>,
@@ -263,6 +267,7 @@ impl Controller {
         true
     }
 
+    /// Stores the new state of a partition, updates the indexes, and logs the change.
     fn write(&mut self, partition: PartitionIndex, new: PartitionState) {
         let old = &mut self.partitions[partition].state;
         self.index.update(partition, old, &new);

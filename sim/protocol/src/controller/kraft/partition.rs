@@ -41,6 +41,7 @@ pub struct PartitionState {
     /// Raised with each change.
     pub partition_epoch: i32,
     pub recovery: LeaderRecovery,
+    /// Elected uncleanly if both the ISR and the ELR are empty.
     pub last_known_leader: LastKnownLeader,
     /// In the order of the assignment, which decides elections.
     pub replicas: BrokerList,
@@ -69,6 +70,7 @@ pub(super) struct PartitionChangeBuilder<'a> {
     pub rules: &'a ControllerRules,
     pub old: &'a PartitionState,
     pub election: Election,
+    /// `min.insync.replicas`, capped at the number of replicas.
     pub min_isr: usize,
     /// A broker that must also leave the ELR.
     pub restarted: Option<BrokerId>,

@@ -28,11 +28,12 @@ pub enum ShrinkRule {
 /// Which replicas must be in the ISR before a reassignment ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ReassignmentRule {
-    /// The added ones, and at least one that stays (3.3 to 3.7).
+    /// The added replicas, and at least one replica of the target assignment (3.3 to 3.7).
     Added,
-    /// All that stay (3.8 to 4.2).
+    /// All replicas of the target assignment, including the added ones (3.8 to 4.2).
     AllThatStay,
-    /// The added ones; all that stay if the reassignment removes more than it adds (4.3 on).
+    /// The added replicas. If the reassignment removes more replicas than it adds, all replicas of
+    /// the target assignment (4.3 on).
     AddedUnlessFewer,
 }
 

@@ -212,8 +212,9 @@ impl Controller {
     }
 }
 
-/// Returns the partition whose replication factor new partitions must match. Kafka takes the first
-/// one in its hash table.
+/// Returns the number of the partition that comes first in Kafka's hash table of a topic with this
+/// many `partitions`. New partitions must match its replication factor. The code imitates the size
+/// and the hash function of `BaseHashTable`.
 fn first_in_hash_order(partitions: usize) -> usize {
     let mut slots = 2usize;
     while partitions * 3 > slots * 4 {

@@ -2,6 +2,10 @@
 //!
 //! Brokers open sessions, and leaders up to 2.6 write their ISRs, even while there is no
 //! controller. The controller reacts in [`Controller::run_tasks`].
+//!
+//! A broker is *live* if the controller has seen its session. It is *active* if it is live and not
+//! in a controlled shutdown. Changes use KRaft's record types: `BrokerUnfenced` means that a broker
+//! became live, and `BrokerFenced` that it died.
 
 mod election;
 mod notification;
@@ -45,10 +49,12 @@ pub struct Controller {
     is_new: bool,
     /// Brokers that died while the previous controller was paused.
     dead_before: Vec<BrokerId>,
+    /// Partitions whose reassignment has not ended.
     reassigning: Vec<PartitionIndex>,
     /// The number of the latest session of any broker. Session numbers serve as broker epochs.
     last_session: BrokerEpoch,
     next_offset: Offset,
+    /// Changes that [`Controller::take_records`] has not drained yet.
     records: Vec<MetadataRecord>,
 }
 
@@ -57,9 +63,11 @@ struct Broker {
     /// The number of its latest session.
     epoch: BrokerEpoch,
     has_session: bool,
+    /// Identifies the process. It changes when the broker restarts.
     incarnation: u32,
     last_ping_ms: TimeMs,
-    /// The session that the controller has seen; `None` if it considers the broker dead.
+    /// The number of the session that the controller has seen; `None` if it considers the broker
+    /// dead.
     live: Option<BrokerEpoch>,
     /// Attempts at a controlled shutdown, and when the next is due.
     shutdown: Option<(u32, TimeMs)>,
@@ -353,6 +361,7 @@ impl Controller {
         start_ms + (timeout_since_start_ms / TICK_MS + 1) * TICK_MS
     }
 
+    /// Ends the sessions that have expired by `now_ms`.
     fn end_sessions(&mut self, now_ms: TimeMs) {
         for index in 0..self.brokers.len() {
             let has_ended = self.session_end_ms(&self.brokers[index]) <= now_ms;

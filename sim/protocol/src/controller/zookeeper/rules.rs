@@ -25,8 +25,8 @@ pub struct ControllerRules {
     pub waits_for_old_session: bool,
     /// A reassignment can replace one that has not ended (KIP-455, 2.4 on). Before, it is refused.
     pub replaces_reassignments: bool,
-    /// The automatic preferred election skips a replica that is not in the cached ISR (2.6 on). From 2.7 on the
-    /// controller writes the ISRs itself, so its cache is current.
+    /// The automatic preferred election skips a replica that is not in the controller's cached ISR
+    /// (2.6 on). From 2.7 on the controller writes the ISRs itself, so its cache is current.
     pub balances_by_cached_isr: bool,
 }
 

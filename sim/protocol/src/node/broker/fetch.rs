@@ -1,5 +1,10 @@
 //! The leader's side of a fetch (`ReplicaManager.fetchMessages`, `DelayedFetch`). It validates the
 //! fetch, reads, updates the follower's state, and responds or waits for data.
+//!
+//! A *reader* is a follower or consumer that has a partition in its fetch session. The `session`
+//! module explains *active* partitions.
+//! A *slot* is the index of a replica among the replicas of its partition.
+//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 
 use std::ops::Range;
 
@@ -84,7 +89,8 @@ impl Budget {
 }
 
 impl Replica {
-    /// As [`Records::fit`], with a shortcut for batches of equal size.
+    /// Returns how many records of `offsets` fit into `max_bytes`, and their size in bytes.
+    /// This is [`Records::fit`] with a shortcut for batches of equal size.
     fn fit(&self, offsets: Range<Offset>, max_bytes: u64, records: &Records) -> (Offset, u64) {
         if self.batches.is_mixed() {
             return records.fit(self.term, offsets, max_bytes);
@@ -389,7 +395,7 @@ impl Broker {
         has_new_high_watermark && cx.config.profile.responds_on_new_high_watermark
     }
 
-    /// Emits the current fetch for each inactive partition.
+    /// Emits a `FetchRead` event for each inactive partition, which the current fetch skips.
     fn emit_unchanged(&self, connection: ConnectionId, cx: &mut Context<'_>) {
         for &index in self
             .process
@@ -429,6 +435,7 @@ impl Broker {
         }
     }
 
+    /// Sets a timer for the deadline of a waiting fetch, unless the session has a timer already.
     fn set_expiry(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
         let session = self.session(connection);
         if let (Stage::Waiting(deadline), false) = (session.stage, session.has_timer) {
@@ -528,6 +535,7 @@ impl Broker {
         self.complete_fetch(connection, budget.bytes, cx);
     }
 
+    /// Responds with the results of the latest read. Caught-up partitions become inactive.
     fn complete_fetch(&mut self, connection: ConnectionId, bytes: u64, cx: &mut Context<'_>) {
         let session = self.process.sessions.entry(connection);
         session.stage = Stage::Idle;

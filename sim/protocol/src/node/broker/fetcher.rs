@@ -52,7 +52,7 @@ pub(super) struct Fetcher {
     querying: Vec<ReplicaIndex>,
     /// Replicas that had an error, and when each joins again.
     delayed: Vec<(SimTime, ReplicaIndex)>,
-    /// It has sent queries since its latest fetch.
+    /// Its latest request was an offset query (OffsetForLeaderEpoch or ListOffsets).
     has_queried: bool,
 }
 
@@ -69,6 +69,7 @@ impl Replica {
         self.following?.query
     }
 
+    /// Whether the replica is assigned to `fetcher` and is in `stage`.
     fn is_at(&self, fetcher: FetcherIndex, stage: FetchStage) -> bool {
         self.following
             .is_some_and(|following| (following.fetcher, following.stage) == (fetcher, stage))
@@ -176,6 +177,7 @@ impl Broker {
         )
     }
 
+    /// Returns the leader that a replica follows; `None` if it follows none or has failed.
     pub(super) fn fetches_from(&self, index: ReplicaIndex) -> Option<BrokerId> {
         let following = self.replicas[index]
             .following
@@ -282,6 +284,7 @@ impl Broker {
         }
     }
 
+    /// Adds back the replicas whose error backoff has ended, and sends a request unless busy.
     fn resume_fetcher(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
         let Fetcher {
             delayed,

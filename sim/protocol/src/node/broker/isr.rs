@@ -1,5 +1,8 @@
 //! ISR changes by a leader. Up to Kafka 2.6 it writes to ZooKeeper; later it sends AlterPartition
 //! requests (KIP-497).
+//!
+//! A *proposal* is an ISR that the leader has requested and the controller has not confirmed yet.
+//! A *slot* is the index of a replica among the replicas of its partition.
 
 use super::{BatchId, Broker, BrokerTimer, Replica};
 use crate::controller::kraft::ControllerError;
@@ -17,6 +20,7 @@ const ALTER_RETRY: SimDuration = SimDuration::from_millis(50);
 pub(super) struct Proposals {
     /// The leader replicas that have an ISR proposal to send.
     unsent: Vec<ReplicaIndex>,
+    /// An AlterPartition request has no response yet. A broker sends one at a time.
     is_in_flight: bool,
 }
 
@@ -77,7 +81,7 @@ impl Replica {
     /// Returns its pending proposal.
     fn proposal(&self, cx: &Context<'_>) -> Option<Proposal> {
         let mut proposal = self.proposal_of(self.state.proposed_isr()?);
-        // The epoch under which the follower caught up. It may have restarted since.
+        // Use the broker epoch with which the follower caught up. It may have restarted since.
         if let Some(slot) = self
             .proposed_member()
             .filter(|_| !cx.has(Defect::Kafka15221))
@@ -265,6 +269,7 @@ impl Broker {
         }
     }
 
+    /// Handles an AlterPartition response.
     pub(super) fn on_altered(
         &mut self,
         results: Vec<(Proposal, Result<AlteredPartition, ControllerError>)>,

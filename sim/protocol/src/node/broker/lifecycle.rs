@@ -21,6 +21,7 @@ const OPEN_PORTS_DELAY: SimDuration = SimDuration::from_millis(20);
 /// The time from the death of a process until its connections close. In our recordings, real
 /// producers lost the requests that they sent during 60 to 100 ms.
 const CLOSE_DELAY_AFTER_KILL: SimDuration = SimDuration::from_millis(60);
+/// The wait after the first failed registration or heartbeat.
 const FIRST_BACKOFF_MS: u64 = 100;
 
 /// The state of a broker's disk after a crash.
@@ -35,16 +36,22 @@ pub enum Disk<'a> {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lifecycle {
     is_running: bool,
+    /// It accepts connections.
     pub is_serving: bool,
+    /// The broker epoch; `None` until the process has registered.
     pub epoch: Option<BrokerEpoch>,
     pub has_loaded_logs: bool,
+    /// A heartbeat response has reported that the broker is caught up with the metadata log.
     is_caught_up: bool,
+    /// A controlled shutdown has begun.
     is_stopping: bool,
     /// The controller has responded that the shutdown must wait.
     is_shutdown_deferred: bool,
+    /// The time from the end of this process to the start of the next; `None` for no restart.
     restart_after: Option<SimDuration>,
-    /// The number of the latest heartbeat.
+    /// The sequence number of the latest heartbeat.
     heartbeat: u32,
+    /// The latest heartbeat has no response yet.
     awaits_heartbeat: bool,
     /// When the controller or ZooKeeper last responded.
     responded_at: SimTime,

@@ -1,5 +1,7 @@
 //! Metadata updates, which make each replica lead, follow or change its ISR
 //! (`ReplicaManager.applyDelta`, or `becomeLeaderOrFollower` with ZooKeeper).
+//!
+//! A replica's *role* is leader or follower.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +16,13 @@ use crate::{Offset, ProduceError, ReplicaSet};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Metadata {
-    /// The offset of the last record received.
+    /// The offset of the last metadata record received; `None` before the first.
     received: Option<Offset>,
     /// It has registered with ZooKeeper again, and waits for all its roles.
     pub needs_snapshot: bool,
     /// The latest state of each partition, until the broker can take roles.
     pending: BTreeMap<PartitionIndex, PartitionState>,
-    /// The epoch of each broker that may join ISRs, indexed by broker.
+    /// The broker epoch of each broker, indexed by broker id; `None` if it may not join ISRs.
     pub active: Vec<Option<BrokerEpoch>>,
 }
 
@@ -40,7 +42,8 @@ impl Metadata {
 }
 
 impl Broker {
-    /// The version of the metadata that it gives to clients.
+    /// The version of the metadata that it gives to clients: the offset of its last metadata
+    /// record. This is not Kafka's `metadata.version`.
     pub fn metadata_version(&self) -> u32 {
         self.process.metadata.offset().max(0) as u32
     }
@@ -199,9 +202,10 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> bool {
         let replica = &self.replicas[index];
-        let has_missed_none = cx.has(Defect::Kafka7164) || old_epoch + 1 >= replica.leader_epoch;
+        let has_missed_no_epoch =
+            cx.has(Defect::Kafka7164) || old_epoch + 1 >= replica.leader_epoch;
         let same_leader = leader.filter(|&leader| self.fetches_from(index) == Some(leader));
-        let kept = same_leader.filter(|_| has_missed_none && !cx.config.fences_followers());
+        let kept = same_leader.filter(|_| has_missed_no_epoch && !cx.config.fences_followers());
         kept.inspect(|&leader| {
             cx.emit(Event::Reconciled {
                 replica,

@@ -3,6 +3,9 @@
 //! Each submodule has one task: `lifecycle` (registration, heartbeats, shutdown), `metadata`
 //! (roles), `isr`, `produce`, `session` and `fetch` (the leader's side of a fetch), `fetcher` (the
 //! follower's side), and `script` (operator commands).
+//!
+//! A *link* is the path between two nodes that a `ConnectionId` names. Each new connection on a
+//! link has a new `Generation`.
 
 mod fetch;
 mod fetcher;
@@ -42,6 +45,7 @@ struct Process {
     lifecycle: lifecycle::Lifecycle,
     metadata: metadata::Metadata,
     proposals: isr::Proposals,
+    /// The partition lock that is held while an ISR write to ZooKeeper blocks.
     lock: Option<isr::Lock>,
     producers: produce::Connections,
     sessions: ByConnection<session::Session>,
@@ -56,7 +60,9 @@ pub enum BrokerTimer {
     LogsLoaded,
     Heartbeat,
     HeartbeatTimeout,
+    /// The broker begins to accept connections.
     OpenPorts,
+    /// Writes the high watermark checkpoints.
     Checkpoint,
     /// Resends the ISR proposals that the controller has not accepted yet.
     AlterPartition,

@@ -2,6 +2,10 @@
 //! (`ReplicaManager.appendRecords`, `DelayedProduce`).
 //!
 //! It handles one request per connection at a time, and reads the next after it has responded.
+//!
+//! A *link* is the path between two nodes that a `ConnectionId` names. Each new connection on a
+//! link has a new `Generation`.
+//! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 
 use std::collections::VecDeque;
 
@@ -24,6 +28,7 @@ struct Connection {
     /// How many more requests the broker reads from the socket buffer of a closed connection.
     /// `None` while the connection is open.
     reads_left: Option<u8>,
+    /// The request that the broker has read and not completed yet.
     current: Option<ProduceRequest>,
     /// The number of batches in the current request that have no outcome yet.
     pending_batches: usize,
@@ -140,6 +145,7 @@ impl Broker {
     }
 
     #[inline]
+    /// Reads the next queued request of each connection that has completed its previous one.
     pub(super) fn take_next_requests(&mut self, cx: &mut Context<'_>) {
         while let Some(socket) = self.process.producers.ready.pop() {
             let idle = self
@@ -236,6 +242,7 @@ impl Broker {
         }
     }
 
+    /// Handles a batch, or queues it while a blocked ISR write holds its partition's lock.
     pub(super) fn dispatch_batch(&mut self, id: BatchId, cx: &mut Context<'_>) {
         let batch = self.request(id.socket).batches[id.index];
         let index = self.index_of(batch.partition, cx);
@@ -406,6 +413,7 @@ impl Broker {
     }
 
     /// Completes waiting requests after the high watermark rose or the replica became leader.
+    /// `from` is the previous high watermark.
     pub(super) fn on_high_watermark(
         &mut self,
         index: ReplicaIndex,

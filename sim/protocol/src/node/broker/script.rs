@@ -1,4 +1,6 @@
 //! Operator commands and scripted faults. A `bool` result says whether the command had an effect.
+//!
+//! A *scripted* fault forces one protocol step, such as a fetch or an ISR check, at a chosen time.
 
 use super::Broker;
 use crate::controller::BrokerId;
@@ -17,7 +19,7 @@ impl Broker {
         self.replicas[index].deleted_below = before_offset;
     }
 
-    /// Moves the records up to the checkpoint to tiered storage.
+    /// Moves the records up to the high watermark checkpoint to tiered storage.
     pub fn offload_records(&mut self, index: ReplicaIndex) -> bool {
         let is_serving = self.is_serving();
         let replica = &mut self.replicas[index];
@@ -56,7 +58,7 @@ impl Broker {
         proposes
     }
 
-    /// Serves a fetch without waiting for a handler.
+    /// Serves a fetch without waiting for a request handler thread.
     pub fn serve_now(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {
         let Body::Fetch(request) = message.body else {
             return;

@@ -4,6 +4,9 @@
 //! its reader is caught up, and active again with any change of the replica. In between, a fetch
 //! would change only the follower's last fetch time and last caught-up time. Those are computed
 //! on demand.
+//!
+//! A *reader* is a follower or consumer that has the partition in its session.
+//! A *slot* is the index of a replica among the replicas of its partition.
 
 use super::{Broker, Replica};
 use crate::controller::PartitionIndex;
@@ -21,9 +24,9 @@ pub(super) enum Stage {
     /// The broker has no fetch of this session.
     #[default]
     Idle,
-    /// A handler is busy with it.
+    /// A request handler thread is processing the fetch.
     Handling,
-    /// It waits for data until this time.
+    /// The fetch waits for data until this time.
     Waiting(SimTime),
 }
 
@@ -138,6 +141,8 @@ impl Broker {
         session.active.retain(|&(_, member)| member != index);
     }
 
+    /// Removes a partition that the follower has stopped fetching. Requests with a sequence number
+    /// up to `fetch` may still arrive, and must not add it again.
     pub(super) fn on_withdraw(
         &mut self,
         socket: Socket,

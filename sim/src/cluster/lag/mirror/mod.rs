@@ -1,4 +1,11 @@
 //! A source task of MirrorMaker 2, and the four rules that estimate its lag.
+//!
+//! A mirror copies one source partition to one target partition. A scripted mirror takes only the
+//! steps listed in `MirrorSpec::script`. A "simulated offset" is an offset in the simulator's log,
+//! which continues when the source topic is recreated. A "source offset" then restarts at 0.
+//!
+//! A term ([`TermId`]) identifies the records that one leader appended, and the log before them.
+//! A term and an end offset therefore identify the contents of a log.
 
 mod script;
 mod target;
@@ -29,11 +36,13 @@ pub(super) enum Step {
         write: Write,
         log: (TermId, Offset),
     },
+    /// The producer's callbacks run for the source offsets `from..to`.
     Callback {
         generation: u32,
         from: Offset,
         to: Offset,
     },
+    /// The task saves the offset from which it would resume (`offset.flush.interval.ms`).
     Flush {
         generation: u32,
     },
@@ -45,6 +54,7 @@ pub(super) enum Step {
         read_at: SimTime,
     },
     Restart,
+    /// The source topic is deleted and recreated.
     Recreate,
     Scripted(MirrorStep),
     /// The simulator compares each rule's lag with the true lag.
@@ -117,8 +127,9 @@ pub(super) struct Mirror {
     in_target: Target,
     /// The term and simulated end offset of the part of the source's log that the task has polled.
     pub(super) polled: (TermId, Offset),
-    /// For a scripted mirror: the responses in flight.
+    /// For a scripted mirror: the poll response in flight.
     poll: Response,
+    /// For a scripted mirror: the response in flight to a request for the end offset.
     sample: Response,
     pub(super) script: ScriptCounts,
 }
@@ -191,6 +202,7 @@ impl Mirror {
         self.has_current_end = [false; 4];
     }
 
+    /// Starts the task, and schedules its first poll and its first flush.
     fn start(&mut self, now: SimTime) {
         self.begin(now);
         let generation = self.generation;

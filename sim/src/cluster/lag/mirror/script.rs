@@ -9,6 +9,8 @@ use crate::protocol::mirror::Reading;
 
 impl Mirror {
     /// Takes a step. Returns `None` if the step is impossible now.
+    ///
+    /// `end` is the source's `high_watermark`, converted to an offset of the current source topic.
     pub(super) fn try_step(
         &mut self,
         step: MirrorStep,

@@ -1,5 +1,8 @@
 //! A share group on one partition: its members, the leader, the share coordinator and the group
 //! coordinator.
+//!
+//! A "write" sends the state of records from the leader to the share coordinator, which persists
+//! it. A scripted group takes only the steps listed in `ShareGroupSpec::script`.
 
 mod script;
 mod writes;
@@ -38,6 +41,7 @@ pub(super) enum Step {
         write: StateWrite,
         error: Option<PersisterError>,
     },
+    /// The leader releases the records whose acquisition locks have expired.
     LockCheck,
     /// To compute the lag, the group coordinator reads the state summary and the end offset at
     /// different times. `spec.first_reading` selects their order.
@@ -50,6 +54,7 @@ pub(super) enum Step {
     /// An administrator sets the group's start offset (AlterShareGroupOffsets).
     Alter(Offset),
     Scripted(ShareStep),
+    /// The simulator compares the reported lag with the true lag.
     SampleLag,
 }
 
@@ -110,10 +115,12 @@ pub(super) struct ShareGroup {
     /// The index of the partition, across all topics.
     pub(super) partition: usize,
     pub(super) timers: TimerQueue<Step>,
+    /// The leader's in-memory state of the records.
     pub(super) leader: SharePartition,
     leader_epoch: i32,
     /// The process that leads the partition.
     led_by: Process,
+    /// The state that the share coordinator has stored.
     pub(super) persisted: ShareState,
     log_start: Offset,
     /// The time of the next check for expired locks, if any.

@@ -12,7 +12,7 @@ use crate::protocol::share::{AcknowledgeBatch, MemberId, OffsetRange};
 const MEMBER: MemberId = 1;
 
 impl ShareGroup {
-    /// Takes a step. Returns `None` if the step is impossible now.
+    /// Takes a step; `end` is the high watermark. Returns `None` if the step is impossible now.
     pub(super) fn try_step(&mut self, step: ShareStep, now: SimTime, end: Offset) -> Option<()> {
         match step {
             ShareStep::Acquire(offset) => {
