@@ -151,6 +151,7 @@ pub fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
     Ok(output::result(&text, ExitCode::Held))
 }
 
+/// Loads each scenario and reports its errors. In JSON output, `sound` means that it is valid.
 pub fn validate(args: &ValidateArgs) -> ExitCode {
     let mut code = ExitCode::Held;
     let mut text = String::new();

@@ -1,7 +1,7 @@
 //! Java properties files such as `server.properties`.
 //!
 //! The parser is our own: the crate `java-properties` would add `regex` and `encoding_rs` to the
-//! playground's module, to replace 35 lines.
+//! playground's WebAssembly module, to replace 35 lines.
 
 use std::collections::BTreeMap;
 

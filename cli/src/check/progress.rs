@@ -8,7 +8,9 @@ use isrlab_models::check::Event;
 
 const PRINT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Prints one line for each report. On a terminal each line overwrites the previous one. Write errors are ignored.
+/// Prints a progress line at most once a second, and a final line for each search.
+///
+/// On a terminal each progress line overwrites the previous one. Write errors are ignored.
 #[derive(Default)]
 pub struct ProgressPrinter {
     /// Print only notes and warnings.

@@ -6,12 +6,13 @@ use super::input::{Entries, Entry};
 use super::line::{BrokerEvent, Event, Observation};
 use super::scan::Ids;
 
-/// All lines about one event are logged within this time.
+/// Log lines more than this many milliseconds apart are treated as separate events.
 const LOGGED_MS: i64 = 60_000;
 
 /// The node that changed an ISR.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Author {
+    /// The leader's broker id; -1 if the log line does not name it.
     Leader(i32),
     Controller,
     /// The change is not logged. It is inferred from a later line.
@@ -436,6 +437,7 @@ impl History {
             let Some(isr) = &self.partitions[index].isr else {
                 continue;
             };
+            // `left` holds the members that remain.
             let left: Ids = isr.iter().copied().filter(|&id| id != broker).collect();
             // The last member stays.
             if left.len() < isr.len() && !left.is_empty() {
@@ -466,6 +468,8 @@ impl History {
     }
 
     /// For each partition, the milliseconds during which its ISR had fewer than `minimum` members.
+    ///
+    /// Counts from the partition's first ISR change until `end`, in milliseconds since 1970.
     pub fn times_below(&self, minimum: impl Fn(&Partition) -> usize, end: i64) -> Vec<i64> {
         let mut below_minimum_ms = vec![0; self.partitions.len()];
         let mut last: Vec<Option<(i64, usize)>> = vec![None; self.partitions.len()];

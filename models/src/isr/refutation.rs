@@ -18,6 +18,7 @@ use super::verify::{Counterexample, CrossCheck, verify};
 /// A run that refutes a bound, with a title and an explanation for the scenario made from it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refutation {
+    /// The parameters of the model, not a Kafka setting.
     pub setting: Setting,
     /// The bound that is refuted.
     pub title: String,
@@ -98,6 +99,7 @@ impl Refutation {
         }
     }
 
+    /// Returns the timed events of the run.
     pub fn schedule(&self) -> Schedule {
         Schedule::of(&self.setting, &self.start, &self.actions)
     }

@@ -33,6 +33,7 @@ impl Replay for ShareLag {
             topic: Some(TOPIC.into()),
             delivery_count_limit: Some(ShareConstants::DELIVERIES),
             max_record_locks: Some(ShareConstants::RECORDS_MAX),
+            // Version 0 of the persisted state has no delivery complete count.
             state_version: path[0].state.persisted.count.is_none().then_some(0),
             ..ShareGroup::default()
         };

@@ -59,6 +59,7 @@ const fn wrapping(variant: TimestampVariant, name: &'static str) -> TimestampVar
 }
 
 impl TimestampVariant {
+    /// In the names, `3026` is the text of KAFKA-3026, `0.10` is Kafka 0.10, and `2024` is Kafka in 2024.
     pub const ALL: [TimestampVariant; 11] = {
         use TimestampRules::{Kafka3026, V0_10, V2024};
         let (create_3026, create_0_10, create_2024) = (

@@ -6,6 +6,8 @@ use super::cases::{Case, Outcome};
 const SHOWN_MAX: usize = 10;
 
 /// Formats failed and skipped cases as workflow commands, one per line. Failures come first.
+///
+/// `name` is the scenario's name, which starts each title.
 pub fn annotations(name: &str, cases: &[Case]) -> String {
     let mut out = String::new();
     for level in ["error", "warning"] {

@@ -39,6 +39,7 @@ pub struct TimestampRecorder {
     /// The index among all partitions of the cluster.
     pub partition: usize,
     series: TimestampSeries,
+    /// Ranks points by three scores: error ahead of the true time, error behind it, and rejection.
     points: Downsampler<TimestampPoint, 3>,
 }
 

@@ -45,6 +45,8 @@ pub fn csv_reference() -> String {
 }
 
 /// Generates the section about columns in `docs/guides/sweep.md`.
+///
+/// A *share* is the fraction of runs in which something happened. It is unrelated to share groups.
 pub fn sweep_reference() -> String {
     let shares: String = SHARES
         .iter()

@@ -19,7 +19,7 @@ pub struct Overview {
     next_begins: SimTime,
 }
 
-/// The sums of all clients in one interval.
+/// The totals of all clients in one interval, and the peak counts of unhealthy partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Interval {
     /// Records that applications passed to producers.
@@ -27,11 +27,12 @@ pub struct Interval {
     pub acknowledged: u64,
     pub failed: u64,
     pub read: u64,
-    /// Acknowledged records that the partition dropped in this interval.
+    /// Acknowledged records that were lost in this interval, in all partitions.
     pub lost: u64,
     /// Failed attempts to send a batch.
     pub errors: u64,
     /// The longest wait of the records that were offered in this interval, whatever their outcome.
+    /// A wait lasts from the offer until the record succeeds or fails, or the run ends.
     pub wait_max: SimDuration,
     /// The sum of those waits, in nanoseconds.
     wait_sum: u128,

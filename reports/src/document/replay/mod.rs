@@ -1,7 +1,7 @@
 //! The document of `isrlab replay`. A *variant* is one profile (ISR rule or Kafka version) with all its seeds.
 //!
-//! A *mirror* is a MirrorMaker task. A *rule* is one way to compute its lag, or that of a share
-//! group. The *premise* of an expectation is the event that must occur for it to be tested.
+//! A *mirror* is a MirrorMaker task. A *lag rule* is one way to compute its lag, or that of a
+//! share group. The *premise* of an expectation is the event that must occur for it to be tested.
 
 mod incidents;
 mod verdict;
@@ -96,6 +96,7 @@ fn document(report: &Report, summary: &str, mut page: PageContent<'_>) -> Docume
     let manifest = &report.manifest;
     let mut verdict = skipped::add_to(verdict::verdict(report), manifest);
     let expectations = expectations_by_statement(report);
+    // A brief document shows `summary` as its findings, and omits expectations and checks from the text.
     let is_brief = !summary.is_empty()
         && !expectations.is_empty()
         && matches!(verdict.status, Status::Ok | Status::Warning)
@@ -736,6 +737,7 @@ fn omissions(recording: &Recording) -> Vec<String> {
     notes.extend(samples.map(|kept| {
         format!("Charts show {kept} samples of a partition; the extremes are among them.")
     }));
+    // A step is one append, fetch or ISR check of the partition's leader.
     let steps =
         partitions().find_map(|partition| kept(partition.steps.kept.len(), partition.steps.total));
     notes.extend(

@@ -11,7 +11,7 @@ use super::writer::Process;
 use crate::trace::state::State;
 
 impl ChromeExporter<'_> {
-    /// Writes a partition's current counters at the start of the window.
+    /// Writes a partition's current counters at the start of the exported time range.
     pub(super) fn initial_counters(&mut self, partition: usize, state: &State) -> io::Result<()> {
         let (at, process) = (self.request.window.from, Process::Partition(partition));
         let current = &state.partitions[partition];

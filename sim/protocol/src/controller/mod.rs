@@ -53,7 +53,7 @@ impl ControllerRules {
     }
 }
 
-/// The controller of a cluster. Both kinds write the same records. The methods delegate to
+/// The controller of a cluster. Both kinds write [`MetadataRecord`]s. The methods delegate to
 /// [`kraft::Controller`] or [`zookeeper::Controller`], which document the rules and errors.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Controller {
@@ -134,7 +134,8 @@ impl Controller {
         either!(self, controller => controller.fail_over(now_ms));
     }
 
-    /// Resumes a controller that was replaced during a pause (KAFKA-2729).
+    /// Lets a controller that was replaced during a pause finish removing dead brokers from ISRs
+    /// (KAFKA-2729). The leaders do not learn of these changes. Does nothing with KRaft.
     pub(crate) fn finish_after_replacement(&mut self) {
         if let Controller::ZooKeeper(controller) = self {
             controller.finish_after_replacement();

@@ -124,6 +124,10 @@ impl SharePartition {
         Ok(overlapping.into_iter().map(|(key, _)| key).collect())
     }
 
+    /// Acknowledges the offsets of `range` in the in-flight batch stored under `key`.
+    ///
+    /// An unsplit batch has one state for all its offsets (`shared`). It is split first if the
+    /// acknowledgement does not apply to all of them alike.
     fn acknowledge_within(
         &mut self,
         key: Offset,
@@ -201,8 +205,8 @@ impl SharePartition {
             .min()
     }
 
-    /// Expires the locks that end by `now`, until one causes a write. Its records change
-    /// immediately, even if the write fails.
+    /// Expires the locks that end by `now`, and stops at the first that causes a write. The records
+    /// of an expired lock change state immediately, even if the write fails.
     pub fn expire_lock(&mut self, now: TimeMs) -> Option<StateWrite> {
         loop {
             let (lock, offset) = self.next_lock()?;

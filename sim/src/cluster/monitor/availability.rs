@@ -13,7 +13,7 @@ use crate::protocol::node::{Host, ProduceBatch, clock_ms};
 pub(super) struct Outage {
     began: SimTime,
     reason: Unavailability,
-    /// The start of the time with this reason that has not been reported yet.
+    /// The outage has been reported up to this time. `reason` applies from here on.
     since: SimTime,
     /// When it will end if nothing else happens; `SimTime::MAX` if it does not end by itself.
     ends: SimTime,
@@ -46,7 +46,8 @@ impl Monitor {
         }
     }
 
-    /// A request handler is busy with these batches until `until`; `None` if it has finished.
+    /// Marks the leader of these batches as slow if its request handler stays busy for more than
+    /// `DELAY_THRESHOLD`. `until` is when the handler finishes; `None` if it has finished.
     pub(super) fn on_handled(
         &mut self,
         batches: &[ProduceBatch],
