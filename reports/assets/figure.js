@@ -905,7 +905,8 @@ isrlab.figure = (() => {
     moveCursor(direction) {
       const at = this.cursor ?? (this.from + this.to) / 2,
         stepTimes = this.visiblePanels.find(({ stepsInView }) => stepsInView)?.panel.steps.x;
-      const next = stepTimes?.[lastIndexAtMost(stepTimes, at + direction * 1e-7) + (direction > 0 ? 1 : 0)];
+      const next =
+        stepTimes?.[lastIndexAtMost(stepTimes, at + direction * 1e-7) + (direction > 0 ? 1 : 0)];
       const target = Math.max(
         this.fullRange[0],
         Math.min(next ?? at + (direction * (this.to - this.from)) / 100, this.fullRange[1]),
