@@ -42,7 +42,7 @@ pub enum RunOutcome {
     Interrupted { reached_ns: u64 },
 }
 
-/// What a run tested, and how many partitions were unhealthy at its end.
+/// The coverage of a run, and the number of partitions that were unhealthy at its end.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunDetails {
     pub exercised: Exercised,

@@ -29,7 +29,7 @@ pub enum Event {
 pub struct TimedEvent {
     /// Counted from 0 at the start of the path.
     pub tick: u32,
-    /// The time within the tick, in thousandths of a tick. Every ISR check is at [`CHECK_AT`], so
+    /// The time within the tick, in thousandths of a tick. Every ISR check is at `CHECK_AT`, so
     /// that checks are whole periods apart.
     pub thousandths: u32,
     pub event: Event,

@@ -13,7 +13,7 @@ use crate::bit_set::below;
 /// The only member of the share group.
 pub(super) const MEMBER: MemberId = 1;
 
-/// What the network does with a write from the leader to the share coordinator.
+/// The outcome of a write from the leader to the share coordinator.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum WriteOutcome {
     Delivered,

@@ -73,7 +73,7 @@ impl Case {
 struct Evidence<'a> {
     got: &'a str,
     wanted: &'a str,
-    /// What must happen in a run for the expectation to be tested.
+    /// The event without which the expectation is not tested.
     premise: &'a str,
     /// The shell command that repeats the run.
     command: &'a str,
