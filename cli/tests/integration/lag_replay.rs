@@ -51,13 +51,16 @@ impl Observer for Recorder {
                 leo,
                 lro,
                 truth_at_read,
+                ..
             } => Sample {
                 truth_at_read,
                 leo,
                 lro,
                 ..common
             },
-            LagParts::Share { leader, persisted } => Sample {
+            LagParts::Share {
+                leader, persisted, ..
+            } => Sample {
                 start_offset: leader.start_offset(),
                 end_offset: leader.end_offset(),
                 in_flight: leader

@@ -108,12 +108,15 @@ pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
             leo,
             lro,
             truth_at_read,
+            ..
         } => state.extend([
             ("lag.then", StateValue::Number(truth_at_read)),
             ("leo", StateValue::Number(leo)),
             ("lro", StateValue::Number(lro)),
         ]),
-        LagParts::Share { leader, persisted } => {
+        LagParts::Share {
+            leader, persisted, ..
+        } => {
             let start_offset = leader.start_offset();
             let runs = leader.runs().filter(|(run, _)| run.last >= start_offset);
             // A negative persisted value means unknown.

@@ -6,9 +6,9 @@ use crate::engine::{SimDuration, SimTime};
 use crate::history::{HistoryChecker, HistoryEvent};
 use crate::protocol::controller::kraft::ControllerError;
 pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
-use crate::protocol::share::{SharePartition, StateSummary};
+use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
 use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
-use crate::protocol::{Offset, PartitionLeader, ReplicaSet, ReplicaSlot, TimeMs};
+use crate::protocol::{Offset, PartitionLeader, ProduceError, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// Receives the events of a run in order. Every callback does nothing by default.
 ///
@@ -238,12 +238,20 @@ pub struct LagSample<'a> {
     pub partition: usize,
     /// The mirror's or group's name.
     pub actor: &'a str,
-    /// The name of the rule that computed the lag: one of a mirror's four, or `kip-1226`.
+    /// The name of the rule that computed the lag: one of a mirror's, or `kip-1226`.
     pub rule: &'a str,
     /// The reported lag in records; `None` if it is unknown.
     pub reported: Option<i64>,
     /// The true lag in records.
     pub truth: i64,
+    /// The lowest and the highest lag that a correct rule could report from inputs of the same age.
+    /// Both count the records below the true end offset at the time of the rule's read: those that
+    /// are still unprocessed, and those that were unprocessed at the rule's progress. `None` if the
+    /// rule has read nothing of the current topic.
+    pub truth_since_read: Option<(i64, i64)>,
+    /// The records that the mirror has copied, or that the group's members have accepted or
+    /// rejected, since time 0. Deleted records are not processed.
+    pub processed: u64,
     /// The age of the end offset that the rule uses, in milliseconds.
     pub end_age_ms: Option<i64>,
     /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
@@ -264,6 +272,7 @@ pub enum LagParts<'a> {
         /// The number of unreplicated records below that end offset. `None` if the offset was read
         /// before the topic was recreated.
         truth_at_read: Option<i64>,
+        task: TaskState,
     },
     /// A share group.
     Share {
@@ -271,7 +280,22 @@ pub enum LagParts<'a> {
         leader: &'a SharePartition,
         /// The state that the share coordinator has persisted.
         persisted: StateSummary,
+        /// The partition's high watermark.
+        high_watermark: Offset,
+        /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
+        described: Option<ShareOffset>,
     },
+}
+
+/// The state of a mirror's Connect task.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TaskState {
+    #[default]
+    Running,
+    /// A fault has stopped the task.
+    Stopped,
+    /// The target refused a record. Connect does not restart a failed task.
+    Failed(ProduceError),
 }
 
 /// Ignores every callback.

@@ -15,7 +15,7 @@ use share::ShareGroup;
 
 use super::event::Event;
 use super::monitor::{Monitor, View};
-use super::observer::{LagParts, LagSample, Observer};
+use super::observer::{LagParts, LagSample, Observer, TaskState};
 use super::spec::{ClusterSpec, WriteFault};
 use super::summary::LagSummary;
 use super::trace::Subject;
@@ -366,12 +366,15 @@ impl Mirror {
                 rule: meter.rule().name(),
                 reported: state.reported,
                 truth,
+                truth_since_read: self.truth_since_read(rule),
+                processed: self.copied(high_watermark),
                 end_age_ms: state.leo.map(|leo| millis(at) - leo.at),
                 progress_age_ms: state.lro.map(|lro| millis(at) - lro.at),
                 parts: LagParts::Mirror {
                     leo: state.leo.map(|leo| leo.offset),
                     lro: state.lro.map(|lro| lro.offset),
                     truth_at_read: self.truth_at_read(rule),
+                    task: TaskState::Running,
                 },
             });
         }
@@ -396,11 +399,15 @@ impl ShareGroup {
             rule: SHARE_RULE,
             reported: reported.lag,
             truth,
+            truth_since_read: self.truth_since_read(),
+            processed: self.counts.acknowledged,
             end_age_ms: age(reported.end_at),
             progress_age_ms: age(reported.summary_at),
             parts: LagParts::Share {
                 leader: &self.leader,
                 persisted: self.persisted.summary(),
+                high_watermark: end,
+                described: reported.response,
             },
         });
     }

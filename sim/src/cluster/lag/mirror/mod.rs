@@ -119,8 +119,11 @@ pub(super) struct Mirror {
     flushed_offset: Option<Offset>,
     /// One for each rule, in the order of `LagRule::ALL`.
     pub(super) meters: [LagMeter; 4],
-    /// By rule: whether it has read an end offset since the source topic was last recreated.
-    has_current_end: [bool; 4],
+    /// By rule: the true end offset and the rule's LRO when it last computed its lag. `None` if it
+    /// has read no end offset since the source topic was last recreated.
+    inputs: [Option<(Offset, Option<Offset>)>; 4],
+    /// Records that were copied before the source topic was last recreated.
+    copied_before: u64,
     /// The simulated offset that is offset 0 of the source. Recreating the source moves it to the
     /// high watermark.
     base: Offset,
@@ -160,7 +163,8 @@ impl Mirror {
             generation: 0,
             flushed_offset: None,
             meters: LagRule::ALL.map(|rule| LagMeter::new(rule, time_to_live)),
-            has_current_end: [false; 4],
+            inputs: [None; 4],
+            copied_before: 0,
             base: 0,
             in_target: Target::default(),
             polled: (TermId::EMPTY, 0),
@@ -199,7 +203,7 @@ impl Mirror {
         for meter in &mut self.meters {
             meter.task_started(self.flushed_offset, millis(now));
         }
-        self.has_current_end = [false; 4];
+        self.inputs = [None; 4];
     }
 
     /// Starts the task, and schedules its first poll and its first flush.
@@ -254,31 +258,50 @@ impl Mirror {
         let leo = self.meters[rule]
             .state()
             .leo
-            .filter(|_| self.has_current_end[rule])?;
+            .filter(|_| self.inputs[rule].is_some())?;
         // `last-polled` stores the offset of the last record, which is one below the end.
         let to_end_offset = Offset::from(LagRule::ALL[rule] == LagRule::LastPolled);
         Some(self.missing_below(leo.offset + to_end_offset))
     }
 
+    /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
+    pub(super) fn truth_since_read(&self, rule: usize) -> Option<(Offset, Offset)> {
+        let (end, lro) = self.inputs[rule]?;
+        let now = self.missing_below(end);
+        let then = self.records_below(end) - self.records_below(lro.map_or(0, |lro| lro + 1));
+        Some((now, then.max(now)))
+    }
+
+    /// Counts the distinct records that have reached the target.
+    pub(super) fn copied(&self, high_watermark: Offset) -> u64 {
+        let end = self.end_of(high_watermark);
+        self.copied_before + (self.records_below(end) - self.missing_below(end)).max(0) as u64
+    }
+
     /// Passes a poll to every rule, and remembers which ones used its end offset. `ends` holds the
     /// offsets of the first and last polled record.
     fn on_polled(&mut self, reading: Reading, ends: Option<(Offset, Offset)>) {
-        for (meter, has_current_end) in self.meters.iter_mut().zip(&mut self.has_current_end) {
-            *has_current_end |= meter.polled(reading, ends);
+        for (meter, inputs) in self.meters.iter_mut().zip(&mut self.inputs) {
+            if meter.polled(reading, ends) {
+                *inputs = Some((reading.offset, meter.state().lro.map(|lro| lro.offset)));
+            }
         }
     }
 
     fn on_sampled(&mut self, reading: Reading, now: SimTime) {
-        for (meter, has_current_end) in self.meters.iter_mut().zip(&mut self.has_current_end) {
-            *has_current_end |= meter.sampled(reading, millis(now));
+        for (meter, inputs) in self.meters.iter_mut().zip(&mut self.inputs) {
+            if meter.sampled(reading, millis(now)) {
+                *inputs = Some((reading.offset, meter.state().lro.map(|lro| lro.offset)));
+            }
         }
     }
 
     /// Recreates the source topic, whose high watermark is `high_watermark`.
     fn recreate(&mut self, high_watermark: Offset) {
+        self.copied_before = self.copied(high_watermark);
         self.base = high_watermark;
         self.in_target = Target::default();
-        self.has_current_end = [false; 4];
+        self.inputs = [None; 4];
     }
 
     /// Takes the next step; `high_watermark` is the source's.

@@ -18,8 +18,8 @@ use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::share::{
-    AcknowledgeBatch, MemberId, OffsetRange, PersisterError, SharePartition, ShareState,
-    StateSummary, StateWrite, UNKNOWN_COUNT, share_offset,
+    AcknowledgeBatch, MemberId, OffsetRange, PersisterError, ShareOffset, SharePartition,
+    ShareState, StateSummary, StateWrite, UNKNOWN_COUNT, share_offset,
 };
 
 /// A pending step of a share group.
@@ -96,7 +96,8 @@ impl Step {
 /// The result of the group coordinator's first read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Read {
-    Summary(StateSummary),
+    /// The summary, and the true number of completed offsets at that time.
+    Summary(StateSummary, Offset),
     EndOffset(Offset),
 }
 
@@ -106,6 +107,9 @@ pub(super) struct ReportedLag {
     pub(super) lag: Option<i64>,
     pub(super) summary_at: Option<SimTime>,
     pub(super) end_at: Option<SimTime>,
+    pub(super) response: Option<ShareOffset>,
+    /// The end offset that was read, and the true lag below it when the summary was read.
+    truth: Option<(Offset, Offset)>,
 }
 
 /// The state of one share group.
@@ -251,6 +255,13 @@ impl ShareGroup {
         self.leader.undelivered(end)
     }
 
+    /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
+    pub(super) fn truth_since_read(&self) -> Option<(Offset, Offset)> {
+        let (end, then) = self.reported.truth?;
+        let now = self.true_lag(end);
+        Some((now.min(then), now.max(then)))
+    }
+
     /// Takes the next step; `end` is the partition's high watermark. Returns whether to sample the
     /// lag.
     pub(super) fn step(&mut self, now: SimTime, end: Offset) -> bool {
@@ -358,7 +369,9 @@ impl ShareGroup {
     /// The group coordinator makes the first of its two reads.
     fn read_first(&mut self, now: SimTime, end: Offset) {
         let read = match self.spec.first_reading {
-            FirstReading::Summary => Read::Summary(self.persisted.summary()),
+            FirstReading::Summary => {
+                Read::Summary(self.persisted.summary(), end - self.true_lag(end))
+            }
             FirstReading::EndOffset => Read::EndOffset(end),
         };
         self.read = Some((read, now));
@@ -370,13 +383,15 @@ impl ShareGroup {
         let Some((read, read_at)) = self.read.take() else {
             return false;
         };
-        let (summary, end, summary_at, end_at) = match read {
-            Read::Summary(summary) => (summary, end, read_at, now),
-            Read::EndOffset(end) => (self.persisted.summary(), end, now, read_at),
+        let completed = end - self.true_lag(end);
+        let (summary, completed, end, summary_at, end_at) = match read {
+            Read::Summary(summary, completed) => (summary, completed, end, read_at, now),
+            Read::EndOffset(end) => (self.persisted.summary(), completed, end, now, read_at),
         };
         let is_lag_known =
             summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
-        let lag = is_lag_known.then_some(share_offset(Ok(summary), Some(end)).lag);
+        let response = share_offset(Ok(summary), Some(end));
+        let lag = is_lag_known.then_some(response.lag);
         if let (Some(lag), Some((previous_lag, previous_end))) = (lag, self.last_lag)
             && previous_end == end
             && lag > previous_lag
@@ -390,6 +405,8 @@ impl ShareGroup {
             lag,
             summary_at: Some(summary_at),
             end_at: Some(end_at),
+            response: Some(response),
+            truth: Some((end, (end - completed).max(0))),
         };
         true
     }
