@@ -5,6 +5,7 @@
 //!
 //! The crate knows neither Kafka's wire protocol nor how results are shown.
 
+pub mod group;
 pub mod logs;
 pub mod snapshot;
 

@@ -26,7 +26,6 @@
 pub mod ci;
 pub mod document;
 pub mod figure;
-mod group;
 pub mod human;
 pub mod output;
 pub mod recording;

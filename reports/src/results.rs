@@ -36,6 +36,8 @@ pub struct CellResult {
     pub untested: Vec<(Property, String)>,
     /// The most partitions that were unhealthy at the end of a run.
     pub unhealthy_at_end: u32,
+    /// Whether [`RunDetails::stayed_out`] is true for any run.
+    pub stayed_out: bool,
     /// Runs that reached their end.
     pub runs_finished: u64,
     /// In the order of [`METRICS`].
@@ -137,6 +139,7 @@ impl CellResult {
             violations: Vec::new(),
             untested: Vec::new(),
             unhealthy_at_end: 0,
+            stayed_out: false,
             broker_events: Vec::new(),
             runs_finished: 0,
             metrics: METRICS.iter().map(|_| MetricStats::default()).collect(),
@@ -174,6 +177,7 @@ impl CellResult {
             exercised,
             untested,
             unhealthy_at_end,
+            stayed_out,
         } = details;
         if self.runs_finished == 0 {
             self.untested.clone_from(untested);
@@ -181,6 +185,7 @@ impl CellResult {
         self.untested
             .retain(|(property, _)| untested.iter().any(|(other, _)| other == property));
         self.unhealthy_at_end = self.unhealthy_at_end.max(*unhealthy_at_end);
+        self.stayed_out |= *stayed_out;
         for violation in violations {
             match self
                 .violations

@@ -42,7 +42,7 @@ pub enum RunOutcome {
     Interrupted { reached_ns: u64 },
 }
 
-/// The coverage of a run, and the number of partitions that were unhealthy at its end.
+/// The coverage of a run, and the health of the cluster at its end.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunDetails {
     pub exercised: Exercised,
@@ -50,6 +50,8 @@ pub struct RunDetails {
     pub untested: Vec<(Property, String)>,
     /// The number of partitions that are unhealthy at the end of the run.
     pub unhealthy_at_end: u32,
+    /// Whether replicas left an ISR and none came back. Those that a reassignment removed do not count.
+    pub stayed_out: bool,
 }
 
 /// A [`MetricValue`] that survives a round trip through JSON exactly.
@@ -102,6 +104,7 @@ impl RunOutcome {
             exercised: summary.exercised.clone(),
             untested: untested(&summary.history),
             unhealthy_at_end: summary.history.health.unhealthy_at_end,
+            stayed_out: summary.replicas_stayed_out > 0 && summary.flaps == 0,
         };
         RunOutcome::Finished {
             duration_ns: summary.duration_ns,

@@ -500,6 +500,9 @@ impl Input {
     ) -> Result<Scenario, LoadError> {
         let text = self.text.strip_prefix('\u{FEFF}').unwrap_or(&self.text);
         let mut sources = Sources::new(&self.origin, text);
+        for (axis, _) in scope.point.unwrap_or_default() {
+            sources.mark_varied(axis.key());
+        }
         let Document { file, root, notes } = Document::read(text, overrides, &mut sources)
             .map_err(|problem| problem.resolve(&sources))?;
         let blueprint = Blueprint::new(file, root, &mut self.recordings, scope)

@@ -5,6 +5,9 @@ use std::ops::Range;
 /// The name of an override in messages.
 pub(crate) const OVERRIDE_NAME: &str = "--set";
 
+/// The name in messages of an override that a sweep varies.
+const VARIED_NAME: &str = "--vary";
+
 /// Spans from this offset on are in the overrides; lower ones are in the file.
 const OVERRIDES_START: usize = usize::MAX / 2;
 
@@ -58,6 +61,10 @@ pub(crate) struct Sources {
     file: String,
     /// One `KEY=VALUE` on each line.
     overrides: String,
+    /// The keys that a sweep varies.
+    varied_keys: Vec<String>,
+    /// The offsets of the overrides of those keys.
+    varied: Vec<Range<usize>>,
 }
 
 impl Sources {
@@ -66,19 +73,32 @@ impl Sources {
             file_name: file_name.to_owned(),
             file: text.to_owned(),
             overrides: String::new(),
+            varied_keys: Vec::new(),
+            varied: Vec::new(),
         }
     }
 
+    /// Attributes later overrides of `key` to `--vary`.
+    pub fn mark_varied(&mut self, key: &str) {
+        self.varied_keys.push(key.trim().to_owned());
+    }
+
     /// Adds one `KEY=VALUE`, and returns the offset at which its spans start.
-    pub fn push_override(&mut self, text: String) -> usize {
+    pub fn push_override(&mut self, key: &str, value: &str) -> usize {
         let start = OVERRIDES_START + self.overrides.len();
-        self.overrides += &(text + "\n");
+        self.overrides += &format!("{key}={value}\n");
+        if self.varied_keys.iter().any(|varied| varied == key) {
+            self.varied
+                .push(start..OVERRIDES_START + self.overrides.len());
+        }
         start
     }
 
-    /// Returns the name of the file, or [`OVERRIDE_NAME`].
+    /// Returns the name of the file, [`OVERRIDE_NAME`] or [`VARIED_NAME`].
     pub fn name(&self, span: Span) -> &str {
-        if span.is_override() {
+        if self.varied.iter().any(|range| range.contains(&span.start)) {
+            VARIED_NAME
+        } else if span.is_override() {
             OVERRIDE_NAME
         } else {
             &self.file_name

@@ -52,3 +52,25 @@ fn with_a_fault_the_map_of_regions_must_be_asked_for() {
         );
     }
 }
+
+#[test]
+fn a_single_pause_is_not_called_flapping() {
+    let lab = Lab::new();
+    lab.write("s.toml", ONE_PAUSE);
+    lab.run_line("isrlab sweep s.toml --vary fault.gc.for=20s,25s")
+        .code(0)
+        .out_has("a replica left and came back in all 2 cells")
+        .out_has("The expectation held.");
+}
+
+const ONE_PAUSE: &str = r#"
+title = "x"
+duration = "60s"
+brokers = 3
+compare = "post-4485"
+settings = { "replica.lag.time.max.ms" = "5s" }
+topic = [{ name = "a", replicas = [1, 2, 3] }]
+producer = [{ name = "p", rate = "10/s" }]
+fault = [{ name = "gc", kind = "pause", broker = 3, at = "5s", for = "20s" }]
+expect = [{ that = "the follower returns", metric = "isr_flaps", "at.least" = 1 }]
+"#;

@@ -253,6 +253,31 @@ fn later_events_do_not_change_the_verdict_on_a_loss() {
     run("[[fault]]\nname = \"late\"\nkind = \"reassignment\"\nreplicas = [1]\nat = \"90s\"\n");
 }
 
+#[test]
+fn a_replica_that_a_reassignment_removed_did_not_stay_out() {
+    let lab = Lab::new();
+    let scenario = r#"
+title = "x"
+duration = "60s"
+brokers = 3
+compare = "kafka-3.9"
+topic = [{ name = "a", replicas = [1, 2, 3] }]
+producer = [{ name = "p", rate = "1/s" }]
+[[fault]]
+name = "f"
+at = "5s"
+"#;
+    for (fault, stays_out) in [
+        ("kind = 'reassignment'\nreplicas = [1, 2]", false),
+        ("kind = 'crash'\nbroker = 3", true),
+    ] {
+        lab.write("s.toml", format!("{scenario}{fault}"));
+        let got = lab.run_line("isrlab replay s.toml --no-files").code(0);
+        let is_reported = unwrapped(&got.out).contains("left the ISR and stayed out");
+        assert_eq!(is_reported, stays_out, "{}", got.shown());
+    }
+}
+
 const LAST_REPLICA_LOSES_ITS_DISK: &str = r#"
 title = "x"
 duration = "120s"

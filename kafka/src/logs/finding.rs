@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use super::history::{Author, BrokerChange, Change, History};
 use super::input::Entries;
 use super::line::{BrokerEvent, Event};
+use crate::group::grouped;
 
 /// Leaders check their ISRs at different times. Removals of one broker within this time share a cause.
 const SAME_CAUSE_MS: i64 = 20_000;
@@ -523,16 +524,4 @@ fn fencing_cause(fenced: &BrokerChange, entries: &Entries) -> Cause {
     } else {
         Cause::Fenced
     }
-}
-
-/// Groups values by key, in the order in which the keys first appear.
-fn grouped<K: PartialEq, V>(pairs: impl Iterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
-    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
-    for (key, value) in pairs {
-        match groups.iter_mut().find(|(group, _)| *group == key) {
-            Some((_, values)) => values.push(value),
-            None => groups.push((key, vec![value])),
-        }
-    }
-    groups
 }

@@ -469,7 +469,8 @@ impl History {
 
     /// For each partition, the milliseconds during which its ISR had fewer than `minimum` members.
     ///
-    /// Counts from the partition's first ISR change until `end`, in milliseconds since 1970.
+    /// Counts from the partition's first ISR change until `end`, in milliseconds since 1970. The result is a
+    /// lower bound: the logs do not show since when the partition had its earlier ISR, or since when it existed.
     pub fn times_below(&self, minimum: impl Fn(&Partition) -> usize, end: i64) -> Vec<i64> {
         let mut below_minimum_ms = vec![0; self.partitions.len()];
         let mut last: Vec<Option<(i64, usize)>> = vec![None; self.partitions.len()];

@@ -63,7 +63,6 @@ impl Fault {
             broker: Some(BrokerRef::Id(broker)),
             ..file::Fault::default()
         };
-        let restart_after = until.and(length);
         match kind {
             FaultKind::ControllerFailover => {
                 let how = Some(FailoverCause::Pause);
@@ -87,14 +86,13 @@ impl Fault {
                 length,
                 ..on_broker
             },
-            FaultKind::Crash => file::Fault {
-                name: name("crash"),
-                restart_after,
-                ..on_broker
-            },
             _ => file::Fault {
-                name: name("shutdown"),
-                restart_after,
+                name: name(if kind == FaultKind::Crash {
+                    "crash"
+                } else {
+                    "shutdown"
+                }),
+                restart_after: until.and(length),
                 ..on_broker
             },
         }

@@ -116,6 +116,9 @@ pub fn variant_names<A: strum::VariantNames>() -> Vec<String> {
 }
 
 /// Returns the properties of a model that evaluates all of them in one pass: see [`PropertyResults::condition`].
+///
+/// # Panics
+/// If the model describes more than [`MAX_PROPERTIES`](crate::MAX_PROPERTIES) properties.
 pub fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> {
     properties_of(
         model

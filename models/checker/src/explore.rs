@@ -51,6 +51,7 @@ impl<M: Describe> Numbered for StateTable<M> {
         self.model
             .init_states()
             .into_iter()
+            .filter(|state| self.model.within_boundary(state))
             .map(|state| self.number(state))
             .collect()
     }

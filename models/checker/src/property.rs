@@ -89,12 +89,22 @@ pub fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef<M>>) -
 pub trait Indexed: Model {
     fn condition(&self, index: usize, state: &Self::State) -> bool;
 
-    /// Returns a function that calls [`Indexed::condition`] with `index`, which is below [`MAX_PROPERTIES`].
+    /// Returns a function that calls [`Indexed::condition`] with `index`.
+    ///
+    /// # Panics
+    /// Unless `index` is below twice [`MAX_PROPERTIES`]: each property has a condition and a premise.
     fn condition_at(index: usize) -> Condition<Self> {
         macro_rules! functions {
             ($($index:literal)*) => { [$(|model, state| model.condition($index, state)),*] };
         }
-        let functions: [Condition<Self>; MAX_PROPERTIES] = functions!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31);
+        let functions: [Condition<Self>; 2 * MAX_PROPERTIES] = functions!(
+            0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
+            32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63
+        );
+        assert!(
+            index < functions.len(),
+            "a model can have up to {MAX_PROPERTIES} properties"
+        );
         functions[index]
     }
 }

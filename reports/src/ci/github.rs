@@ -19,7 +19,7 @@ pub fn annotations(name: &str, cases: &[Case]) -> String {
                 _ => None,
             });
         for (case, message) in messages.by_ref().take(SHOWN_MAX) {
-            let place = match case.place.rsplit_once(':') {
+            let file_and_line = match case.place.rsplit_once(':') {
                 // Library scenarios are not files of the tested repository.
                 Some((file, line)) if !file.starts_with("library/") => {
                     format!(
@@ -31,7 +31,10 @@ pub fn annotations(name: &str, cases: &[Case]) -> String {
                 _ => String::new(),
             };
             let title = escape_property(&format!("{name} under {}: {}", case.suite, case.name));
-            out += &format!("::{level} {place}title={title}::{}\n", escape_data(message));
+            out += &format!(
+                "::{level} {file_and_line}title={title}::{}\n",
+                escape_data(message)
+            );
         }
         if let more @ 1.. = messages.count() {
             out += &format!(

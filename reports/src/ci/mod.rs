@@ -7,11 +7,10 @@ use std::path::Path;
 
 pub use cases::{Case, Outcome};
 pub use github::annotations;
+use isrlab_kafka::group::grouped;
 use isrlab_runner::RunError;
 use isrlab_runner::folder::AtomicFile;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-
-use crate::group::grouped;
 
 /// Writes a JUnit report with a suite for each profile. It contains no times or dates.
 ///

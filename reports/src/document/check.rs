@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_kafka::group::grouped;
 use isrlab_runner::RunError;
 use isrlab_runner::folder::{CheckManifest, Source};
 use itertools::Itertools;
@@ -20,7 +21,6 @@ use super::{
     sections,
 };
 use crate::ci::{Case, Outcome};
-use crate::group::grouped;
 use crate::human::{count, counted};
 
 /// The maximum number of failures, and of bounds, that the terminal lists.

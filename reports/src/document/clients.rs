@@ -3,13 +3,13 @@
 //!
 //! A *profile* is the rule set of one Kafka version.
 
+use isrlab_kafka::group::grouped;
 use isrlab_runner::folder::Manifest;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
 use itertools::Itertools;
 
 use super::{Block, Section, sections};
-use crate::group::grouped;
 use crate::human;
 
 /// The maximum number of settings that the note names. The manifest has all of them.

@@ -166,3 +166,12 @@ pub fn note_of(sentences: &[&str]) -> Block {
             .join(" "),
     )
 }
+
+/// Returns the sentence that says that all of `total` expectations held.
+pub fn all_held(total: usize) -> String {
+    match total {
+        1 => "The expectation held.".to_owned(),
+        2 => "Both expectations held.".to_owned(),
+        _ => format!("All {} held.", human::counted(total, "expectation")),
+    }
+}

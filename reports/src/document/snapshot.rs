@@ -1,12 +1,12 @@
 //! The document of `isrlab snapshot`: the state of a live cluster, and which brokers can be restarted.
 
+use isrlab_kafka::group::grouped;
 use isrlab_kafka::snapshot::{Answer, Partition, Restart, Snapshot, State};
 use isrlab_runner::ExitCode;
 use itertools::Itertools;
 use serde_json::{Value, json};
 
 use super::{Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty};
-use crate::group::grouped;
 use crate::human::{count, counted, listed};
 
 /// The maximum number of partitions listed as the reason for one restart check. JSON lists all.

@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use isrlab_kafka::group::grouped;
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::folder::{RunState, Source};
 use isrlab_runner::{ExitCode, RunError, default_plots, quoted};
@@ -17,7 +18,6 @@ use super::{
     Action, Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty,
     sections, skipped,
 };
-use crate::group::grouped;
 use crate::human::{self, count, counted};
 use crate::sweep_report::{MAIN_METRICS, MetricColumns, Quantity, SweepReport};
 
@@ -187,7 +187,7 @@ fn verdict(report: &SweepReport) -> Verdict {
             "{held} of {expectations} held; the others need more seeds or were not tested."
         ));
     } else if total > 0 {
-        findings.push(format!("All {expectations} held."));
+        findings.push(sections::all_held(total));
     }
     if has_loss(report) || report.runs_violated > 0 {
         status = Status::Failed;
@@ -282,12 +282,15 @@ fn isr_problem(report: &SweepReport) -> Option<String> {
                 "replicas left the ISR and stayed out in {} of {total} cells",
                 count(shrunk)
             ),
-            [flapped, _] => format!("the ISR flapped in {} of {total} cells", count(flapped)),
+            [flapped, _] => format!(
+                "replicas left the ISR and came back in {} of {total} cells",
+                count(flapped)
+            ),
         },
     )
 }
 
-/// Describes where the ISR flapped under each profile.
+/// Describes where replicas left the ISR, and whether they came back, under each profile.
 fn isr_findings(report: &SweepReport) -> Vec<String> {
     findings_by_profile(report, |profile| {
         let total = report.indexes_of(profile).count();
@@ -296,10 +299,12 @@ fn isr_findings(report: &SweepReport) -> Vec<String> {
         let mut text = match flapped.len() {
             _ if total == 0 => return None,
             0 if shrunk.is_empty() => "every replica stayed in the ISR".into(),
-            0 => "never flapped".into(),
-            cells if cells == total => format!("flapped in all {} cells", count(total)),
+            0 => "no replica came back".into(),
+            cells if cells == total => {
+                format!("a replica left and came back in all {} cells", count(total))
+            }
             cells => format!(
-                "flapped in {} of {} cells{}",
+                "a replica left and came back in {} of {} cells{}",
                 count(cells),
                 count(total),
                 only_with(report, &flapped)

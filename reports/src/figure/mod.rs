@@ -23,6 +23,7 @@ mod text_width;
 mod timeline;
 mod timestamps;
 
+use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 pub(crate) use observed::observed;
 #[cfg(feature = "png")]
@@ -33,7 +34,6 @@ pub use scale::{Scale, ScaleKind, Unit};
 use serde::{Serialize, Serializer};
 pub use sweep::{regions, sweep, sweep_files};
 
-use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::recording::{FaultRecording, Recording, RunRecording};
 use crate::results::Report;

@@ -296,3 +296,14 @@ fn spans_are_clipped_to_the_window_and_keep_their_start_time() {
         .collect();
     assert_eq!(isr, [3, 2]);
 }
+
+#[test]
+fn the_description_of_a_postponed_event_does_not_replace_its_kind() {
+    let events = events(&request("follower-pause"));
+    let postponed = events.iter().find(|event| event["name"] == "put-aside");
+    let arguments = &postponed.unwrap()["args"];
+    assert_eq!(
+        text(arguments, "description"),
+        format!("{} waits for the end of the pause", text(arguments, "what"))
+    );
+}

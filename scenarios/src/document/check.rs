@@ -188,6 +188,10 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
         return problem("is a Kafka setting that isrlab does not simulate")
             .help("remove it".to_owned());
     }
+    // The length of a fault is `for`, but `duration` is the obvious guess.
+    if name == "duration" && allowed.contains(&"for") {
+        return problem("unknown key").help("did you mean \"for\"?".to_owned());
+    }
     let owner = SchemaNode::tables().find(|table| table.key(name).is_some());
     let elsewhere = owner.map(|table| format!("it is a key of {}", table.text("title")));
     problem("unknown key").help(did_you_mean(name, allowed.iter().copied()).or(elsewhere))

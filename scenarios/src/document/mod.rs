@@ -16,6 +16,7 @@ use crate::diagnostic::Problem;
 use crate::file::ScenarioFile;
 use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
+use crate::suggest::excerpt;
 
 /// A file with its overrides applied. Its values have the right types and ranges.
 #[derive(Clone, Debug)]
@@ -50,7 +51,9 @@ impl Document {
             .map(Spanned::into_inner)
             .map_err(|error| {
                 let span = error.span().unwrap_or(text.len()..text.len());
-                Problem::new(span.into(), "", error.message()).accepted("a TOML 1.0 document")
+                unquoted_quantity(text, span.start).unwrap_or_else(|| {
+                    Problem::new(span.into(), "", error.message()).accepted("a TOML 1.0 document")
+                })
             })?;
         let mut notes = Vec::new();
         for (key, value) in overrides {
@@ -164,6 +167,33 @@ impl Location {
             ),
         }
     }
+}
+
+/// Explains a syntax error at `offset`, if it is in a number with a unit, as in `latency = 2ms`.
+fn unquoted_quantity(text: &str, offset: usize) -> Option<Problem> {
+    let (before, after) = text.split_at_checked(offset)?;
+    let start = before.rfind(['=', '[', ',', '\n'])? + 1;
+    let end = offset
+        + after
+            .find([',', ']', '}', '#', '\n'])
+            .unwrap_or(after.len());
+    let start = end - text[start..end].trim_start().len();
+    let value = text[start..end].trim_end();
+    let unit = value
+        .strip_prefix(|c: char| c.is_ascii_digit())?
+        .trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_' | ' '));
+    let line = text[..start].rsplit('\n').next()?;
+    let is_in_string = ['"', '\'']
+        .into_iter()
+        .any(|quote| line.matches(quote).count() % 2 == 1);
+    if is_in_string || unit.is_empty() || !unit.chars().all(|c| c.is_alphabetic() || c == '/') {
+        return None;
+    }
+    let key = line.rsplit_once('=')?.0.rsplit(['{', ',']).next()?;
+    let key = excerpt(key.trim().trim_matches(['"', '\'']));
+    let span = Span::from(start..start + value.len());
+    let help = format!("put the value in quotes: \"{}\"", excerpt(value));
+    Some(Problem::new(span, key, "has a unit but no quotes").help(help))
 }
 
 fn element_count(count: usize) -> String {

@@ -36,7 +36,7 @@ pub(super) fn apply<'a>(
     value: &'a str,
     sources: &mut Sources,
 ) -> Result<Vec<String>, Problem> {
-    let start = sources.push_override(format!("{key}={value}"));
+    let start = sources.push_override(key, value);
     let key_span = start..start + key.len();
     let value = parse_value(
         value.trim(),
@@ -203,10 +203,8 @@ fn find_target<'t, 'a>(
         }
         "broker" | "topic" | "producer" | "consumer" | "fault" | "mirror" | "share-group" => {}
         _ => {
-            return Err(did_you_mean(
-                key,
-                top_keys.into_iter().chain(settings.key_names()),
-            ));
+            let names = top_keys.into_iter().chain(settings.key_names());
+            return Err(suggest_full_path(root, key).or_else(|| did_you_mean(key, names)));
         }
     }
     let tables = named_tables(root, section);
@@ -238,6 +236,34 @@ fn find_target<'t, 'a>(
                 },
             ))
         })
+}
+
+/// Suggests up to three full paths for a key that lacks its table, such as `producer.p.acks` for `acks`.
+fn suggest_full_path(root: &mut DeTable<'_>, key: &str) -> Option<String> {
+    let mut sections = vec!["producer", "consumer", "topic", "broker", "link", "fault"];
+    sections.retain(|section| table_schema(section).key(key).is_some());
+    let mut paths = Vec::new();
+    for &section in &sections {
+        let names: Vec<String> = match section {
+            "link" => DEFAULT_LINKS.iter().map(|&name| name.to_owned()).collect(),
+            _ => named_tables(root, section)
+                .into_iter()
+                .map(|(name, _)| name)
+                .collect(),
+        };
+        paths.extend(
+            names
+                .iter()
+                .map(|name| format!("\"{section}.{}.{key}\"", excerpt(name))),
+        );
+    }
+    paths.truncate(3);
+    let section = sections.first()?;
+    Some(if paths.is_empty() {
+        format!("it is a key of [[{section}]], and the scenario has no such table")
+    } else {
+        format!("did you mean {}?", paths.join(" or "))
+    })
 }
 
 /// Returns the schema of one table of a top-level section.

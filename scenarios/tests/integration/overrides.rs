@@ -136,6 +136,8 @@ fn wrong_overrides_are_named_as_such() {
         ("fault.f3-satll.for", "1s", "did you mean \"f3-stall\"?"),
         ("link.close.latency", "1s", "cannot be set"),
         ("duratoin", "1s", "did you mean \"duration\"?"),
+        ("acks", "1", "did you mean \"producer.p.acks\""),
+        ("latency", "1ms", "\"link.follower.latency\""),
         ("", "1s", "cannot be set"),
         (".", "", "cannot be set"),
         ("title", "", "is an empty string"),
@@ -293,5 +295,14 @@ fn the_sweeps_of_the_library_vary_only_keys_with_an_effect() {
             "{}",
             entry.name
         );
+    }
+}
+
+#[test]
+fn an_error_in_a_varied_value_names_vary() {
+    let scenario = set(&flapping(), &[("producer.p.acks", "1")]).unwrap();
+    for text in ["replica.lag.time.max.ms=0", "duratoin=1s"] {
+        let axis: Axis = text.parse().unwrap();
+        assert_eq!(scenario.at(&[(&axis, 0)]).unwrap_err().file, "--vary");
     }
 }

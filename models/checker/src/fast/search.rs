@@ -291,10 +291,13 @@ impl<'a, M: Compact> Search<'a, M> {
         Ok(outcome)
     }
 
-    /// Inserts the initial states.
+    /// Inserts the initial states that are within the boundary.
     fn seed(&self) {
         for state in self.model.init_states() {
             let mut state = self.representative(state);
+            if !self.model.within_boundary(&state) {
+                continue;
+            }
             let word = self.model.pack(&state);
             let mut encoded = EncodedStates::default();
             self.encode(&mut encoded, &mut state);
@@ -692,7 +695,11 @@ mod tests {
         type Action = usize;
 
         fn init_states(&self) -> Vec<[u8; 2]> {
-            vec![[0, 0]]
+            vec![[0, 0], [200, 200]]
+        }
+
+        fn within_boundary(&self, point: &[u8; 2]) -> bool {
+            point[0] <= 100
         }
 
         fn actions(&self, point: &[u8; 2], axes: &mut Vec<usize>) {
@@ -744,6 +751,12 @@ mod tests {
         fn read(&self, numbers: &[u64]) -> [u8; 2] {
             [numbers[0] as u8, numbers[1] as u8]
         }
+    }
+
+    #[test]
+    fn an_initial_state_outside_the_boundary_is_skipped() {
+        let report = check_with(&Grid, &Options::default(), None, &mut |_| (), usize::MAX).unwrap();
+        assert_eq!(report.distinct_states, 101 * 101);
     }
 
     #[test]

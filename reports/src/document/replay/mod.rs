@@ -6,6 +6,7 @@
 mod incidents;
 mod verdict;
 
+use isrlab_kafka::group::grouped;
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::{ExitCode, VERSION};
 use isrlab_sim::cluster::{METRICS, Metric};
@@ -19,7 +20,6 @@ use super::{
     sections, skipped,
 };
 use crate::figure::{self, Figure};
-use crate::group::grouped;
 use crate::human::{self, Format, count, ms};
 use crate::recording::Recording;
 use crate::results::{CellResult, ExpectationResult, Report};

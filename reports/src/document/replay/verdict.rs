@@ -5,6 +5,7 @@
 //! partition affected clients or changed its leader. An *incident* is a group of episodes that are
 //! close in time.
 
+use isrlab_kafka::group::grouped;
 use isrlab_runner::ExitCode;
 use isrlab_runner::evaluate::{VerdictKind, ViolationKind};
 use isrlab_sim::properties::Property;
@@ -12,7 +13,6 @@ use itertools::Itertools;
 
 use super::{expectations_by_statement, finished, lag_rules, max, mean, names};
 use crate::document::{Block, Item, Status, Verdict, sections};
-use crate::group::grouped;
 use crate::human::{self, count, counted, duration};
 use crate::recording::Impact;
 use crate::results::{CellResult, CellViolation, Report, violation_facts};
@@ -42,6 +42,10 @@ pub fn verdict(report: &Report) -> Verdict {
         true if !lag_rules(report).is_empty() => {
             "Every reported lag was right; no produce request failed".to_owned()
         }
+        // A reassignment has removed the others.
+        true if overall_max(report, "isr_shrinks") > 0.0 => {
+            "Every remaining replica stayed in the ISR; no produce request failed".to_owned()
+        }
         true => "Every replica stayed in the ISR; no produce request failed".to_owned(),
         false => human::capitalized(&problems.iter().take(NAMED_MAX).join("; ")),
     };
@@ -62,9 +66,7 @@ pub fn verdict(report: &Report) -> Verdict {
         all if held < all => findings.push(format!(
             "{held} of {expectations} held; the others were not tested."
         )),
-        1 => findings.push("The expectation held.".to_owned()),
-        2 => findings.push("Both expectations held.".to_owned()),
-        _ => findings.push(format!("All {expectations} held.")),
+        all => findings.push(sections::all_held(all)),
     }
     if report.exit_code() == ExitCode::Bug {
         headline = sections::BUG.into();
@@ -187,7 +189,7 @@ fn problems(report: &Report) -> Vec<String> {
         ),
         where_nonzero("replicas left the ISR and came back", "isr_flaps"),
         where_affected("replicas left the ISR and stayed out", &|variant| {
-            variant.hits("shrunk") > variant.hits("flapped")
+            variant.stayed_out
         }),
         where_nonzero(
             "batches were rejected for their timestamps",

@@ -198,7 +198,7 @@ impl Exporter for ChromeExporter<'_> {
             let arguments = JsonObject::new()
                 .field("event", line.event)
                 .extend(&line.fields)
-                .field("what", &line.description);
+                .field("description", &line.description);
             let fields = JsonObject::new().field("s", scope).raw("args", arguments);
             self.writer
                 .event("i", line.at, &track, line.kind, &fields)?;

@@ -23,8 +23,9 @@ impl Monitor {
     /// Records that a broker's process changed state, so that `flush` rechecks its partitions.
     pub(super) fn on_process(&mut self, broker: BrokerId, kind: BrokerChangeKind) {
         if kind == BrokerChangeKind::Stopped {
-            self.partitions.iter_mut().for_each(|record| {
-                record.slow_leader = record.slow_leader.filter(|slow| slow.0 != broker)
+            self.partitions.iter_mut().for_each(|partition_state| {
+                partition_state.slow_leader =
+                    partition_state.slow_leader.filter(|slow| slow.0 != broker)
             });
         }
         if matches!(
@@ -101,12 +102,12 @@ impl Monitor {
         partition: PartitionIndex,
         now: SimTime,
     ) -> Option<(Unavailability, SimTime)> {
-        let (record, settings) = (
+        let (partition_state, settings) = (
             &self.partitions[partition],
             &view.config.partitions[partition].leader,
         );
         let is_slow = |host: Host| {
-            record
+            partition_state
                 .slow_leader
                 .is_some_and(|(broker, until)| broker == host.broker && now < until)
         };
@@ -119,7 +120,7 @@ impl Monitor {
             Ok(host) => {
                 return self
                     .awaited_follower(view, partition, host, now)
-                    .filter(|_| record.has_acks_all);
+                    .filter(|_| partition_state.has_acks_all);
             }
         };
         Some((reason, SimTime::MAX))
@@ -192,21 +193,21 @@ impl Monitor {
             );
             if current != outage.map(|outage| (outage.reason, outage.ends)) {
                 self.report_outage(partition, out);
-                let record = &mut self.partitions[partition];
+                let partition_state = &mut self.partitions[partition];
                 // An outage continues if the next one begins at the time at which it ends.
                 let last = outage
                     .map(|outage| (outage.began, outage.ends.min(now)))
-                    .or(record.last_outage);
+                    .or(partition_state.last_outage);
                 let began = last
                     .filter(|&(_, ended)| ended == now)
                     .map_or(now, |(began, _)| began);
-                record.outage = current.map(|(reason, ends)| Outage {
+                partition_state.outage = current.map(|(reason, ends)| Outage {
                     began,
                     reason,
                     since: now,
                     ends,
                 });
-                record.last_outage = last;
+                partition_state.last_outage = last;
             }
             self.emit_status(partition, out);
         }
@@ -215,26 +216,26 @@ impl Monitor {
 
     /// Emits `StatusChanged` if the partition's status differs from the last one emitted.
     pub(super) fn emit_status(&mut self, partition: PartitionIndex, out: &mut Reporter<'_>) {
-        let (minimum, record) = (
+        let (minimum, partition_state) = (
             self.min_insync_replicas(out.config, partition),
             &mut self.partitions[partition],
         );
-        let missing_replicas = record
+        let missing_replicas = partition_state
             .replication_factor
-            .saturating_sub(record.isr.len() as u32) as u8;
+            .saturating_sub(partition_state.isr.len() as u32) as u8;
         // A full ISR that is below `min.insync.replicas` is a mistake in the settings, not a failure.
         let is_failure = |outage: Outage| {
             outage.ends == SimTime::MAX
                 && (outage.reason != Unavailability::UnderMinIsr || missing_replicas > 0)
         };
         let status = Status {
-            replication_factor: record.replication_factor as u8,
+            replication_factor: partition_state.replication_factor as u8,
             missing_replicas,
-            is_under_min_isr: (record.isr.len() as u32) < minimum,
-            is_offline: record.leader.is_none(),
-            is_unavailable: record.outage.is_some_and(is_failure),
+            is_under_min_isr: (partition_state.isr.len() as u32) < minimum,
+            is_offline: partition_state.leader.is_none(),
+            is_unavailable: partition_state.outage.is_some_and(is_failure),
         };
-        if std::mem::replace(&mut record.status, status) != status {
+        if std::mem::replace(&mut partition_state.status, status) != status {
             out.history(HistoryEvent::StatusChanged {
                 partition: partition.0,
                 status,

@@ -631,6 +631,9 @@ impl Monitor {
         for partition in view.partitions() {
             self.report_outage(partition, out);
             self.count_isr_time(partition, out);
+            let state = &self.partitions[partition];
+            self.stats.replicas_stayed_out +=
+                state.removed.intersection(state.replicas).len() as u64;
             for slot in 0..view.config.partitions[partition].hosts.len() {
                 self.partitions[partition].end_stall(slot, now, &mut self.stats);
                 let replica = view.replica(partition, slot);

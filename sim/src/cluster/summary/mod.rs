@@ -31,6 +31,8 @@ pub struct RunSummary {
     pub isr_expands: u64,
     /// Removed replicas that came back: an expand of a replica after its shrink.
     pub flaps: u64,
+    /// Replicas that left an ISR, had not rejoined at the end, and were still assigned to their partition.
+    pub replicas_stayed_out: u64,
     /// When the first replica was removed.
     pub first_shrink: Option<SimTime>,
     /// When a replica last left or joined.

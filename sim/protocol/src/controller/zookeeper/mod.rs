@@ -15,6 +15,8 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
+use std::cmp::Ordering;
+
 use notification::Notifier;
 pub use rules::ControllerRules;
 
@@ -261,14 +263,10 @@ impl Controller {
             if self.live_epoch(change.sender) != Some(change.sender_epoch) {
                 return Err(ControllerError::StaleBrokerEpoch);
             }
-            if change.leader_epoch != current.leader_epoch {
-                let is_newer = change.leader_epoch > current.leader_epoch;
-                let error = if is_newer {
-                    ControllerError::NotController
-                } else {
-                    ControllerError::FencedLeaderEpoch
-                };
-                return Err(error);
+            match change.leader_epoch.cmp(&current.leader_epoch) {
+                Ordering::Greater => return Err(ControllerError::NotController),
+                Ordering::Less => return Err(ControllerError::FencedLeaderEpoch),
+                Ordering::Equal => {}
             }
             if isr == current.isr && !self.rules.refuses_repeated_changes {
                 return Ok(&self.partitions[change.partition].state);
