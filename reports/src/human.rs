@@ -13,8 +13,11 @@ pub fn ms(ns: u64) -> f64 {
     ns as f64 / 1e6
 }
 
-/// Formats a duration given in milliseconds: `0`, `0.12 ms`, `150 ms`, `40.03 s`, `1 h 2 min`.
+/// Formats a duration given in milliseconds: `0`, `0.12 ms`, `150 ms`, `40.03 s`, `1 h 2 min`,
+/// `7 days`, `50.7 million years`.
 pub fn duration(ms: f64) -> String {
+    const DAY_MS: f64 = 86_400_000.0;
+    let years = ms / (365.25 * DAY_MS);
     let rounded = ms.round();
     if ms == 0.0 {
         "0".to_owned()
@@ -27,6 +30,14 @@ pub fn duration(ms: f64) -> String {
             "{} s",
             trimmed(ms / 1_000.0, if rounded < 100_000.0 { 3 } else { 1 })
         )
+    } else if years >= 1e6 {
+        format!("{} million years", trimmed(years / 1e6, 1))
+    } else if years >= 100.0 {
+        format!("{} years", count(years.round()))
+    } else if years >= 2.0 {
+        format!("{} years", trimmed(years, 1))
+    } else if ms >= 2.0 * DAY_MS {
+        format!("{} days", trimmed(ms / DAY_MS, 1))
     } else {
         let minutes = (ms / 60_000.0).round() as u64;
         match (minutes / 60, minutes % 60) {
@@ -144,6 +155,11 @@ mod tests {
             (3_600_000.0, "1 h"),
             (3_725_000.0, "1 h 2 min"),
             (720_000.0, "12 min"),
+            (86_400_000.0, "24 h"),
+            (604_800_000.0, "7 days"),
+            (1.5984e12, "50.7 years"),
+            (1.5984e15, "50,650 years"),
+            (1.6e18, "50.7 million years"),
         ];
         for (ms, expected) in cases {
             assert_eq!(duration(ms), expected);

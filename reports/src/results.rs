@@ -7,9 +7,10 @@ use isrlab_runner::evaluate::{RunViolation, VerdictKind};
 use isrlab_runner::folder::Manifest;
 use isrlab_runner::{Cell, ExitCode, Plan, RunDetails, RunOutcome, RunRecord, SHARES};
 use isrlab_scenarios::ShareRule;
-use isrlab_sim::cluster::{Exercised, METRICS};
+use isrlab_sim::cluster::{Exercised, METRICS, TimestampStats};
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::timestamp::TimestampPolicy;
 use serde::Serialize;
 
 use crate::human;
@@ -52,6 +53,19 @@ pub struct CellResult {
     pub incidents: Vec<Incident>,
     /// The broker events of the first run. Empty in a sweep.
     pub broker_events: Vec<BrokerEvent>,
+    /// By producer. Empty if timestamps are not simulated.
+    pub timestamps: Vec<ProducerTimestampResult>,
+}
+
+/// What the leaders did with the timestamps of one producer.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ProducerTimestampResult {
+    pub producer: String,
+    pub topic: String,
+    /// The policy of the topic; `None` if its records have no timestamps.
+    pub policy: Option<TimestampPolicy>,
+    /// Counts are summed over all runs.
+    pub stats: TimestampStats,
 }
 
 /// One expectation over the runs of a cell.
@@ -147,6 +161,7 @@ impl CellResult {
             expectations: Vec::new(),
             exercised: Exercised::default(),
             incidents: Vec::new(),
+            timestamps: Vec::new(),
         }
     }
 
@@ -178,7 +193,11 @@ impl CellResult {
             untested,
             unhealthy_at_end,
             stayed_out,
+            producer_timestamps,
         } = details;
+        for (sum, stats) in self.timestamps.iter_mut().zip(producer_timestamps) {
+            sum.stats.add(stats);
+        }
         if self.runs_finished == 0 {
             self.untested.clone_from(untested);
         }
@@ -383,7 +402,18 @@ impl Report {
 
 impl From<&Cell> for CellResult {
     fn from(cell: &Cell) -> Self {
-        CellResult::new(cell.spec.profile.name, cell.layout.partitions.len())
+        let mut result = CellResult::new(cell.spec.profile.name, cell.layout.partitions.len());
+        let topics = &cell.spec.topics;
+        if topics.iter().any(|topic| topic.timestamps.is_some()) {
+            let producers = cell.spec.producers.iter();
+            result.timestamps = Vec::from_iter(producers.map(|producer| ProducerTimestampResult {
+                producer: producer.name.clone(),
+                topic: topics[producer.topic].name.clone(),
+                policy: topics[producer.topic].timestamps,
+                stats: TimestampStats::default(),
+            }));
+        }
+        result
     }
 }
 

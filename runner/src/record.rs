@@ -1,6 +1,6 @@
 //! The result of one run, as a journal stores it.
 
-use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary};
+use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary, TimestampStats};
 use isrlab_sim::history::{Findings, RecordCounts, Recovery};
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
@@ -52,6 +52,8 @@ pub struct RunDetails {
     pub unhealthy_at_end: u32,
     /// Whether replicas left an ISR and none came back. Those that a reassignment removed do not count.
     pub stayed_out: bool,
+    /// See [`RunSummary::producer_timestamps`].
+    pub producer_timestamps: Vec<TimestampStats>,
 }
 
 /// A [`MetricValue`] that survives a round trip through JSON exactly.
@@ -105,6 +107,7 @@ impl RunOutcome {
             untested: untested(&summary.history),
             unhealthy_at_end: summary.history.health.unhealthy_at_end,
             stayed_out: summary.replicas_stayed_out > 0 && summary.flaps == 0,
+            producer_timestamps: summary.producer_timestamps.clone(),
         };
         RunOutcome::Finished {
             duration_ns: summary.duration_ns,

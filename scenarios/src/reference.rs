@@ -14,9 +14,10 @@ scenarios that come with isrlab. `isrlab show NAME` prints one; that is the best
 FILE` checks a file, and `isrlab schema` prints a JSON Schema for editors.
 
 - **Names** are Kafka's own if Kafka has one. A name with dots may be quoted (`\"min.insync.replicas\" = 2`) or not
-  (`min.insync.replicas = 2`); both mean the same.
+  (`min.insync.replicas = 2`); both mean the same. This also holds for `target` together with `target.latency`,
+  although other TOML readers need quotes there.
 - **Durations and times** are a decimal number and a unit, in quotes: `\"500us\"`, `\"25ms\"`, `\"1.5s\"`. The units are
-  ns, us, ms, s, m and h. A time counts from the start of the run. Settings that Kafka counts in milliseconds may also be
+  ns, us, ms, s, m, h and d. A time counts from the start of the run. Settings that Kafka counts in milliseconds may also be
   an integer, as in Kafka's own files.
 - **Sizes** are an integer of bytes, or a string with a unit: `\"1MiB\"`. The units are B, kB, MB, GB, KiB, MiB, GiB and
   TiB.

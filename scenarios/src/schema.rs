@@ -12,7 +12,7 @@ use schemars::transform::{RecursiveTransform, Transform};
 use schemars::{Schema, schema_for};
 use serde_json::{Map, Value, json};
 
-use crate::file::{INT_MAX, MILLIS_MAX, NAME_PATTERN, ScenarioFile};
+use crate::file::{INT_MAX, NAME_PATTERN, ScenarioFile};
 use crate::suggest::quoted_list;
 
 /// The key that selects the variant of a table.
@@ -167,6 +167,11 @@ impl SchemaNode {
         self.subschema("items").unwrap_or(self).text("type") == "object"
     }
 
+    /// Whether the value may be a table or an array of tables. A delay may, but need not.
+    pub fn takes_table(self) -> bool {
+        self.holds_tables() || self.strings("type").contains(&"object")
+    }
+
     /// Returns the accepted names of an enumeration; empty for other values.
     pub fn choices(self) -> Vec<&'static str> {
         self.variants()
@@ -216,7 +221,7 @@ impl SchemaNode {
                 if self
                     .get("maximum")
                     .as_i64()
-                    .is_none_or(|max| max != MILLIS_MAX && max != i64::MAX) =>
+                    .is_none_or(|max| max != i64::MAX) =>
             {
                 format!(" from {min} to {max}")
             }

@@ -2,6 +2,7 @@
 
 use isrlab_sim::protocol::IsrCriterion;
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, Profile};
+use isrlab_sim::protocol::timestamp::{TimestampKey, TimestampPolicy, TimestampRules};
 
 use crate::reference::{code, row};
 
@@ -39,6 +40,7 @@ pub fn versions() -> String {
         );
     }
     append_defaults(&mut page);
+    append_timestamps(&mut page);
     append_defects(&mut page);
     append_criteria(&mut page);
     append_clients(&mut page);
@@ -68,6 +70,42 @@ fn format_default(value: &str) -> String {
         "no limit".into()
     } else {
         code(value)
+    }
+}
+
+/// Names the first and the last version for which `has` is true; `None` if there is none.
+pub(crate) fn versions_with(has: impl Fn(&Profile) -> bool) -> Option<String> {
+    let mut names = Profile::VERSIONS
+        .iter()
+        .filter(|profile| has(profile))
+        .map(|profile| profile.name);
+    let first = names.next()?;
+    Some(
+        names
+            .next_back()
+            .map_or(first.to_owned(), |last| format!("{first} to {last}")),
+    )
+}
+
+fn append_timestamps(page: &mut String) {
+    page.push_str(
+        "\n## Timestamps\n\nThe brokers' settings have the prefix `log.`. A topic's `timestamp.rules` replaces the \
+         [rules](../findings/timestamps.md) of the profile. A bare ISR rule has those of 3.8.\n\n\
+         | rules | profiles | topic settings | default limit ahead |\n| --- | --- | --- | --- |\n",
+    );
+    for rules in TimestampRules::ALL {
+        let profiles = versions_with(|profile| profile.timestamp_rules == Some(rules));
+        let keys = TimestampKey::ALL.into_iter().filter(|&key| rules.has(key));
+        let keys: Vec<String> = keys.map(|key| code(key.name())).collect();
+        let ahead = match TimestampPolicy::new(rules).limits.after_max {
+            i64::MAX => "no limit".to_owned(),
+            millis => format!("{millis} ms"),
+        };
+        let profiles = profiles.as_deref().unwrap_or("none");
+        row(
+            page,
+            &[&code(rules.name()), profiles, &keys.join(", "), &ahead],
+        );
     }
 }
 

@@ -341,8 +341,14 @@ fn parse_with_unit(
 }
 
 fn parse_duration(text: &str) -> Result<Duration, InvalidQuantity> {
-    let units = [("ms", 1), ("s", 1000), ("m", 60_000), ("h", 3_600_000)];
-    parse_with_unit(text, &units, "a number and ms, s, m or h, such as 90s")
+    let units = [
+        ("ms", 1),
+        ("s", 1000),
+        ("m", 60_000),
+        ("h", 3_600_000),
+        ("d", 86_400_000),
+    ];
+    parse_with_unit(text, &units, "a number and ms, s, m, h or d, such as 90s")
         .map(Duration::from_millis)
 }
 

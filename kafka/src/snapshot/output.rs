@@ -320,6 +320,8 @@ impl Outputs {
                 .clone()
                 .into_iter()
                 .filter(|(name, _)| Properties::is_used(name))
+                // A snapshot has no clocks, and these keys would tie its scenario to some versions.
+                .filter(|(name, _)| !name.starts_with("log.message.timestamp."))
                 .collect();
             for (name, value) in &snapshot.settings {
                 let mut others = brokers

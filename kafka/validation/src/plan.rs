@@ -7,7 +7,6 @@ use isrlab_sim::cluster::spec::{
     Partitioner, TopicSpec,
 };
 use isrlab_sim::engine::{Distribution, SimTime};
-use isrlab_sim::protocol::timestamp::TimestampRules;
 
 use crate::faults::{is_network_fault, start_times};
 use crate::network::custom_links;
@@ -173,11 +172,6 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
         reject(&format!("consumer.{}.", consumer.name), &keys)?;
     }
     let topic = &spec.topics[0];
-    let rules = if version.is_at_least(0, 11) {
-        TimestampRules::V2024
-    } else {
-        TimestampRules::V0_10
-    };
     reject(
         &format!("topic.{}.", topic.name),
         &[
@@ -190,7 +184,9 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
             ),
             (
                 "timestamp.rules of another version",
-                topic.timestamps.is_some_and(|policy| policy.rules != rules),
+                topic
+                    .timestamps
+                    .is_some_and(|policy| Some(policy.rules) != version.profile.timestamp_rules),
             ),
         ],
     )

@@ -52,8 +52,34 @@ fn a_scenario_about_lags_begins_with_lags() {
 }
 
 #[test]
+fn a_scenario_about_timestamps_begins_with_its_records() {
+    let document = document::replay(&library("timestamps"));
+    assert_eq!(
+        document.verdict.headline,
+        "Timestamps: 700 records accepted, 260 rejected and 240 overwritten"
+    );
+    let text = document.text();
+    let has_row = |row: &str| {
+        text.lines()
+            .any(|line| line.split_whitespace().eq(row.split(' ')))
+    };
+    assert!(has_row("two-limits fast-c 0 60 0 29.999 s ahead"), "{text}");
+    assert!(!text.contains("ISR"), "{text}");
+    let text = document::replay(&library("timestamps-units")).text();
+    assert!(
+        text.contains("50.7 million years ahead (nanoseconds?)"),
+        "{text}"
+    );
+}
+
+#[test]
 fn lines_fit_a_hundred_columns() {
-    for name in ["kafka-4485-stall", "mirror-lag", "timestamps"] {
+    for name in [
+        "kafka-4485-stall",
+        "mirror-lag",
+        "timestamps",
+        "timestamps-units",
+    ] {
         for line in document::replay(&library(name)).text().lines() {
             assert!(line.chars().count() <= 100, "{line}");
         }

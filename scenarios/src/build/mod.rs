@@ -12,6 +12,7 @@ mod links;
 mod recorded;
 mod settings;
 mod sweep;
+mod timestamps;
 mod topics;
 
 use std::collections::HashSet;
@@ -134,7 +135,7 @@ impl Blueprint {
             profile,
             duration: self.file.duration.0,
             brokers: self.brokers.clone(),
-            topics: self.topics.clone(),
+            topics: timestamps::topics_under(self, &profile)?,
             producers: clients::producers_under(self, &profile)?,
             consumers: clients::consumers(self, &profile)?,
             links: links::build(self)?,
@@ -171,6 +172,8 @@ impl Blueprint {
         }
         Ok(if !profiles.is_empty() {
             profiles
+        } else if timestamps::are_simulated(self) {
+            vec![timestamps::default_profile(self)]
         } else if self.faults.iter().any(|fault| fault.kind.stops_a_node()) {
             Profile::VERSIONS.last().copied().into_iter().collect()
         } else {

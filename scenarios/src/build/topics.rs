@@ -1,4 +1,4 @@
-//! The `[[topic]]` tables: replica assignment, initial state and timestamp policy.
+//! The `[[topic]]` tables: replica assignment and initial state.
 
 use std::collections::HashSet;
 
@@ -6,13 +6,13 @@ use isrlab_sim::cluster::spec::{
     EarlierFollower, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, TopicSpec,
 };
 use isrlab_sim::protocol::ReplicaSet;
-use isrlab_sim::protocol::timestamp::{TimestampLimits, TimestampPolicy, TimestampRules};
 
-use super::{Blueprint, claim_name, set};
+use super::{Blueprint, claim_name};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{Duration, MILLIS_MAX, Millis, PARTITIONS_MAX, Topic, TopicStart};
+use crate::file::{Duration, PARTITIONS_MAX, Topic, TopicStart};
 
+/// Returns the topics without their timestamp policies, which depend on the profile.
 pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
     let (mut topics, mut names, mut partition_count) = (Vec::new(), HashSet::new(), 0);
     for (table, at) in blueprint.root.zip("topic", &blueprint.file.topics) {
@@ -44,7 +44,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<TopicSpec>, Problem> {
         topics.push(TopicSpec {
             name: table.name.clone(),
             partitions: assignment.into_iter().map(partition).collect(),
-            timestamps: timestamps(table, at)?,
+            timestamps: None,
         });
     }
     Ok(topics)
@@ -217,68 +217,4 @@ fn earlier_terms(table: &Topic, replicas: &[i32], at: &Location) -> Result<Earli
         high_watermark,
         followers,
     })
-}
-
-/// Returns the timestamp policy, or `None` if the table has no key about timestamps.
-fn timestamps(table: &Topic, at: &Location) -> Result<Option<TimestampPolicy>, Problem> {
-    const BEFORE: &str = "message.timestamp.before.max.ms";
-    const AFTER: &str = "message.timestamp.after.max.ms";
-    const DIFFERENCE: &str = "message.timestamp.difference.max.ms";
-    // The name of the limit in the rules of KAFKA-3026.
-    const DIFFERENCE_3026: &str = "max.message.time.difference.ms";
-    let limits: Vec<&str> = [BEFORE, AFTER, DIFFERENCE, DIFFERENCE_3026]
-        .into_iter()
-        .filter(|key| at.has(key))
-        .collect();
-    if table.timestamp_rules.is_none()
-        && table.message_timestamp_type.is_none()
-        && limits.is_empty()
-    {
-        return Ok(None);
-    }
-    let rules = table
-        .timestamp_rules
-        .map_or(TimestampRules::V2024, |rules| rules.0);
-    let valid_keys: &[&str] = match rules {
-        TimestampRules::Kafka3026 => &[DIFFERENCE_3026],
-        TimestampRules::V0_10 => &[DIFFERENCE],
-        TimestampRules::V2024 => &[BEFORE, AFTER, DIFFERENCE],
-    };
-    if let Some(key) = limits.iter().find(|key| !valid_keys.contains(key)) {
-        return at.refuse(
-            key,
-            format!(
-                "does not exist under the timestamp rules \"{}\"",
-                rules.name()
-            ),
-            valid_keys.join(", "),
-        );
-    }
-    if limits.len() > 1 && limits.contains(&DIFFERENCE) {
-        let accepted = "one limit in both directions, or one for each direction";
-        return at.refuse(
-            DIFFERENCE,
-            "cannot be combined with a limit before or after",
-            accepted,
-        );
-    }
-    let difference = table
-        .message_timestamp_difference_max_ms
-        .or(table.max_message_time_difference_ms);
-    let limit = |directional: Option<_>| {
-        directional
-            .or(difference)
-            .map_or(i64::MAX, |Millis(millis)| MILLIS_MAX.min(millis as i64))
-    };
-    let mut policy = TimestampPolicy::new(rules);
-    set(
-        &mut policy.timestamp_type,
-        table.message_timestamp_type.map(|named| named.0),
-    );
-    policy.compression = table.compression_type.and_then(|named| named.0);
-    policy.limits = TimestampLimits {
-        before_max: limit(table.message_timestamp_before_max_ms),
-        after_max: limit(table.message_timestamp_after_max_ms),
-    };
-    Ok(Some(policy))
 }

@@ -4,13 +4,15 @@
 //! derived schema, and deserialize.
 
 mod check;
+mod dotted;
 mod overrides;
 
 use std::collections::BTreeMap;
 
+use dotted::join_dotted_keys;
 use serde_path_to_error::Segment;
 use toml::Spanned;
-use toml::de::{DeString, DeTable, DeValue};
+use toml::de::DeValue;
 
 use crate::diagnostic::Problem;
 use crate::file::ScenarioFile;
@@ -47,14 +49,8 @@ impl Document {
         overrides: &[(String, String)],
         sources: &mut Sources,
     ) -> Result<Self, Problem> {
-        let mut table = DeTable::parse(text)
-            .map(Spanned::into_inner)
-            .map_err(|error| {
-                let span = error.span().unwrap_or(text.len()..text.len());
-                unquoted_quantity(text, span.start).unwrap_or_else(|| {
-                    Problem::new(span.into(), "", error.message()).accepted("a TOML 1.0 document")
-                })
-            })?;
+        let mut masked = None;
+        let mut table = dotted::parse(text, &mut masked)?;
         let mut notes = Vec::new();
         for (key, value) in overrides {
             notes.extend(overrides::apply(&mut table, key.trim(), value, sources)?);
@@ -218,46 +214,4 @@ fn label(table: &DeValue<'_>) -> Option<String> {
             .map(|id| id.to_string()),
         _ => None,
     }
-}
-
-/// TOML reads an unquoted `min.insync.replicas` as nested tables. Turns those into one key.
-fn join_dotted_keys(
-    table: &mut DeTable<'_>,
-    schema: SchemaNode,
-    path: &str,
-) -> Result<(), Problem> {
-    let names = schema.key_names();
-    let mut pending: Vec<_> = std::mem::take(table).into_iter().rev().collect();
-    while let Some((key, mut value)) = pending.pop() {
-        let name: &str = key.get_ref();
-        let is_prefix = |key_name: &&str| {
-            key_name
-                .strip_prefix(name)
-                .is_some_and(|rest| rest.starts_with('.'))
-        };
-        if let DeValue::Table(inner) = value.get_mut()
-            && !names.contains(&name)
-            && names.iter().any(is_prefix)
-        {
-            pending.extend(
-                std::mem::take(inner)
-                    .into_iter()
-                    .rev()
-                    .map(|(rest, value)| {
-                        (
-                            Spanned::new(rest.span(), DeString::Owned(join(name, rest.get_ref()))),
-                            value,
-                        )
-                    }),
-            );
-        } else if table.insert(key.clone(), value).is_some() {
-            let help =
-                "an unquoted name with dots and the quoted name are the same key: keep one of them";
-            return Err(
-                Problem::new(key.span().into(), join(path, name), "is given twice")
-                    .help(help.to_owned()),
-            );
-        }
-    }
-    Ok(())
 }

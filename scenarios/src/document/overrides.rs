@@ -74,6 +74,8 @@ pub(super) fn apply<'a>(
         .or(key.strip_prefix("link.producer."));
     let section = if link_key.is_some() { "link" } else { "topic" };
     let inner_key = link_key.or(key.strip_prefix("settings.")).unwrap_or(key);
+    // A topic's setting about its log lacks the prefix that the brokers' setting has.
+    let inner_key = inner_key.strip_prefix("log.").unwrap_or(inner_key);
     for (name, table) in named_tables(root, section) {
         if link_key.is_some() && DEFAULT_LINKS.contains(&name.as_str()) {
             continue;

@@ -97,16 +97,15 @@ pub struct Producer {
     pub buffer_memory: Option<Bytes<1, { i64::MAX }>>,
     /// How long a record waits for free buffer memory before it fails. Default: 1 minute.
     #[serde(rename = "max.block.ms")]
-    pub max_block_ms: Option<Millis<0>>,
+    pub max_block_ms: Option<Millis<0, { i64::MAX }>>,
     /// How often it asks for the leaders, even if nothing fails. Default: 5 minutes.
     #[serde(rename = "metadata.max.age.ms")]
     pub metadata_max_age_ms: Option<Millis>,
-    /// The unit of the timestamps that it writes; `none` writes -1. Only topics with timestamps
-    /// look at them. Default: `"ms"`.
+    /// The unit of the timestamps that it writes; `none` writes -1. Default: `"ms"`.
     #[serde(rename = "timestamp.unit")]
     pub timestamp_unit: Option<Named<TimestampUnit>>,
     /// Time between the creation of two records of a request. The last one is created when the
-    /// request is sent. Default: `"0s"`.
+    /// request is sent, and none before the start of the run. Default: `"0s"`.
     #[serde(rename = "record.spacing")]
     pub record_spacing: Option<Duration>,
     /// The codec of its batches. Here it only affects how timestamps are stored. Default: `"none"`.

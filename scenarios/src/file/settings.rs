@@ -1,9 +1,10 @@
 //! The `[settings]` table.
 
+use isrlab_sim::protocol::timestamp::TimestampType;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Bytes, MILLIS_MAX, Millis, NonZeroDuration};
+use super::{Bytes, MILLIS_MAX, Millis, Named, NonZeroDuration};
 
 /// Broker settings by Kafka's own names, the same on all brokers. A setting that is absent has the
 /// default of the compared version.
@@ -59,6 +60,21 @@ pub struct Settings {
     /// Default: 5 s.
     #[serde(rename = "replica.high.watermark.checkpoint.interval.ms")]
     pub replica_high_watermark_checkpoint_interval_ms: Option<Millis<1, MILLIS_MAX>>,
+    /// Whose clock gives a record its time: the producer's, or the leader's, which overwrites it
+    /// (from Kafka 0.10 on). Default: `"CreateTime"`.
+    #[serde(rename = "log.message.timestamp.type")]
+    pub log_message_timestamp_type: Option<Named<TimestampType>>,
+    /// How far a CreateTime may be from the leader's clock, in both directions (Kafka 0.10 to 3.9).
+    /// From 3.6 on it applies only to a direction without a limit of its own. Default: no limit.
+    #[serde(rename = "log.message.timestamp.difference.max.ms")]
+    pub log_message_timestamp_difference_max_ms: Option<Millis<0, { i64::MAX }>>,
+    /// How far a CreateTime may be behind the leader's clock (from Kafka 3.6 on). Default: no limit.
+    #[serde(rename = "log.message.timestamp.before.max.ms")]
+    pub log_message_timestamp_before_max_ms: Option<Millis<0, { i64::MAX }>>,
+    /// How far a CreateTime may be ahead of the leader's clock (from Kafka 3.6 on).
+    /// 9223372036854775807 means no limit. Default: no limit; 1 hour from Kafka 4.0 on.
+    #[serde(rename = "log.message.timestamp.after.max.ms")]
+    pub log_message_timestamp_after_max_ms: Option<Millis<0, { i64::MAX }>>,
     /// Whether a replica that may lack committed records can become leader if no other replica can.
     /// Default: `false`; `true` before Kafka 0.11.
     #[serde(rename = "unclean.leader.election.enable")]

@@ -75,27 +75,28 @@ pub struct Topic {
     #[schemars(range(min = 1))]
     pub min_insync_replicas: Option<u32>,
     /// Whose clock gives a record its time: the producer's, or the leader's, which overwrites it.
-    /// Default: CreateTime if another key about timestamps is given; otherwise the topic has no
-    /// timestamps.
+    /// Default: the brokers' setting.
     #[serde(rename = "message.timestamp.type")]
     pub message_timestamp_type: Option<Named<TimestampType>>,
-    /// Which rules apply: the text of KAFKA-3026, Kafka 0.10 with message format 1, or Kafka as of
-    /// 2024. Not a setting of Kafka. Default: 2024 if another key about timestamps is given.
+    /// Replaces the timestamp rules, with their keys and defaults: the text of KAFKA-3026, the
+    /// Kafka version that introduced them, or Kafka's trunk of 2024. Not a setting of Kafka.
+    /// Default: those of the compared version.
     #[serde(rename = "timestamp.rules")]
     pub timestamp_rules: Option<Named<TimestampRules>>,
-    /// How far a CreateTime may be from the leader's clock, in both directions; rules `0.10`, and
-    /// `2024` as Kafka had it until 4.0. Default: no limit.
+    /// How far a CreateTime may be from the leader's clock, in both directions (Kafka 0.10 to 3.9).
+    /// From 3.6 on it applies only to a direction that has no limit from the topic or the brokers.
+    /// Default: the brokers' setting.
     #[serde(rename = "message.timestamp.difference.max.ms")]
     pub message_timestamp_difference_max_ms: Option<Millis<0, { i64::MAX }>>,
     /// The same limit under its name in KAFKA-3026; rules `kafka-3026`. Default: no limit.
     #[serde(rename = "max.message.time.difference.ms")]
     pub max_message_time_difference_ms: Option<Millis<0, { i64::MAX }>>,
-    /// How far a CreateTime may be behind the leader's clock (Kafka 3.6); rules `2024`. Default: no
-    /// limit.
+    /// How far a CreateTime may be behind the leader's clock (from Kafka 3.6 on). Default: the
+    /// brokers' setting.
     #[serde(rename = "message.timestamp.before.max.ms")]
     pub message_timestamp_before_max_ms: Option<Millis<0, { i64::MAX }>>,
-    /// How far a CreateTime may be ahead of the leader's clock (Kafka 3.6); rules `2024`. Default:
-    /// no limit; in Kafka an hour from 4.0 on.
+    /// How far a CreateTime may be ahead of the leader's clock (from Kafka 3.6 on). Default: the
+    /// brokers' setting.
     #[serde(rename = "message.timestamp.after.max.ms")]
     pub message_timestamp_after_max_ms: Option<Millis<0, { i64::MAX }>>,
     /// The codec with which batches are stored. If it is not the producer's, the leader rebuilds

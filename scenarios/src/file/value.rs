@@ -24,7 +24,7 @@ pub const MILLIS_MAX: i64 = (u64::MAX / 1_000_000) as i64;
 /// Kafka's rule for topic names. It applies to all names in a scenario.
 pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,249}$";
 
-const DURATION_PATTERN: &str = r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h)$";
+const DURATION_PATTERN: &str = r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d)$";
 
 /// Why a value is refused. The message continues a sentence that starts with the key.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -139,7 +139,7 @@ scalar! {
         "pattern": DURATION_PATTERN,
         "x-type": "duration",
         "x-accepts": format!(
-            "a duration{} such as \"500us\", \"25ms\" or \"1.5s\" (units ns, us, ms, s, m, h)",
+            "a duration{} such as \"500us\", \"25ms\" or \"1.5s\" (units ns, us, ms, s, m, h, d)",
             if MAY_BE_ZERO { "" } else { " above 0" },
         ),
     }
@@ -184,7 +184,7 @@ scalar! {
         "type": "string",
         "pattern": DURATION_PATTERN.replace('^', "^-?"),
         "x-type": "duration",
-        "x-accepts": "a duration such as \"2s\", or with a minus sign \"-1.5s\" (units ns, us, ms, s, m, h)",
+        "x-accepts": "a duration such as \"2s\", or with a minus sign \"-1.5s\" (units ns, us, ms, s, m, h, d)",
     }
 }
 
@@ -193,6 +193,7 @@ scalar! {
 pub struct Millis<const MIN: i64 = 1, const MAX: i64 = INT_MAX>(pub u64);
 
 impl<const MIN: i64, const MAX: i64> From<Millis<MIN, MAX>> for SimDuration {
+    /// A value above [`MILLIS_MAX`] becomes [`SimDuration::MAX`]. Neither ends within any run.
     fn from(millis: Millis<MIN, MAX>) -> Self {
         SimDuration::from_millis(millis.0)
     }
@@ -211,7 +212,10 @@ scalar! {
             in_range(millis, MIN, MAX).map(Self).map_err(|_| invalid(&text, &format!("is {millis} ms")))
         },
     }
-    write |millis| SimDuration::from_millis(millis.0.min(MILLIS_MAX as u64)).to_string().into();
+    write |millis| match millis.0 as i64 {
+        ..=MILLIS_MAX => SimDuration::from_millis(millis.0).to_string().into(),
+        longer => longer.into(),
+    };
     schema {
         "type": ["integer", "string"],
         "minimum": MIN,

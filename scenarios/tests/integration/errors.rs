@@ -61,7 +61,7 @@ fn an_error_is_shown_with_its_line() {
     let expected = r#"s.toml:6:29: settings.replica.lag.time.max.ms: is 0
   6 | "replica.lag.time.max.ms" = 0
     |                             ^
-  accepted: a duration in whole milliseconds such as "10s", or an integer of milliseconds of 1 or more"#;
+  accepted: a duration in whole milliseconds such as "10s", or an integer of milliseconds from 1 to 18446744073709"#;
     assert_eq!(shown, expected);
 }
 
@@ -216,13 +216,7 @@ fn every_wrong_value_is_named() {
             "replicas = [1, 2, 3]",
             "replicas = [1, 2, 3]\n'max.message.time.difference.ms' = 5",
             "topic.orders.max.message.time.difference.ms",
-            "does not exist under the timestamp rules \"2024\"",
-        ),
-        (
-            "replicas = [1, 2, 3]",
-            "replicas = [1, 2, 3]\n'message.timestamp.difference.max.ms' = 5\n'message.timestamp.before.max.ms' = 5",
-            "topic.orders.message.timestamp.difference.max.ms",
-            "cannot be combined with a limit before or after",
+            "does not exist under kafka-4.4; it exists under timestamp.rules = \"kafka-3026\"",
         ),
         (
             "metric = \"isr_shrinks\"",
@@ -396,6 +390,42 @@ fn unknown_keys_suggest_the_nearest_or_their_table() {
         help("brokers = 3", "brokers = 3\ncompare = [\"post-4458\"]"),
         "did you mean \"post-4485\"?"
     );
+}
+
+#[test]
+fn an_unquoted_key_may_begin_with_another_key() {
+    let mirror = |keys: &str| {
+        let topic = "[[topic]]\nname = 'west'\nreplicas = [1]";
+        format!("{VALID}\n{topic}\n[[mirror]]\nname = 'm'\nsource = 'orders'\n{keys}\n")
+    };
+    let file = |keys| {
+        Scenario::parse(&mirror(keys), "s.toml")
+            .unwrap()
+            .file()
+            .clone()
+    };
+    let quoted = file("target = 'west'\n'target.latency' = '20ms'");
+    assert_eq!(file("target = 'west'\ntarget.latency = '20ms'"), quoted);
+    assert_eq!(
+        file("target.latency='20ms' # a.b = 1\ntarget = 'west'"),
+        quoted
+    );
+    for (keys, key, message) in [
+        ("target.latency = '20ms'", "mirror.m.target", "is missing"),
+        (
+            "target = 'west'\ntarget.latncy = '1s'",
+            "mirror.m.target.latncy",
+            "unknown key",
+        ),
+        (
+            "target = 'west'\ntarget.latency = '1s'\n'target.latency' = '1s'",
+            "target.latency",
+            "is given twice",
+        ),
+    ] {
+        let error = error_in(&mirror(keys));
+        assert_eq!((error.key.as_str(), error.message.as_str()), (key, message));
+    }
 }
 
 #[test]

@@ -17,4 +17,5 @@ mod random_scenarios;
 mod replays;
 mod schema;
 mod sweep;
+mod timestamps;
 mod verdicts;

@@ -212,7 +212,7 @@ impl fmt::Display for SimDuration {
 /// The error from parsing a [`SimDuration`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "duration {text:?} {problem}; expected a number and one of the units ns, us, ms, s, m, h \
+    "duration {text:?} {problem}; expected a number and one of the units ns, us, ms, s, m, h, d \
      without a space, such as \"500us\", \"25ms\" or \"1.5s\""
 )]
 pub struct ParseDurationError {
@@ -237,7 +237,7 @@ enum Problem {
 impl FromStr for SimDuration {
     type Err = ParseDurationError;
 
-    /// Parses a decimal number and a unit: `10ns`, `500us`, `25ms`, `1.5s`, `2m`, `1h`.
+    /// Parses a decimal number and a unit: `10ns`, `500us`, `25ms`, `1.5s`, `2m`, `1h`, `7d`.
     ///
     /// # Errors
     /// Also if the value is not a whole number of nanoseconds, or is above [`SimDuration::MAX`].
@@ -271,6 +271,7 @@ fn parse_nanos(text: &str) -> Result<u64, Problem> {
         "s" => NANOS_PER_SEC,
         "m" => 60 * NANOS_PER_SEC,
         "h" => 3600 * NANOS_PER_SEC,
+        "d" => 86_400 * NANOS_PER_SEC,
         "" => return Err(Problem::NoUnit),
         _ => return Err(Problem::UnknownUnit),
     };
@@ -282,9 +283,9 @@ fn parse_nanos(text: &str) -> Result<u64, Problem> {
 
 /// `0.decimals` of a unit, in nanoseconds; exact or an error.
 fn decimal_part(decimals: &str, nanos_per_unit: u64) -> Result<u64, Problem> {
-    // An hour is 36 × 10^11 ns, so up to 13 significant decimals can be exact. The limit prevents
+    // A day is 864 × 10^11 ns, so up to 16 significant decimals can be exact. The limit prevents
     // an overflow below.
-    if decimals.len() > 14 {
+    if decimals.len() > 16 {
         return Err(Problem::TooFine);
     }
     let numerator = decimals
@@ -336,6 +337,7 @@ mod tests {
         let nanos = |text: &str| text.parse::<SimDuration>().unwrap().as_nanos();
         assert_eq!(nanos("2m"), 120 * NANOS_PER_SEC);
         assert_eq!(nanos("1h"), 3600 * NANOS_PER_SEC);
+        assert_eq!(nanos("1.5d"), nanos("36h"));
         assert_eq!(nanos("0.1s"), 100_000_000);
         assert_eq!(nanos("1.50s"), 1_500_000_000);
         assert_eq!(nanos("1.0000000000000000000000s"), NANOS_PER_SEC);
@@ -355,7 +357,7 @@ mod tests {
         for text in ["10", "1.5"] {
             assert_eq!(problem(text), Problem::NoUnit, "{text:?}");
         }
-        for text in ["1 s", "1sec", "1S", "1e3s", "1d", "1s "] {
+        for text in ["1 s", "1sec", "1S", "1e3s", "1w", "1s "] {
             assert_eq!(problem(text), Problem::UnknownUnit, "{text:?}");
         }
         for text in ["0.5ns", "1.0000000001s", "0.000000000000000000001h"] {
@@ -371,7 +373,7 @@ mod tests {
         assert_eq!(
             "10".parse::<SimDuration>().unwrap_err().to_string(),
             "duration \"10\" has no unit; expected a number and one of the units ns, us, ms, s, \
-             m, h without a space, such as \"500us\", \"25ms\" or \"1.5s\""
+             m, h, d without a space, such as \"500us\", \"25ms\" or \"1.5s\""
         );
     }
 

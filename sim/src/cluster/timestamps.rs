@@ -18,9 +18,8 @@ use crate::protocol::timestamp::{
 };
 use crate::protocol::{Offset, ProduceError, TimeMs};
 
-/// The timestamps at the end of the log after one batch.
-#[derive(Clone, Copy, Debug)]
 /// A summary of the timestamps in the log, up to the end of one batch.
+#[derive(Clone, Copy, Debug)]
 struct Mark {
     end_offset: Offset,
     /// The largest timestamp up to `end_offset`.
@@ -190,9 +189,9 @@ impl Timestamps {
                 let stats = TimestampStats {
                     batches_rejected: 1,
                     records_rejected,
-                    ..TimestampStats::default()
+                    ..TimestampStats::of_sent(&self.sent, clock)
                 };
-                summary.add_timestamps(topic, &stats);
+                summary.add_timestamps(topic, request.producer, &stats);
                 self.report(
                     request,
                     &policy,
@@ -229,9 +228,13 @@ impl Timestamps {
         let times = &mut self.partitions[index];
         let before = times.marks.back().copied();
         let mut running_max = before.map_or(NO_TIMESTAMP, |mark| mark.running_max);
+        let is_log_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
+        let records = u64::from(request.records);
         let mut stats = TimestampStats {
             batches_accepted: 1,
-            ..TimestampStats::default()
+            records_accepted: records,
+            records_overwritten: if is_log_append_time { records } else { 0 },
+            ..TimestampStats::of_sent(&self.sent, *clock)
         };
         let mut within_limits = true;
         for (record_index, record) in self.sent.iter().enumerate() {
@@ -252,7 +255,6 @@ impl Timestamps {
             running_max = running_max.max(timestamp);
         }
         let mut is_monotonic = true;
-        let is_log_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
         if let (true, Some((last, epoch))) =
             (is_log_append_time, before.and_then(|mark| mark.appended))
         {
@@ -288,7 +290,7 @@ impl Timestamps {
                 },
             );
         }
-        summary.add_timestamps(times.topic, &stats);
+        summary.add_timestamps(times.topic, request.producer, &stats);
         self.report(
             request,
             policy,

@@ -141,6 +141,8 @@ fn one_bad_record_rejects_the_batch_and_is_reported() {
     for (rules, expected) in [
         (TimestampRules::Kafka3026, vec![0]),
         (TimestampRules::V0_10, vec![0]),
+        (TimestampRules::V2_4, vec![0]),
+        (TimestampRules::V2_5, vec![0, 2]),
         (TimestampRules::V2024, vec![0, 2]),
     ] {
         let limited = policy(rules, TimestampType::CreateTime, D, D);
@@ -149,6 +151,29 @@ fn one_bad_record_rejects_the_batch_and_is_reported() {
             Err(expected)
         );
     }
+}
+
+#[test]
+fn each_release_changes_what_its_source_changed() {
+    use TimestampRules::{V0_10, V0_11, V2_5, V3_6, V3_8};
+    let check = |rules, batch: &SentBatch<'_>| {
+        validate(
+            &policy(rules, TimestampType::CreateTime, D, D),
+            batch,
+            0,
+            NOW,
+        )
+    };
+    let without_time = [SentRecord::at(0, -1)];
+    let batch = SentBatch::new(Compression::None, &without_time);
+    assert!(check(V0_10, &batch).is_err() && check(V0_11, &batch).is_ok());
+
+    let falling = [SentRecord::at(0, NOW), SentRecord::at(1, NOW - 1)];
+    let mut batch = SentBatch::new(Compression::None, &falling);
+    let offsets = [V3_6, V3_8].map(|rules| check(rules, &batch).unwrap().offset_of_max_timestamp);
+    assert_eq!(offsets, [0, 1]);
+    batch.header.timestamp_type = TimestampType::LogAppendTime;
+    assert!(check(V2_5, &batch).is_err() && check(V3_6, &batch).is_ok());
 }
 
 #[test]
@@ -302,8 +327,12 @@ fn extreme_times_do_not_overflow() {
             }
         }
     }
-    // All 588 with LogAppendTime, and of CreateTime at least those at the clock itself: 3 × 4 × 7.
-    assert!((588 + 84..1176).contains(&accepted), "{accepted}");
+    // For each rule set, all 196 with LogAppendTime, and of CreateTime at least the 4 × 7 at the clock itself.
+    let sets = TimestampRules::ALL.len();
+    assert!(
+        (sets * (196 + 28)..sets * 392).contains(&accepted),
+        "{accepted}"
+    );
 }
 
 #[test]

@@ -357,7 +357,25 @@ fn run(context: &str, case: &Case) {
     let policy = policy(case);
     let records = sent_records(case);
     let batch = sent_batch(case, &records);
-    match validate(&policy, &batch, case.offset_counter, case.now) {
+    let result = validate(&policy, &batch, case.offset_counter, case.now);
+    // The releases before and after the recorded trunk validate as it does.
+    if policy.rules == TimestampRules::V2024 {
+        for rules in [TimestampRules::V3_8, TimestampRules::V4_0] {
+            let released = validate(
+                &TimestampPolicy { rules, ..policy },
+                &batch,
+                case.offset_counter,
+                case.now,
+            );
+            let records = |error: TimestampError| error.records;
+            assert_eq!(
+                released.map_err(records),
+                result.clone().map_err(records),
+                "{context}"
+            );
+        }
+    }
+    match result {
         Ok(stored) => {
             assert!(
                 case.expect.accepted,

@@ -4,6 +4,7 @@
 //! share group. The *premise* of an expectation is the event that must occur for it to be tested.
 
 mod incidents;
+mod timestamps;
 mod verdict;
 
 use isrlab_kafka::group::grouped;
@@ -140,11 +141,15 @@ fn document(report: &Report, summary: &str, mut page: PageContent<'_>) -> Docume
             "Violated properties",
             [verdict::violations(report)],
         ),
+        Section::new(
+            "timestamps",
+            "Timestamps",
+            timestamps::blocks(report).into_iter().chain(timestamps),
+        ),
         Section::new("incidents", "Incidents", incidents::blocks(report)),
         Section::new("lag", "Reported lag", [lags(report)].into_iter().chain(lag)),
-        Section::new("timestamps", "Timestamps", timestamps).html_only(),
         Section {
-            in_text: !is_only_about_lags,
+            in_text: !is_only_about_lags && !verdict::is_only_about_timestamps(report),
             ..Section::new("results", "Results", results)
         },
         clients::section(manifest),
@@ -786,6 +791,7 @@ fn data(report: &Report) -> Value {
                 "interval_95_wilson": wilson_interval(flapped, runs),
             },
             "violations": variant.violations,
+            "timestamps": timestamps::data(variant),
             "not_tested": variant.untested.iter().map(|(property, reason)| json!({ "property": property.name(), "reason": reason })).collect_vec(),
             "metrics": Value::from_iter(metrics),
             "expectations": expectations.collect_vec(),

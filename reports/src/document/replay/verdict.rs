@@ -11,7 +11,7 @@ use isrlab_runner::evaluate::{VerdictKind, ViolationKind};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
-use super::{expectations_by_statement, finished, lag_rules, max, mean, names};
+use super::{expectations_by_statement, finished, lag_rules, max, mean, names, timestamps};
 use crate::document::{Block, Item, Status, Verdict, sections};
 use crate::human::{self, count, counted, duration};
 use crate::recording::Impact;
@@ -31,8 +31,7 @@ const NAMED_MAX: usize = 3;
 const PENDING_SHARE_MIN: f64 = 0.1;
 
 /// Each function returns the clauses of one finding about one variant.
-const FINDINGS: [fn(&CellResult) -> Vec<String>; 5] =
-    [losses, producers, consumers, health, timestamps];
+const FINDINGS: [fn(&CellResult) -> Vec<String>; 4] = [losses, producers, consumers, health];
 
 /// Describes what happened to the cluster first, and then whether that was expected.
 pub fn verdict(report: &Report) -> Verdict {
@@ -46,7 +45,10 @@ pub fn verdict(report: &Report) -> Verdict {
         true if overall_max(report, "isr_shrinks") > 0.0 => {
             "Every remaining replica stayed in the ISR; no produce request failed".to_owned()
         }
-        true => "Every replica stayed in the ISR; no produce request failed".to_owned(),
+        true => timestamps::headline(report).map_or(
+            "Every replica stayed in the ISR; no produce request failed".to_owned(),
+            |clause| human::capitalized(&clause),
+        ),
         false => human::capitalized(&problems.iter().take(NAMED_MAX).join("; ")),
     };
     let mut findings = findings(report);
@@ -176,7 +178,9 @@ fn problems(report: &Report) -> Vec<String> {
                 OUTAGE_MS_MIN,
             )
         }),
-        where_nonzero("produce requests failed", "requests_failed"),
+        where_affected("produce requests failed", &|variant| {
+            max(variant, "requests_failed") > 0.0 && !timestamps::explain_failures(variant)
+        }),
         longest(
             "consumers got no records",
             "consumer_gap_ms_max",
@@ -191,21 +195,30 @@ fn problems(report: &Report) -> Vec<String> {
         where_affected("replicas left the ISR and stayed out", &|variant| {
             variant.stayed_out
         }),
-        where_nonzero(
-            "batches were rejected for their timestamps",
-            "timestamp_batches_rejected",
-        ),
     ];
+    let mut problems = Vec::from(problems);
+    // Timestamps come right after losses and violations. Alone, they need not be a problem.
+    let has_others = problems.iter().any(Option::is_some);
+    if timestamps::has_problem(report) || has_others && !timestamps::are_all_right(report) {
+        problems.insert(2, timestamps::headline(report));
+    }
     problems.into_iter().flatten().collect()
+}
+
+/// Returns whether timestamps were checked, and nothing else went wrong.
+pub fn is_only_about_timestamps(report: &Report) -> bool {
+    timestamps::headline(report)
+        .is_some_and(|clause| problems(report).iter().all(|problem| *problem == clause))
 }
 
 fn findings(report: &Report) -> Vec<String> {
     let rules = lag_rules(report);
-    let mut findings = Vec::new();
+    let mut findings = timestamps::findings(report);
     // In a scenario about lag rules, an uneventful cluster needs no description.
     for clauses in FINDINGS
         .into_iter()
         .filter(|_| rules.is_empty() || !is_uneventful(report))
+        .filter(|_| !is_only_about_timestamps(report))
     {
         let texts = finished(report).map(|variant| (clauses(variant).join("; "), variant));
         let groups = grouped(texts.filter(|(text, _)| !text.is_empty()));
@@ -429,30 +442,6 @@ fn isr(variant: &CellResult) -> String {
             format!("the ISR flapped in {flapped} of {runs} runs{interval}; on average {changes}")
         }
     }
-}
-
-fn timestamps(variant: &CellResult) -> Vec<String> {
-    let rejected = mean(variant, "timestamp_batches_rejected");
-    let all = rejected + mean(variant, "timestamp_batches_accepted");
-    let batches = format!(
-        "{} of {} batches rejected for their timestamps",
-        count(rejected),
-        count(all)
-    );
-    let offsets = [
-        ("timestamp_ahead_ms_max", "late"),
-        ("timestamp_behind_ms_max", "early"),
-    ]
-    .map(|(metric, direction)| {
-        let error_ms = mean(variant, metric);
-        (error_ms > 0.0)
-            .then(|| format!("stored times up to {} too {direction}", duration(error_ms)))
-    });
-    (all > 0.0)
-        .then_some(batches)
-        .into_iter()
-        .chain(offsets.into_iter().flatten())
-        .collect()
 }
 
 /// Lists each violated property with its cause, and the variants in which it happened.

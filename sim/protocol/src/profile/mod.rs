@@ -14,6 +14,7 @@ pub use defect::{Defect, Defects};
 use super::controller::ControllerRules;
 use super::controller::kraft::{RestartRule, ShrinkRule};
 use super::criterion::{IsrCriterion, NewLeaderReset};
+use super::timestamp::TimestampRules;
 use super::types::{Offset, TimeMs};
 
 /// Builds an array of versions. The first element is the initial value of `$entry`. Each row has a
@@ -138,6 +139,8 @@ pub struct Profile {
     pub responds_on_new_high_watermark: bool,
     pub follower_truncation: FollowerTruncation,
     pub fetch_size_rule: FetchSizeRule,
+    /// `None` before 0.10.0, whose records have no timestamps.
+    pub timestamp_rules: Option<TimestampRules>,
     /// The high watermark does not move while the ISR is smaller than the minimum
     /// (KAFKA-15583, 3.7 and later).
     pub high_watermark_frozen_below_min_isr: bool,
@@ -169,6 +172,8 @@ impl Profile {
             },
             // The models' fetches end anywhere, not only at the end of a batch.
             fetch_size_rule: FetchSizeRule::FirstRecordAlways,
+            // These have every released setting, and like 0.11 no limit by default.
+            timestamp_rules: Some(TimestampRules::V3_8),
             ..Profile::version("kafka-0.11.0")
         }
     }

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::controller::{ControllerRules, kraft, zookeeper};
 use crate::criterion::{IsrCriterion, NewLeaderReset};
+use crate::timestamp::TimestampRules;
 
 /// The rules of the KRaft controller of a version.
 const fn kraft(major: u8, minor: u8) -> ControllerRules {
@@ -31,6 +32,7 @@ const OLDEST: Profile = Profile {
     responds_on_new_high_watermark: false,
     follower_truncation: FollowerTruncation::ToHighWatermark,
     fetch_size_rule: FetchSizeRule::PartitionLimit,
+    timestamp_rules: None,
     high_watermark_frozen_below_min_isr: false,
     min_isr_capped_by_replicas: false,
     opens_ports_when_unfenced: false,
@@ -77,6 +79,7 @@ impl Profile {
             }
             "kafka-0.10.0", "No change to replication.", {
                 controller = zookeeper(0, 10);
+                timestamp_rules = Some(TimestampRules::V0_10);
             }
             "kafka-0.10.1", "A record larger than replica.fetch.max.bytes no longer blocks a follower, and \
                              partitions take turns in a fetch (KIP-74).", {
@@ -96,6 +99,7 @@ impl Profile {
                 follower_truncation = FollowerTruncation::EpochEnd;
                 defects = profile.defects.without(&[Kafka1211]);
                 fetch_size_rule = FetchSizeRule::WholeBatches;
+                timestamp_rules = Some(TimestampRules::V0_11);
                 defaults.unclean_leader_election_enable = false;
             }
             "kafka-1.0", "No change to replication.", {}
@@ -133,12 +137,14 @@ impl Profile {
                 high_watermark_on_fetch = HighWatermarkOnFetch::WhenChanged;
                 responds_on_new_high_watermark = true;
                 controller = zookeeper(2, 4);
+                timestamp_rules = Some(TimestampRules::V2_4);
                 defects = profile.defects.with(&[Kafka9672]);
             }
             "kafka-2.5", "replica.lag.time.max.ms rises from 10 s to 30 s, the ZooKeeper session from 6 s to 18 s \
                           (KIP-537).", {
                 defaults.replica_lag_time_max_ms = 30_000;
                 defaults.zookeeper_session_timeout_ms = 18_000;
+                timestamp_rules = Some(TimestampRules::V2_5);
             }
             "kafka-2.6", "A follower that does not know the high watermark waits for data again. Leadership returns to \
                           the preferred replica only after the controller was notified that it is in the ISR.", {
@@ -182,6 +188,7 @@ impl Profile {
             }
             "kafka-3.6", "A controlled shutdown no longer stalls the high watermark (KAFKA-15021).", {
                 controller = kraft(3, 6);
+                timestamp_rules = Some(TimestampRules::V3_6);
                 defects = profile.defects.with(&[Kafka16452]).without(&[Kafka15021]);
             }
             "kafka-3.7", "The high watermark stops while the ISR is below min.insync.replicas (KAFKA-15583), which \
@@ -196,6 +203,7 @@ impl Profile {
             "kafka-3.8", "A reassignment ends only when all replicas that stay are in the ISR. With tiered storage a \
                           broker can lead after it has lost its checkpoint (KAFKA-16452).", {
                 controller = kraft(3, 8);
+                timestamp_rules = Some(TimestampRules::V3_8);
                 defects = profile.defects.without(&[Kafka16452]);
             }
             "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \
@@ -205,6 +213,7 @@ impl Profile {
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
                           controlled shutdown. Eligible leader replicas (KIP-966) exist, but are off by default.", {
+                timestamp_rules = Some(TimestampRules::V4_0);
                 controller = kraft(4, 0);
                 defects = profile.defects.with(&[Kafka19476]);
             }

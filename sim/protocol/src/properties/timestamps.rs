@@ -1,14 +1,14 @@
 //! The properties of stored timestamps.
 
 use crate::TimeMs;
-use crate::timestamp::{NO_TIMESTAMP, TimestampPolicy, TimestampRules};
+use crate::timestamp::{NO_TIMESTAMP, TimestampPolicy};
 
 /// Whether a stored CreateTime is at most `before_max` ms before and `after_max` ms after `now`,
 /// the broker's clock at the append.
 ///
-/// Unlike Kafka's check, this one cannot overflow. The rule set `2024` exempts timestamp −1.
+/// Unlike Kafka's check, this one cannot overflow. Kafka from 0.11 on exempts timestamp −1.
 pub fn create_time_within_limits(policy: &TimestampPolicy, timestamp: TimeMs, now: TimeMs) -> bool {
-    if policy.rules == TimestampRules::V2024 && timestamp == NO_TIMESTAMP {
+    if policy.rules.exempts_no_timestamp() && timestamp == NO_TIMESTAMP {
         return true;
     }
     let before = i128::from(now) - i128::from(timestamp);
@@ -23,7 +23,7 @@ pub fn log_append_time_is_monotonic(previous: TimeMs, timestamp: TimeMs) -> bool
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::timestamp::TimestampLimits;
+    use crate::timestamp::{TimestampLimits, TimestampRules};
 
     #[test]
     fn limits_are_exact() {

@@ -11,7 +11,7 @@ pub enum RecordFault {
     OutOfRange,
     /// It is marked LogAppendTime, which only a broker may do.
     MarkedLogAppendTime,
-    /// Its time is negative and not −1, and the batch has to be rebuilt (rule set `2024`).
+    /// Its time is negative and not −1, and the batch has to be rebuilt (batch format 2).
     Negative,
 }
 
@@ -30,8 +30,8 @@ pub struct RejectedRecord {
 pub struct TimestampError {
     /// The rules that rejected it.
     pub rules: TimestampRules,
-    /// The offending records by rising index, at least one. `kafka-3026` and `0.10` stop at the
-    /// first; `2024` lists all that are out of range or wrongly marked.
+    /// The offending records by rising index, at least one. Rules before 2.5 stop at the
+    /// first; later ones list all that are out of range or wrongly marked.
     pub records: Vec<RejectedRecord>,
     /// The times that would have been accepted.
     pub allowed: AllowedTimes,
@@ -48,8 +48,8 @@ impl TimestampError {
         match (self.rules, self.fault()) {
             (TimestampRules::Kafka3026, _) => "TimestampExceededThresholdException",
             (_, RecordFault::Negative) => "IllegalArgumentException",
-            (TimestampRules::V0_10, _) => "InvalidTimestampException",
-            (TimestampRules::V2024, _) => "RecordValidationException",
+            (TimestampRules::V0_10 | TimestampRules::V0_11, _) => "InvalidTimestampException",
+            _ => "RecordValidationException",
         }
     }
 

@@ -14,7 +14,9 @@ mod validate;
 
 pub use batch::{Compression, NO_TIMESTAMP, SentBatch, SentHeader, SentRecord, TimestampType};
 pub use error::{RecordFault, RejectedRecord, TimestampError};
-pub use policy::{AllowedTimes, TimestampLimits, TimestampPolicy, TimestampRules};
+pub use policy::{
+    AllowedTimes, TimestampConfig, TimestampKey, TimestampLimits, TimestampPolicy, TimestampRules,
+};
 pub use stored::{StoredBatch, StoredHeader};
 pub use time_index::TimeIndex;
 pub use validate::validate;

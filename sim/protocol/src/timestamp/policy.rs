@@ -12,13 +12,55 @@ named_enum! {
         /// Kafka 0.10 with message format 1. It has one limit for both directions, stops at the first
         /// invalid record, and treats timestamp −1 like any other.
         V0_10 = "0.10",
-        /// Kafka in 2024, with format 2. It has a limit per direction (since 3.6), lists every invalid
-        /// record, and exempts timestamp −1.
+        /// Kafka 0.11 to 2.3, with batch format 2. Timestamp −1 is exempt from the limit
+        /// (`LogValidator.validateTimestamp` in 0.11.0.3 and 2.3.1).
+        V0_11 = "0.11",
+        /// Kafka 2.4. The error names the first invalid record (`LogValidator` in 2.4.1).
+        V2_4 = "2.4",
+        /// Kafka 2.5 to 3.5. The error lists every invalid record (`LogValidator` in 2.5.1 and 3.5.2).
+        V2_5 = "2.5",
+        /// Kafka 3.6 and 3.7. Each direction has a limit, and falls back to the old one for both
+        /// (`LogValidator` and `LogConfig` in 3.6.2).
+        V3_6 = "3.6",
+        /// Kafka 3.8 and 3.9. The offset of the largest timestamp is always the last of its batch
+        /// (`LogValidator.assignOffsetsNonCompressed` in 3.8.1).
+        V3_8 = "3.8",
+        /// Kafka's trunk of October 2024, from which the test vectors come. It behaves like 3.8.
         V2024 = "2024",
+        /// Kafka 4.0 and later. The limit for both directions is gone, and a timestamp may be one hour
+        /// ahead by default (`ServerLogConfigs` in 4.0.2 and 4.3.1).
+        V4_0 = "4.0",
+    }
+}
+
+named_enum! {
+    /// A topic setting about timestamps. The brokers' setting has the prefix `log.`.
+    pub enum TimestampKey: "timestamp setting" {
+        Type = "message.timestamp.type",
+        /// The name that KAFKA-3026 proposed for [`Self::Difference`]. No release has it.
+        ProposedDifference = "max.message.time.difference.ms",
+        Difference = "message.timestamp.difference.max.ms",
+        Before = "message.timestamp.before.max.ms",
+        After = "message.timestamp.after.max.ms",
     }
 }
 
 impl TimestampRules {
+    /// Whether these rules have a setting.
+    pub fn has(self, key: TimestampKey) -> bool {
+        match key {
+            TimestampKey::Type => true,
+            TimestampKey::ProposedDifference => self == Self::Kafka3026,
+            TimestampKey::Difference => (Self::V0_10..Self::V4_0).contains(&self),
+            TimestampKey::Before | TimestampKey::After => self >= Self::V3_6,
+        }
+    }
+
+    /// Whether a record without a timestamp (−1) passes any limit.
+    pub fn exempts_no_timestamp(self) -> bool {
+        self >= Self::V0_11
+    }
+
     /// Returns how many milliseconds `timestamp` is before and after `now`. Kafka's subtractions
     /// wrap at 64 bits.
     #[inline]
@@ -31,11 +73,11 @@ impl TimestampRules {
                 let before = clamped(i128::from(now) - i128::from(timestamp));
                 (before, -before)
             }
-            TimestampRules::V0_10 => {
+            _ if self < TimestampRules::V3_6 => {
                 let distance = timestamp.wrapping_sub(now).wrapping_abs();
                 (distance, distance)
             }
-            TimestampRules::V2024 => {
+            _ => {
                 let before = now.wrapping_sub(timestamp);
                 (before, before.wrapping_neg())
             }
@@ -85,6 +127,15 @@ impl std::fmt::Display for AllowedTimes {
     }
 }
 
+/// The values that the brokers or one topic set explicitly. Limits are in milliseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TimestampConfig {
+    pub timestamp_type: Option<TimestampType>,
+    pub difference_max: Option<TimeMs>,
+    pub before_max: Option<TimeMs>,
+    pub after_max: Option<TimeMs>,
+}
+
 /// The timestamp settings of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TimestampPolicy {
@@ -98,13 +149,58 @@ pub struct TimestampPolicy {
 }
 
 impl TimestampPolicy {
-    /// A policy of these rules with their defaults: CreateTime, no limits, the producer's codec.
+    /// A policy of these rules with their defaults: CreateTime, the producer's codec, and no limit
+    /// except one hour ahead from 4.0 on.
     pub const fn new(rules: TimestampRules) -> Self {
+        let mut limits = TimestampLimits::NONE;
+        if rules as u8 >= TimestampRules::V4_0 as u8 {
+            limits.after_max = 3_600_000;
+        }
         TimestampPolicy {
             rules,
             timestamp_type: TimestampType::CreateTime,
-            limits: TimestampLimits::NONE,
+            limits,
             compression: None,
+        }
+    }
+
+    /// Returns the policy of a topic. Its values replace the brokers', and those replace the
+    /// defaults. Values that the rules do not have are ignored.
+    ///
+    /// From 3.6 to 3.9 a direction without a limit takes the limit for both directions. This
+    /// happens first for the brokers (`KafkaConfig.logMessageTimestampBeforeMaxMs` in 3.6.2 and
+    /// 3.9.2), and then for the topic (`LogConfig.getMessageTimestampBeforeMaxMs`). So if both set
+    /// only the old limit, that of the brokers applies.
+    pub fn configured(
+        rules: TimestampRules,
+        brokers: &TimestampConfig,
+        topic: &TimestampConfig,
+    ) -> Self {
+        let default = TimestampPolicy::new(rules);
+        let limit = |of: fn(&TimestampConfig) -> Option<TimeMs>, default: TimeMs| {
+            let or_difference = |limit, difference: Option<TimeMs>| match difference {
+                Some(difference) if limit == TimeMs::MAX && rules < TimestampRules::V4_0 => {
+                    difference
+                }
+                _ => limit,
+            };
+            let directional = if rules.has(TimestampKey::Before) {
+                let inherited =
+                    or_difference(of(brokers).unwrap_or(default), brokers.difference_max);
+                of(topic).unwrap_or(inherited)
+            } else {
+                default
+            };
+            or_difference(directional, topic.difference_max.or(brokers.difference_max))
+        };
+        TimestampPolicy {
+            timestamp_type: (topic.timestamp_type.or(brokers.timestamp_type))
+                .unwrap_or(default.timestamp_type),
+            limits: TimestampLimits {
+                before_max: limit(|config| config.before_max, default.limits.before_max),
+                after_max: limit(|config| config.after_max, default.limits.after_max),
+            },
+            ..default
         }
     }
 
@@ -119,7 +215,7 @@ impl TimestampPolicy {
                 from: now.saturating_sub(before_max),
                 to: now.saturating_add(after_max),
             },
-            TimestampRules::V0_10 | TimestampRules::V2024 => AllowedTimes {
+            _ => AllowedTimes {
                 from: now.wrapping_sub(before_max),
                 to: now.wrapping_add(after_max),
             },
@@ -168,11 +264,11 @@ mod tests {
             assert_eq!(rules.name().parse(), Ok(rules));
         }
         assert!(
-            "0.11"
+            "0.12"
                 .parse::<TimestampRules>()
                 .unwrap_err()
                 .to_string()
-                .contains("kafka-3026, 0.10, 2024")
+                .contains("kafka-3026, 0.10, 0.11")
         );
     }
 

@@ -1,8 +1,8 @@
 //! Validation and assignment of timestamps before an append (Kafka's `LogValidator`).
 //!
 //! *Format* is Kafka's message format. In format 1, a *wrapper* message holds compressed messages.
-//! The *type bit* marks a timestamp as CreateTime or LogAppendTime. The suffixes `3026`, `0_10` and
-//! `2024` name the variants of [`TimestampRules`].
+//! The *type bit* marks a timestamp as CreateTime or LogAppendTime. The suffixes `3026` and `0_10`
+//! name variants of [`TimestampRules`]; all later ones have format 2.
 
 use super::batch::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, TimestampType};
 use super::error::{RecordFault, RejectedRecord, TimestampError};
@@ -30,7 +30,7 @@ pub fn validate(
         TimestampRules::V0_10 => {
             first_invalid(batch, |record| fault_0_10(policy, batch, record, now))
         }
-        TimestampRules::V2024 => faults_2024(policy, batch, now),
+        _ => faults_format_2(policy, batch, now),
     };
     if !rejected.is_empty() {
         let allowed = policy.allowed(now);
@@ -43,7 +43,7 @@ pub fn validate(
     Ok(match policy.rules {
         TimestampRules::Kafka3026 => store_3026(policy, batch, base_offset, now),
         TimestampRules::V0_10 => store_0_10(policy, batch, base_offset, now),
-        TimestampRules::V2024 => store_2024(policy, batch, base_offset, now),
+        _ => store_format_2(policy, batch, base_offset, now),
     })
 }
 
@@ -123,9 +123,9 @@ fn fault_0_10(
         .then_some((timestamp, RecordFault::MarkedLogAppendTime))
 }
 
-/// Kafka in 2024 checks the limits. With LogAppendTime or without a timestamp, it checks the
-/// header's type bit instead. It cannot rebuild a batch with a negative timestamp.
-fn faults_2024(
+/// Kafka from 0.11 on checks the limits, and then the header's type bit. From 3.6 on it checks the
+/// bit only with LogAppendTime or without a timestamp. It cannot rebuild a batch with a negative timestamp.
+fn faults_format_2(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,
     now: TimeMs,
@@ -135,16 +135,21 @@ fn faults_2024(
     let mut rejected = Vec::new();
     for (index, record) in batch.records.iter().enumerate() {
         let timestamp = effective_timestamp(batch, record);
-        let fault = if checks_limits && timestamp != NO_TIMESTAMP {
-            (!policy.is_within_limits(timestamp, now)).then_some(RecordFault::OutOfRange)
+        let has_limits = checks_limits && timestamp != NO_TIMESTAMP;
+        let checks_bit = !has_limits || policy.rules < TimestampRules::V3_6;
+        let fault = if has_limits && !policy.is_within_limits(timestamp, now) {
+            Some(RecordFault::OutOfRange)
         } else {
-            is_marked_log_append_time.then_some(RecordFault::MarkedLogAppendTime)
+            (checks_bit && is_marked_log_append_time).then_some(RecordFault::MarkedLogAppendTime)
         };
         rejected.extend(fault.map(|fault| RejectedRecord {
             index,
             timestamp,
             fault,
         }));
+    }
+    if policy.rules < TimestampRules::V2_5 {
+        rejected.truncate(1);
     }
     if rejected.is_empty() && target_codec(policy, batch) != batch.compression {
         let negative = |record: &SentRecord| {
@@ -285,8 +290,8 @@ fn largest_0_10(batch: &SentBatch<'_>) -> (TimeMs, Option<usize>) {
     largest(&unmarked).map_or((NO_TIMESTAMP, None), |(max, index)| (max, Some(index)))
 }
 
-/// Kafka in 2024 changes only the header, unless the codec changes.
-fn store_2024(
+/// Kafka from 0.11 on changes only the header, unless the codec changes.
+fn store_format_2(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,
     base: Offset,
@@ -304,7 +309,13 @@ fn store_2024(
         largest.map_or(NO_TIMESTAMP, |(max, _)| max)
     };
     let in_place_compressed = compression.is_compressed() && !rebuilt;
-    let has_max_offset = overwritten || largest.is_some() || in_place_compressed;
+    let names_record = policy.rules < TimestampRules::V3_8
+        && !(overwritten || rebuilt || compression.is_compressed());
+    let offset_of_max_timestamp = match largest {
+        Some((_, index)) if names_record => base + index as Offset,
+        None if !overwritten && !in_place_compressed => UNKNOWN_OFFSET,
+        _ => last,
+    };
     let base_timestamp = if rebuilt {
         effective_timestamp(batch, &batch.records[0])
     } else {
@@ -317,7 +328,7 @@ fn store_2024(
             timestamp_type: policy.timestamp_type,
         }),
         max_timestamp,
-        offset_of_max_timestamp: if has_max_offset { last } else { -1 },
+        offset_of_max_timestamp,
         rebuilt,
         times: if rebuilt && is_marked_log_append_time {
             RecordTimes::All(batch.header.max_timestamp)

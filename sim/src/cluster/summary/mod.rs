@@ -8,7 +8,7 @@ use super::properties::PropertyHistory;
 use crate::engine::SimTime;
 use crate::history::Findings;
 use crate::protocol::ProduceError;
-use crate::protocol::timestamp::NO_TIMESTAMP;
+use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
 
 /// The totals of one run. All times are virtual. [`METRICS`](super::METRICS) describes most fields
 /// for users.
@@ -99,6 +99,8 @@ pub struct RunSummary {
     pub timestamps: TimestampStats,
     /// By topic, in the order of the specification. Topics at the end can be missing.
     pub topic_timestamps: Vec<TimestampStats>,
+    /// The same by producer.
+    pub producer_timestamps: Vec<TimestampStats>,
     pub consumers: ConsumerStats,
     /// The lags of mirrors and share groups.
     pub lag: LagSummary,
@@ -125,6 +127,10 @@ pub struct TimestampStats {
     pub batches_accepted: u64,
     /// Batches rejected for their timestamps.
     pub batches_rejected: u64,
+    /// Records in accepted batches.
+    pub records_accepted: u64,
+    /// Accepted records that got the leader's time (LogAppendTime).
+    pub records_overwritten: u64,
     /// Records in rejected batches, including the valid ones.
     pub records_rejected: u64,
     /// Records with an earlier timestamp than a record before them in the log.
@@ -140,9 +146,27 @@ pub struct TimestampStats {
     pub ahead_max_ms: i64,
     /// The largest amount by which a stored timestamp was earlier than the true creation time.
     pub behind_max_ms: i64,
+    /// The largest amount by which a sent timestamp, accepted or not, was ahead of the leader's clock.
+    pub sent_ahead_max_ms: i64,
+    /// The largest amount by which one was behind that clock.
+    pub sent_behind_max_ms: i64,
 }
 
 impl TimestampStats {
+    /// Returns the statistics of records that reach a leader whose clock reads `clock`.
+    pub(crate) fn of_sent(records: &[SentRecord], clock: i64) -> Self {
+        let mut stats = TimestampStats::default();
+        for record in records
+            .iter()
+            .filter(|record| record.timestamp != NO_TIMESTAMP)
+        {
+            let ahead = record.timestamp.saturating_sub(clock);
+            stats.sent_ahead_max_ms = stats.sent_ahead_max_ms.max(ahead);
+            stats.sent_behind_max_ms = stats.sent_behind_max_ms.max(ahead.saturating_neg());
+        }
+        stats
+    }
+
     /// Counts a record that is stored with `timestamp` and has the true creation time `created`.
     /// `running_max` is the largest timestamp before it in the log.
     pub(crate) fn add_record(&mut self, timestamp: i64, created: i64, running_max: i64) {
@@ -167,7 +191,12 @@ impl TimestampStats {
         }
     }
 
-    pub(crate) fn add(&mut self, other: &TimestampStats) {
+    /// Sums the counts, and keeps the larger of each maximum.
+    pub fn add(&mut self, other: &TimestampStats) {
+        self.records_accepted += other.records_accepted;
+        self.records_overwritten += other.records_overwritten;
+        self.sent_ahead_max_ms = self.sent_ahead_max_ms.max(other.sent_ahead_max_ms);
+        self.sent_behind_max_ms = self.sent_behind_max_ms.max(other.sent_behind_max_ms);
         self.batches_accepted += other.batches_accepted;
         self.batches_rejected += other.batches_rejected;
         self.records_rejected += other.records_rejected;
@@ -181,12 +210,16 @@ impl TimestampStats {
 }
 
 impl RunSummary {
-    pub(crate) fn add_timestamps(&mut self, topic: usize, stats: &TimestampStats) {
-        if self.topic_timestamps.len() <= topic {
-            self.topic_timestamps
-                .resize(topic + 1, TimestampStats::default());
+    pub(crate) fn add_timestamps(&mut self, topic: usize, producer: u32, stats: &TimestampStats) {
+        for (all, index) in [
+            (&mut self.topic_timestamps, topic),
+            (&mut self.producer_timestamps, producer as usize),
+        ] {
+            if all.len() <= index {
+                all.resize(index + 1, TimestampStats::default());
+            }
+            all[index].add(stats);
         }
-        self.topic_timestamps[topic].add(stats);
         self.timestamps.add(stats);
     }
 

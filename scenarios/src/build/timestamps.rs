@@ -1,0 +1,127 @@
+//! The timestamp policy of each topic, from the profile, `[settings]` and `[[topic]]`.
+
+use isrlab_sim::cluster::clock::ClockSpec;
+use isrlab_sim::cluster::spec::TopicSpec;
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::timestamp::{
+    TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
+};
+
+use super::Blueprint;
+use crate::diagnostic::Problem;
+use crate::document::Location;
+use crate::file::{Millis, Settings, Topic};
+use crate::versions::versions_with;
+
+/// A broker setting has the name of the topic's setting with this prefix.
+const BROKER_PREFIX: &str = "log.";
+
+/// Whether the file has a key about timestamps, a clock or a unit. Without any, no version rejects
+/// or changes a timestamp, so the run skips that work.
+pub(super) fn are_simulated(blueprint: &Blueprint) -> bool {
+    let file = &blueprint.file;
+    let unset = TimestampConfig::default();
+    (file.settings.iter()).any(|table| broker_config(table) != unset)
+        || (file.topics.iter())
+            .any(|table| table.timestamp_rules.is_some() || topic_config(table) != unset)
+        || (blueprint.brokers.iter()).any(|broker| broker.clock != ClockSpec::default())
+        || file.producers.iter().any(|table| {
+            table.timestamp_unit.is_some()
+                || table.clock_offset.is_some()
+                || table.clock_drift_ppm.is_some()
+        })
+}
+
+/// Returns the newest version that has all timestamp keys of the file, or else the newest.
+pub(super) fn default_profile(blueprint: &Blueprint) -> Profile {
+    let [.., newest] = Profile::VERSIONS;
+    let has_keys = |profile: &Profile| topics_under(blueprint, profile).is_ok();
+    Profile::VERSIONS
+        .into_iter()
+        .rfind(has_keys)
+        .unwrap_or(newest)
+}
+
+/// Returns the topics with their timestamp policies under a profile.
+pub(super) fn topics_under(
+    blueprint: &Blueprint,
+    profile: &Profile,
+) -> Result<Vec<TopicSpec>, Problem> {
+    let mut topics = blueprint.topics.clone();
+    if !are_simulated(blueprint) {
+        return Ok(topics);
+    }
+    let Blueprint { file, root, .. } = blueprint;
+    let brokers = file
+        .settings
+        .as_ref()
+        .map(broker_config)
+        .unwrap_or_default();
+    check_keys(root.entry("settings"), BROKER_PREFIX, profile, None)?;
+    for (topic, (table, at)) in topics.iter_mut().zip(root.zip("topic", &file.topics)) {
+        let chosen = table.timestamp_rules.map(|named| named.0);
+        check_keys(at, "", profile, chosen)?;
+        topic.timestamps = chosen
+            .or(profile.timestamp_rules)
+            .map(|rules| TimestampPolicy {
+                compression: table.compression_type.and_then(|named| named.0),
+                ..TimestampPolicy::configured(rules, &brokers, &topic_config(table))
+            });
+    }
+    Ok(topics)
+}
+
+/// Refuses a key that the `chosen` rules lack, or without them the profile.
+fn check_keys(
+    at: &Location,
+    prefix: &str,
+    profile: &Profile,
+    chosen: Option<TimestampRules>,
+) -> Result<(), Problem> {
+    let has = |rules: Option<TimestampRules>, key| rules.is_some_and(|rules| rules.has(key));
+    let rules = chosen.or(profile.timestamp_rules);
+    let mut given = (at.keys().into_iter())
+        .filter_map(|name| Some((name, name.strip_prefix(prefix)?.parse().ok()?)));
+    let Some((name, key)) = given.find(|&(_, key)| !has(rules, key)) else {
+        return Ok(());
+    };
+    let under = chosen.map_or(profile.name.to_owned(), |rules| {
+        format!("the timestamp rules \"{rules}\"")
+    });
+    let owners = versions_with(|version| has(version.timestamp_rules, key))
+        .unwrap_or_else(|| format!("timestamp.rules = \"{}\"", TimestampRules::Kafka3026));
+    let valid: Vec<String> = (TimestampKey::ALL.into_iter())
+        .filter(|&key| has(rules, key))
+        .map(|key| format!("{prefix}{key}"))
+        .collect();
+    let accepted = if valid.is_empty() {
+        "a later version; the records of this one have no timestamps".to_owned()
+    } else {
+        valid.join(", ")
+    };
+    let message = format!("does not exist under {under}; it exists under {owners}");
+    at.refuse(name, message, accepted)
+}
+
+fn limit(value: Option<Millis<0, { i64::MAX }>>) -> Option<i64> {
+    value.map(|millis| millis.0 as i64)
+}
+
+fn broker_config(table: &Settings) -> TimestampConfig {
+    TimestampConfig {
+        timestamp_type: table.log_message_timestamp_type.map(|named| named.0),
+        difference_max: limit(table.log_message_timestamp_difference_max_ms),
+        before_max: limit(table.log_message_timestamp_before_max_ms),
+        after_max: limit(table.log_message_timestamp_after_max_ms),
+    }
+}
+
+fn topic_config(table: &Topic) -> TimestampConfig {
+    TimestampConfig {
+        timestamp_type: table.message_timestamp_type.map(|named| named.0),
+        difference_max: limit(table.message_timestamp_difference_max_ms)
+            .or(limit(table.max_message_time_difference_ms)),
+        before_max: limit(table.message_timestamp_before_max_ms),
+        after_max: limit(table.message_timestamp_after_max_ms),
+    }
+}

@@ -1,0 +1,150 @@
+//! Keys with dots but without quotes, which TOML reads as nested tables.
+
+use toml::Spanned;
+use toml::de::{DeString, DeTable, DeValue};
+use toml_parser::Source;
+use toml_parser::lexer::TokenKind;
+
+use super::{join, unquoted_quantity};
+use crate::diagnostic::Problem;
+use crate::schema::SchemaNode;
+
+/// Parses a scenario.
+///
+/// TOML refuses `target` together with an unquoted `target.latency`, because a string cannot also
+/// be a table. So a text that fails is parsed again with the dots of its keys hidden. That keeps
+/// all positions. The result may borrow from that copy, which is stored in `masked`.
+pub(super) fn parse<'a>(
+    text: &'a str,
+    masked: &'a mut Option<String>,
+) -> Result<DeTable<'a>, Problem> {
+    if let Ok(table) = DeTable::parse(text) {
+        return Ok(table.into_inner());
+    }
+    let masked = masked.insert(hide_dots(text));
+    let table = DeTable::parse(masked).map_err(|error| {
+        let span = error.span().unwrap_or(text.len()..text.len());
+        unquoted_quantity(text, span.start).unwrap_or_else(|| {
+            Problem::new(span.into(), "", error.message()).accepted("a TOML 1.0 document")
+        })
+    })?;
+    restore_table(table.into_inner(), text, masked)
+}
+
+/// Replaces the dots in unquoted keys by underscores, except those that lead into a table.
+fn hide_dots(text: &str) -> String {
+    let keys: Vec<_> = SchemaNode::tables().flat_map(SchemaNode::keys).collect();
+    let mut masked = text.to_owned();
+    // The start of the current run of words and dots, and its end.
+    let mut run = None;
+    for token in Source::new(text).lex() {
+        let (start, end) = (token.span().start(), token.span().end());
+        match (token.kind(), run) {
+            (TokenKind::Atom | TokenKind::Dot, Some((first, last))) if last == start => {
+                run = Some((first, end));
+            }
+            (TokenKind::Atom | TokenKind::Dot, _) => run = Some((start, end)),
+            (TokenKind::Whitespace, _) => {}
+            (TokenKind::Equals, Some((first, last))) => {
+                let key = &text[first..last];
+                let prefixes = keys
+                    .iter()
+                    .filter(|(name, _)| *name == key || extends(key, name));
+                let longest = prefixes
+                    .map(|(name, schema)| (name.len(), schema.takes_table()))
+                    .max();
+                let hidden = match longest {
+                    Some((length, true)) => &key[..length],
+                    Some((_, false)) => key,
+                    None => "",
+                };
+                masked.replace_range(first..first + hidden.len(), &hidden.replace('.', "_"));
+                run = None;
+            }
+            _ => run = None,
+        }
+    }
+    masked
+}
+
+/// Whether `key` is `prefix`, a dot, and more.
+fn extends(key: &str, prefix: &str) -> bool {
+    key.strip_prefix(prefix)
+        .is_some_and(|rest| rest.starts_with('.'))
+}
+
+/// Gives the keys of a table that was parsed from `masked` their names in `text`.
+fn restore_table<'a>(table: DeTable<'a>, text: &str, masked: &str) -> Result<DeTable<'a>, Problem> {
+    let mut restored = DeTable::new();
+    for (key, value) in table {
+        let span = key.span();
+        let name = match text.get(span.clone()) {
+            Some(written) if Some(written) != masked.get(span.clone()) => written,
+            _ => key.get_ref().as_ref(),
+        };
+        let key = Spanned::new(span, DeString::Owned(name.to_owned()));
+        if restored
+            .insert(key.clone(), restore(value, text, masked)?)
+            .is_some()
+        {
+            return Err(given_twice(&key, name.to_owned()));
+        }
+    }
+    Ok(restored)
+}
+
+fn restore<'a>(
+    value: Spanned<DeValue<'a>>,
+    text: &str,
+    masked: &str,
+) -> Result<Spanned<DeValue<'a>>, Problem> {
+    let span = value.span();
+    let value = match value.into_inner() {
+        DeValue::Table(table) => DeValue::Table(restore_table(table, text, masked)?),
+        DeValue::Array(array) => {
+            let elements = array
+                .into_iter()
+                .map(|element| restore(element, text, masked));
+            DeValue::Array(elements.collect::<Result<_, _>>()?)
+        }
+        scalar => scalar,
+    };
+    Ok(Spanned::new(span, value))
+}
+
+fn given_twice(key: &Spanned<DeString<'_>>, path: String) -> Problem {
+    let help = "an unquoted name with dots and the quoted name are the same key: keep one of them";
+    Problem::new(key.span().into(), path, "is given twice").help(help.to_owned())
+}
+
+/// TOML reads an unquoted `min.insync.replicas` as nested tables. Turns those into one key.
+pub(super) fn join_dotted_keys(
+    table: &mut DeTable<'_>,
+    schema: SchemaNode,
+    path: &str,
+) -> Result<(), Problem> {
+    let names = schema.key_names();
+    let mut pending: Vec<_> = std::mem::take(table).into_iter().rev().collect();
+    while let Some((key, mut value)) = pending.pop() {
+        let name: &str = key.get_ref();
+        if let DeValue::Table(inner) = value.get_mut()
+            && !schema.key(name).is_some_and(SchemaNode::takes_table)
+            && names.iter().any(|other| extends(other, name))
+        {
+            pending.extend(
+                std::mem::take(inner)
+                    .into_iter()
+                    .rev()
+                    .map(|(rest, value)| {
+                        (
+                            Spanned::new(rest.span(), DeString::Owned(join(name, rest.get_ref()))),
+                            value,
+                        )
+                    }),
+            );
+        } else if table.insert(key.clone(), value).is_some() {
+            return Err(given_twice(&key, join(path, name)));
+        }
+    }
+    Ok(())
+}
