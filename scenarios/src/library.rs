@@ -71,6 +71,7 @@ const LIBRARY: &[LibraryEntry] = entries![
     "timestamps-units",
     "timestamps-retries",
     "mirror-lag",
+    "mirror-backlog",
     "mirror-lag-idle",
     "mirror-lag-restart",
     "mirror-lag-gaps",

@@ -25,12 +25,13 @@ pub enum MirrorRule {
 }
 
 impl MirrorRule {
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::Plain(LagRule::Jira),
         Self::Plain(LagRule::JiraCorrected),
         Self::Plain(LagRule::LastPolled),
         Self::Plain(LagRule::EndOffsets),
         Self::EndOffsetsExpiring,
+        Self::Plain(LagRule::Flushed),
     ];
 
     pub fn lag_rule(self) -> LagRule {
@@ -49,7 +50,12 @@ impl MirrorRule {
 
     /// Whether end offsets are sampled on a timer.
     pub(super) fn samples(self) -> bool {
-        self.lag_rule() == LagRule::EndOffsets
+        self.lag_rule().is_sampled()
+    }
+
+    /// Whether the rule reads the offset that the task has flushed.
+    pub(super) fn reads_flushes(self) -> bool {
+        self.lag_rule() == LagRule::Flushed
     }
 
     pub(super) fn expires(self) -> bool {

@@ -27,7 +27,8 @@ impl Describe for MirrorLag {
         match kind {
             "serve-sample" | "sample-returns" => self.rule.samples(),
             "gap" => self.constants.gaps > 0,
-            "restart" | "flush" => self.constants.restarts > 0,
+            "flush" => self.constants.restarts > 0 || self.rule.reads_flushes(),
+            "restart" => self.constants.restarts > 0,
             "recreate" => self.constants.recreations > 0,
             _ => true,
         }

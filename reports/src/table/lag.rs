@@ -19,7 +19,7 @@ impl Table for Lag {
     type Row<'a> = Row<'a>;
     const NAME: &'static str = "lag";
     const ROW: &'static str =
-        "the lag of one mirror by one of the four rules, or of one share group, at one time";
+        "the lag of one mirror by one rule, or of one share group, at one time";
     const NOTE: &'static str = "Written during the run, every `sample.every`. Only scenarios with mirrors or share groups have this file.";
     const APPLIES: fn(&ClusterSpec) -> bool =
         |spec| !spec.lag.mirrors.is_empty() || !spec.lag.share_groups.is_empty();

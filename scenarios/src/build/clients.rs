@@ -11,7 +11,7 @@ use isrlab_sim::protocol::client::ProducerSettings;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
 
-use super::{Blueprint, Recordings, claim_name, clock, or_millis, set};
+use super::{Blueprint, Recordings, claim_name, clock, mirror, or_millis, set};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{
@@ -234,8 +234,15 @@ pub(super) fn producers_under(
 ) -> Result<Vec<ProducerSpec>, Problem> {
     let mut producers = blueprint.producers.clone();
     let mut remaining = producers.iter_mut();
-    for (table, at) in blueprint.root.zip("producer", &blueprint.file.producers) {
-        let settings = producer_settings(table, profile);
+    let of_file = blueprint
+        .root
+        .zip("producer", &blueprint.file.producers)
+        .map(|(table, at)| (producer_settings(table, profile), table.count, at));
+    let of_mirrors = blueprint
+        .root
+        .zip("mirror", &blueprint.file.mirrors)
+        .map(|(table, at)| (mirror::client(table, profile).producer, None, at));
+    for (settings, count, at) in of_file.chain(of_mirrors) {
         settings.check().map_err(|error| {
             at.problem(format!(
                 "has settings that Kafka's producer refuses: {error}"
@@ -243,7 +250,7 @@ pub(super) fn producers_under(
         })?;
         remaining
             .by_ref()
-            .take(table.count.unwrap_or(1))
+            .take(count.unwrap_or(1))
             .for_each(|producer| producer.settings = settings);
     }
     Ok(producers)
@@ -324,5 +331,8 @@ pub(super) fn consumers(
                 client,
             })
         });
-    consumers.collect()
+    let mirrors = blueprint.file.mirrors.iter().zip(&blueprint.lag.mirrors);
+    consumers
+        .chain(mirrors.map(|(table, spec)| Ok(mirror::consumer(table, spec, profile))))
+        .collect()
 }

@@ -3,9 +3,11 @@
 use std::collections::HashSet;
 
 use isrlab_sim::cluster::spec::{
-    self, FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, ScriptedStep, WriteFault,
+    self, FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, MirrorFault, ScriptedStep,
+    WriteFault,
 };
 
+use super::mirror::client_names;
 use super::{Blueprint, check_replica, claim_name, find_or_only, or_millis};
 use crate::diagnostic::Problem;
 use crate::document::Location;
@@ -100,6 +102,22 @@ impl FaultBuilder<'_> {
                 length,
             })
         };
+        let stop_mirror = |fault| {
+            let names: Vec<&str> = blueprint
+                .file
+                .mirrors
+                .iter()
+                .map(|mirror| mirror.name.as_str())
+                .collect();
+            let length = or_millis(table.restart_after, 0);
+            find_or_only("mirror", table.mirror.as_deref(), &names, at, "mirror").map(|mirror| {
+                Kind::Mirror {
+                    mirror,
+                    fault,
+                    length,
+                }
+            })
+        };
         Ok(match table.kind {
             FaultKind::Pause => Kind::Pause { broker, length },
             FaultKind::Crash => Kind::Crash {
@@ -156,6 +174,8 @@ impl FaultBuilder<'_> {
                 length,
                 one_in: table.one_in.unwrap_or(100),
             },
+            FaultKind::MirrorRestart => stop_mirror(MirrorFault::Restart)?,
+            FaultKind::MirrorCrash => stop_mirror(MirrorFault::Crash)?,
             FaultKind::ShareWriteFails => share_writes(WriteFault::Fails)?,
             FaultKind::ShareWriteResponseLost => share_writes(WriteFault::ResponseLost)?,
             FaultKind::ShareWriteLate => share_writes(WriteFault::Late(extra))?,
@@ -271,12 +291,20 @@ impl FaultBuilder<'_> {
                 Node::Client(name)
                     if self
                         .blueprint
-                        .file
-                        .consumers
-                        .iter()
-                        .any(|consumer| consumer.name == *name) =>
+                        .consumer_names()
+                        .any(|consumer| consumer == *name) =>
                 {
                     resolved.push(spec::Node::Client(name.clone()));
+                }
+                Node::Client(name)
+                    if self
+                        .blueprint
+                        .file
+                        .mirrors
+                        .iter()
+                        .any(|mirror| mirror.name == *name) =>
+                {
+                    resolved.extend(client_names(name).map(spec::Node::Client));
                 }
                 Node::Client(name) => {
                     resolved.extend(
@@ -294,18 +322,15 @@ impl FaultBuilder<'_> {
     /// Returns all brokers and clients and the controller, except those in `excluded`.
     fn other_nodes(&self, excluded: &[spec::Node]) -> Vec<spec::Node> {
         let Blueprint {
-            brokers,
-            producers,
-            file,
-            ..
+            brokers, producers, ..
         } = self.blueprint;
         let brokers = brokers.iter().map(|broker| spec::Node::Broker(broker.id));
         let clients = producers
             .iter()
-            .map(|producer| &producer.name)
-            .chain(file.consumers.iter().map(|consumer| &consumer.name));
+            .map(|producer| producer.name.clone())
+            .chain(self.blueprint.consumer_names());
         let all = brokers
-            .chain(clients.cloned().map(spec::Node::Client))
+            .chain(clients.map(spec::Node::Client))
             .chain([spec::Node::Controller]);
         all.filter(|node| !excluded.contains(node)).collect()
     }

@@ -5,17 +5,13 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{self, LagSpec, MirrorSpec, ShareGroupSpec};
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::cluster::spec::{self, LagSpec, ShareGroupSpec};
 use isrlab_sim::protocol::share::{ShareDefects, ShareSettings};
 
-use super::{Blueprint, check_order, claim_name, or_millis};
+use super::{Blueprint, claim_name, or_millis, rising_times, script};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{
-    Duration, Fencing, Mirror, MirrorStep, MirrorStepKind, NonZeroDuration, ShareDefect,
-    ShareGroup, ShareStep, ShareStepKind,
-};
+use crate::file::{Fencing, ShareDefect, ShareGroup, ShareStep, ShareStepKind};
 
 /// Maximum number of mirrors and share groups together.
 const ACTORS_MAX: usize = 1_000;
@@ -38,7 +34,8 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
     };
     for (table, at) in blueprint.root.zip("mirror", &blueprint.file.mirrors) {
         claim(&table.name, at)?;
-        lag.mirrors.push(mirror(blueprint, table, at)?);
+        lag.mirrors
+            .push(super::mirror::build(blueprint, table, at, &lag.mirrors)?);
     }
     for (table, at) in blueprint
         .root
@@ -48,61 +45,6 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
         lag.share_groups.push(share_group(blueprint, table, at)?);
     }
     Ok(lag)
-}
-
-fn mirror(blueprint: &Blueprint, table: &Mirror, at: &Location) -> Result<MirrorSpec, Problem> {
-    let source_topic = blueprint.topic(Some(&table.source), at, "source")?;
-    let source =
-        blueprint.partition(source_topic, table.source_partition, at, "source.partition")?;
-    let target_topic = blueprint.topic(Some(&table.target), at, "target")?;
-    let target =
-        blueprint.partition(target_topic, table.target_partition, at, "target.partition")?;
-    if source == target {
-        return at.refuse(
-            "target",
-            "is the mirror's source",
-            "another partition than the source",
-        );
-    }
-    check_order(&table.gaps, PartialOrd::lt, at.entry("gaps"))?;
-    Ok(MirrorSpec {
-        name: table.name.clone(),
-        source,
-        target,
-        source_latency: or_millis(table.source_latency, 0),
-        target_latency: or_millis(table.target_latency, 0),
-        poll_interval: or_millis(table.poll_interval, 100),
-        flush_interval: or_millis(table.offset_flush_interval_ms, 60_000),
-        sample_interval: or_millis(table.lag_refresh_interval, 15_000),
-        lro_time_to_live: table.last_replicated_offset_ttl.map(Into::into),
-        restarts: rising_times(&table.restarts, at.entry("restarts"))?,
-        source_recreated: table.source_recreated.map(Duration::time),
-        gap_every: table.gap_every,
-        gaps: table.gaps.clone(),
-        record_bytes: table.record_bytes.map_or(100, Into::into),
-        script: script(
-            table
-                .steps
-                .iter()
-                .map(|step| (step.at.time(), mirror_step(step)))
-                .collect(),
-            at,
-        )?,
-    })
-}
-
-fn mirror_step(step: &MirrorStep) -> spec::MirrorStep {
-    match step.kind {
-        MirrorStepKind::PollAnswered => spec::MirrorStep::PollServed,
-        MirrorStepKind::PollReturns => spec::MirrorStep::PollReturns,
-        MirrorStepKind::Callback => spec::MirrorStep::Callback(step.offset.unwrap_or(0)),
-        MirrorStepKind::Flush => spec::MirrorStep::Flush,
-        MirrorStepKind::Restart => spec::MirrorStep::Restart { written: false },
-        MirrorStepKind::RestartWritten => spec::MirrorStep::Restart { written: true },
-        MirrorStepKind::SampleAnswered => spec::MirrorStep::SampleServed,
-        MirrorStepKind::SampleReturns => spec::MirrorStep::SampleReturns,
-        MirrorStepKind::SourceRecreated => spec::MirrorStep::Recreate,
-    }
 }
 
 fn share_group(
@@ -191,15 +133,4 @@ fn share_step(step: &ShareStep) -> spec::ShareStep {
         ShareStepKind::FirstReading => spec::ShareStep::ReadFirst,
         ShareStepKind::Answer => spec::ShareStep::ReadSecond,
     }
-}
-
-fn rising_times(times: &[NonZeroDuration], at: &Location) -> Result<Vec<SimTime>, Problem> {
-    check_order(times, PartialOrd::lt, at).map(|()| Duration::times(times))
-}
-
-/// Checks that the steps of a script are in rising order of time.
-fn script<S>(steps: Vec<(SimTime, S)>, at: &Location) -> Result<Vec<(SimTime, S)>, Problem> {
-    check_order(&steps, |before, after| before.0 < after.0, at.entry("step"))
-        .map_err(|problem| problem.accepted("steps in rising order of their times"))?;
-    Ok(steps)
 }

@@ -3,7 +3,7 @@
 use isrlab_sim::cluster::spec::{LinkEnd, LinkOverride, LinkSpec, LinksSpec};
 use isrlab_sim::engine::SimDuration;
 
-use super::{Blueprint, set};
+use super::{Blueprint, mirror, set};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Link};
 
@@ -75,6 +75,9 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
                 broker,
                 link,
             }));
+    }
+    for table in &blueprint.file.mirrors {
+        links.overrides.extend(mirror::links(table, links.producer));
     }
     Ok(links)
 }

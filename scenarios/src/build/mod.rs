@@ -9,6 +9,7 @@ mod expect;
 mod faults;
 mod lag;
 mod links;
+mod mirror;
 mod recorded;
 mod settings;
 mod sweep;
@@ -23,7 +24,7 @@ use isrlab_sim::cluster::spec::{
     BrokerSpec, ClusterSpec, FaultSpec, LagSpec, PartitionRef, ProducerSpec, TopicSpec,
     replicas_ever,
 };
-use isrlab_sim::engine::SimDuration;
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 pub use recorded::InputFile;
@@ -33,7 +34,7 @@ pub(crate) use settings::has_effect;
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::expect::{Check, Expectation};
-use crate::file::{Named, ScenarioFile, SignedDuration};
+use crate::file::{Duration, Named, NonZeroDuration, ScenarioFile, SignedDuration};
 use crate::suggest::{did_you_mean, excerpt};
 use crate::sweep::SweepSpec;
 
@@ -98,6 +99,8 @@ impl Blueprint {
         this.topics = topics::build(&this)?;
         this.producers = clients::producers(&this, recordings)?;
         this.lag = lag::build(&this)?;
+        this.producers
+            .extend(this.lag.mirrors.iter().map(mirror::producer));
         this.faults = faults::build(&this)?;
         this.compare = this.compared_profiles()?;
         this.expectations = expect::build(&this, scope)?;
@@ -317,6 +320,19 @@ impl Blueprint {
         )
     }
 
+    /// Returns the names of all consumers, including those of mirrors.
+    fn consumer_names(&self) -> impl Iterator<Item = String> {
+        let of_mirrors = self.file.mirrors.iter().map(|table| {
+            let [consumer, _] = mirror::client_names(&table.name);
+            consumer
+        });
+        self.file
+            .consumers
+            .iter()
+            .map(|consumer| consumer.name.clone())
+            .chain(of_mirrors)
+    }
+
     /// Returns the producers that a name refers to: one producer, or all clones of a table.
     fn producers_named(&self, name: &str, at: &Location) -> Result<Vec<String>, Problem> {
         if self.producers.iter().any(|producer| producer.name == name) {
@@ -429,6 +445,17 @@ fn check_order<T>(
         .element(before + 1)
         .problem(message)
         .accepted("values in rising order"))
+}
+
+fn rising_times(times: &[NonZeroDuration], at: &Location) -> Result<Vec<SimTime>, Problem> {
+    check_order(times, PartialOrd::lt, at).map(|()| Duration::times(times))
+}
+
+/// Checks that the steps of a script are in rising order of time.
+fn script<S>(steps: Vec<(SimTime, S)>, at: &Location) -> Result<Vec<(SimTime, S)>, Problem> {
+    check_order(&steps, |before, after| before.0 < after.0, at.entry("step"))
+        .map_err(|problem| problem.accepted("steps in rising order of their times"))?;
+    Ok(steps)
 }
 
 fn first_duplicate<T: Copy + Eq + std::hash::Hash>(

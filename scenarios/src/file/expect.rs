@@ -91,7 +91,7 @@ pub struct Expect {
     /// The mirror whose lag is checked. Default: the state of a partition.
     pub mirror: Option<String>,
     /// The rule that computes the lag. Default: required with `mirror`.
-    #[schemars(extend("enum" = ["jira", "jira-corrected", "last-polled", "end-offsets"]))]
+    #[schemars(extend("enum" = ["jira", "jira-corrected", "last-polled", "end-offsets", "flushed"]))]
     pub rule: Option<String>,
     /// The share group whose lag is checked. Default: the state of a partition.
     #[serde(rename = "share-group")]

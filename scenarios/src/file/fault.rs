@@ -35,7 +35,7 @@ pub struct Fault {
     /// Only links over which this producer sends requests. Default: any client.
     #[serde(rename = "client.producer")]
     pub client_producer: Option<String>,
-    /// One side of a network partition: ids of brokers, names of producers and consumers, or
+    /// One side of a network partition: ids of brokers, names of producers, consumers and mirrors, or
     /// `controller`. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
@@ -47,6 +47,8 @@ pub struct Fault {
     /// Whether messages from `to` to `from` are held back, too. Default: `true`.
     #[serde(rename = "both.ways")]
     pub both_ways: Option<bool>,
+    /// The mirror whose task stops. Default: the only mirror.
+    pub mirror: Option<String>,
     /// The share group whose writes are affected. Default: the only share group.
     #[serde(rename = "share-group")]
     pub share_group: Option<String>,
@@ -65,7 +67,7 @@ pub struct Fault {
     #[serde(rename = "for")]
     pub length: Option<NonZeroDuration>,
     /// Time until the process starts again. It counts from the fault; for `shutdown`, from the end
-    /// of the shutdown. Default: never.
+    /// of the shutdown. Default: never; immediately for the task of a mirror.
     #[serde(rename = "restart.after")]
     pub restart_after: Option<NonZeroDuration>,
     /// Records that were appended this long before the power loss, or later, are lost. Default:
@@ -125,6 +127,14 @@ pub enum FaultKind {
     /// Some messages sent over the links are lost. TCP sends them again after 200 ms.
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["one.in", "client.broker", "client.producer", "broker"]))]
     LinkLoss,
+    /// The task of a mirror stops in an orderly way, and starts again. It waits up to 5 s for the
+    /// records in flight, and flushes its offset. This also restarts a task that has failed.
+    #[schemars(extend("x-allows" = ["mirror", "restart.after"]))]
+    MirrorRestart,
+    /// The process of a mirror is killed. The next task continues from the last flushed offset, and
+    /// copies the later records again.
+    #[schemars(extend("x-allows" = ["mirror", "restart.after"]))]
+    MirrorCrash,
     /// Writes of a share-partition leader to the share coordinator (`WriteShareGroupState`) are not
     /// applied, and the leader gets the error `COORDINATOR_NOT_AVAILABLE`.
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["share-group"]))]
@@ -141,7 +151,8 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["leader"], "x-allows" = ["topic", "partition"]))]
     Election,
     /// An operator deletes all committed records of a partition, as `kafka-delete-records` does. A
-    /// follower whose log ends earlier starts anew. Consumers are not affected.
+    /// follower whose log ends earlier starts anew. A consumer that has not read them
+    /// resets its offset.
     #[schemars(extend("x-allows" = ["topic", "partition"]))]
     DeleteRecords,
     /// The replicas of a partition move the records below their last checkpoint to tiered storage.

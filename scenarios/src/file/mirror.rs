@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use super::{Bytes, Duration, Millis, NAME_PATTERN, NonZeroDuration, TABLES_MAX};
 
 /// A source task of MirrorMaker 2: it reads one partition and writes to another. Its replication
-/// offset lag is computed by four rules side by side.
+/// offset lag is computed by five rules side by side. Its clients are named `NAME.consumer` and
+/// `NAME.producer`, and have the defaults of Kafka Connect. The task fails if the target refuses a
+/// batch.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[mirror]]")]
@@ -24,15 +26,37 @@ pub struct Mirror {
     /// The partition that it writes to. Default: `0`.
     #[serde(rename = "target.partition")]
     pub target_partition: Option<usize>,
-    /// One-way latency between the task and the source. Default: `"0s"`.
+    /// One-way latency between the task and the source. Default: that of `[link.producer]`.
     #[serde(rename = "source.latency")]
     pub source_latency: Option<Duration>,
-    /// One-way latency between the task and the target. Default: `"0s"`.
+    /// One-way latency between the task and the target. Default: that of `[link.producer]`.
     #[serde(rename = "target.latency")]
     pub target_latency: Option<Duration>,
-    /// Time from the end of a poll to the next one. Default: `"100ms"`.
+    /// Pause before each poll, including the first. A poll waits up to 500 ms for records. Default:
+    /// `"0s"`, as in Connect.
     #[serde(rename = "poll.interval")]
-    pub poll_interval: Option<NonZeroDuration>,
+    pub poll_interval: Option<Duration>,
+    /// Maximum size of the records of one poll. Default: 1 MiB.
+    #[serde(rename = "consumer.max.partition.fetch.bytes")]
+    pub max_partition_fetch_bytes: Option<Bytes>,
+    /// Maximum size of a batch. The task sends one batch for each round trip to the target and
+    /// request in flight, which limits its throughput. Default: 16 KiB.
+    #[serde(rename = "producer.override.batch.size")]
+    pub batch_size: Option<Bytes>,
+    /// Maximum number of requests to the target without a response. Default: `1`.
+    #[serde(rename = "producer.override.max.in.flight.requests.per.connection")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub max_in_flight: Option<u32>,
+    /// Time that a batch waits for more records. Default: 0 ms; 5 ms from Kafka 4.0 on.
+    #[serde(rename = "producer.override.linger.ms")]
+    pub linger_ms: Option<Millis<0>>,
+    /// Memory for records that are not acknowledged yet. The task stops polling while it is full.
+    /// Default: 32 MiB.
+    #[serde(rename = "producer.override.buffer.memory")]
+    pub buffer_memory: Option<Bytes<1, { i64::MAX }>>,
+    /// Whether the target drops a retried batch that it already has. Default: `false`.
+    #[serde(rename = "producer.override.enable.idempotence")]
+    pub enable_idempotence: Option<bool>,
     /// How often the offsets of the task are flushed. A restarted task continues from there.
     /// Default: `"1m"`.
     #[serde(rename = "offset.flush.interval.ms")]
@@ -44,7 +68,8 @@ pub struct Mirror {
     /// forever, like -1 in Kafka.
     #[serde(rename = "replication.record.lag.metric.last-replicated-offset-ttl")]
     pub last_replicated_offset_ttl: Option<NonZeroDuration>,
-    /// When the task restarts, in rising order. Default: never.
+    /// When the task restarts in an orderly way, like the fault `mirror-restart`; in rising order.
+    /// Default: never.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub restarts: Vec<NonZeroDuration>,
@@ -65,7 +90,7 @@ pub struct Mirror {
     #[serde(rename = "step", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub steps: Vec<MirrorStep>,
-    /// Size of a record in the target. Default: `100`.
+    /// Size of a record in the target. Default: its size in the source.
     #[serde(rename = "record.bytes")]
     pub record_bytes: Option<Bytes>,
 }

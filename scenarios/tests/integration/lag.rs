@@ -91,6 +91,7 @@ fn a_mirror_is_sampled_once_for_each_rule() {
         ("jira-corrected", Some(4), Some(50)),
         ("last-polled", Some(5), Some(50)),
         ("end-offsets", None, Some(1_050)),
+        ("flushed", None, Some(0)),
     ];
     let got: Vec<_> = samples
         .0
@@ -116,10 +117,22 @@ fn errors_list_the_accepted_values() {
             "us.orders",
         ),
         (
-            "mirror-lag-restart",
-            "[\"29.97s\"]",
-            "[\"29s\", \"28s\"]",
+            "mirror-lag",
+            "name = \"us\"",
+            "name = \"us\"\nrestarts = [\"29s\", \"28s\"]",
             "values in rising order",
+        ),
+        (
+            "mirror-lag",
+            "[[mirror]]",
+            "[[mirror]]\nname = \"back\"\nsource = \"us.orders\"\ntarget = \"orders\"\n[[mirror]]",
+            "a partition that no mirror copies to the source",
+        ),
+        (
+            "mirror-lag",
+            "name = \"shop\"",
+            "name = \"us.producer\"",
+            "makes a second client",
         ),
         (
             "share-lag",
@@ -221,7 +234,7 @@ fn errors_list_the_accepted_values() {
             "mirror-lag",
             "[[expect]]",
             "[[expect]]\nthat = \"x\"\nwhen = \"1s\"\nmirror = \"us\"\nleo = 1\n[[expect]]",
-            "last-polled or end-offsets",
+            "end-offsets or flushed",
         ),
         (
             "mirror-lag",

@@ -10,6 +10,7 @@ mod files;
 mod lag;
 mod lag_scripts;
 mod library;
+mod mirror;
 mod mutations;
 mod outcome;
 mod overrides;

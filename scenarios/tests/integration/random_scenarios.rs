@@ -95,6 +95,15 @@ fn fault_choices(values: FaultValues) -> Vec<Fault> {
         },
         lasting(ControllerFailover),
         Fault {
+            kind: MirrorRestart,
+            ..Fault::default()
+        },
+        Fault {
+            kind: MirrorCrash,
+            restart_after: length,
+            ..Fault::default()
+        },
+        Fault {
             how: Some(FailoverCause::Pause),
             ..lasting(ControllerFailover)
         },
@@ -300,17 +309,18 @@ const OPTIONAL_TABLES: [fn(&mut ScenarioFile); 4] = [
             },
         );
     },
-    |file| {
-        let poll_interval = Some(Duration::from_millis(500));
-        file.mirrors.push(Mirror {
-            name: "m".into(),
-            source: "a".into(),
-            target: "b".into(),
-            poll_interval,
-            ..Mirror::default()
-        });
-    },
+    add_mirror,
 ];
+
+fn add_mirror(file: &mut ScenarioFile) {
+    file.mirrors.push(Mirror {
+        name: "m".into(),
+        source: "a".into(),
+        target: "b".into(),
+        poll_interval: Some(Duration::from_millis(500)),
+        ..Mirror::default()
+    });
+}
 
 prop_compose! {
     /// Draws the text of a scenario with four brokers. The first partition is on the brokers 1 to 3.
@@ -336,6 +346,10 @@ prop_compose! {
             ..ScenarioFile::default()
         };
         tables.iter().for_each(|add| add(&mut file));
+        let mirror_faults = [FaultKind::MirrorRestart, FaultKind::MirrorCrash];
+        if file.mirrors.is_empty() && faults.iter().any(|fault| mirror_faults.contains(&fault.kind)) {
+            add_mirror(&mut file);
+        }
         let share_faults = [FaultKind::ShareWriteFails, FaultKind::ShareWriteResponseLost, FaultKind::ShareWriteLate];
         if faults.iter().any(|fault| share_faults.contains(&fault.kind)) {
             let fetch_interval = Some(Duration::from_millis(500));

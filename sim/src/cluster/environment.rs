@@ -14,8 +14,8 @@ use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::node::{
-    self, AlteredPartition, AppendSource, Body, BrokerChangeKind, Config, ConnectionId,
-    ControllerNode, Delay, Effects, Generation, Message, ProduceBatch, Proposal, Timer,
+    self, AlteredPartition, Body, BrokerChangeKind, Config, ConnectionId, ControllerNode, Delay,
+    Effects, Generation, Message, ProduceBatch, Proposal, Timer,
 };
 use crate::protocol::{Offset, ProduceError};
 
@@ -210,14 +210,7 @@ impl Effects for NodeEffects<'_> {
             (node::Event::BecameLeader(replica), Some(timestamps)) => {
                 timestamps.elected(replica.partition().index(), replica.log().log_end_offset);
             }
-            (
-                node::Event::Appended {
-                    replica,
-                    source: AppendSource::Batch(batch),
-                    ..
-                },
-                Some(timestamps),
-            ) => {
+            (node::Event::Appended { replica, batch, .. }, Some(timestamps)) => {
                 timestamps.appended(
                     batch,
                     replica.log().high_watermark,

@@ -45,6 +45,16 @@ struct Sockets {
     first_link: ConnectionId,
     /// By broker: the generation of the current connection.
     generations: Vec<Generation>,
+    /// The outcomes that the application has not taken yet; `None` if it does not want them.
+    callbacks: Option<Vec<Callback>>,
+}
+
+/// The outcome of a batch.
+#[derive(Clone, Debug)]
+pub(super) struct Callback {
+    /// The numbers of its records in their [`Stream`].
+    pub records: Range<u64>,
+    pub error: Option<ProduceError>,
 }
 
 /// The parts of the cluster that a producer's handlers use.
@@ -80,6 +90,7 @@ impl Producer {
                 is_idempotent,
                 first_link,
                 generations: vec![Generation::default(); brokers],
+                callbacks: cluster.lag.mirror_of_producer(producer).map(|_| Vec::new()),
             },
         }
     }
@@ -145,6 +156,43 @@ impl Producer {
         self.client
             .append(partition, self.next_records, self.record_bytes, effects);
         self.schedule_arrival(cx);
+    }
+
+    /// Whether an application drives it with [`Self::send`], and takes its callbacks.
+    pub fn has_application(&self) -> bool {
+        self.sockets.callbacks.is_some()
+    }
+
+    /// Passes records for its first partition to the client.
+    pub fn send(&mut self, records: u32, record_bytes: u32, cx: &mut ProducerContext<'_>) {
+        let (now, sockets) = (cx.environment.scheduler.now(), &mut self.sockets);
+        self.client.append(
+            self.partitions.start,
+            records,
+            record_bytes,
+            &mut ClientEffects { sockets, now, cx },
+        );
+    }
+
+    pub fn is_blocked(&self) -> bool {
+        self.client.is_blocked()
+    }
+
+    pub fn take_callbacks(&mut self) -> Vec<Callback> {
+        self.sockets
+            .callbacks
+            .as_mut()
+            .map(std::mem::take)
+            .unwrap_or_default()
+    }
+
+    /// Fails all records without an outcome, and drops their callbacks. Returns the number that the
+    /// next record will have.
+    pub fn abort(&mut self, cx: &mut ProducerContext<'_>) -> u64 {
+        let (now, sockets) = (cx.environment.scheduler.now(), &mut self.sockets);
+        self.client.abort(&mut ClientEffects { sockets, now, cx });
+        self.take_callbacks();
+        self.client.records_accepted(self.partitions.start)
     }
 
     pub fn on_timer(
@@ -276,6 +324,18 @@ impl ClientEffects<'_, '_> {
         }
     }
 
+    fn call_back(&mut self, batch: &ProducerBatch, error: Option<ProduceError>) {
+        if let Some(callbacks) = &mut self.sockets.callbacks {
+            let records = batch.first_record..batch.first_record + u64::from(batch.records);
+            callbacks.push(Callback { records, error });
+        }
+    }
+
+    /// Counts a request that failed. A mirror's does not count, because its records stay in the backlog.
+    fn count_failure(&mut self) {
+        self.stats().requests_failed += u64::from(self.sockets.callbacks.is_none());
+    }
+
     fn stats(&mut self) -> &mut super::summary::RunSummary {
         &mut self.cx.environment.monitor.stats
     }
@@ -364,6 +424,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn acknowledged(&mut self, batch: &ProducerBatch) {
+        self.call_back(batch, None);
         self.stats().requests_acked += 1;
         self.stats().records_acked += u64::from(batch.records);
         self.cx.observer.history(
@@ -406,8 +467,9 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.trace(batch, |request| TraceEvent::RequestRetries { request, due });
     }
 
-    fn failed(&mut self, batch: &ProducerBatch, _: ProduceError) {
-        self.stats().requests_failed += 1;
+    fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
+        self.call_back(batch, Some(error));
+        self.count_failure();
         self.cx.observer.produce_failed(
             self.now,
             batch.partition as usize,
@@ -425,7 +487,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn refused(&mut self, partition: u32, records: u32, bytes: u64) {
         self.stats().requests += 1;
-        self.stats().requests_failed += 1;
+        self.count_failure();
         self.cx.observer.history(
             self.now,
             &HistoryEvent::Refused {

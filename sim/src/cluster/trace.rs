@@ -248,8 +248,6 @@ impl FetchView<'_> {
 pub enum AppendSource {
     /// A producer's request, to the leader's log.
     Request(RequestView),
-    /// A mirror, to the leader's log.
-    Mirror(usize),
     /// A fetch response, to a follower's log.
     Fetch,
 }

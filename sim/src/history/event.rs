@@ -60,12 +60,24 @@ pub enum HistoryEvent {
         partition: u32,
         span: Span,
     },
+    /// A mirror has polled a span of its source. It sends the records as those of `stream` from the
+    /// number `first` on. Without `first`, the offsets hold no records to copy.
+    Forwarded {
+        stream: Stream,
+        first: Option<u64>,
+        span: Span,
+    },
+    /// A mirror continues at another offset, because its source no longer has the previous one.
+    MirrorMoved {
+        stream: Stream,
+        offset: Offset,
+    },
 
-    /// A leader appended records. `batch` is `None` for records that a mirror wrote.
+    /// A leader appended records.
     Appended {
         replica: Replica,
         span: Span,
-        batch: Option<Batch>,
+        batch: Batch,
     },
     /// A replica appended records that a leader wrote.
     Replicated {
@@ -168,6 +180,13 @@ pub struct Batch {
     /// The number of the first record in its stream.
     pub first: u64,
     pub records: u32,
+}
+
+impl Batch {
+    /// Returns the numbers of its records in their stream.
+    pub fn numbers(self) -> std::ops::Range<u64> {
+        self.first..self.first + u64::from(self.records)
+    }
 }
 
 /// The replica of a partition on one broker.

@@ -13,6 +13,7 @@ use crate::protocol::Acks;
 pub struct Findings {
     pub records: RecordCounts,
     pub reads: ReadCounts,
+    pub mirrors: MirrorCounts,
     /// In order of time; one for each partition, property, cause and allowance.
     pub violations: Vec<Violation>,
     /// In order of time. Their records add up to [`RecordCounts::lost`].
@@ -69,6 +70,17 @@ pub struct ReadCounts {
     pub missed: u64,
     /// Read, and not in the final log.
     pub lost: u64,
+}
+
+/// Counts of records, summed over all mirrors.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MirrorCounts {
+    /// Appended to the target again, by a retry or by a restarted task. They are part of
+    /// [`RecordCounts::duplicated`].
+    pub duplicated: u64,
+    /// Passed by the mirror and never copied, because they were deleted or replaced before it read
+    /// them.
+    pub skipped: u64,
 }
 
 /// A property did not hold in one partition.

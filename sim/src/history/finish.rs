@@ -51,6 +51,10 @@ impl HistoryChecker {
             check.check_reads();
             check.check_logs();
         }
+        let mirrors = self.producers.iter().flat_map(|producer| &producer.mirror);
+        findings.mirrors.skipped = mirrors
+            .map(|mirror| mirror.skipped(&self.partitions[mirror.source as usize].replicas))
+            .sum();
         findings.violations.sort_by_key(|violation| violation.at);
         findings.losses.sort_by_key(|loss| loss.at);
         findings.duplicates.sort_by_key(|duplicate| duplicate.at);
@@ -83,6 +87,9 @@ impl HistoryChecker {
             for (partition, stream) in producer.info.partitions.clone().zip(&producer.streams) {
                 for offer in stream.pending() {
                     findings.records.pending += u64::from(offer.records);
+                    if producer.mirror.is_some() {
+                        continue;
+                    }
                     findings
                         .overview
                         .add_wait(offer.at, self.now - offer.at, offer.records);
@@ -259,7 +266,7 @@ impl FinalCheck<'_> {
                 .collect();
         }
         match batch.outcome {
-            Outcome::Pending => {}
+            Outcome::Pending | Outcome::Withdrawn => {}
             Outcome::Failed => {
                 let lost: u64 = lost.into_iter().map(Span::records).sum();
                 self.findings.records.failed_but_written += u64::from(batch.records) - lost;

@@ -16,6 +16,7 @@ mod finish;
 mod health;
 mod latency;
 mod log;
+mod mirror;
 mod overview;
 mod reader;
 mod replicas;
@@ -27,11 +28,12 @@ use std::ops::Range;
 use acks_log::AcksLog;
 pub use cause::{Allowance, Cause};
 pub use event::{Batch, HistoryEvent, Removal, Replica, Status, Stream};
-pub use findings::{Duplicate, Findings, Loss, ReadCounts, RecordCounts, Violation};
+pub use findings::{Duplicate, Findings, Loss, MirrorCounts, ReadCounts, RecordCounts, Violation};
 use health::HealthTracker;
 pub use health::{HealthSummary, PartitionCounts, Recovery};
 pub use latency::LatencyQuantiles;
 pub use log::Span;
+use mirror::MirrorHistory;
 pub use overview::{Interval, Overview};
 use reader::Reader;
 use replicas::Replicas;
@@ -72,6 +74,8 @@ pub struct ProducerInfo {
     pub acks: Acks,
     pub is_idempotent: bool,
     pub linger: SimDuration,
+    /// For the producer of a mirror: the partition that the mirror copies.
+    pub mirror_source: Option<u32>,
 }
 
 /// The error for an event that contradicts earlier events.
@@ -95,6 +99,9 @@ struct ProducerHistory {
     info: ProducerInfo,
     /// One for each partition in `info.partitions`, in order.
     streams: Vec<StreamHistory>,
+    /// A mirror is not an application that waits for its records: its delays are its backlog, and
+    /// it reads the records that failed again. So neither counts in the findings.
+    mirror: Option<Box<MirrorHistory>>,
 }
 
 impl ProducerHistory {
@@ -130,6 +137,9 @@ impl HistoryChecker {
         });
         let producers = config.producers.into_iter().map(|info| ProducerHistory {
             streams: vec![StreamHistory::default(); info.partitions.len()],
+            mirror: info
+                .mirror_source
+                .map(|source| Box::new(MirrorHistory::new(source))),
             info,
         });
         HistoryChecker {
@@ -203,17 +213,20 @@ impl HistoryChecker {
                 partition,
                 span,
             } => self.read(consumer, partition, span),
-            HistoryEvent::Appended {
-                replica,
+            HistoryEvent::Forwarded {
+                stream,
+                first,
                 span,
-                batch: Some(batch),
-            } => self.append(replica, span, batch),
-            HistoryEvent::Appended {
-                replica,
-                span,
-                batch: None,
+            } => self.mirror(stream, |mirror| mirror.forward(first, span)),
+            HistoryEvent::MirrorMoved { stream, offset } => {
+                self.mirror(stream, |mirror| mirror.move_to(offset))
             }
-            | HistoryEvent::Replicated { replica, span } => {
+            HistoryEvent::Appended {
+                replica,
+                span,
+                batch,
+            } => self.append(replica, span, batch),
+            HistoryEvent::Replicated { replica, span } => {
                 self.findings.records.diverged += self.replicas(replica).fetch_past(replica.broker);
                 let is_contiguous = self.replicas(replica).append(replica.broker, span);
                 self.check_consistent(is_contiguous, replica.partition);
@@ -299,6 +312,13 @@ impl HistoryChecker {
         self.producers[stream.producer as usize].stream(stream.partition)
     }
 
+    fn mirror(&mut self, stream: Stream, update: impl FnOnce(&mut MirrorHistory)) {
+        match &mut self.producers[stream.producer as usize].mirror {
+            Some(mirror) => update(mirror),
+            None => self.check_consistent(false, stream.partition),
+        }
+    }
+
     #[inline]
     fn replicas(&mut self, replica: Replica) -> &mut Replicas {
         &mut self.partitions[replica.partition as usize].replicas
@@ -337,6 +357,10 @@ impl HistoryChecker {
         let Ok(offer) = producer.stream(stream.partition).unblock(records) else {
             return self.check_consistent(false, stream.partition);
         };
+        if producer.mirror.is_some() {
+            self.findings.records.offered -= u64::from(records);
+            return;
+        }
         self.waits.add(
             stream.partition as usize,
             producer.info.linger,
@@ -358,12 +382,27 @@ impl HistoryChecker {
         } = batch.stream;
         let producer = &mut self.producers[producer as usize];
         let ProducerInfo { acks, linger, .. } = producer.info;
+        let is_mirror = producer.mirror.is_some();
+        let outcome = match (&mut producer.mirror, outcome) {
+            (Some(mirror), Outcome::Failed) => {
+                mirror.failed_end = mirror.failed_end.max(batch.numbers().end);
+                Outcome::Withdrawn
+            }
+            (Some(mirror), _) => {
+                mirror.origins.remove(batch.numbers());
+                outcome
+            }
+            (None, _) => outcome,
+        };
         let (stream, now, records) = (
             producer.stream(partition),
             self.now,
             u64::from(batch.records),
         );
         let result = stream.complete(batch, |offer| {
+            if is_mirror {
+                return;
+            }
             self.waits.add(partition as usize, linger, offer, now);
             self.findings
                 .overview
@@ -379,6 +418,8 @@ impl HistoryChecker {
             self.acknowledged += records;
             self.in_transit += if acks == Acks::None { records } else { 0 };
             self.findings.overview.current().acknowledged += records;
+        } else if outcome == Outcome::Withdrawn {
+            self.findings.records.offered -= records;
         } else {
             self.findings.records.failed += records;
             self.findings.overview.current().failed += records;
@@ -430,6 +471,11 @@ impl HistoryChecker {
                 history.replicas.log(replica.broker),
             )
         });
+        let copied_before = match (&mut producer.mirror, anomalies) {
+            (Some(mirror), Some(anomalies)) if !anomalies.is_retry => mirror.append(batch),
+            _ => 0,
+        };
+        let is_mirror = producer.mirror.is_some();
         history.written.add(span, acks);
         let is_contiguous = history.replicas.append(replica.broker, span);
         self.check_consistent(
@@ -441,17 +487,23 @@ impl HistoryChecker {
             return self.end_transit(batch);
         };
         let (partition, records) = (replica.partition as usize, span.records());
-        if anomalies.is_duplicate {
+        let duplicated = if anomalies.is_duplicate {
+            records
+        } else {
+            copied_before
+        };
+        if duplicated > 0 {
+            self.findings.mirrors.duplicated += if is_mirror { duplicated } else { 0 };
             let duplicates = &mut self.partitions[partition].duplicates;
             match duplicates
                 .last_mut()
                 .filter(|last| self.now - last.at < MERGE_WINDOW)
             {
-                Some(last) => last.records += records,
+                Some(last) => last.records += duplicated,
                 None => duplicates.push(Duplicate {
                     at: self.now,
                     partition,
-                    records,
+                    records: duplicated,
                 }),
             }
         }

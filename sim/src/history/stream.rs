@@ -26,6 +26,8 @@ pub(super) enum Outcome {
     Pending,
     Acknowledged,
     Failed,
+    /// The records of a mirror failed. They stay in its backlog.
+    Withdrawn,
 }
 
 /// A batch, and where leaders appended it.
@@ -44,6 +46,8 @@ pub(super) struct Copies {
 /// The ways in which an append differs from "once and in order".
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct AppendAnomalies {
+    /// A leader has appended the batch before. This log may lack it.
+    pub is_retry: bool,
     /// The log already has the batch.
     pub is_duplicate: bool,
     /// The log already has a later batch.
@@ -185,6 +189,7 @@ impl StreamHistory {
     pub fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
         let copies = self.copies(batch);
         let is_duplicate = copies.spans.iter().any(|&earlier| log.overlaps(earlier));
+        let is_retry = !copies.spans.is_empty();
         copies.spans.push(span);
         let is_out_of_order = self.newest.is_some_and(|(first, newest)| {
             let later = self
@@ -198,6 +203,7 @@ impl StreamHistory {
             self.newest = Some((batch.first, span));
         }
         AppendAnomalies {
+            is_retry,
             is_duplicate,
             is_out_of_order: is_out_of_order && !is_duplicate,
         }

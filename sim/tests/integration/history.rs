@@ -129,7 +129,7 @@ impl Observer for NaiveChecker {
                 batch,
             } => {
                 let log = self.log(replica).clone();
-                for (position, id) in positions(replica.partition, span).zip(ids(batch.unwrap())) {
+                for (position, id) in positions(replica.partition, span).zip(ids(batch)) {
                     self.duplicated +=
                         u64::from(log.iter().any(|earlier| self.content[earlier] == id));
                     self.content.insert(position, id);
@@ -312,6 +312,7 @@ impl Script {
     /// Producer 0 is idempotent and has acks=all; producer 1 has acks=1. Returns the first term, too.
     fn new() -> (Self, TermId) {
         let producer = |acks| ProducerInfo {
+            mirror_source: None,
             partitions: 0..1,
             acks,
             is_idempotent: acks == Acks::All,
@@ -382,7 +383,7 @@ impl Script {
         self.event(HistoryEvent::Appended {
             replica: replica(brokers[0]),
             span,
-            batch: Some(batch),
+            batch,
         });
         brokers[1..].iter().for_each(|&broker| {
             self.event(HistoryEvent::Replicated {

@@ -134,6 +134,22 @@ impl MirrorLag {
         next.set_task(&task);
         next.in_target |= 1 << offset;
         next.update_meter(self.rule, |meter| meter.replicated(Offset::from(offset), 0));
+        Self::record_lro(state, next)
+    }
+
+    fn flush(&self, state: &MirrorState) -> MirrorState {
+        let mut next = MirrorState {
+            stored: state.committable,
+            ..*state
+        };
+        next.update_meter(self.rule, |meter| {
+            meter.flushed(state.committable.map(Offset::from), 0)
+        });
+        Self::record_lro(state, next)
+    }
+
+    /// Tracks whether a step from `state` to `next` has lowered the LRO.
+    fn record_lro(state: &MirrorState, mut next: MirrorState) -> MirrorState {
         next.lro_went_back |= state
             .lro
             .zip(next.lro)
@@ -244,8 +260,11 @@ impl Model for MirrorLag {
         let waiting = members(state.in_flight & !state.acknowledged);
         let callbacks = waiting.take(if constants.any_order { usize::MAX } else { 1 });
         actions.extend(callbacks.map(|offset| MirrorAction::Acknowledge { offset }));
-        if u32::from(state.restarts) < constants.restarts {
-            actions.extend((state.stored != state.committable).then_some(MirrorAction::Flush));
+        let may_restart = u32::from(state.restarts) < constants.restarts;
+        if (may_restart || self.rule.reads_flushes()) && state.stored != state.committable {
+            actions.push(MirrorAction::Flush);
+        }
+        if may_restart {
             actions.push(MirrorAction::Restart { written: false });
             actions
                 .extend((state.in_flight != 0).then_some(MirrorAction::Restart { written: true }));
@@ -286,10 +305,7 @@ impl Model for MirrorLag {
             },
             MirrorAction::PollReturns => self.poll_returns(state, state.poll?),
             MirrorAction::Acknowledge { offset } => self.acknowledge(state, offset),
-            MirrorAction::Flush => MirrorState {
-                stored: state.committable,
-                ..*state
-            },
+            MirrorAction::Flush => self.flush(state),
             MirrorAction::Restart { written } => self.restart(state, written),
             MirrorAction::ServeSample => MirrorState {
                 sample: response,

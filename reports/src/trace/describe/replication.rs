@@ -24,7 +24,6 @@ impl<'a> TraceFormatter<'a> {
                     AppendSource::Request(request) => {
                         ("producer", Some(self.state.request_number(&request)))
                     }
-                    AppendSource::Mirror(_) => ("mirror", None),
                     AppendSource::Fetch => ("fetch", None),
                 };
                 self.replica_line("appended", partition, broker)

@@ -17,6 +17,17 @@ named_enum! {
         LastPolled = "last-polled",
         /// KIP-971: a timer samples the end offsets, and the LRO expires after its time to live.
         EndOffsets = "end-offsets",
+        /// The source's end offset minus the offset that Connect has flushed. It is the only rule
+        /// that works on released Kafka. Connect stores the offset of the last record
+        /// (`MirrorUtils.wrapOffset`), so the result is 1 when everything is copied and flushed.
+        Flushed = "flushed",
+    }
+}
+
+impl LagRule {
+    /// Whether the rule requests the end offset itself. The others take it from the task's polls.
+    pub fn is_sampled(self) -> bool {
+        matches!(self, LagRule::EndOffsets | LagRule::Flushed)
     }
 }
 
@@ -33,7 +44,7 @@ pub struct Reading {
 pub struct MeterState {
     /// The end offset that the metric is based on.
     pub leo: Option<Reading>,
-    /// The last replicated offset.
+    /// The last replicated offset; for `flushed`, the offset in the offset store.
     pub lro: Option<Reading>,
     /// The reported lag in records; `None` if unknown.
     pub reported: Option<i64>,
@@ -81,6 +92,10 @@ impl LagMeter {
 
     /// Resets the meter when the task starts. `stored` is the offset in the offset store.
     pub fn task_started(&mut self, stored: Option<Offset>, now: TimeMs) {
+        // This rule is computed outside of the task.
+        if self.rule == LagRule::Flushed {
+            return;
+        }
         let lro = stored.map(|offset| Reading { offset, at: now });
         self.state = MeterState {
             lro,
@@ -109,22 +124,32 @@ impl LagMeter {
                 }),
                 None => return false,
             },
-            LagRule::EndOffsets => return false,
+            LagRule::EndOffsets | LagRule::Flushed => return false,
         }
         true
     }
 
     /// Records that the target has acknowledged the record at this source offset.
     pub fn replicated(&mut self, offset: Offset, now: TimeMs) {
-        self.state.lro = Some(Reading { offset, at: now });
+        if self.rule != LagRule::Flushed {
+            self.state.lro = Some(Reading { offset, at: now });
+        }
+    }
+
+    /// Records that the task has flushed its offset to the offset store.
+    pub fn flushed(&mut self, stored: Option<Offset>, now: TimeMs) {
+        if self.rule == LagRule::Flushed {
+            self.state.lro = stored.map(|offset| Reading { offset, at: now });
+        }
     }
 
     /// Records a periodic sample of the end offset. Returns whether the rule uses it.
     pub fn sampled(&mut self, log_end: Reading, now: TimeMs) -> bool {
-        if self.rule != LagRule::EndOffsets {
+        if !self.rule.is_sampled() {
             return false;
         }
         if let (Some(lro), Some(limit)) = (self.state.lro, self.lro_time_to_live)
+            && self.rule == LagRule::EndOffsets
             && now - lro.at > limit
         {
             self.state.lro = None;
@@ -138,7 +163,7 @@ impl LagMeter {
         self.state.leo = Some(leo);
         let lro = self.state.lro.map(|lro| lro.offset);
         self.state.reported = match self.rule {
-            LagRule::Jira => lro.map(|lro| leo.offset - lro),
+            LagRule::Jira | LagRule::Flushed => lro.map(|lro| leo.offset - lro),
             LagRule::JiraCorrected => lro.map(|lro| leo.offset - lro - 1).filter(|&lag| lag >= 0),
             LagRule::LastPolled => {
                 let lag = leo.offset - lro.unwrap_or(0) + 1;

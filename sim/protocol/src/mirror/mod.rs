@@ -1,4 +1,4 @@
-//! MirrorMaker 2's source task, and four rules for its replication offset lag (KAFKA-14112).
+//! MirrorMaker 2's source task, and the rules for its replication offset lag (KAFKA-14112).
 //!
 //! [`SourceTask`] tracks polled, in-flight and committable offsets. A [`LagMeter`] computes the lag
 //! by one rule from the same polls and acknowledgements.

@@ -56,6 +56,14 @@ impl SourceTask {
         self.in_flight.iter().copied()
     }
 
+    /// Returns the offset of the record at `index` of [`Self::in_flight_records`].
+    ///
+    /// # Panics
+    /// If `index` is not below [`Self::in_flight`].
+    pub fn in_flight_offset(&self, index: usize) -> Offset {
+        self.in_flight[index].0
+    }
+
     /// Returns the last offset up to which all records are acknowledged. A flush stores it.
     pub fn committable(&self) -> Option<Offset> {
         self.committable
@@ -90,7 +98,7 @@ impl SourceTask {
         }
     }
 
-    /// Resets the position to `first`, because the source topic was recreated.
+    /// Moves the position to `first`, because the source no longer has the previous one.
     pub fn reset(&mut self, first: Offset) {
         self.position = first;
     }

@@ -5,6 +5,8 @@
 //! A *link* is the path between two nodes that a `ConnectionId` names. Each new connection on a
 //! link has a new `Generation`.
 
+use std::ops::Range;
+
 use super::{
     Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
     FetchResult, Generation, Message, Socket, Timer,
@@ -23,6 +25,28 @@ pub enum ConsumerTimer {
     Timeout,
     /// The metadata refresh is due. This timer belongs to no broker.
     Metadata,
+}
+
+/// Decides when a consumer sends its next fetch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pace {
+    /// It processes each record for this long, and then fetches again.
+    PerRecord(SimDuration),
+    /// It reads one partition for an application, and fetches once for each [`Consumer::poll`].
+    Polled,
+}
+
+/// The result of [`Consumer::poll`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PollResult {
+    /// The offsets of the records. The consumer continues at their end. If its position was reset,
+    /// the range is empty and starts at the new position.
+    pub offsets: Range<Offset>,
+    /// The term of the last record.
+    pub term: TermId,
+    pub high_watermark: Offset,
+    /// The mean size of the records; 0 if there are none.
+    pub record_bytes: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -62,7 +86,7 @@ struct Connection {
 #[derive(Clone, Copy, Debug)]
 struct Position {
     offset: Offset,
-    /// The term of the record before `offset`.
+    /// The term of the record before `offset`; [`TermId::EMPTY`] if it is unknown.
     term: TermId,
     leader: Option<Leader>,
     /// The broker whose fetch session includes the partition.
@@ -93,8 +117,9 @@ impl Position {
 pub struct Consumer {
     id: u32,
     client: ClientProfile,
-    /// The processing time per record.
-    record_time: SimDuration,
+    pace: Pace,
+    /// It sends no fetch until the next [`Consumer::poll`].
+    is_paused: bool,
     first_partition: u32,
     positions: Vec<Position>,
     /// The link to broker 0. The link to broker `n` has this id plus `n`.
@@ -120,14 +145,14 @@ impl Consumer {
         id: u32,
         first_link: ConnectionId,
         client: ClientProfile,
-        record_time: SimDuration,
+        pace: Pace,
         first_partition: u32,
         logs: &[(TermId, Offset)],
         cx: &mut Context<'_>,
     ) -> Self {
         let metadata = cx.arena.metadata.newest();
         let position = |(partition, &(term, high_watermark))| {
-            let offset = reset_offset(&client, high_watermark);
+            let offset = reset_offset(&client, 0..high_watermark);
             Position {
                 offset,
                 term: cx.arena.records.history.at(term, offset),
@@ -141,7 +166,8 @@ impl Consumer {
         let mut consumer = Consumer {
             id,
             client,
-            record_time,
+            pace,
+            is_paused: pace == Pace::Polled,
             first_partition,
             positions: (first_partition..).zip(logs).map(position).collect(),
             first_link,
@@ -162,40 +188,73 @@ impl Consumer {
     }
 
     /// For each partition: the next offset to read, and when the consumer was last up to date.
+    /// Empty with [`Pace::Polled`], where the application measures its own progress.
     pub fn positions(&self) -> impl Iterator<Item = (PartitionIndex, Offset, SimTime)> {
         let all = (self.first_partition..).zip(&self.positions);
-        all.map(|(partition, position)| {
-            (
-                PartitionIndex(partition),
-                position.offset,
-                position.up_to_date(&self.connections),
-            )
-        })
+        all.filter(|_| self.pace != Pace::Polled)
+            .map(|(partition, position)| {
+                (
+                    PartitionIndex(partition),
+                    position.offset,
+                    position.up_to_date(&self.connections),
+                )
+            })
     }
 
     pub fn on_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, cx: &mut Context<'_>) {
         if self.deadline(broker, timer).fire(cx.now) {
             match timer {
-                ConsumerTimer::Poll => self.poll(broker, cx),
+                ConsumerTimer::Poll => self.fetch_or_connect(broker, cx),
                 ConsumerTimer::Timeout => self.check_timeout(broker, cx),
                 ConsumerTimer::Metadata => self.refresh_metadata(cx),
             }
         }
     }
 
-    pub fn on_message(&mut self, broker: BrokerId, message: Message, cx: &mut Context<'_>) {
+    /// Handles a message. Returns the result of a poll, if the message completes one.
+    pub fn on_message(
+        &mut self,
+        broker: BrokerId,
+        message: Message,
+        cx: &mut Context<'_>,
+    ) -> Option<PollResult> {
         let connection = &mut self.connections[broker];
         match message.body {
             _ if message.generation != connection.generation => {}
             Body::Connected => {
                 (connection.state, connection.failures) = (State::Idle, 0);
-                self.poll(broker, cx);
+                self.fetch_or_connect(broker, cx);
             }
             Body::Closed => self.close(broker, cx),
-            Body::FetchResponse(response) => self.on_fetch_response(broker, response.results, cx),
+            Body::FetchResponse(response) => {
+                return self.on_fetch_response(broker, response.results, cx);
+            }
             Body::MetadataResponse(version) => self.on_metadata(version, cx),
             _ => {}
         }
+        None
+    }
+
+    /// Cancels a pending poll. A fetch in flight can still complete it.
+    pub fn pause(&mut self) {
+        self.is_paused = true;
+    }
+
+    /// Fetches until a leader responds without an error. [`Self::on_message`] returns the result.
+    pub fn poll(&mut self, cx: &mut Context<'_>) {
+        self.is_paused = false;
+        self.brokers()
+            .for_each(|broker| self.fetch_if_leader(broker, cx));
+    }
+
+    /// Continues at `offset` of its first partition (`KafkaConsumer.seek`). The response to a
+    /// fetch in flight is ignored, and a pending poll fetches again.
+    ///
+    /// The offset has no leader epoch, so the next fetch cannot detect a truncation.
+    pub fn seek(&mut self, offset: Offset) {
+        self.leave_session(0);
+        (self.positions[0].offset, self.positions[0].term) = (offset, TermId::EMPTY);
+        self.mark_changed(0);
     }
 
     fn brokers(&self) -> impl Iterator<Item = BrokerId> + use<> {
@@ -264,7 +323,7 @@ impl Consumer {
     }
 
     /// Sends the next fetch to a broker, or connects first.
-    fn poll(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn fetch_or_connect(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let connection = &mut self.connections[broker];
         match (connection.state, connection.retry_at) {
             (State::Closed, at) if at > cx.now => {
@@ -275,8 +334,8 @@ impl Consumer {
                 (connection.state, connection.timeout_at) = (State::Connecting, timeout_at);
                 self.send(broker, Body::Connect, timeout_at, cx);
             }
-            (State::Idle, _) => self.fetch(broker, cx),
-            (State::Connecting | State::Fetching, _) => {}
+            (State::Idle, _) if !self.is_paused => self.fetch(broker, cx),
+            _ => {}
         }
     }
 
@@ -342,13 +401,14 @@ impl Consumer {
         broker: BrokerId,
         results: Vec<FetchResult>,
         cx: &mut Context<'_>,
-    ) {
-        let (mut records, mut is_stale) = (0, false);
+    ) -> Option<PollResult> {
+        let (mut records, mut is_stale, mut high_watermark) = (0, false, None);
         for result in &results {
             let index = (result.partition.0 - self.first_partition) as usize;
             if self.positions[index].session == Some(broker) {
                 is_stale |= !self.read(index, result, cx);
-                records += result.records() as u64;
+                records += result.records();
+                high_watermark = Some(result.high_watermark);
             }
         }
         cx.arena.results.put(results);
@@ -357,9 +417,41 @@ impl Consumer {
         if is_stale {
             self.refresh_metadata(cx);
         }
-        match self.record_time * records {
-            SimDuration::ZERO => self.poll(broker, cx),
-            busy => self.set_timer(broker, ConsumerTimer::Poll, cx.now + busy, cx),
+        match self.pace {
+            Pace::Polled if !is_stale && self.positions[0].session == Some(broker) => {
+                self.is_paused = true;
+                return Some(self.poll_result(records, high_watermark, cx));
+            }
+            Pace::PerRecord(time) if records > 0 && !time.is_zero() => self.set_timer(
+                broker,
+                ConsumerTimer::Poll,
+                cx.now + time * records as u64,
+                cx,
+            ),
+            _ => self.fetch_or_connect(broker, cx),
+        }
+        None
+    }
+
+    /// Describes the `records` before the position. A response without a high watermark has omitted
+    /// the partition, so the position is the end of the log.
+    fn poll_result(
+        &self,
+        records: Offset,
+        high_watermark: Option<Offset>,
+        cx: &Context<'_>,
+    ) -> PollResult {
+        let Position { offset, term, .. } = self.positions[0];
+        let offsets = offset - records..offset;
+        let record_bytes = match records {
+            0 => 0,
+            _ => cx.arena.records.fit(term, offsets.clone(), u64::MAX).1 / records as u64,
+        };
+        PollResult {
+            offsets,
+            term,
+            high_watermark: high_watermark.unwrap_or(offset),
+            record_bytes: record_bytes as u32,
         }
     }
 
@@ -375,10 +467,12 @@ impl Consumer {
                 } else {
                     SimDuration::ZERO
                 };
-                cx.emit(Event::ConsumerLag {
-                    lag: result.high_watermark - from,
-                    gap,
-                });
+                if self.pace != Pace::Polled {
+                    cx.emit(Event::ConsumerLag {
+                        lag: result.high_watermark - from,
+                        gap,
+                    });
+                }
                 for span in cx
                     .arena
                     .records
@@ -399,7 +493,7 @@ impl Consumer {
             }
             FetchOutcome::Diverged(epoch_end) => epoch_end.end,
             FetchOutcome::Error(FetchError::OffsetOutOfRange) => {
-                reset_offset(&self.client, result.high_watermark)
+                reset_offset(&self.client, result.log_start_offset..result.high_watermark)
             }
             FetchOutcome::Error(_) => {
                 position.retry_at = cx.now + self.client.producer.retry_backoff;
@@ -439,17 +533,17 @@ impl Consumer {
         self.metadata_request = self
             .metadata_request
             .filter(|&(target, _)| target != broker);
-        self.poll_if_leader(broker, cx);
+        self.fetch_if_leader(broker, cx);
         self.refresh_metadata(cx);
     }
 
-    fn poll_if_leader(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
+    fn fetch_if_leader(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         if self
             .positions
             .iter()
             .any(|position| position.is_led_by(broker))
         {
-            self.poll(broker, cx);
+            self.fetch_or_connect(broker, cx);
         }
     }
 
@@ -495,7 +589,7 @@ impl Consumer {
         }
         let closed = in_state(State::Closed).min_by_key(|&broker| connections[broker].retry_at);
         if let Some(broker) = closed.filter(|_| in_state(State::Connecting).next().is_none()) {
-            self.poll(broker, cx);
+            self.fetch_or_connect(broker, cx);
         }
         self.refresh_at(cx.now + self.client.producer.reconnect_backoff, cx);
     }
@@ -522,7 +616,7 @@ impl Consumer {
                 }
             }
             self.brokers()
-                .for_each(|broker| self.poll_if_leader(broker, cx));
+                .for_each(|broker| self.fetch_if_leader(broker, cx));
         }
         if self
             .positions
@@ -536,10 +630,10 @@ impl Consumer {
     }
 }
 
-/// The offset that `auto.offset.reset` chooses.
-fn reset_offset(client: &ClientProfile, high_watermark: Offset) -> Offset {
+/// The offset that `auto.offset.reset` chooses, from the log start offset to the high watermark.
+fn reset_offset(client: &ClientProfile, readable: Range<Offset>) -> Offset {
     match client.consumer.auto_offset_reset {
-        OffsetReset::Latest => high_watermark,
-        OffsetReset::Earliest => 0,
+        OffsetReset::Latest => readable.end.max(readable.start),
+        OffsetReset::Earliest => readable.start,
     }
 }

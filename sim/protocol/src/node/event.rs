@@ -32,12 +32,12 @@ pub enum Event<'a> {
     ProduceResponseSkipped(&'a ProduceRequest),
     BatchRejected(&'a ProduceBatch),
     /// The high watermark has passed a batch with `acks=all`.
-    BatchCommitted,
+    BatchCommitted(&'a ProduceBatch),
     Appended {
         replica: &'a Replica,
         records: Offset,
         bytes: u64,
-        source: AppendSource<'a>,
+        batch: &'a ProduceBatch,
     },
 
     BecameLeader(&'a Replica),
@@ -149,12 +149,6 @@ pub enum Event<'a> {
         property: Property,
         known_cause: Option<KnownCause>,
     },
-}
-
-#[derive(Clone, Copy, Debug)]
-pub enum AppendSource<'a> {
-    Batch(&'a ProduceBatch),
-    Mirror(usize),
 }
 
 /// The known reason for a node's wrong assumption.

@@ -181,8 +181,9 @@ pub struct FetchResult {
     /// The leader epoch in the request.
     pub leader_epoch: i32,
     pub outcome: FetchOutcome,
-    /// The leader's log: its term, its end and its high watermark.
+    /// The leader's log: its term, its start, its end and its high watermark.
     pub term: TermId,
+    pub log_start_offset: Offset,
     pub log_end_offset: Offset,
     pub high_watermark: Offset,
 }

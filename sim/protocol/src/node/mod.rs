@@ -18,9 +18,9 @@ mod replica;
 
 pub use broker::Broker;
 pub use config::{Config, Host, PartitionConfig, ReplicationSettings, fetcher_number};
-pub use consumer::{Consumer, ConsumerTimer};
+pub use consumer::{Consumer, ConsumerTimer, Pace, PollResult};
 pub use controller::ControllerNode;
-pub use event::{AppendSource, BrokerChangeKind, Event, IsrAuthor, KnownCause, Removal};
+pub use event::{BrokerChangeKind, Event, IsrAuthor, KnownCause, Removal};
 pub use message::*;
 pub use replica::Replica;
 

@@ -221,7 +221,7 @@ impl Replica {
 
     /// Returns the offset of the last DeleteRecords, or 0 if this log ends before that offset and
     /// so has missed the deletion.
-    pub(super) fn log_start_offset(&self) -> Offset {
+    pub fn log_start_offset(&self) -> Offset {
         if self.state.log_end_offset() < self.deleted_below {
             0
         } else {

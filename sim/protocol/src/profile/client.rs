@@ -140,6 +140,27 @@ impl ClientProfile {
         ClientProfile::up_to(&version).unwrap_or(OLDEST)
     }
 
+    /// Returns the clients of a MirrorMaker 2 task of the brokers' version, or of 2.4 if the brokers
+    /// are older than MirrorMaker 2.
+    ///
+    /// The producer never gives up, has one request in flight and is not idempotent
+    /// (`Worker.baseProducerConfigs`). The consumer starts at the earliest offset
+    /// (`MirrorConnectorConfig.sourceConsumerConfig`).
+    pub fn of_mirror(profile: &Profile) -> ClientProfile {
+        let version = version_number(Self::of_brokers(profile).name).unwrap_or_default();
+        let mut client = Self::up_to(&version.max(vec![2, 4])).unwrap_or(OLDEST);
+        client.producer = ProducerSettings {
+            acks: Acks::All,
+            enable_idempotence: false,
+            max_in_flight: 1,
+            max_block: SimDuration::MAX,
+            delivery_timeout: millis(i32::MAX as u64),
+            ..client.producer
+        };
+        client.consumer.auto_offset_reset = OffsetReset::Earliest;
+        client
+    }
+
     /// Returns the latest entry that is not newer than `version`, such as `[3, 5]`.
     fn up_to(version: &[u32]) -> Option<ClientProfile> {
         let is_released = |client: &ClientProfile| {

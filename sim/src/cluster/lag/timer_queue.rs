@@ -38,13 +38,6 @@ impl<S> TimerQueue<S> {
         }
     }
 
-    /// Replaces the next step, and keeps its time.
-    pub fn replace(&mut self, step: S) {
-        if let Some(mut next) = self.steps.first_entry() {
-            next.insert(step);
-        }
-    }
-
     pub fn peek(&self) -> Option<&S> {
         self.steps.first_key_value().map(|(_, step)| step)
     }

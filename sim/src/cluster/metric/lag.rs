@@ -27,35 +27,51 @@ macro_rules! rule_metrics {
     };
 }
 /// All lag metrics, in the order of the columns of `summary.csv`.
-pub(crate) const METRICS: &[Metric] = &concat::<{ 4 * 6 + 6 + GROUPS.len() + SCRIPTS.len() }>(&[
-    &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
-    &rule_metrics!(
-        [mirror[1]],
-        "mirror_lag_jira_corrected",
-        "`jira-corrected`",
-        Premise::MIRRORED
-    ),
-    &rule_metrics!(
-        [mirror[2]],
-        "mirror_lag_last_polled",
-        "`last-polled`",
-        Premise::MIRRORED
-    ),
-    &rule_metrics!(
-        [mirror[3]],
-        "mirror_lag_end_offsets",
-        "`end-offsets`",
-        Premise::MIRRORED
-    ),
-    &rule_metrics!(
-        [share],
-        "share_lag",
-        "the group coordinator (KIP-1226)",
-        Premise::SHARED
-    ),
-    GROUPS,
-    SCRIPTS,
-]);
+pub(crate) const METRICS: &[Metric] =
+    &concat::<{ 5 * 6 + 6 + MIRRORS.len() + GROUPS.len() + SCRIPTS.len() }>(&[
+        &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
+        &rule_metrics!(
+            [mirror[1]],
+            "mirror_lag_jira_corrected",
+            "`jira-corrected`",
+            Premise::MIRRORED
+        ),
+        &rule_metrics!(
+            [mirror[2]],
+            "mirror_lag_last_polled",
+            "`last-polled`",
+            Premise::MIRRORED
+        ),
+        &rule_metrics!(
+            [mirror[3]],
+            "mirror_lag_end_offsets",
+            "`end-offsets`",
+            Premise::MIRRORED
+        ),
+        &rule_metrics!(
+            [mirror[4]],
+            "mirror_lag_flushed",
+            "`flushed`",
+            Premise::MIRRORED
+        ),
+        MIRRORS,
+        &rule_metrics!(
+            [share],
+            "share_lag",
+            "the group coordinator (KIP-1226)",
+            Premise::SHARED
+        ),
+        GROUPS,
+        SCRIPTS,
+    ]);
+
+#[rustfmt::skip]
+const MIRRORS: &[Metric] = &[
+    metric("mirror_records_duplicated", Count, Premise::MIRRORED, |s| count(s.history.mirrors.duplicated),
+        "Records that mirrors appended to their targets again, after a retry or a crash."),
+    metric("mirror_records_skipped", Count, Premise::MIRRORED, |s| count(s.history.mirrors.skipped),
+        "Records of a source that a mirror passed and never copied, for example because they were deleted."),
+];
 
 #[rustfmt::skip]
 const GROUPS: &[Metric] = {

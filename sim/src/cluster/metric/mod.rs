@@ -509,7 +509,7 @@ mod tests {
             max: Some(2),
             ..Default::default()
         };
-        summary.lag.mirror = [lag_counts; 4];
+        summary.lag.mirror = [lag_counts; _];
         summary.lag.share = lag_counts;
         for metric in METRICS {
             let value = (metric.value)(&summary).unwrap();

@@ -26,7 +26,7 @@ use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
-    AppendSource, Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
+    Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
 };
 use crate::protocol::{Acks, History, ReplicaSlot};
 
@@ -80,6 +80,8 @@ pub(super) struct Monitor {
     pub ids: Vec<i32>,
     /// The number of producers.
     producers: usize,
+    /// By producer: the number of the record after its latest committed batch.
+    pub committed: Vec<u64>,
     partitions: Vec<PartitionRecord>,
     /// The changes that [`Self::flush`] has not reported yet.
     isr_updates: Vec<IsrUpdate>,
@@ -134,6 +136,7 @@ impl Monitor {
             checks_properties: spec.checks_properties,
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             producers: spec.producers.len(),
+            committed: vec![0; spec.producers.len()],
             partitions,
             is_serving: vec![true; brokers.len()],
             replicated: vec![(0, 0); brokers.len()],
@@ -228,25 +231,24 @@ impl Monitor {
         };
         match event {
             Event::Verified => stats.exercised.invariant_checks += 1,
-            Event::BatchCommitted => stats.exercised.acks_all_acknowledged += 1,
+            Event::BatchCommitted(batch) => {
+                stats.exercised.acks_all_acknowledged += 1;
+                self.committed[batch.producer as usize] =
+                    batch.first_record + u64::from(batch.records);
+            }
             Event::FetchServed => stats.fetches += 1,
             Event::FetchWaits { .. } => stats.fetches_delayed += 1,
             Event::Appended {
                 replica,
                 records,
                 bytes,
-                source,
+                batch,
             } => {
                 stats.records_appended += records as u64;
                 stats.bytes_appended += bytes;
                 self.partitions[replica.partition()].behind_since[replica.slot()]
                     .get_or_insert(now);
                 let (term, end) = (replica.term(), replica.log().log_end_offset);
-                let batch = if let AppendSource::Batch(batch) = source {
-                    Some(records_of(batch))
-                } else {
-                    None
-                };
                 out.history(HistoryEvent::Appended {
                     replica: id(replica),
                     span: Span {
@@ -254,7 +256,7 @@ impl Monitor {
                         start: end - records,
                         end,
                     },
-                    batch,
+                    batch: records_of(batch),
                 });
                 step(
                     replica.partition(),

@@ -170,13 +170,10 @@ impl Monitor {
             Event::Appended {
                 replica,
                 records,
-                source,
+                batch,
                 ..
             } => {
-                let source = match source {
-                    node::AppendSource::Batch(batch) => AppendSource::Request(view(batch)),
-                    node::AppendSource::Mirror(mirror) => AppendSource::Mirror(mirror),
-                };
+                let source = AppendSource::Request(view(batch));
                 let to = replica.log().log_end_offset;
                 emit(TraceEvent::Appended {
                     partition: replica.partition().index(),

@@ -17,6 +17,22 @@ pub struct LagSpec {
     pub share_groups: Vec<ShareGroupSpec>,
 }
 
+impl LagSpec {
+    /// Returns the index of the mirror that owns a producer, if any.
+    pub fn mirror_of_producer(&self, producer: u32) -> Option<usize> {
+        self.mirrors
+            .binary_search_by_key(&producer, |mirror| mirror.producer)
+            .ok()
+    }
+
+    /// Returns the index of the mirror that owns a consumer, if any.
+    pub fn mirror_of_consumer(&self, consumer: u32) -> Option<usize> {
+        self.mirrors
+            .binary_search_by_key(&consumer, |mirror| mirror.consumer)
+            .ok()
+    }
+}
+
 /// A partition: the index of its topic in [`ClusterSpec::topics`](super::ClusterSpec::topics), and
 /// its number within that topic.
 pub type PartitionRef = (usize, usize);
@@ -27,11 +43,15 @@ pub struct MirrorSpec {
     pub name: String,
     pub source: PartitionRef,
     pub target: PartitionRef,
-    /// The one-way latency to the source.
+    /// The index of its consumer in [`ClusterSpec::consumers`](super::ClusterSpec::consumers). It
+    /// reads only `source`. Later mirrors have higher indices.
+    pub consumer: u32,
+    /// The index of its producer in [`ClusterSpec::producers`](super::ClusterSpec::producers). It
+    /// writes only to `target`, and has no arrivals. Later mirrors have higher indices.
+    pub producer: u32,
+    /// The one-way latency of a request for the source's end offset.
     pub source_latency: SimDuration,
-    /// The one-way latency to the target.
-    pub target_latency: SimDuration,
-    /// From a poll's return to the next poll; above 0.
+    /// The pause before each poll, including the first.
     pub poll_interval: SimDuration,
     /// `offset.flush.interval.ms`; above 0.
     pub flush_interval: SimDuration,
@@ -40,7 +60,7 @@ pub struct MirrorSpec {
     /// The time to live of the last replicated offset (LRO) under the rule `end-offsets`; `None`
     /// for no limit.
     pub lro_time_to_live: Option<SimDuration>,
-    /// When the task restarts, in ascending order.
+    /// When the task restarts in an orderly way, in ascending order.
     pub restarts: Vec<SimTime>,
     /// When the source topic is deleted and recreated. Its offsets then restart at 0.
     pub source_recreated: Option<SimTime>,
@@ -48,10 +68,20 @@ pub struct MirrorSpec {
     pub gap_every: Option<u32>,
     /// Further offsets of the source that hold no record, in ascending order.
     pub gaps: Vec<Offset>,
-    /// Bytes of a record in the target; at least 1.
-    pub record_bytes: u32,
+    /// Bytes of a record in the target; at least 1. `None` keeps the size that it has in the source.
+    pub record_bytes: Option<u32>,
     /// Steps in order of time. If there are any, the mirror takes only these steps.
     pub script: Vec<(SimTime, MirrorStep)>,
+}
+
+/// The way in which a fault stops a mirror's task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MirrorFault {
+    /// It waits up to 5 s for the records in flight, and flushes its offset
+    /// (`WorkerSourceTask.finalOffsetCommit`).
+    Restart,
+    /// It flushes nothing.
+    Crash,
 }
 
 /// One step of a scripted mirror. An impossible step is skipped and counted in

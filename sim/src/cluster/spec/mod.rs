@@ -587,6 +587,13 @@ pub enum FaultKind {
         partition: usize,
         replicas: Vec<i32>,
     },
+    /// The task of a mirror stops. It starts again after `length`, or when it has stopped.
+    Mirror {
+        /// Index into [`LagSpec::mirrors`].
+        mirror: usize,
+        fault: MirrorFault,
+        length: SimDuration,
+    },
     /// Writes of a share group to the share coordinator fail, lose their response or are delayed.
     ShareWrites {
         /// Index into [`LagSpec::share_groups`].
@@ -641,6 +648,7 @@ impl FaultKind {
             | FaultKind::LinkDelay { length, .. }
             | FaultKind::LinkLoss { length, .. }
             | FaultKind::ControllerFailover { length, .. }
+            | FaultKind::Mirror { length, .. }
             | FaultKind::ShareWrites { length, .. } => *length,
             FaultKind::Crash { restart_after, .. }
             | FaultKind::PowerLoss { restart_after, .. }
@@ -680,6 +688,7 @@ impl FaultKind {
             | FaultKind::Reassignment { .. }
             | FaultKind::OffloadRecords { .. }
             | FaultKind::EmptyIsrChange { .. }
+            | FaultKind::Mirror { .. }
             | FaultKind::ShareWrites { .. } => None,
         }
     }

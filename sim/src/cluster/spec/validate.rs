@@ -117,9 +117,8 @@ impl ClusterSpec {
     /// Whether followers can never fetch some records. Up to Kafka 0.10.0 that is true of records
     /// larger than `replica.fetch.max.bytes`.
     fn has_records_that_block_followers(&self) -> bool {
-        let of_producers = self.producers.iter().map(|producer| producer.record_bytes);
-        let of_mirrors = self.lag.mirrors.iter().map(|mirror| mirror.record_bytes);
-        let largest = of_producers.chain(of_mirrors).max().unwrap_or(0);
+        let sizes = self.producers.iter().map(|producer| producer.record_bytes);
+        let largest = sizes.max().unwrap_or(0);
         self.profile.fetch_size_rule == FetchSizeRule::PartitionLimit
             && u64::from(largest) > self.replication.replica_fetch_max_bytes
     }

@@ -9,7 +9,7 @@ use crate::cluster::machine::Machine;
 use crate::cluster::monitor::Monitor;
 use crate::cluster::network::{Network, Peer};
 use crate::cluster::observer::{NoObserver, Observer};
-use crate::cluster::producer::Producer;
+use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::spec::{
     ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX, SpecError,
 };
@@ -24,8 +24,8 @@ use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::criterion::LagLimits;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
-    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, PartitionConfig,
-    Proposal, ReplicaIndex, fetcher_number,
+    Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, Pace,
+    PartitionConfig, Proposal, ReplicaIndex, fetcher_number,
 };
 use crate::protocol::partition::Epochs;
 use crate::protocol::records::Records;
@@ -173,8 +173,13 @@ impl Cluster {
                 SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(random_phase);
             self.broker(id, observer, |broker, cx| broker.begin(first_heartbeat, cx));
         }
-        (0..self.producers.len() as u32)
-            .for_each(|id| self.producer(id, observer, Producer::start));
+        for producer in &mut self.producers {
+            producer.start(&mut ProducerContext {
+                environment: &mut self.environment,
+                arena: &mut self.arena,
+                observer,
+            });
+        }
         for (id, consumer_spec) in (0..).zip(&spec.consumers) {
             let partitions = spec.select_partitions(consumer_spec.topic, consumer_spec.partition);
             let leaders = partitions
@@ -187,6 +192,10 @@ impl Cluster {
                 .environment
                 .network
                 .first_link(spec.producers.len() + id as usize);
+            let pace = match spec.lag.mirror_of_consumer(id) {
+                Some(_) => Pace::Polled,
+                None => Pace::PerRecord(consumer_spec.record_time),
+            };
             let Cluster {
                 config,
                 environment,
@@ -205,7 +214,7 @@ impl Cluster {
                     id,
                     link,
                     consumer_spec.client,
-                    consumer_spec.record_time,
+                    pace,
                     partitions.start,
                     &logs,
                     cx,
@@ -267,12 +276,18 @@ impl Cluster {
                     .collect(),
                 min_insync_replicas: partition.leader.min_insync_replicas,
             });
-        let producers = spec.producers.iter().map(|producer| ProducerInfo {
-            partitions: spec.partitions_written_by(producer),
-            acks: producer.settings.acks,
-            is_idempotent: producer.settings.enable_idempotence,
-            linger: producer.settings.linger,
-        });
+        let producers = (0..)
+            .zip(&spec.producers)
+            .map(|(id, producer)| ProducerInfo {
+                partitions: spec.partitions_written_by(producer),
+                acks: producer.settings.acks,
+                is_idempotent: producer.settings.enable_idempotence,
+                linger: producer.settings.linger,
+                mirror_source: spec
+                    .lag
+                    .mirror_of_producer(id)
+                    .map(|mirror| self.lag.mirrors[mirror].source.0),
+            });
         let request_timeouts = spec
             .producers
             .iter()

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use super::{Cluster, view};
 use crate::cluster::event::Event;
+use crate::cluster::lag::Mirror;
 use crate::cluster::network::{Envelope, Peer};
 use crate::cluster::observer::{BrokerChangeKind, Observer};
 use crate::cluster::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef, ScriptedStep};
@@ -149,6 +150,11 @@ impl Cluster {
             }
             FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay += extra,
             FaultKind::MetadataDelay { .. } => self.controller.hold_metadata(id, index),
+            FaultKind::Mirror { mirror, fault, .. } => {
+                return self.mirror(mirror, observer, |mirror, clients| {
+                    mirror.start_fault(fault, clients)
+                });
+            }
             FaultKind::ShareWrites { group, fault, .. } => {
                 self.lag.set_write_fault(group, fault, true)
             }
@@ -250,6 +256,7 @@ impl Cluster {
             FaultKind::Pause { .. } => self.resume(index, id, observer),
             FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay -= extra,
             FaultKind::MetadataDelay { .. } => self.release_metadata(index, id, observer),
+            FaultKind::Mirror { mirror, .. } => self.mirror(mirror, observer, Mirror::end_fault),
             FaultKind::ShareWrites { group, fault, .. } => {
                 self.lag.set_write_fault(group, fault, false)
             }

@@ -7,7 +7,7 @@ mod trace;
 use self::fault::Fault;
 use crate::cluster::environment::{Environment, NodeEffects};
 use crate::cluster::event::{Event, EventKind, NodeId};
-use crate::cluster::lag::LagActors;
+use crate::cluster::lag::{LagActors, Mirror, MirrorClients, SourceLog};
 use crate::cluster::network::{Envelope, Peer};
 use crate::cluster::observer::Observer;
 use crate::cluster::producer::{Producer, ProducerContext};
@@ -207,7 +207,7 @@ impl Cluster {
             Event::FaultStarts(fault) => self.start_fault(fault, observer),
             Event::FaultEnds(fault) => self.end_fault(fault, observer),
             Event::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
-            Event::MirrorStep(mirror) => self.step_mirror(mirror, observer),
+            Event::MirrorStep(mirror) => self.step_mirror(mirror as usize, observer),
             Event::ShareStep(group) => {
                 self.lag.step_share_group(
                     group,
@@ -258,9 +258,16 @@ impl Cluster {
                 });
             }
             (Peer::Consumer(id), false, from) => {
-                self.consumer(id, observer, |consumer, cx| {
+                let polled = self.consumer(id, observer, |consumer, cx| {
                     consumer.on_message(from, message, cx)
                 });
+                if let Some(polled) = polled
+                    && let Some(mirror) = self.spec.lag.mirror_of_consumer(id)
+                {
+                    self.mirror(mirror, observer, |mirror, clients| {
+                        mirror.on_polled(polled, clients)
+                    });
+                }
             }
             (Peer::Fetcher(id, _), false, _) | (_, _, id) => {
                 self.broker(id, observer, |broker, cx| {
@@ -317,12 +324,12 @@ impl Cluster {
         effects.call(arena, |cx| handler(controller, cx))
     }
 
-    fn consumer(
+    fn consumer<T>(
         &mut self,
         id: u32,
         observer: &mut dyn Observer,
-        handler: impl FnOnce(&mut Consumer, &mut Context<'_>),
-    ) {
+        handler: impl FnOnce(&mut Consumer, &mut Context<'_>) -> T,
+    ) -> T {
         let Cluster {
             config,
             arena,
@@ -337,7 +344,7 @@ impl Cluster {
             zookeeper: None,
             observer,
         };
-        effects.call(arena, |cx| handler(&mut consumers[id as usize], cx));
+        effects.call(arena, |cx| handler(&mut consumers[id as usize], cx))
     }
 
     fn producer(
@@ -360,20 +367,45 @@ impl Cluster {
                 observer,
             },
         );
+        if producers[id as usize].has_application()
+            && let Some(mirror) = self.spec.lag.mirror_of_producer(id)
+        {
+            self.mirror(mirror, observer, Mirror::run_callbacks);
+        }
     }
 
-    fn step_mirror(&mut self, mirror: u32, observer: &mut dyn Observer) {
-        let (view, now) = (view!(self), self.now());
-        if let Some(append) =
+    /// Calls a handler of a mirror, which drives its own consumer and producer.
+    fn mirror<T>(
+        &mut self,
+        index: usize,
+        observer: &mut dyn Observer,
+        handler: impl FnOnce(&mut Mirror, &mut MirrorClients<'_>) -> T,
+    ) -> T {
+        let mirror = &mut self.lag.mirrors[index];
+        let clients = &mut MirrorClients {
+            consumer: &mut self.consumers[mirror.spec.consumer as usize],
+            producer: &mut self.producers[mirror.spec.producer as usize],
+            config: &self.config,
+            cx: ProducerContext {
+                environment: &mut self.environment,
+                arena: &mut self.arena,
+                observer,
+            },
+        };
+        let result = handler(mirror, clients);
+        mirror.schedule(index, &mut self.environment.scheduler);
+        result
+    }
+
+    fn step_mirror(&mut self, index: usize, observer: &mut dyn Observer) {
+        let partition = self.lag.mirrors[index].source;
+        let source = SourceLog::of(partition, view!(self), &self.environment.monitor);
+        if self.mirror(index, observer, |mirror, clients| {
+            mirror.step(source, clients)
+        }) {
             self.lag
-                .step_mirror(mirror, view, &mut self.environment.monitor, now, observer)
-        {
-            let log = self.broker(append.leader, observer, |broker, cx| {
-                broker.append_mirrored(append.partition, append.size, mirror as usize, cx)
-            });
-            self.lag.on_appended(mirror, append, log.ok(), now);
+                .copy_counters(&mut self.environment.monitor.stats.lag);
         }
-        self.lag.schedule(&mut self.environment.scheduler);
     }
 
     /// Returns the node with the largest backlog if the total exceeds `BACKLOG_MAX`.

@@ -6,7 +6,7 @@ use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
 
 impl Blocked {
     /// Reports that these records failed because `buffer.memory` had no room in time.
-    fn refuse(&self, effects: &mut impl ProducerEffects) {
+    pub(super) fn refuse(&self, effects: &mut impl ProducerEffects) {
         effects.refused(
             self.partition,
             self.records,

@@ -150,7 +150,12 @@ impl Producer {
 
     /// Closes a connection. Every request in flight fails, although the broker may still process it.
     #[cold]
-    fn close(&mut self, broker: usize, error: ProduceError, effects: &mut impl ProducerEffects) {
+    pub(super) fn close(
+        &mut self,
+        broker: usize,
+        error: ProduceError,
+        effects: &mut impl ProducerEffects,
+    ) {
         let connection = &mut self.connections[broker];
         let requests: Vec<_> = std::mem::take(&mut connection.in_flight)
             .newest_first(&self.batches)

@@ -1,4 +1,4 @@
-//! Fails batches at their delivery timeout (KIP-91).
+//! Fails batches at their delivery timeout (KIP-91), or when the producer is closed.
 
 use super::{Producer, ProducerEffects, Timer};
 use crate::ProduceError;
@@ -67,6 +67,28 @@ impl Producer {
         }
         self.set_timer(Timer::Expiry, 0, next_expiry, effects);
         self.needs_rebuild = true;
+    }
+
+    /// Fails every record that has no outcome yet, as `KafkaProducer.close(Duration.ZERO)` does. A
+    /// broker may still append those in flight. The producer then accepts new records.
+    pub fn abort(&mut self, effects: &mut impl ProducerEffects) {
+        self.has_blocked = false;
+        self.blocked
+            .drain(..)
+            .for_each(|blocked| blocked.refuse(effects));
+        for broker in 0..self.connections.len() {
+            if self.connections[broker].in_flight.count > 0 {
+                self.close(broker, ProduceError::NetworkException, effects);
+            }
+        }
+        for partition in self.queues.partitions.clone() {
+            while let Some(id) = self.queues[partition].batches.pop_front(&self.batches) {
+                self.fail_expired(id, effects);
+                self.batches.release(id);
+            }
+        }
+        self.needs_rebuild = true;
+        self.run_deferred(effects);
     }
 
     fn fail_expired(&mut self, id: BatchId, effects: &mut impl ProducerEffects) {

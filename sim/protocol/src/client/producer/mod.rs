@@ -189,6 +189,16 @@ impl Producer {
         self.batches.len() + self.blocked.len()
     }
 
+    /// Whether records wait for `buffer.memory`. In Kafka, `send` blocks the application meanwhile.
+    pub fn is_blocked(&self) -> bool {
+        self.has_blocked
+    }
+
+    /// Returns the number of records that it has put into batches for a partition.
+    pub fn records_accepted(&self, partition: u32) -> u64 {
+        self.queues[partition].records
+    }
+
     /// Starts the timer for `metadata.max.age.ms`.
     pub fn start(&mut self, effects: &mut impl ProducerEffects) {
         self.set_timer(

@@ -21,7 +21,7 @@ use crate::profile::{Defect, FetchSizeRule};
 use crate::records::{BatchSize, Records};
 use crate::time::SimDuration;
 use crate::truncation::EndOfEpoch;
-use crate::{FollowerLog, Offset, ReplicaSlot};
+use crate::{FollowerLog, Offset, ReplicaSlot, TermId};
 
 /// The limits of one fetch, and how much of them its response has used.
 #[derive(Clone, Copy, Debug)]
@@ -136,13 +136,15 @@ impl Replica {
         cx: &Context<'_>,
     ) -> Result<Option<EndOfEpoch>, FetchError> {
         self.check_leader(position.leader_epoch, checks_epoch)?;
-        let epoch = (checks_epoch && position.term != self.term)
+        let epoch = (checks_epoch && ![self.term, TermId::EMPTY].contains(&position.term))
             .then(|| cx.arena.records.history.epoch(position.term));
         match epoch
             .and_then(|epoch| self.end_of_epoch(epoch, cx))
             .filter(|epoch_end| epoch_end.end < position.offset)
         {
-            None if position.offset > self.state.log_end_offset() => {
+            None if !(self.log_start_offset()..=self.state.log_end_offset())
+                .contains(&position.offset) =>
+            {
                 Err(FetchError::OffsetOutOfRange)
             }
             diverging => Ok(diverging),
@@ -189,6 +191,7 @@ impl Replica {
             leader_epoch,
             outcome,
             term: self.term,
+            log_start_offset: self.log_start_offset(),
             log_end_offset,
             high_watermark,
         }

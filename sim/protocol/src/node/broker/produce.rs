@@ -11,16 +11,15 @@ use std::collections::VecDeque;
 
 use super::{Broker, BrokerTimer, ByConnection};
 use crate::client::RequestKind;
-use crate::controller::PartitionIndex;
 use crate::node::replica::{BatchId, Waiter};
 use crate::node::{
-    AppendSource, Body, ConnectionId, Context, Event, Generation, Message, ProduceBatch,
-    ProduceRequest, ReplicaIndex, Socket,
+    Body, ConnectionId, Context, Event, Generation, Message, ProduceBatch, ProduceRequest,
+    ReplicaIndex, Socket,
 };
 use crate::profile::FetchSizeRule;
 use crate::records::{BatchSequence, BatchSize, SequenceCheck};
 use crate::time::SimTime;
-use crate::{Acks, Offset, ProduceError, TermId};
+use crate::{Acks, Offset, ProduceError};
 
 #[derive(Clone, Debug, Default)]
 struct Connection {
@@ -298,11 +297,7 @@ impl Broker {
                 sequence,
             );
         }
-        let size = BatchSize {
-            record_bytes: batch.bytes / batch.records,
-            records: batch.records,
-        };
-        self.append(index, size, batch.acks, AppendSource::Batch(batch), cx);
+        self.append(index, batch, cx);
         if batch.acks == Acks::All {
             self.replicas[index]
                 .waiters
@@ -337,43 +332,17 @@ impl Broker {
         self.complete_waiters(index, cx);
     }
 
-    /// Appends a mirror's records with `acks=all`. Returns the term and the log end offset.
-    ///
-    /// # Errors
-    /// As [`PartitionLeader::append`](crate::PartitionLeader::append).
-    pub fn append_mirrored(
-        &mut self,
-        partition: PartitionIndex,
-        size: BatchSize,
-        mirror: usize,
-        cx: &mut Context<'_>,
-    ) -> Result<(TermId, Offset), ProduceError> {
-        let index = self.index_of(partition, cx);
-        self.replicas[index]
-            .state
-            .check_append(self.replicas[index].settings(cx), Acks::All)?;
-        self.append(index, size, Acks::All, AppendSource::Mirror(mirror), cx);
-        let replica = &mut self.replicas[index];
-        replica.verify(cx);
-        let log = (replica.term, replica.state.log_end_offset());
-        self.take_next_requests(cx);
-        Ok(log)
-    }
-
-    fn append(
-        &mut self,
-        index: ReplicaIndex,
-        size: BatchSize,
-        acks: Acks,
-        source: AppendSource<'_>,
-        cx: &mut Context<'_>,
-    ) {
+    fn append(&mut self, index: ReplicaIndex, batch: &ProduceBatch, cx: &mut Context<'_>) {
+        let size = BatchSize {
+            record_bytes: batch.bytes / batch.records,
+            records: batch.records,
+        };
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
         let (before, records) = (replica.log(), Offset::from(size.records));
         let has_risen = replica
             .state
-            .append(replica.settings(cx), records, acks, cx.clock())
+            .append(replica.settings(cx), records, batch.acks, cx.clock())
             == Ok(true);
         // Up to Kafka 0.10.2 a fetch can end between any two records.
         let fetches_whole_batches =
@@ -404,7 +373,7 @@ impl Broker {
             replica,
             records,
             bytes: size.bytes_of(records),
-            source,
+            batch,
         });
         if has_risen {
             self.on_high_watermark(index, before.high_watermark, cx);
@@ -438,7 +407,6 @@ impl Broker {
             let is_under_min_isr = replica.state.is_maximal_isr_under_min(replica.settings(cx));
             if !is_under_min_isr {
                 replica.leadership.previous.acknowledge(waiter.end);
-                cx.emit(Event::BatchCommitted);
             }
             self.complete_batch(
                 waiter.batch,
@@ -465,6 +433,8 @@ impl Broker {
         }
         if error.is_some() {
             cx.emit(Event::BatchRejected(&request.batches[index]));
+        } else if request.batches[index].acks == Acks::All {
+            cx.emit(Event::BatchCommitted(&request.batches[index]));
         }
         let connection = self.connection(socket);
         connection.pending_batches -= 1;

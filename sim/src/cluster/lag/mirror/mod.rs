@@ -1,58 +1,43 @@
-//! A source task of MirrorMaker 2, and the four rules that estimate its lag.
+//! A source task of MirrorMaker 2 (`MirrorSourceTask` in a `WorkerSourceTask`). It polls one
+//! partition with a consumer, and passes the records to a producer for another.
 //!
-//! A mirror copies one source partition to one target partition. A scripted mirror takes only the
-//! steps listed in `MirrorSpec::script`. A "simulated offset" is an offset in the simulator's log,
-//! which continues when the source topic is recreated. A "source offset" then restarts at 0.
-//!
-//! A term ([`TermId`]) identifies the records that one leader appended, and the log before them.
-//! A term and an end offset therefore identify the contents of a log.
+//! A scripted mirror takes only the steps listed in `MirrorSpec::script`. A "simulated offset" is an
+//! offset in the simulator's log, which continues when the source topic is recreated. A "source
+//! offset" then restarts at 0. The producer numbers its records from 0; see [`Stream`].
 
+mod backlog;
+mod clients;
+mod meters;
 mod script;
-mod target;
 
-use self::target::Target;
+use self::backlog::Backlog;
+pub(in crate::cluster) use self::clients::MirrorClients;
+use self::meters::{Meter, reading};
 use super::timer_queue::TimerQueue;
-use super::{ScriptCounts, is_every_nth, millis};
-use crate::cluster::spec::{MirrorSpec, MirrorStep};
-use crate::engine::{SimDuration, SimTime};
+use super::{RETRY_BACKOFF, ScriptCounts, millis};
+use crate::cluster::event::Event;
+use crate::cluster::monitor::{Monitor, View};
+use crate::cluster::spec::{ClusterSpec, MirrorFault, MirrorSpec, MirrorStep};
+use crate::engine::{Scheduler, SimDuration, SimTime};
+use crate::history::{HistoryEvent, Span, Stream};
+use crate::protocol::controller::PartitionIndex;
 use crate::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
-use crate::protocol::{Offset, TermId};
+use crate::protocol::node::PollResult;
+use crate::protocol::{Offset, ProduceError};
 
-/// A pending step of a mirror. Steps with an old `generation` belong to a task that has restarted,
-/// and are ignored.
+/// The longest wait of a stopping task for its records in flight: `offset.flush.timeout.ms` and
+/// `task.shutdown.graceful.timeout.ms`.
+const STOP_TIMEOUT: SimDuration = SimDuration::from_secs(5);
+
+/// A pending step of a mirror.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    PollArrives {
-        generation: u32,
-    },
-    PollReturns {
-        generation: u32,
-        end: Offset,
-        read_at: SimTime,
-    },
-    WriteArrives(Write),
-    /// The target's leader has the records. They are acknowledged when its replicas have them, too.
-    Written {
-        write: Write,
-        log: (TermId, Offset),
-    },
-    /// The producer's callbacks run for the source offsets `from..to`.
-    Callback {
-        generation: u32,
-        from: Offset,
-        to: Offset,
-    },
-    /// The task saves the offset from which it would resume (`offset.flush.interval.ms`).
-    Flush {
-        generation: u32,
-    },
-    /// The mirror requests the source's end offset.
+    /// A step of the task with this generation. It is ignored if that task has stopped.
+    Task(u32, TaskStep),
+    /// The rule `end-offsets` requests the source's end offset.
     SampleSent,
     SampleArrives,
-    SampleReturns {
-        end: Offset,
-        read_at: SimTime,
-    },
+    SampleReturns(Reading),
     Restart,
     /// The source topic is deleted and recreated.
     Recreate,
@@ -61,32 +46,24 @@ pub(super) enum Step {
     SampleLag,
 }
 
-/// Records of the source on their way to the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Write {
-    generation: u32,
-    /// The mirror's `base` when the records were read.
-    base: Offset,
-    from: Offset,
-    to: Offset,
+pub(super) enum TaskStep {
+    Poll,
+    /// The task saves the offset from which it would resume (`offset.flush.interval.ms`).
+    Flush,
+    StopTimeout,
 }
-
-/// A response in flight: an end offset of the source, and when it was read.
-type Response = Option<(Offset, SimTime)>;
 
 impl Step {
     /// Its name in traces.
     pub(super) fn name(&self) -> &'static str {
         match self {
-            Step::PollArrives { .. } => "poll-arrives",
-            Step::PollReturns { .. } => "poll-returns",
-            Step::WriteArrives(_) => "write-arrives",
-            Step::Written { .. } => "write-checked",
-            Step::Callback { .. } => "producer-callback",
-            Step::Flush { .. } => "offset-flush",
+            Step::Task(_, TaskStep::Poll) => "poll",
+            Step::Task(_, TaskStep::Flush) => "offset-flush",
+            Step::Task(_, TaskStep::StopTimeout) => "stop-timeout",
             Step::SampleSent => "end-offset-asked",
             Step::SampleArrives => "end-offset-read",
-            Step::SampleReturns { .. } => "end-offset-returns",
+            Step::SampleReturns(_) => "end-offset-returns",
             Step::Restart => "restart",
             Step::Recreate => "source-recreated",
             Step::Scripted(step) => match step {
@@ -104,84 +81,111 @@ impl Step {
     }
 }
 
-/// The state of one mirror.
+/// The log of the source's latest leader, in simulated offsets. Only lag measurements and scripts
+/// read it. The task learns about the source from its consumer.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::cluster) struct SourceLog {
+    start: Offset,
+    high_watermark: Offset,
+    is_reachable: bool,
+}
+
+impl SourceLog {
+    pub fn of(partition: PartitionIndex, view: &View<'_>, monitor: &Monitor) -> Self {
+        let (leader, log) = monitor.latest_leader(view, partition);
+        SourceLog {
+            start: view.replica_on(leader).log_start_offset(),
+            high_watermark: log.high_watermark,
+            is_reachable: monitor.reachable_leader(view, partition).is_ok(),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// It waits for its next poll, or for the result of one.
+    Polling,
+    /// It waits in `send` for `buffer.memory`.
+    Blocked,
+    /// It waits for its records in flight.
+    Stopping,
+    Stopped,
+    /// The target refused a batch. Connect does not restart a failed task by itself.
+    Failed(ProduceError),
+}
+
 #[derive(Clone, Debug)]
-pub(super) struct Mirror {
-    pub(super) spec: MirrorSpec,
-    /// Indices of the partitions, across all topics.
-    pub(super) source: usize,
-    pub(super) target: usize,
+pub(in crate::cluster) struct Mirror {
+    pub spec: MirrorSpec,
+    pub source: PartitionIndex,
+    /// The records that its producer sends to the target.
+    stream: Stream,
+    /// The time between lag samples.
+    watch_interval: SimDuration,
     pub(super) timers: TimerQueue<Step>,
     task: SourceTask,
-    /// The number of times that the task has started.
+    phase: Phase,
+    /// The number of times that the task has stopped.
     generation: u32,
-    /// The source offset that the task last flushed. A restarted task resumes from it.
+    /// The number of active faults. The task starts when there is none.
+    faults: u32,
+    /// The source offset that the task last flushed. A restarted task resumes after it.
     flushed_offset: Option<Offset>,
-    /// One for each rule, in the order of `LagRule::ALL`.
-    pub(super) meters: [LagMeter; 4],
-    /// By rule: the true end offset and the rule's LRO when it last computed its lag. `None` if it
-    /// has read no end offset since the source topic was last recreated.
-    inputs: [Option<(Offset, Option<Offset>)>; 4],
-    /// Records that were copied before the source topic was last recreated.
-    copied_before: u64,
+    /// The number of the next record that the task sends.
+    next_record: u64,
+    /// Records with lower numbers are in `backlog`, or are not in the source any more.
+    next_for_backlog: u64,
+    backlog: Backlog,
+    meters: [Meter; LagRule::ALL.len()],
     /// The simulated offset that is offset 0 of the source. Recreating the source moves it to the
     /// high watermark.
     base: Offset,
-    in_target: Target,
-    /// The term and simulated end offset of the part of the source's log that the task has polled.
-    pub(super) polled: (TermId, Offset),
-    /// For a scripted mirror: the poll response in flight.
-    poll: Response,
-    /// For a scripted mirror: the response in flight to a request for the end offset.
-    sample: Response,
+    /// For a scripted mirror: the end offset in the poll response that is in flight.
+    poll: Option<Reading>,
+    /// For a scripted mirror: the requested end offset that is in flight.
+    sample: Option<Reading>,
     pub(super) script: ScriptCounts,
 }
 
-/// The action that the cluster takes after a step.
-pub(super) enum MirrorEffect {
-    Nothing,
-    /// Append this many records to the target, and then acknowledge the write, if any.
-    Append(Offset, Option<Write>),
-    /// Sample the lag.
-    SampleLag,
-}
-
 impl Mirror {
-    pub(super) fn new(
-        spec: &MirrorSpec,
-        source: usize,
-        target: usize,
-        watch_interval: SimDuration,
-    ) -> Mirror {
+    pub(super) fn new(spec: &MirrorSpec, cluster: &ClusterSpec) -> Mirror {
         let time_to_live = spec.lro_time_to_live.map(|limit| limit.as_millis() as i64);
         let mut mirror = Mirror {
             spec: spec.clone(),
-            source,
-            target,
+            source: cluster.partition_index(spec.source),
+            stream: Stream {
+                producer: spec.producer,
+                partition: cluster.partition_index(spec.target).0,
+            },
+            watch_interval: cluster.lag.watch_interval,
             timers: TimerQueue::default(),
             task: SourceTask::start(None, 0),
+            phase: Phase::Polling,
             generation: 0,
+            faults: 0,
             flushed_offset: None,
-            meters: LagRule::ALL.map(|rule| LagMeter::new(rule, time_to_live)),
-            inputs: [None; 4],
-            copied_before: 0,
+            next_record: 0,
+            next_for_backlog: 0,
+            backlog: Backlog::new(spec),
+            meters: LagRule::ALL.map(|rule| Meter {
+                lag: LagMeter::new(rule, time_to_live),
+                inputs: None,
+            }),
             base: 0,
-            in_target: Target::default(),
-            polled: (TermId::EMPTY, 0),
             poll: None,
             sample: None,
             script: ScriptCounts::default(),
         };
         mirror
             .timers
-            .add(SimTime::ZERO + watch_interval, Step::SampleLag);
+            .add(SimTime::ZERO + mirror.watch_interval, Step::SampleLag);
         for &(at, step) in &spec.script {
             mirror.timers.add(at, Step::Scripted(step));
         }
         if mirror.is_scripted() {
             return mirror;
         }
-        mirror.start(SimTime::ZERO);
+        mirror.set_first_timers(SimTime::ZERO);
         mirror.timers.add(SimTime::ZERO, Step::SampleSent);
         for &at in &spec.restarts {
             mirror.timers.add(at, Step::Restart);
@@ -196,269 +200,294 @@ impl Mirror {
         !self.spec.script.is_empty()
     }
 
-    /// Starts the task from its last flushed offset.
-    fn begin(&mut self, now: SimTime) {
-        self.generation += 1;
-        self.task = SourceTask::start(self.flushed_offset, 0);
-        for meter in &mut self.meters {
-            meter.task_started(self.flushed_offset, millis(now));
-        }
-        self.inputs = [None; 4];
-    }
-
-    /// Starts the task, and schedules its first poll and its first flush.
-    fn start(&mut self, now: SimTime) {
-        self.begin(now);
-        let generation = self.generation;
-        self.timers.add(
-            now + self.spec.source_latency,
-            Step::PollArrives { generation },
-        );
-        self.timers
-            .add(now + self.spec.flush_interval, Step::Flush { generation });
-    }
-
-    /// The offsets from `from` up to `to` that hold a record.
-    fn records_in(&self, from: Offset, to: Offset) -> Vec<Offset> {
-        (from..to).filter(|&offset| !self.is_gap(offset)).collect()
-    }
-
-    fn is_gap(&self, offset: Offset) -> bool {
-        is_every_nth(self.spec.gap_every, offset) || self.spec.gaps.binary_search(&offset).is_ok()
-    }
-
-    /// Counts the records below the source offset `end`. Gaps hold no records.
-    fn records_below(&self, end: Offset) -> Offset {
-        let every = self.spec.gap_every;
-        let listed = self.spec.gaps.iter().filter(|&&gap| gap < end);
-        let listed = listed.filter(|&&gap| !is_every_nth(every, gap));
-        end - every.map_or(0, |every| end / Offset::from(every)) - listed.count() as Offset
-    }
-
-    /// Converts a simulated offset to an offset of the current source topic.
-    pub(super) fn end_of(&self, high_watermark: Offset) -> Offset {
-        high_watermark - self.base
-    }
-
-    /// The true lag: records of the source that are not in the target.
-    pub(super) fn true_lag(&self, high_watermark: Offset) -> Offset {
-        self.missing_below(self.end_of(high_watermark))
-    }
-
-    /// Records below a source offset that are not in the target.
-    fn missing_below(&self, end: Offset) -> Offset {
-        let Target { contiguous_end, .. } = self.in_target;
-        let out_of_order = self.in_target.out_of_order_below(end) as Offset;
-        self.records_below(end) - self.records_below(contiguous_end.min(end)) - out_of_order
-    }
-
-    /// Counts the unreplicated records below the end offset that a rule uses. `None` if the rule
-    /// has read no end offset of the current topic.
-    pub(super) fn truth_at_read(&self, rule: usize) -> Option<Offset> {
-        let leo = self.meters[rule]
-            .state()
-            .leo
-            .filter(|_| self.inputs[rule].is_some())?;
-        // `last-polled` stores the offset of the last record, which is one below the end.
-        let to_end_offset = Offset::from(LagRule::ALL[rule] == LagRule::LastPolled);
-        Some(self.missing_below(leo.offset + to_end_offset))
-    }
-
-    /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
-    pub(super) fn truth_since_read(&self, rule: usize) -> Option<(Offset, Offset)> {
-        let (end, lro) = self.inputs[rule]?;
-        let now = self.missing_below(end);
-        let then = self.records_below(end) - self.records_below(lro.map_or(0, |lro| lro + 1));
-        Some((now, then.max(now)))
-    }
-
-    /// Counts the distinct records that have reached the target.
-    pub(super) fn copied(&self, high_watermark: Offset) -> u64 {
-        let end = self.end_of(high_watermark);
-        self.copied_before + (self.records_below(end) - self.missing_below(end)).max(0) as u64
-    }
-
-    /// Passes a poll to every rule, and remembers which ones used its end offset. `ends` holds the
-    /// offsets of the first and last polled record.
-    fn on_polled(&mut self, reading: Reading, ends: Option<(Offset, Offset)>) {
-        for (meter, inputs) in self.meters.iter_mut().zip(&mut self.inputs) {
-            if meter.polled(reading, ends) {
-                *inputs = Some((reading.offset, meter.state().lro.map(|lro| lro.offset)));
-            }
+    /// Schedules an event for each new step. `index` is the mirror's.
+    pub fn schedule(&mut self, index: usize, scheduler: &mut Scheduler<Event>) {
+        for at in self.timers.unscheduled.drain(..) {
+            scheduler.schedule(at, Event::MirrorStep(index as u32));
         }
     }
 
-    fn on_sampled(&mut self, reading: Reading, now: SimTime) {
-        for (meter, inputs) in self.meters.iter_mut().zip(&mut self.inputs) {
-            if meter.sampled(reading, millis(now)) {
-                *inputs = Some((reading.offset, meter.state().lro.map(|lro| lro.offset)));
-            }
-        }
+    fn set_timer(&mut self, at: SimTime, step: TaskStep) {
+        self.timers.add(at, Step::Task(self.generation, step));
     }
 
-    /// Recreates the source topic, whose high watermark is `high_watermark`.
-    fn recreate(&mut self, high_watermark: Offset) {
-        self.copied_before = self.copied(high_watermark);
-        self.base = high_watermark;
-        self.in_target = Target::default();
-        self.inputs = [None; 4];
+    fn set_first_timers(&mut self, now: SimTime) {
+        self.set_timer(now + self.spec.poll_interval, TaskStep::Poll);
+        self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
     }
 
-    /// Takes the next step; `high_watermark` is the source's.
-    pub(super) fn step(&mut self, now: SimTime, high_watermark: Offset) -> MirrorEffect {
-        let Some(step) = self.timers.next() else {
-            return MirrorEffect::Nothing;
+    /// Returns the source's high watermark as a source offset.
+    fn end_of(&self, source: SourceLog) -> Offset {
+        (source.high_watermark - self.base).max(0)
+    }
+
+    /// Takes the next step. Returns whether it sampled the lag.
+    pub fn step(&mut self, source: SourceLog, clients: &mut MirrorClients<'_>) -> bool {
+        let (now, Some(step)) = (clients.now(), self.timers.next()) else {
+            return false;
         };
-        let end = self.end_of(high_watermark);
-        let spec = &self.spec;
-        let (source_latency, target_latency) = (spec.source_latency, spec.target_latency);
+        let arrives = now + self.spec.source_latency;
         match step {
-            Step::PollArrives { generation } if generation == self.generation => {
-                self.timers.add(
-                    now + source_latency,
-                    Step::PollReturns {
-                        generation,
-                        end,
-                        read_at: now,
-                    },
-                );
-            }
-            Step::PollReturns {
-                generation,
-                end,
-                read_at,
-            } if generation == self.generation => {
-                self.poll_returned(end, read_at, now);
-            }
-            Step::WriteArrives(write) => {
-                let Write { base, from, to, .. } = write;
-                if base == self.base {
-                    self.in_target.contiguous_end = self.in_target.contiguous_end.max(to);
+            Step::Task(generation, _) if generation != self.generation => {}
+            Step::Task(_, TaskStep::Poll) => self.poll(clients),
+            Step::Task(_, TaskStep::Flush) => {
+                self.flush(now);
+                if let Some(timestamps) = clients.timestamps(self.spec.producer) {
+                    let resumes_at = self
+                        .flushed_offset
+                        .map_or(0, |offset| offset.min(self.task.position()));
+                    timestamps.release(
+                        self.base + resumes_at,
+                        self.next_record - self.task.in_flight() as u64,
+                    );
                 }
-                return MirrorEffect::Append(
-                    self.records_below(to) - self.records_below(from),
-                    Some(write),
-                );
+                self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
             }
-            Step::Written {
-                write:
-                    Write {
-                        generation,
-                        from,
-                        to,
-                        ..
-                    },
-                ..
-            } => {
-                self.timers.add(
-                    now + target_latency,
-                    Step::Callback {
-                        generation,
-                        from,
-                        to,
-                    },
-                );
-            }
-            Step::Callback {
-                generation,
-                from,
-                to,
-            } if generation == self.generation => {
-                for offset in self.records_in(from, to) {
-                    self.task.acknowledged(offset);
-                    self.meters
-                        .iter_mut()
-                        .for_each(|meter| meter.replicated(offset, millis(now)));
-                }
-            }
-            Step::Flush { generation } if generation == self.generation => {
-                self.flushed_offset = self.task.committable();
-                self.timers
-                    .add(now + self.spec.flush_interval, Step::Flush { generation });
-            }
+            Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
             Step::SampleSent => {
-                self.timers.add(now + source_latency, Step::SampleArrives);
+                self.timers.add(arrives, Step::SampleArrives);
                 self.timers
                     .add(now + self.spec.sample_interval, Step::SampleSent);
             }
-            Step::SampleArrives => {
-                self.timers.add(
-                    now + source_latency,
-                    Step::SampleReturns { end, read_at: now },
-                );
+            // The rule is computed by the task.
+            Step::SampleArrives if matches!(self.phase, Phase::Stopped | Phase::Failed(_)) => {}
+            Step::SampleArrives if !source.is_reachable => {
+                self.timers.add(now + RETRY_BACKOFF, step)
             }
-            Step::SampleReturns { end, read_at } => {
-                let reading = Reading {
-                    offset: end,
-                    at: millis(read_at),
-                };
-                self.on_sampled(reading, now);
+            Step::SampleArrives => self.timers.add(
+                arrives,
+                Step::SampleReturns(reading(self.end_of(source), now)),
+            ),
+            Step::SampleReturns(end) => {
+                self.on_sampled(end, now, |rule| rule == LagRule::EndOffsets)
             }
-            Step::Restart => self.start(now),
-            Step::Recreate => self.recreate(high_watermark),
+            Step::Restart => self.stop(MirrorFault::Restart, clients),
+            Step::Recreate => {
+                self.recreate(source);
+                clients.consumer.seek(self.base + self.task.position());
+            }
             Step::Scripted(step) => {
-                let effect = self.try_step(step, now, high_watermark, end);
-                self.script.record(effect.is_some());
-                return effect.unwrap_or(MirrorEffect::Nothing);
+                let was_taken = self.try_step(step, source, clients).is_some();
+                self.script.record(was_taken);
             }
-            Step::SampleLag => return MirrorEffect::SampleLag,
-            // These belong to an earlier generation of the task.
-            Step::PollArrives { .. }
-            | Step::PollReturns { .. }
-            | Step::Callback { .. }
-            | Step::Flush { .. } => {}
+            Step::SampleLag => {
+                self.timers.add(now + self.watch_interval, step);
+                self.report(source, clients);
+            }
         }
-        MirrorEffect::Nothing
+        step == Step::SampleLag
     }
 
-    /// Rewinds to a simulated offset at which the source's log has diverged after an unclean
-    /// election.
-    pub(super) fn rewind(&mut self, offset: Offset) {
-        let to = self.end_of(offset).max(0);
-        self.task.reset(self.task.position().min(to));
-        self.in_target.contiguous_end = self.in_target.contiguous_end.min(to);
-    }
-
-    /// Resets the task to offset 0 if its position is beyond the end of the log.
-    pub(super) fn check_position(&mut self, log_end: Offset) {
-        if log_end < self.task.position() {
-            self.task.reset(0);
+    fn poll(&self, clients: &mut MirrorClients<'_>) {
+        if self.phase == Phase::Polling {
+            clients.poll(self.spec.consumer);
         }
     }
 
-    /// Passes a poll response to the task. Returns the previous position, and whether there were
-    /// records.
-    ///
-    /// After an election, `end` can be below the position for a while.
-    fn take_poll(&mut self, end: Offset, read_at: SimTime) -> (Offset, bool) {
-        let from = self.task.position();
-        let polled = self.records_in(from, end);
-        let ends = polled.first().copied().zip(polled.last().copied());
-        self.task.polled(polled, end.max(from));
-        self.on_polled(
-            Reading {
-                offset: end,
-                at: millis(read_at),
-            },
-            ends,
+    /// Sends the records of a poll to the target.
+    pub fn on_polled(&mut self, polled: PollResult, clients: &mut MirrorClients<'_>) {
+        if self.phase != Phase::Polling {
+            return;
+        }
+        let (from, to) = (
+            polled.offsets.start - self.base,
+            polled.offsets.end - self.base,
         );
-        (from, ends.is_some())
+        if from != self.task.position() {
+            return self.on_reset(from, clients);
+        }
+        let (now, in_flight) = (clients.now(), self.task.in_flight());
+        let log_end = reading(
+            polled.high_watermark - self.base,
+            now - self.spec.source_latency,
+        );
+        self.take_poll(to, log_end);
+        let records = (self.task.in_flight() - in_flight) as u32;
+        for span in clients
+            .cx
+            .arena
+            .records
+            .history
+            .spans(polled.term, polled.offsets)
+        {
+            self.forward(span, clients);
+        }
+        if records > 0 {
+            let record_bytes = self.spec.record_bytes.unwrap_or(polled.record_bytes);
+            clients
+                .producer
+                .send(records, record_bytes, &mut clients.cx);
+        }
+        self.phase = Phase::Blocked;
+        self.run_callbacks(clients);
     }
 
-    fn poll_returned(&mut self, end: Offset, read_at: SimTime, now: SimTime) {
-        let (from, has_records) = self.take_poll(end, read_at);
-        let generation = self.generation;
-        if has_records {
-            let write = Write {
-                generation,
-                base: self.base,
-                from,
-                to: end,
-            };
-            self.timers
-                .add(now + self.spec.target_latency, Step::WriteArrives(write));
+    /// Follows the consumer to the source offset `to`, because the source has deleted, lost or
+    /// replaced the records at the task's position.
+    fn on_reset(&mut self, to: Offset, clients: &mut MirrorClients<'_>) {
+        // The records of a deleted topic are still in the simulated log.
+        if to < 0 {
+            clients.consumer.seek(self.base);
         }
-        let next = now + self.spec.poll_interval + self.spec.source_latency;
-        self.timers.add(next, Step::PollArrives { generation });
+        let to = to.max(0);
+        if to < self.task.position() {
+            self.next_for_backlog = self.next_record;
+            self.backlog.truncate(to);
+        }
+        self.task.reset(to);
+        clients.emit(HistoryEvent::MirrorMoved {
+            stream: self.stream,
+            offset: self.base + to,
+        });
+        self.poll(clients);
+    }
+
+    /// Gives the next record numbers to the records of a span of the source.
+    fn forward(&mut self, span: Span, clients: &mut MirrorClients<'_>) {
+        let is_gap = |offset| self.backlog.is_gap(offset - self.base);
+        let mut start = span.start;
+        while start < span.end {
+            let end = (start..span.end)
+                .find(|&offset| is_gap(offset) != is_gap(start))
+                .unwrap_or(span.end);
+            let run = Span { start, end, ..span };
+            let first = (!is_gap(start)).then_some(self.next_record);
+            clients.emit(HistoryEvent::Forwarded {
+                stream: self.stream,
+                first,
+                span: run,
+            });
+            if let Some(first) = first {
+                if let Some(timestamps) = clients.timestamps(self.spec.producer) {
+                    timestamps.forward(first, start..end);
+                }
+                self.next_record += run.records();
+            }
+            start = end;
+        }
+    }
+
+    /// Returns the source offset of an in-flight record.
+    fn offset_of(&self, record: u64) -> Offset {
+        self.task
+            .in_flight_offset(self.task.in_flight() - (self.next_record - record) as usize)
+    }
+
+    /// Notes that the target has the records with numbers below `end`.
+    fn add_to_target(&mut self, end: u64) {
+        for record in self.next_for_backlog..end {
+            self.backlog.add_in_order(self.offset_of(record));
+        }
+        self.next_for_backlog = self.next_for_backlog.max(end);
+    }
+
+    /// Handles the outcomes that the producer has, and continues if the task waited for them.
+    pub fn run_callbacks(&mut self, clients: &mut MirrorClients<'_>) {
+        let (now, callbacks) = (clients.now(), clients.producer.take_callbacks());
+        if self.is_scripted() {
+            return;
+        }
+        for callback in callbacks {
+            if let Some(error) = callback.error {
+                // A failing task also flushes (`WorkerSourceTask.finalOffsetCommit`).
+                self.flush(now);
+                let phase = if self.phase == Phase::Stopping {
+                    Phase::Stopped
+                } else {
+                    Phase::Failed(error)
+                };
+                return self.end_task(phase, clients);
+            }
+            self.add_to_target(callback.records.end);
+            let offsets: Vec<_> = callback
+                .records
+                .map(|record| self.offset_of(record))
+                .collect();
+            offsets
+                .into_iter()
+                .for_each(|offset| self.acknowledge(offset, now));
+        }
+        match self.phase {
+            Phase::Blocked if !clients.producer.is_blocked() => {
+                self.phase = Phase::Polling;
+                self.set_timer(now + self.spec.poll_interval, TaskStep::Poll);
+            }
+            Phase::Stopping if self.task.in_flight() == 0 => self.finish_stopping(clients),
+            _ => {}
+        }
+    }
+
+    fn flush(&mut self, now: SimTime) {
+        self.flushed_offset = self.task.committable();
+        for meter in &mut self.meters {
+            meter.lag.flushed(self.flushed_offset, millis(now));
+        }
+    }
+
+    /// Stops the task until the fault ends. Returns whether that has an effect.
+    pub fn start_fault(&mut self, fault: MirrorFault, clients: &mut MirrorClients<'_>) -> bool {
+        self.faults += 1;
+        let applies = !self.is_scripted() && self.phase != Phase::Stopped;
+        if applies {
+            self.stop(fault, clients);
+        }
+        applies
+    }
+
+    pub fn end_fault(&mut self, clients: &mut MirrorClients<'_>) {
+        self.faults -= 1;
+        self.start_if_stopped(clients);
+    }
+
+    fn stop(&mut self, fault: MirrorFault, clients: &mut MirrorClients<'_>) {
+        match (fault, self.phase) {
+            (MirrorFault::Restart, Phase::Polling | Phase::Blocked) => {
+                self.phase = Phase::Stopping;
+                self.set_timer(clients.now() + STOP_TIMEOUT, TaskStep::StopTimeout);
+                self.run_callbacks(clients);
+            }
+            (MirrorFault::Restart, Phase::Stopping) => {}
+            _ => self.end_task(Phase::Stopped, clients),
+        }
+    }
+
+    fn finish_stopping(&mut self, clients: &mut MirrorClients<'_>) {
+        self.flush(clients.now());
+        self.end_task(Phase::Stopped, clients);
+    }
+
+    /// Drops the task's timers and the records that it has not sent yet.
+    fn end_task(&mut self, phase: Phase, clients: &mut MirrorClients<'_>) {
+        self.add_to_target(clients.cx.environment.monitor.committed[self.spec.producer as usize]);
+        clients.consumer.pause();
+        self.next_record = clients.producer.abort(&mut clients.cx);
+        (self.phase, self.generation, self.next_for_backlog) =
+            (phase, self.generation + 1, self.next_record);
+        self.start_if_stopped(clients);
+    }
+
+    fn start_if_stopped(&mut self, clients: &mut MirrorClients<'_>) {
+        if self.phase == Phase::Stopped && self.faults == 0 {
+            self.phase = Phase::Polling;
+            self.restore(clients.now());
+            clients.consumer.seek(self.base + self.task.position());
+            self.set_first_timers(clients.now());
+        }
+    }
+
+    /// Begins a task after the last flushed offset.
+    fn restore(&mut self, now: SimTime) {
+        self.task = SourceTask::start(self.flushed_offset, 0);
+        for meter in &mut self.meters {
+            meter.lag.task_started(self.flushed_offset, millis(now));
+            meter.inputs = None;
+        }
+    }
+
+    /// Deletes the source topic, and creates an empty one.
+    fn recreate(&mut self, source: SourceLog) {
+        (self.base, self.next_for_backlog) = (source.high_watermark, self.next_record);
+        self.backlog.truncate(0);
+        self.meters.iter_mut().for_each(|meter| meter.inputs = None);
     }
 }

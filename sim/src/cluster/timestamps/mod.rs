@@ -1,8 +1,11 @@
 //! Timestamps in the produce path: producers write them, leaders validate them, and this module
 //! counts the results.
 
+mod mirror;
+
 use std::collections::VecDeque;
 
+pub(crate) use self::mirror::MirrorTimestamps;
 use crate::cluster::clock::ClockSpec;
 use crate::cluster::observer::{BatchOutcome, Observer, TimestampCheck};
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
@@ -74,6 +77,8 @@ pub(crate) struct Timestamps {
     broker_clocks: Vec<ClockSpec>,
     producers: Vec<ProducerTimestamps>,
     partitions: Vec<PartitionTimestamps>,
+    /// In the order of the specification.
+    mirrors: Vec<MirrorTimestamps>,
     /// The records of the current batch.
     sent: Vec<SentRecord>,
     /// The current batch, if it passed validation.
@@ -109,6 +114,17 @@ impl Timestamps {
                         })
                     })
                     .collect(),
+                mirrors: spec
+                    .lag
+                    .mirrors
+                    .iter()
+                    .map(|mirror| {
+                        MirrorTimestamps::new(
+                            spec.partition_index(mirror.source).index(),
+                            mirror.producer,
+                        )
+                    })
+                    .collect(),
                 sent: Vec::new(),
                 accepted: None,
             })
@@ -120,8 +136,26 @@ impl Timestamps {
         self.partitions[partition].elect(end_offset);
     }
 
+    /// Returns the timestamps of the mirror that owns a producer, if any.
+    pub(crate) fn of_mirror(&mut self, producer: u32) -> Option<&mut MirrorTimestamps> {
+        self.mirrors
+            .iter_mut()
+            .find(|mirror| mirror.producer == producer)
+    }
+
     /// Fills `self.sent` with the records of a batch, as its producer wrote them.
-    fn write_records(&mut self, producer: u32, records: u32, created: SimTime) {
+    fn write_records(&mut self, batch: &ProduceBatch) {
+        let ProduceBatch {
+            producer,
+            records,
+            created,
+            first_record,
+            ..
+        } = *batch;
+        let mirror = self
+            .mirrors
+            .iter()
+            .find(|mirror| mirror.producer == producer);
         let ProducerTimestamps {
             clock,
             unit,
@@ -131,7 +165,11 @@ impl Timestamps {
         self.sent.clear();
         self.sent.extend((0..records).map(|index| {
             let created_at = record_created_at(created, spacing, records, index as usize);
-            SentRecord::at(index as usize, unit.timestamp(clock.read_ns(created_at)))
+            let copied = mirror.and_then(|mirror| mirror.of(first_record + u64::from(index)));
+            SentRecord::at(
+                index as usize,
+                copied.unwrap_or_else(|| unit.timestamp(clock.read_ns(created_at))),
+            )
         }));
     }
 }
@@ -172,7 +210,7 @@ impl Timestamps {
             return Ok(());
         };
         let clock = self.broker_clocks[broker].read_ms(now);
-        self.write_records(producer, request.records, request.created);
+        self.write_records(request);
         let producer = self.producers[producer as usize];
         let batch = SentBatch::new(producer.compression, &self.sent);
         match validate(&policy, &batch, base, clock) {
@@ -225,6 +263,17 @@ impl Timestamps {
         };
         let (index, producer) = (request.partition.index(), request.producer);
         let producer = self.producers[producer as usize];
+        for mirror in self
+            .mirrors
+            .iter_mut()
+            .filter(|mirror| mirror.source == index)
+        {
+            let base = stored.end_offset - Offset::from(request.records);
+            mirror.store(
+                base,
+                self.sent.iter().map(|record| stored.timestamp(record)),
+            );
+        }
         let times = &mut self.partitions[index];
         let before = times.marks.back().copied();
         let mut running_max = before.map_or(NO_TIMESTAMP, |mark| mark.running_max);

@@ -1,0 +1,174 @@
+//! The `[[mirror]]` tables. A mirror copies one partition to another, with a consumer and a producer
+//! that follow those of the file in the specification.
+
+use isrlab_sim::cluster::spec::{
+    self, Arrivals, ConsumerSpec, LinkEnd, LinkOverride, LinkSpec, MirrorSpec, PartitionRef,
+    Partitioner, ProducerSpec,
+};
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::ClientProfile;
+
+use super::{Blueprint, check_order, or_millis, rising_times, script, set};
+use crate::diagnostic::Problem;
+use crate::document::Location;
+use crate::file::{Duration, Mirror, MirrorStep, MirrorStepKind};
+
+/// Returns the names of a mirror's consumer and producer.
+pub(super) fn client_names(mirror: &str) -> [String; 2] {
+    ["consumer", "producer"].map(|client| format!("{mirror}.{client}"))
+}
+
+/// Converts the table that follows those of the mirrors `earlier`.
+pub(super) fn build(
+    blueprint: &Blueprint,
+    table: &Mirror,
+    at: &Location,
+    earlier: &[MirrorSpec],
+) -> Result<MirrorSpec, Problem> {
+    let source_topic = blueprint.topic(Some(&table.source), at, "source")?;
+    let source =
+        blueprint.partition(source_topic, table.source_partition, at, "source.partition")?;
+    let target_topic = blueprint.topic(Some(&table.target), at, "target")?;
+    let target =
+        blueprint.partition(target_topic, table.target_partition, at, "target.partition")?;
+    if source == target {
+        return at.refuse(
+            "target",
+            "is the mirror's source",
+            "another partition than the source",
+        );
+    }
+    if reaches(earlier, target, source) {
+        let message = "is copied back to the source, so every record would circle forever";
+        return at.refuse(
+            "target",
+            message,
+            "a partition that no mirror copies to the source",
+        );
+    }
+    let producers = blueprint.producers.iter().map(|producer| &producer.name);
+    let mut clients = producers.chain(
+        blueprint
+            .file
+            .consumers
+            .iter()
+            .map(|consumer| &consumer.name),
+    );
+    let names = client_names(&table.name);
+    if let Some(name) = clients.find(|name| names.contains(name)) {
+        return at.refuse(
+            "name",
+            format!("makes a second client \"{name}\""),
+            "another name",
+        );
+    }
+    check_order(&table.gaps, PartialOrd::lt, at.entry("gaps"))?;
+    let steps = table
+        .steps
+        .iter()
+        .map(|step| (step.at.time(), mirror_step(step)));
+    Ok(MirrorSpec {
+        name: table.name.clone(),
+        source,
+        target,
+        consumer: (blueprint.file.consumers.len() + earlier.len()) as u32,
+        producer: (blueprint.producers.len() + earlier.len()) as u32,
+        source_latency: or_millis(table.source_latency, 0),
+        poll_interval: or_millis(table.poll_interval, 0),
+        flush_interval: or_millis(table.offset_flush_interval_ms, 60_000),
+        sample_interval: or_millis(table.lag_refresh_interval, 15_000),
+        lro_time_to_live: table.last_replicated_offset_ttl.map(Into::into),
+        restarts: rising_times(&table.restarts, at.entry("restarts"))?,
+        source_recreated: table.source_recreated.map(Duration::time),
+        gap_every: table.gap_every,
+        gaps: table.gaps.clone(),
+        record_bytes: table.record_bytes.map(Into::into),
+        script: script(steps.collect(), at)?,
+    })
+}
+
+/// Whether a chain of mirrors copies the partition `from` to the partition `to`.
+fn reaches(mirrors: &[MirrorSpec], from: PartitionRef, to: PartitionRef) -> bool {
+    let (mut reached, mut next) = (vec![from], 0);
+    while let Some(&partition) = reached.get(next) {
+        for mirror in mirrors.iter().filter(|mirror| mirror.source == partition) {
+            if !reached.contains(&mirror.target) {
+                reached.push(mirror.target);
+            }
+        }
+        next += 1;
+    }
+    reached.contains(&to)
+}
+
+fn mirror_step(step: &MirrorStep) -> spec::MirrorStep {
+    match step.kind {
+        MirrorStepKind::PollAnswered => spec::MirrorStep::PollServed,
+        MirrorStepKind::PollReturns => spec::MirrorStep::PollReturns,
+        MirrorStepKind::Callback => spec::MirrorStep::Callback(step.offset.unwrap_or(0)),
+        MirrorStepKind::Flush => spec::MirrorStep::Flush,
+        MirrorStepKind::Restart => spec::MirrorStep::Restart { written: false },
+        MirrorStepKind::RestartWritten => spec::MirrorStep::Restart { written: true },
+        MirrorStepKind::SampleAnswered => spec::MirrorStep::SampleServed,
+        MirrorStepKind::SampleReturns => spec::MirrorStep::SampleReturns,
+        MirrorStepKind::SourceRecreated => spec::MirrorStep::Recreate,
+    }
+}
+
+/// Returns a mirror's producer, without its client settings.
+pub(super) fn producer(mirror: &MirrorSpec) -> ProducerSpec {
+    let ([_, name], (topic, partition)) = (client_names(&mirror.name), mirror.target);
+    ProducerSpec {
+        partitioner: Partitioner::Partition(partition),
+        record_bytes: mirror.record_bytes.unwrap_or(1),
+        ..ProducerSpec::new(&name, topic, Arrivals::Recorded { arrivals: vec![] })
+    }
+}
+
+pub(super) fn consumer(table: &Mirror, mirror: &MirrorSpec, profile: &Profile) -> ConsumerSpec {
+    let ([name, _], (topic, partition)) = (client_names(&mirror.name), mirror.source);
+    ConsumerSpec {
+        name,
+        topic,
+        partition: Some(partition),
+        record_time: SimDuration::ZERO,
+        client: client(table, profile),
+    }
+}
+
+/// Returns Connect's client settings with the table's overrides.
+pub(super) fn client(table: &Mirror, profile: &Profile) -> ClientProfile {
+    let mut client = ClientProfile::of_mirror(profile);
+    set(
+        &mut client.consumer.max_partition_fetch_bytes,
+        table.max_partition_fetch_bytes,
+    );
+    set(&mut client.producer.batch_size, table.batch_size);
+    set(&mut client.producer.max_in_flight, table.max_in_flight);
+    set(&mut client.producer.linger, table.linger_ms);
+    set(&mut client.producer.buffer_memory, table.buffer_memory);
+    set(
+        &mut client.producer.enable_idempotence,
+        table.enable_idempotence,
+    );
+    client
+}
+
+/// Returns the links of a mirror's clients whose latency differs from that of `default`.
+pub(super) fn links(table: &Mirror, default: LinkSpec) -> impl Iterator<Item = LinkOverride> {
+    let clients = client_names(&table.name).into_iter();
+    clients
+        .zip([table.source_latency, table.target_latency])
+        .filter_map(move |(name, latency)| {
+            Some(LinkOverride {
+                link: LinkSpec {
+                    bandwidth: default.bandwidth,
+                    ..LinkSpec::constant(latency?.into())
+                },
+                client: LinkEnd::Client(name.clone()),
+                broker: None,
+                name,
+            })
+        })
+}

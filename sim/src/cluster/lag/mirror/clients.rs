@@ -1,0 +1,44 @@
+//! The consumer and the producer of a mirror.
+
+use crate::cluster::environment::NodeEffects;
+use crate::cluster::event::NodeId;
+use crate::cluster::producer::{Producer, ProducerContext};
+use crate::cluster::timestamps::MirrorTimestamps;
+use crate::engine::SimTime;
+use crate::history::HistoryEvent;
+use crate::protocol::node::{Config, Consumer};
+
+/// The clients that a mirror's handler drives, and the context that they need.
+pub(in crate::cluster) struct MirrorClients<'a> {
+    pub consumer: &'a mut Consumer,
+    pub producer: &'a mut Producer,
+    pub config: &'a Config,
+    pub cx: ProducerContext<'a>,
+}
+
+impl MirrorClients<'_> {
+    pub(super) fn now(&self) -> SimTime {
+        self.cx.environment.scheduler.now()
+    }
+
+    /// Lets the consumer, whose index is `id`, fetch once.
+    pub(super) fn poll(&mut self, id: u32) {
+        let effects = NodeEffects {
+            node: NodeId::Consumer(id),
+            config: self.config,
+            environment: self.cx.environment,
+            zookeeper: None,
+            observer: self.cx.observer,
+        };
+        effects.call(self.cx.arena, |cx| self.consumer.poll(cx));
+    }
+
+    /// Returns the timestamps of the mirror with this producer; `None` if they are not simulated.
+    pub(super) fn timestamps(&mut self, producer: u32) -> Option<&mut MirrorTimestamps> {
+        self.cx.environment.timestamps.as_mut()?.of_mirror(producer)
+    }
+
+    pub(super) fn emit(&mut self, event: HistoryEvent) {
+        self.cx.observer.history(self.now(), &event);
+    }
+}

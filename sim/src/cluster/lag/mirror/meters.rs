@@ -1,0 +1,131 @@
+//! The lag that each rule reports for a mirror, beside the true lag.
+
+use super::{Mirror, MirrorClients, Phase, SourceLog};
+use crate::cluster::lag::millis;
+use crate::cluster::observer::{LagParts, LagSample, TaskState};
+use crate::engine::SimTime;
+use crate::protocol::Offset;
+use crate::protocol::mirror::{LagMeter, LagRule, Reading};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Meter {
+    pub lag: LagMeter,
+    /// The inputs of its latest lag; `None` if the task or the source topic is newer.
+    pub inputs: Option<Inputs>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Inputs {
+    /// The source's true end offset when the rule read one.
+    log_end: Offset,
+    lro: Option<Offset>,
+}
+
+impl Meter {
+    /// Passes an end offset to the rule with `update`, which returns whether the rule uses it.
+    fn read(&mut self, log_end: Reading, update: impl FnOnce(&mut LagMeter) -> bool) {
+        if update(&mut self.lag) {
+            let lro = self.lag.state().lro.map(|lro| lro.offset);
+            self.inputs = Some(Inputs {
+                log_end: log_end.offset,
+                lro,
+            });
+        }
+    }
+}
+
+pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
+    Reading {
+        offset,
+        at: millis(at),
+    }
+}
+
+impl Mirror {
+    /// Passes the offsets from the task's position up to `end` to the task, and the poll to every
+    /// rule. `log_end` is the end offset in the response.
+    pub(super) fn take_poll(&mut self, end: Offset, log_end: Reading) {
+        let offsets = self.task.position()..end;
+        let records = offsets.filter(|&offset| !self.backlog.is_gap(offset));
+        let ends = records.clone().next().zip(records.clone().next_back());
+        self.task.polled(records, end);
+        for meter in &mut self.meters {
+            meter.read(log_end, |lag| lag.polled(log_end, ends));
+        }
+    }
+
+    /// Runs the producer's callback for the record at a source offset.
+    pub(super) fn acknowledge(&mut self, offset: Offset, now: SimTime) {
+        self.task.acknowledged(offset);
+        for meter in &mut self.meters {
+            meter.lag.replicated(offset, millis(now));
+        }
+    }
+
+    /// Passes a requested end offset to the rules that `reaches` selects.
+    pub(super) fn on_sampled(
+        &mut self,
+        log_end: Reading,
+        now: SimTime,
+        reaches: fn(LagRule) -> bool,
+    ) {
+        for meter in self
+            .meters
+            .iter_mut()
+            .filter(|meter| reaches(meter.lag.rule()))
+        {
+            meter.read(log_end, |lag| lag.sampled(log_end, millis(now)));
+        }
+    }
+
+    /// Emits one sample for each rule.
+    pub(super) fn report(&mut self, source: SourceLog, clients: &mut MirrorClients<'_>) {
+        let (at, start, end) = (clients.now(), source.start - self.base, self.end_of(source));
+        if !self.is_scripted() {
+            self.add_to_target(
+                clients.cx.environment.monitor.committed[self.spec.producer as usize],
+            );
+            if source.is_reachable {
+                self.on_sampled(reading(end, at), at, |rule| rule == LagRule::Flushed);
+            }
+        }
+        let truth = self.backlog.missing(start, end);
+        let task = match self.phase {
+            Phase::Polling | Phase::Blocked | Phase::Stopping => TaskState::Running,
+            Phase::Stopped => TaskState::Stopped,
+            Phase::Failed(error) => TaskState::Failed(error),
+        };
+        let summary = &mut clients.cx.environment.monitor.stats.lag;
+        for (meter, counts) in self.meters.iter().zip(&mut summary.mirror) {
+            let (rule, state) = (meter.lag.rule(), meter.lag.state());
+            // `last-polled` stores the offset of the last record, which is one below the end.
+            let end_at_read = state
+                .leo
+                .filter(|_| meter.inputs.is_some())
+                .map(|leo| leo.offset + Offset::from(rule == LagRule::LastPolled));
+            counts.record(state.reported, truth);
+            clients.cx.observer.lag_sampled(&LagSample {
+                at,
+                partition: self.source.index(),
+                actor: &self.spec.name,
+                rule: rule.name(),
+                reported: state.reported,
+                truth,
+                truth_since_read: meter.inputs.map(|Inputs { log_end, lro }| {
+                    let now = self.backlog.missing(start, log_end);
+                    let first = lro.map_or(0, |lro| lro + 1).max(start);
+                    (now, self.backlog.records(first, log_end).max(now))
+                }),
+                processed: self.backlog.copied,
+                end_age_ms: state.leo.map(|leo| millis(at) - leo.at),
+                progress_age_ms: state.lro.map(|lro| millis(at) - lro.at),
+                parts: LagParts::Mirror {
+                    leo: state.leo.map(|leo| leo.offset),
+                    lro: state.lro.map(|lro| lro.offset),
+                    truth_at_read: end_at_read.map(|end| self.backlog.missing(start, end)),
+                    task,
+                },
+            });
+        }
+    }
+}

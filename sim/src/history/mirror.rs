@@ -1,0 +1,112 @@
+//! The records of a source partition that a mirror has copied to its target.
+//!
+//! A span is a range of offsets within one term; see [`crate::protocol::log`]. A stream numbers the
+//! records of a producer from 0.
+
+use std::collections::BTreeMap;
+
+use super::reader::Reader;
+use super::replicas::Replicas;
+use super::{Batch, Span};
+use crate::protocol::Offset;
+
+/// Maps the records of a mirror's stream to the records of its source.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Origins {
+    /// Consecutive records, by the number of the first one.
+    spans: BTreeMap<u64, Span>,
+}
+
+impl Origins {
+    /// The records from number `first` on are those of `span`. A stopped task may have given these
+    /// numbers to records that its producer never accepted.
+    pub fn add(&mut self, first: u64, span: Span) {
+        self.spans.split_off(&first);
+        if let Some((&previous, last)) = self.spans.iter_mut().next_back() {
+            last.end = last.end.min(last.start + (first - previous) as Offset);
+        }
+        self.spans.insert(first, span);
+    }
+
+    /// Returns the origins of the records with these numbers, in order.
+    pub fn of(&self, records: std::ops::Range<u64>) -> impl Iterator<Item = Span> {
+        let before = self.spans.range(..=records.start).next_back();
+        let from = before.map_or(records.start, |(&first, _)| first);
+        self.spans
+            .range(from..records.end)
+            .filter_map(move |(&first, span)| {
+                let offset = |record: u64| {
+                    span.start
+                        .saturating_add(record.saturating_sub(first).min(span.records()) as Offset)
+                };
+                span.clip(offset(records.start), offset(records.end))
+            })
+    }
+
+    /// Drops the spans whose last record has one of these numbers.
+    pub fn remove(&mut self, records: std::ops::Range<u64>) {
+        let before = self.spans.range(..=records.start).next_back();
+        let from = before.map_or(records.start, |(&first, _)| first);
+        self.spans
+            .extract_if(from..records.end, |first, span| {
+                records.contains(&(first + span.records() - 1))
+            })
+            .for_each(drop);
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct MirrorHistory {
+    /// The source partition.
+    pub source: u32,
+    /// The records that were not acknowledged.
+    pub origins: Origins,
+    /// The offsets of the source that reached the target, or that hold no record.
+    copied: Reader,
+    /// The mirror has passed the offsets of the source below this one.
+    reached: Offset,
+    /// The producer has given up on the records with lower numbers that it had not sent.
+    pub failed_end: u64,
+}
+
+impl MirrorHistory {
+    pub fn new(source: u32) -> Self {
+        MirrorHistory {
+            source,
+            ..Self::default()
+        }
+    }
+
+    pub fn forward(&mut self, first: Option<u64>, span: Span) {
+        match first {
+            Some(first) => self.origins.add(first, span),
+            None => _ = self.copied.read(span),
+        }
+    }
+
+    /// The mirror has moved to `offset` without reading up to it.
+    pub fn move_to(&mut self, offset: Offset) {
+        self.reached = offset;
+    }
+
+    /// Records the first append of a batch. Returns how many of its records other batches had
+    /// brought to the target.
+    pub fn append(&mut self, batch: Batch) -> u64 {
+        let mut again = 0;
+        for span in self.origins.of(batch.numbers()) {
+            again += self.copied.read(span);
+            self.reached = self.reached.max(span.end);
+        }
+        again
+    }
+
+    /// Counts the records of the source's final log that the mirror passed and did not copy.
+    pub fn skipped(&self, source: &Replicas) -> u64 {
+        let passed = source.surviving(0, self.reached);
+        let missing = passed.flat_map(|span| span.without(self.copied.spans()));
+        let mut in_flight: Vec<_> = self.origins.of(self.failed_end..u64::MAX).collect();
+        in_flight.sort_unstable();
+        let skipped = missing.flat_map(|span| span.without(in_flight.iter().copied()));
+        skipped.map(Span::records).sum()
+    }
+}
