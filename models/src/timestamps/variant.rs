@@ -61,17 +61,14 @@ const fn wrapping(variant: TimestampVariant, name: &'static str) -> TimestampVar
 impl TimestampVariant {
     /// In the names, `3026` is the text of KAFKA-3026, `2024` is Kafka's trunk of that year, and the
     /// other numbers are releases. Those of 2.4, 2.5 and 3.8 change nothing that the model stores.
-    pub const ALL: [TimestampVariant; 17] = {
+    pub const ALL: [TimestampVariant; 16] = {
         use TimestampRules::{Kafka3026, V0_10, V0_11, V3_6, V4_0, V2024};
         let (create_3026, create_0_10, create_2024) = (
             create("create-3026", Kafka3026, 1, 1),
             create("create-0.10", V0_10, 1, 1),
             create("create-2024", V2024, 1, 0),
         );
-        let (create_0_11, create_4_0) = (
-            create("create-0.11", V0_11, 1, 1),
-            create("create-4.0", V4_0, i64::MAX, 1),
-        );
+        let create_0_11 = create("create-0.11", V0_11, 1, 1);
         let append_2024 = append("append-2024", V2024);
         [
             create_3026,
@@ -95,9 +92,8 @@ impl TimestampVariant {
             },
             create_0_11,
             create("create-3.6", V3_6, 1, 0),
-            create_4_0,
+            create("create-4.0", V4_0, i64::MAX, 1),
             wrapping(create_0_11, "create-0.11-wrapping"),
-            wrapping(create_4_0, "create-4.0-wrapping"),
             append("append-4.0", V4_0),
         ]
     };

@@ -35,7 +35,7 @@ const SMALL: [(&str, usize); 10] = [
     ("timestamps --max-records 2 --engine fast", 0),
 ];
 
-const TIMESTAMPS: usize = 101;
+const TIMESTAMPS: usize = 95;
 const SHARE: usize = 6 * 6 * 8;
 
 /// Checks with millions of states.

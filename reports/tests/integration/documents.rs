@@ -63,7 +63,7 @@ fn a_scenario_about_timestamps_begins_with_its_records() {
         text.lines()
             .any(|line| line.split_whitespace().eq(row.split(' ')))
     };
-    assert!(has_row("two-limits fast-c 0 60 0 29.999 s ahead"), "{text}");
+    assert!(has_row("two-limits fast-c 0 60 0 29.994 s ahead"), "{text}");
     assert!(!text.contains("ISR"), "{text}");
     let text = document::replay(&library("timestamps-units")).text();
     assert!(

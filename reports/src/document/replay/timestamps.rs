@@ -163,7 +163,9 @@ fn describe_topic(results: &[&ProducerTimestampResult], variant: &CellResult) ->
     let wrong = distances(stats.ahead_max_ms, stats.behind_max_ms);
     match units.unique().collect_vec().as_slice() {
         [] if wrong.is_empty() => {}
-        [] => clauses.push(format!("stored timestamps are up to {wrong}")),
+        [] => clauses.push(format!(
+            "compared with the true time, stored timestamps are up to {wrong}"
+        )),
         units => clauses.push(format!(
             "stored timestamps from {} look like {} instead of milliseconds (up to {wrong})",
             producer_names(results, |stats| stored_unit(stats).is_some()),
@@ -261,7 +263,7 @@ pub fn blocks(report: &Report) -> Vec<Block> {
             .help(help);
     }
     table
-        .text("sent timestamps, up to", |((_, (_, sent)), _)| sent.clone())
+        .text("skew", |((_, (_, sent)), _)| sent.clone())
         .help("The largest distance from the leader's clock");
     let most = finished(report)
         .map(|variant| producers(variant).count())
@@ -275,7 +277,7 @@ pub fn blocks(report: &Report) -> Vec<Block> {
         }
         _ => String::new(),
     };
-    let meaning = "Sent timestamps are compared with the leader's clock. Overwritten records also count as accepted.";
+    let meaning = "Skew is the largest distance of a sent timestamp from the leader's clock. Overwritten records also count as accepted.";
     vec![table.build(), sections::note_of(&[meaning, &omitted])]
 }
 
