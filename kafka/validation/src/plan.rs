@@ -294,7 +294,7 @@ fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String)
         group.max_records,
         group.release_every.unwrap_or(0),
         group.reject_every.unwrap_or(0),
-        group.process_time.as_nanos(),
+        group.process_times[0].as_nanos(),
         group.fetch_interval.as_nanos(),
         group.describe_interval.as_nanos(),
     );

@@ -53,6 +53,7 @@ impl ShareVariant {
                 loses_acquired_at_failover: self == Self::LosesAcquired,
                 keeps_expired_locks: self == Self::KeepsExpiredLocks,
             },
+            ..ShareSettings::default()
         }
     }
 }

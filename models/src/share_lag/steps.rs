@@ -181,7 +181,7 @@ impl ShareLagState {
                 request.leader_epoch = self.persisted.leader_epoch.into();
                 request.state_epoch = self.persisted.state_epoch.into();
             }
-            succeeded &= state.write(&request).is_ok();
+            succeeded &= state.write(&request, variant.settings().rules).is_ok();
             next.set_share_state(&state);
         }
         if write.leader_epoch == next.leader_epoch && write.state_epoch == next.state_epoch {

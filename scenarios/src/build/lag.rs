@@ -6,12 +6,11 @@
 use std::collections::HashSet;
 
 use isrlab_sim::cluster::spec::{self, LagSpec, ShareGroupSpec};
-use isrlab_sim::protocol::share::{ShareDefects, ShareSettings};
 
 use super::{Blueprint, claim_name, or_millis, rising_times, script};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{Fencing, ShareDefect, ShareGroup, ShareStep, ShareStepKind};
+use crate::file::{Fencing, ShareGroup, ShareStep, ShareStepKind};
 
 /// Maximum number of mirrors and share groups together.
 const ACTORS_MAX: usize = 1_000;
@@ -64,28 +63,32 @@ fn share_group(
     let alter_times = rising_times(&table.alter_at, at.entry("alter.at"))?;
     at.require_length("log.start.to", log_start_times.len())?;
     at.require_length("alter.to", alter_times.len())?;
+    let members = table
+        .members
+        .unwrap_or(table.process_time.len().max(1) as u32);
+    let process_times = match table.process_time[..] {
+        [] | [_] => vec![or_millis(table.process_time.first().copied(), 0); members as usize],
+        ref times if times.len() == members as usize => times.iter().map(|time| time.0).collect(),
+        ref times => {
+            let message = format!("has {} elements, but `members` is {members}", times.len());
+            return at.refuse(
+                "process.time",
+                message,
+                "one duration, or one for each member",
+            );
+        }
+    };
     Ok(ShareGroupSpec {
         name: table.name.clone(),
         partition: blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?,
-        members: table.members.unwrap_or(1),
+        members,
         fetch_interval: or_millis(table.fetch_interval, 10),
         max_records: table.max_poll_records.unwrap_or(500),
-        process_time: or_millis(table.process_time, 0),
+        process_times,
+        start: table.start.unwrap_or_default().time(),
         release_every: table.release_every,
         reject_every: table.reject_every,
         forget_every: table.forget_every,
-        settings: ShareSettings {
-            delivery_count_limit: table.delivery_count_limit.unwrap_or(5),
-            max_record_locks: table.max_record_locks.unwrap_or(200),
-            record_lock_duration_ms: table
-                .record_lock_duration_ms
-                .map_or(30_000, |millis| millis.0 as i64),
-            defects: ShareDefects {
-                start_offset_moves_back: table.defect == Some(ShareDefect::StartOffsetMovesBack),
-                loses_acquired_at_failover: table.defect == Some(ShareDefect::LosesAcquired),
-                ..ShareDefects::default()
-            },
-        },
         write_latency: or_millis(table.write_latency, 0),
         describe_interval,
         describe_gap,
@@ -112,6 +115,8 @@ fn share_group(
                 .collect(),
             at,
         )?,
+        // The settings depend on the profile, and are set later.
+        ..ShareGroupSpec::default()
     })
 }
 

@@ -12,6 +12,7 @@ mod links;
 mod mirror;
 mod recorded;
 mod settings;
+mod share;
 mod sweep;
 mod timestamps;
 mod topics;
@@ -133,7 +134,7 @@ impl Blueprint {
         }
         let mut profile = profile.with_defects(&defects, &to_defects(&self.file.fixed));
         let settings = self.file.settings.clone().unwrap_or_default();
-        let spec = ClusterSpec {
+        let mut spec = ClusterSpec {
             replication: settings::build(&settings, self.root.entry("settings"), &mut profile)?,
             profile,
             duration: self.file.duration.0,
@@ -151,6 +152,7 @@ impl Blueprint {
                 .iter()
                 .any(|table| table.violates.is_some() && table.when.is_some()),
         };
+        share::apply_settings(self, &settings, &mut spec)?;
         spec.check().map_err(|error| {
             let path = error.key();
             let (section, name) = path.split_once('.').unwrap_or_default();
@@ -177,7 +179,9 @@ impl Blueprint {
             profiles
         } else if timestamps::are_simulated(self) {
             vec![timestamps::default_profile(self)]
-        } else if self.faults.iter().any(|fault| fault.kind.stops_a_node()) {
+        } else if !self.file.share_groups.is_empty()
+            || self.faults.iter().any(|fault| fault.kind.stops_a_node())
+        {
             Profile::VERSIONS.last().copied().into_iter().collect()
         } else {
             ["pre-4485", "post-4485", "equal-leo"]

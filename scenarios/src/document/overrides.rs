@@ -68,14 +68,19 @@ pub(super) fn apply<'a>(
         value,
     );
 
-    // A named link takes precedence over the default link, and a topic over the brokers' setting.
+    // A named link takes precedence over the default link, and a topic or share group over the
+    // brokers' setting.
     let link_key = key
         .strip_prefix("link.follower.")
         .or(key.strip_prefix("link.producer."));
-    let section = if link_key.is_some() { "link" } else { "topic" };
     let inner_key = link_key.or(key.strip_prefix("settings.")).unwrap_or(key);
     // A topic's setting about its log lacks the prefix that the brokers' setting has.
     let inner_key = inner_key.strip_prefix("log.").unwrap_or(inner_key);
+    let section = match link_key {
+        Some(_) => "link",
+        None if inner_key.contains("share.") => "share-group",
+        None => "topic",
+    };
     for (name, table) in named_tables(root, section) {
         if link_key.is_some() && DEFAULT_LINKS.contains(&name.as_str()) {
             continue;

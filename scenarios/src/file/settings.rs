@@ -1,5 +1,7 @@
 //! The `[settings]` table.
 
+use isrlab_sim::protocol::profile::OffsetReset;
+use isrlab_sim::protocol::share::AcquireMode;
 use isrlab_sim::protocol::timestamp::TimestampType;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -106,6 +108,64 @@ pub struct Settings {
     /// it. Default: 6 s; 18 s from Kafka 2.5 on.
     #[serde(rename = "zookeeper.session.timeout.ms")]
     pub zookeeper_session_timeout_ms: Option<Millis<1, MILLIS_MAX>>,
+    /// A share group archives a record after this many deliveries. Kafka accepts 2 to 10. Default:
+    /// `5`.
+    #[serde(rename = "group.share.delivery.count.limit")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub delivery_count_limit: Option<u16>,
+    /// Maximum number of records in flight in a share partition. Kafka accepts 100 to 10,000.
+    /// Default: 200; 2,000 from Kafka 4.1 on.
+    #[serde(rename = "group.share.partition.max.record.locks")]
+    #[schemars(range(min = 1))]
+    pub max_record_locks: Option<u32>,
+    /// How long a member of a share group may hold a record. Kafka accepts 1 s to 1 h. Default: 30
+    /// s.
+    #[serde(rename = "group.share.record.lock.duration.ms")]
+    pub record_lock_duration_ms: Option<Millis>,
+    /// The delivery limit as a setting of the group, from Kafka 4.3 on. Default:
+    /// `group.share.delivery.count.limit`.
+    #[serde(rename = "share.delivery.count.limit")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub group_delivery_count_limit: Option<u16>,
+    /// The lock limit as a setting of the group, from Kafka 4.3 on. Default:
+    /// `group.share.partition.max.record.locks`.
+    #[serde(rename = "share.partition.max.record.locks")]
+    #[schemars(range(min = 1))]
+    pub group_max_record_locks: Option<u32>,
+    /// The lock duration as a setting of the group. Default: `group.share.record.lock.duration.ms`.
+    #[serde(rename = "share.record.lock.duration.ms")]
+    pub group_record_lock_duration_ms: Option<Millis>,
+    /// Makes a share group new, and selects where it starts. A new group has no start offset, and
+    /// so no lag, until its first write. Default: `"latest"` for a group with `start`; any other
+    /// group already has the start offset 0.
+    #[serde(rename = "share.auto.offset.reset")]
+    pub share_auto_offset_reset: Option<Named<OffsetReset>>,
+    /// Whether members of a share group get whole batches (`batch_optimized`) or at most
+    /// `max.poll.records` (`record_limit`), from Kafka 4.2 on. Default: `"batch_optimized"`.
+    #[serde(rename = "share.acquire.mode")]
+    pub share_acquire_mode: Option<Named<AcquireMode>>,
+    /// Lowest delivery limit that a share group may have, from Kafka 4.3 on. Default: not checked.
+    #[serde(rename = "group.share.min.delivery.count.limit")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub share_min_delivery_count_limit: Option<u16>,
+    /// Highest delivery limit that a share group may have, from Kafka 4.3 on. Default: not checked.
+    #[serde(rename = "group.share.max.delivery.count.limit")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub share_max_delivery_count_limit: Option<u16>,
+    /// Lowest lock limit that a share group may have, from Kafka 4.3 on. Default: not checked.
+    #[serde(rename = "group.share.min.partition.max.record.locks")]
+    #[schemars(range(min = 1))]
+    pub share_min_record_locks: Option<u32>,
+    /// Highest lock limit that a share group may have, from Kafka 4.3 on. Default: not checked.
+    #[serde(rename = "group.share.max.partition.max.record.locks")]
+    #[schemars(range(min = 1))]
+    pub share_max_record_locks: Option<u32>,
+    /// Lowest lock duration that a share group may have. Default: not checked.
+    #[serde(rename = "group.share.min.record.lock.duration.ms")]
+    pub share_min_record_lock_duration_ms: Option<Millis>,
+    /// Highest lock duration that a share group may have. Default: not checked.
+    #[serde(rename = "group.share.max.record.lock.duration.ms")]
+    pub share_max_record_lock_duration_ms: Option<Millis>,
     /// How often a broker looks for followers that are out of sync. Not a setting of Kafka.
     /// Default: `replica.lag.time.max.ms`; half of it from KAFKA-4485 (Kafka 0.10.2) on.
     #[serde(rename = "isr.check.period")]

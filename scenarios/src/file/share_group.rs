@@ -4,13 +4,16 @@
 //! coordinator. The "summary" is the persisted start offset and delivery complete count.
 
 use isrlab_sim::cluster::spec::FirstReading;
+use isrlab_sim::protocol::profile::OffsetReset;
+use isrlab_sim::protocol::share::{AcquireMode, ShareRules};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Duration, Millis, NAME_PATTERN, Named, NonZeroDuration, TABLES_MAX};
 
 /// A share group (KIP-932) on one partition, and the lag that the group coordinator reports
-/// (KIP-1226).
+/// (KIP-1226, from Kafka 4.2 on). The keys `group.share.*` and `share.*` override those in
+/// `[settings]`. Values outside of Kafka's ranges are simulated as given.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[share-group]]")]
@@ -22,20 +25,34 @@ pub struct ShareGroup {
     pub topic: Option<String>,
     /// The partition that it reads. Default: `0`.
     pub partition: Option<usize>,
-    /// Number of members. Default: `1`.
+    /// Which rules apply: those of the profile, or those of Kafka's development branch in October
+    /// 2024 with the lag of KIP-1226. Not a setting of Kafka. Default: `"profile"`; `"2024"` for a
+    /// script under a profile that reports no lag.
+    pub rules: Option<Named<Option<ShareRules>>>,
+    /// When the members first fetch. The group is then new; see `share.auto.offset.reset`. Default:
+    /// `"0s"`.
+    pub start: Option<Duration>,
+    /// Number of members. Default: one for each element of `process.time`, or `1`.
     #[schemars(range(min = 1, max = 1_000))]
     pub members: Option<u32>,
     /// Time from a member's acknowledgement, or from a fetch without records, to its next fetch.
     /// Default: `"10ms"`.
     #[serde(rename = "fetch.interval")]
     pub fetch_interval: Option<NonZeroDuration>,
-    /// Maximum number of records that a member acquires with one fetch. Default: `500`.
+    /// Number of records in one poll. A poll exceeds it to complete a producer's batch, unless
+    /// `share.acquire.mode` is `record_limit` or the rules are `2024`. Default: `500`.
     #[serde(rename = "max.poll.records")]
     #[schemars(range(min = 1))]
     pub max_poll_records: Option<u32>,
-    /// How long a member works on the records of one fetch. Default: `"0s"`.
-    #[serde(rename = "process.time")]
-    pub process_time: Option<Duration>,
+    /// How long a member works on all records of one poll, however many they are. An array has one
+    /// time for each member. Default: `"0s"`.
+    #[serde(
+        rename = "process.time",
+        default,
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    #[schemars(extend("x-one-or-many" = true), length(max = 1_000))]
+    pub process_time: Vec<Duration>,
     /// Release every Nth record on its first delivery. Default: no record.
     #[serde(rename = "release.every")]
     #[schemars(range(min = 1))]
@@ -48,17 +65,42 @@ pub struct ShareGroup {
     #[serde(rename = "forget.every")]
     #[schemars(range(min = 1))]
     pub forget_every: Option<u32>,
-    /// A record is archived after this many deliveries. Default: `5`.
+    /// A share group archives a record after this many deliveries. Kafka accepts 2 to 10. Default:
+    /// `5`.
     #[serde(rename = "group.share.delivery.count.limit")]
     #[schemars(range(min = 1, max = 1_000))]
     pub delivery_count_limit: Option<u16>,
-    /// Maximum number of records in flight. Default: `200`.
+    /// Maximum number of records in flight in a share partition. Kafka accepts 100 to 10,000.
+    /// Default: 200; 2,000 from Kafka 4.1 on.
     #[serde(rename = "group.share.partition.max.record.locks")]
     #[schemars(range(min = 1))]
     pub max_record_locks: Option<u32>,
-    /// How long a member may hold a record. Default: `"30s"`.
+    /// How long a member of a share group may hold a record. Kafka accepts 1 s to 1 h. Default: 30
+    /// s.
     #[serde(rename = "group.share.record.lock.duration.ms")]
     pub record_lock_duration_ms: Option<Millis>,
+    /// The delivery limit as a setting of the group, from Kafka 4.3 on. Default:
+    /// `group.share.delivery.count.limit`.
+    #[serde(rename = "share.delivery.count.limit")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub group_delivery_count_limit: Option<u16>,
+    /// The lock limit as a setting of the group, from Kafka 4.3 on. Default:
+    /// `group.share.partition.max.record.locks`.
+    #[serde(rename = "share.partition.max.record.locks")]
+    #[schemars(range(min = 1))]
+    pub group_max_record_locks: Option<u32>,
+    /// The lock duration as a setting of the group. Default: `group.share.record.lock.duration.ms`.
+    #[serde(rename = "share.record.lock.duration.ms")]
+    pub group_record_lock_duration_ms: Option<Millis>,
+    /// Makes a share group new, and selects where it starts. A new group has no start offset, and
+    /// so no lag, until its first write. Default: `"latest"` for a group with `start`; any other
+    /// group already has the start offset 0.
+    #[serde(rename = "share.auto.offset.reset")]
+    pub share_auto_offset_reset: Option<Named<OffsetReset>>,
+    /// Whether members of a share group get whole batches (`batch_optimized`) or at most
+    /// `max.poll.records` (`record_limit`), from Kafka 4.2 on. Default: `"batch_optimized"`.
+    #[serde(rename = "share.acquire.mode")]
+    pub share_acquire_mode: Option<Named<AcquireMode>>,
     /// One-way latency between the leader and the share coordinator. Default: `"0s"`.
     #[serde(rename = "write.latency")]
     pub write_latency: Option<Duration>,
@@ -86,7 +128,8 @@ pub struct ShareGroup {
     #[serde(rename = "fail.overs", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub fail_overs: Vec<NonZeroDuration>,
-    /// When the log start offset moves, in rising order. Default: never.
+    /// When the log start offset moves for this group alone, in rising order. The fault
+    /// `delete-records` moves it for all clients. Default: never.
     #[serde(
         rename = "log.start.at",
         default,
@@ -115,9 +158,10 @@ pub struct ShareGroup {
     #[serde(rename = "step", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub steps: Vec<ShareStep>,
-    /// A bug in Kafka's code of October 2024. `start-offset-moves-back`: the start offset moves
-    /// back after the log start has passed acquired records. `loses-acquired`: acquired records are
-    /// lost when another leader takes over. Default: `"none"`.
+    /// Replaces these two bugs of the profile. `start-offset-moves-back` (Kafka 4.0 and 4.1): the
+    /// start offset moves back after the log start has passed acquired records. `loses-acquired`
+    /// (4.0): acquired records are lost when another leader takes over. Default: those of the
+    /// profile; none under the rules `2024`.
     pub defect: Option<ShareDefect>,
 }
 
@@ -129,7 +173,7 @@ pub enum Fencing {
     Off,
 }
 
-/// A bug in Kafka's share-partition leader of October 2024.
+/// A bug in Kafka's share-partition leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ShareDefect {

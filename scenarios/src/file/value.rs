@@ -7,6 +7,7 @@ use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::FirstReading;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, OffsetReset};
+use isrlab_sim::protocol::share::{AcquireMode, ShareRules};
 use isrlab_sim::protocol::timestamp::{Compression, TimestampRules, TimestampType};
 use isrlab_sim::protocol::{Acks, Profile};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -591,6 +592,9 @@ macro_rules! choices {
 
 choices! {
     Acks => [("0", Acks::None), ("1", Acks::Leader), ("all", Acks::All), ("-1", Acks::All)];
+    AcquireMode => AcquireMode::ALL.map(|mode| (mode.name(), mode));
+    // The rules of a share group; `None` takes those of the profile.
+    Option<ShareRules> => [("profile", None), (ShareRules::Draft2024.name(), Some(ShareRules::Draft2024))];
     Compression => Compression::ALL.map(|codec| (codec.name(), codec));
     // A topic's codec; `None` keeps the producer's.
     Option<Compression> => [&[("producer", None)][..], &Compression::ALL.map(|codec| (codec.name(), Some(codec)))].concat();

@@ -28,24 +28,17 @@ fn changed(name: &str, from: &str, to: &str) -> Result<Scenario, String> {
 }
 
 #[test]
-fn without_its_defect_each_share_group_ends_at_0() {
+fn a_defect_can_be_added_to_the_rules_of_2024() {
     for (name, defect, with) in [
         ("share-lag-loses-acquired", "loses-acquired", 1),
         ("share-lag-moves-back", "start-offset-moves-back", 2),
     ] {
-        let defective = Scenario::from_library(name).unwrap();
-        assert_eq!(
-            summary(&defective, &mut NoObserver).lag.share.last,
-            Some(with),
-            "{name}"
-        );
-        let line = format!("defect = \"{defect}\"");
-        let plain = changed(name, &line, "defect = \"none\"").unwrap();
-        assert_eq!(
-            summary(&plain, &mut NoObserver).lag.share.last,
-            Some(0),
-            "{name} without it"
-        );
+        for (defect, lag) in [(defect, with), ("none", 0)] {
+            let keys = format!("[[share-group]]\nrules = '2024'\ndefect = '{defect}'");
+            let scenario = changed(name, "[[share-group]]", &keys).unwrap();
+            let last = summary(&scenario, &mut NoObserver).lag.share.last;
+            assert_eq!(last, Some(lag), "{name} with {defect}");
+        }
     }
 }
 
@@ -148,8 +141,8 @@ fn errors_list_the_accepted_values() {
         ),
         (
             "share-lag-moves-back",
-            "start-offset-moves-back\"\n\n",
-            "nothing\"\n\n",
+            "[[share-group]]",
+            "[[share-group]]\ndefect = 'nothing'",
             "loses-acquired",
         ),
         (
@@ -332,7 +325,7 @@ fn a_response_from_before_an_alteration_is_ignored() {
     let text = r#"
 title = "An alteration while a write is in flight"
 duration = "1s"
-compare = ["kafka-3.9"]
+compare = ["kafka-4.4"]
 "sample.every" = "10ms"
 [[broker]]
 id = 1

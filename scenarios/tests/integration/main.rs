@@ -17,6 +17,7 @@ mod overrides;
 mod random_scenarios;
 mod replays;
 mod schema;
+mod share;
 mod sweep;
 mod timestamps;
 mod verdicts;

@@ -11,6 +11,7 @@ use isrlab_sim::cluster::{NoObserver, RunEnd, RunOptions};
 use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::history::{Cause, Findings};
 use isrlab_sim::protocol::profile::ClientProfile;
+use isrlab_sim::protocol::share::ShareRules;
 use isrlab_sim::protocol::{Acks, Profile};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
@@ -353,7 +354,8 @@ prop_compose! {
         let share_faults = [FaultKind::ShareWriteFails, FaultKind::ShareWriteResponseLost, FaultKind::ShareWriteLate];
         if faults.iter().any(|fault| share_faults.contains(&fault.kind)) {
             let fetch_interval = Some(Duration::from_millis(500));
-            file.share_groups.push(ShareGroup { name: "s".into(), topic: Some("a".into()), fetch_interval, ..ShareGroup::default() });
+            let rules = profile.share.is_none().then_some(Named(Some(ShareRules::Draft2024)));
+            file.share_groups.push(ShareGroup { name: "s".into(), topic: Some("a".into()), fetch_interval, rules, ..ShareGroup::default() });
         }
         for (id, producer) in producers.into_iter().enumerate() {
             file.producers.push(Producer { name: format!("p{id}"), ..producer });

@@ -2,8 +2,8 @@
 
 use isrlab_sim::protocol::share::{
     AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, ShareDefects,
-    SharePartition, ShareSettings, ShareState, StateBatch, StateWrite, UNINITIALIZED_OFFSET,
-    UNKNOWN_COUNT, UNKNOWN_LAG, share_offset,
+    SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite,
+    UNINITIALIZED_OFFSET, UNKNOWN_COUNT, UNKNOWN_LAG, share_offset,
 };
 
 const ACCEPT: i8 = 1;
@@ -52,7 +52,7 @@ impl Harness {
     }
 
     fn persist(&mut self, write: StateWrite) {
-        let result = self.persisted.write(&write);
+        let result = self.persisted.write(&write, ShareRules::Draft2024);
         self.partition.complete_write(write.number, result.is_ok());
         result.expect("nobody fences it");
     }
@@ -274,7 +274,7 @@ fn late_writes_are_fenced() {
         .unwrap();
     harness.persisted.read(2).unwrap();
     assert_eq!(
-        harness.persisted.write(&late),
+        harness.persisted.write(&late, ShareRules::Draft2024),
         Err(PersisterError::FencedLeaderEpoch)
     );
     assert!(harness.persisted.read(1).is_err());
@@ -286,7 +286,7 @@ fn late_writes_are_fenced() {
         .unwrap();
     altered.persisted.alter(3);
     assert_eq!(
-        altered.persisted.write(&late),
+        altered.persisted.write(&late, ShareRules::Draft2024),
         Err(PersisterError::FencedStateEpoch)
     );
     assert_eq!(altered.persisted.summary().start_offset, 3);
@@ -529,4 +529,49 @@ fn adjacent_records_in_the_same_state_are_persisted_as_one_batch() {
         .map(|batch| batch.range)
         .collect();
     assert_eq!(ranges, [OffsetRange::new(1, 2), OffsetRange::new(4, 4)]);
+}
+
+#[test]
+fn from_4_4_on_a_write_cannot_undo_persisted_progress() {
+    for (rules, written, stored) in [
+        (ShareRules::Kafka43, (5, 1), (5, 1)),
+        (ShareRules::Kafka44, (5, 1), (5, 2)),
+        (ShareRules::Kafka44, (4, 9), (5, 2)),
+        (ShareRules::Kafka44, (6, 0), (6, 0)),
+    ] {
+        let mut state = ShareState::restored(0, 0, 5, 2, Vec::new());
+        let write = StateWrite {
+            number: 1,
+            leader_epoch: 0,
+            state_epoch: 0,
+            start_offset: written.0,
+            delivery_complete_count: written.1,
+            batches: Vec::new(),
+        };
+        state.write(&write, rules).unwrap();
+        let count = state.summary().delivery_complete_count;
+        assert_eq!((state.start_offset(), count), stored, "{rules}");
+    }
+}
+
+/// The old leader's members held 0 to 9, so the persisted state has a gap there.
+#[test]
+fn a_gap_is_acquired_like_new_records() {
+    let done = StateBatch {
+        range: OffsetRange::new(10, 10),
+        state: RecordState::Acknowledged,
+        delivery_count: 1,
+    };
+    let mut partition = SharePartition::new(ShareRules::Kafka44.settings(), 1);
+    let state = ShareState::restored(0, 0, 0, 1, vec![done]);
+    partition.initialize(Ok(&state), 0).unwrap();
+    let fetched = [(0, 3), (4, 10)].map(|(first, last)| OffsetRange::new(first, last));
+    for expected in [(0, 3), (4, 9)] {
+        let acquired = partition.acquire(MEMBER, 2, &fetched, 0);
+        let ranges: Vec<_> = acquired
+            .iter()
+            .map(|got| (got.range.first, got.range.last))
+            .collect();
+        assert_eq!(ranges, [expected]);
+    }
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use isrlab_sim::protocol::share::{
     AcknowledgeBatch, MemberId, OffsetRange, PersisterError, RecordState, ShareDefects, ShareError,
-    SharePartition, ShareSettings, ShareState, StateBatch, StateWrite,
+    SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite,
 };
 use serde::Deserialize;
 
@@ -137,6 +137,7 @@ fn settings_of(sequence: &Sequence, defects: ShareDefects) -> ShareSettings {
         max_record_locks: sequence.max_in_flight,
         record_lock_duration_ms: sequence.lock_ms,
         defects,
+        ..ShareRules::Draft2024.settings()
     }
 }
 
@@ -157,7 +158,7 @@ impl Harness {
         let result = if fails {
             Err(PersisterError::CoordinatorNotAvailable)
         } else {
-            self.persisted.write(&write)
+            self.persisted.write(&write, ShareRules::Draft2024)
         };
         self.partition.complete_write(write.number, result.is_ok());
         self.writes.push(write);

@@ -14,6 +14,7 @@ pub use defect::{Defect, Defects};
 use super::controller::ControllerRules;
 use super::controller::kraft::{RestartRule, ShrinkRule};
 use super::criterion::{IsrCriterion, NewLeaderReset};
+use super::share::ShareRules;
 use super::timestamp::TimestampRules;
 use super::types::{Offset, TimeMs};
 
@@ -155,6 +156,8 @@ pub struct Profile {
     pub sends_leader_hints: bool,
     pub defects: Defects,
     pub defaults: ReplicationDefaults,
+    /// `None` before share groups (KIP-932, 4.0).
+    pub share: Option<ShareRules>,
 }
 
 impl Profile {

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::controller::{ControllerRules, kraft, zookeeper};
 use crate::criterion::{IsrCriterion, NewLeaderReset};
+use crate::share::ShareRules;
 use crate::timestamp::TimestampRules;
 
 /// The rules of the KRaft controller of a version.
@@ -26,6 +27,7 @@ const OLDEST: Profile = Profile {
     changes: "The oldest version that isrlab knows. A follower that is more than replica.lag.max.messages \
               behind leaves the ISR.",
     criterion: IsrCriterion::MaxMessages,
+    share: None,
     controller: zookeeper(0, 8),
     new_leader_reset: NewLeaderReset::FetchTimeNow,
     high_watermark_on_fetch: HighWatermarkOnFetch::Always,
@@ -212,26 +214,35 @@ impl Profile {
                 defects = profile.defects.with(&[Kafka19522]);
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
-                          controlled shutdown. Eligible leader replicas (KIP-966) exist, but are off by default.", {
+                          controlled shutdown. Eligible leader replicas (KIP-966) exist, but are off by default. \
+                          Share groups (KIP-932) are in early access.", {
                 timestamp_rules = Some(TimestampRules::V4_0);
                 controller = kraft(4, 0);
+                share = Some(ShareRules::Kafka40);
                 defects = profile.defects.with(&[Kafka19476]);
             }
             "kafka-4.1", "New clusters use eligible leader replicas: a replica that left an ISR below \
-                          min.insync.replicas can still be elected without losing data.", {
+                          min.insync.replicas can still be elected without losing data. A share partition has \
+                          2,000 record locks instead of 200.", {
                 controller = kraft(4, 1);
+                share = Some(ShareRules::Kafka41);
                 defects = profile.defects.without(&[Kafka19522]);
             }
-            "kafka-4.2", "A record of a share group can no longer stay acquired forever (KAFKA-19476).", {
+            "kafka-4.2", "Share groups report a lag (KIP-1226), have acquire modes, and throttle redeliveries. A record \
+                          can no longer stay acquired forever (KAFKA-19476).", {
                 controller = kraft(4, 2);
+                share = Some(ShareRules::Kafka42);
                 defects = profile.defects.without(&[Kafka19476]);
             }
             "kafka-4.3", "A reassignment ends as soon as the added replicas are in the ISR, unless it removes more \
-                          replicas than it adds.", {
+                          replicas than it adds. A share group can have its own delivery limit and lock limit.", {
                 controller = kraft(4, 3);
+                share = Some(ShareRules::Kafka43);
             }
-            "kafka-4.4", "No change to replication.", {
+            "kafka-4.4", "No change to replication. A write can no longer lower the persisted start offset of a share \
+                          group.", {
                 controller = kraft(4, 4);
+                share = Some(ShareRules::Kafka44);
             }
         }
     };

@@ -163,6 +163,15 @@ impl TermSizes {
         }
     }
 
+    /// Returns the offset after the batch that contains `offset`, at most `to`.
+    fn batch_end(&self, offset: Offset, to: Offset) -> Offset {
+        let run = self.run_at(offset);
+        let (start, size) = *self.runs.get(run).unwrap_or(&(self.start, self.uniform));
+        let end = self.runs.get(run + 1).map_or(to, |run| run.0.min(to));
+        let records = Offset::from(size.records);
+        end.min(offset + records - (offset - start).rem_euclid(records))
+    }
+
     /// As [`Records::fit`], within this term.
     fn fit(&self, from: Offset, to: Offset, max_bytes: u64) -> (Offset, u64) {
         if self.runs.is_empty() {
@@ -191,9 +200,32 @@ pub struct Records {
     /// Indexed by the term in which the records were first written, like `sequences`.
     sizes: Vec<TermSizes>,
     sequences: Vec<sequence::Sequences>,
+    /// By partition: the offset from which a share group still needs the batch sizes.
+    kept_from: Vec<Offset>,
 }
 
 impl Records {
+    /// Keeps the batch sizes of a partition from `offset` on, even if every replica has them.
+    pub fn keep_from(&mut self, partition: usize, offset: Offset) {
+        if self.kept_from.len() <= partition {
+            self.kept_from.resize(partition + 1, Offset::MAX);
+        }
+        self.kept_from[partition] = offset;
+    }
+
+    /// Returns the offset of [`Self::keep_from`], or `Offset::MAX`.
+    pub(crate) fn kept_from(&self, partition: usize) -> Offset {
+        *self.kept_from.get(partition).unwrap_or(&Offset::MAX)
+    }
+
+    /// Returns the offset after the batch that contains `offset`, in a log that ends at `to`.
+    pub fn batch_end(&self, log: TermId, offset: Offset, to: Offset) -> Offset {
+        let run = self.history.runs(log, to).find(|run| run.start <= offset);
+        run.map_or(to, |run| {
+            self.sizes[run.term.index()].batch_end(offset, run.end)
+        })
+    }
+
     /// Starts a term, like [`History::begin`].
     pub fn begin(&mut self, log: TermId, end: Offset, epoch: i32) -> TermId {
         let term = self.history.begin(log, end, epoch);

@@ -2,8 +2,9 @@
 //!
 //! *In-flight* records are those from the share partition's start offset up to its end offset.
 
-use super::partition::{SharePartition, ShareStatus};
+use super::partition::{SharePartition, ShareSettings, ShareStatus};
 use super::record::{Lock, MemberId, OffsetRange, Record, RecordState};
+use super::rules::AcquireMode;
 use crate::{Offset, TimeMs};
 
 /// Acquired records with the same delivery count.
@@ -14,13 +15,42 @@ pub struct AcquiredRange {
     pub delivery_count: u16,
 }
 
+/// A fetch while the leader serves it.
+struct Fetch<'a> {
+    member: MemberId,
+    now: TimeMs,
+    /// The offsets that it may acquire.
+    span: OffsetRange,
+    /// Returns the last offset of the log's batch that contains an offset.
+    batch_last: &'a dyn Fn(Offset) -> Offset,
+    /// How many more records it wants. Whole batches can make this negative.
+    wanted: Offset,
+    acquired: Vec<AcquiredRange>,
+}
+
+impl Fetch<'_> {
+    /// Returns the last offset of the batch in which the wanted records from `first` on end, at
+    /// most `last`.
+    fn last_wanted(&self, first: Offset, last: Offset) -> Offset {
+        let wanted = first + self.wanted - 1;
+        if wanted < last {
+            (self.batch_last)(wanted).min(last)
+        } else {
+            last
+        }
+    }
+
+    fn add(&mut self, range: OffsetRange, delivery_count: u16) {
+        self.wanted -= range.len();
+        self.acquired.push(AcquiredRange {
+            range,
+            delivery_count,
+        });
+    }
+}
+
 impl SharePartition {
-    /// Acquires records for `member` from `fetched`, the ascending batches read from the log
-    /// (`SharePartition.acquire`).
-    ///
-    /// `max_records` is a soft limit, because a batch is not split. Offsets between the in-flight
-    /// records and the first fetched one hold no records (compaction, transactions). They are
-    /// archived, or skipped if nothing is in flight.
+    /// As [`Self::acquire_within`], for `fetched`, the ascending batches read from the log.
     pub fn acquire(
         &mut self,
         member: MemberId,
@@ -31,27 +61,54 @@ impl SharePartition {
         let (Some(first), Some(last)) = (fetched.first(), fetched.last()) else {
             return Vec::new();
         };
-        if self.status() != ShareStatus::Active || max_records == 0 {
-            return Vec::new();
-        }
-        let span = OffsetRange::new(first.first.max(self.start_offset), last.last);
-        let limit = Offset::from(max_records);
-        let mut acquired = Vec::new();
-        if span.first <= span.last {
-            self.archive_absent(span.first);
-            let reacquired = self.acquire_again(member, limit, span, now, &mut acquired);
-            if reacquired < limit && span.last >= self.end_offset {
-                self.acquire_new(
-                    member,
-                    limit - reacquired,
-                    fetched,
-                    span,
-                    now,
-                    &mut acquired,
-                );
+        let batch_last = |offset| {
+            let batch = fetched.iter().find(|batch| batch.contains(offset));
+            batch.map_or(offset, |batch| batch.last)
+        };
+        let fetched = OffsetRange::new(first.first, last.last);
+        self.acquire_within(member, max_records, fetched, &batch_last, now)
+    }
+
+    /// Acquires records for `member` from the offsets `fetched` (`SharePartition.acquire`).
+    /// `batch_last` returns the last offset of the log's batch that contains an offset.
+    ///
+    /// `max_records` is a soft limit unless the mode is [`AcquireMode::RecordLimit`], because a
+    /// batch is not split. Offsets between the in-flight records and the first fetched one hold no
+    /// records (compaction, transactions). They are archived, or skipped if nothing is in flight.
+    pub fn acquire_within(
+        &mut self,
+        member: MemberId,
+        max_records: u32,
+        fetched: OffsetRange,
+        batch_last: &dyn Fn(Offset) -> Offset,
+        now: TimeMs,
+    ) -> Vec<AcquiredRange> {
+        let mut fetch = Fetch {
+            member,
+            now,
+            span: OffsetRange::new(fetched.first.max(self.start_offset), fetched.last),
+            batch_last,
+            wanted: max_records.into(),
+            acquired: Vec::new(),
+        };
+        if self.settings.rules.caps_fetch_by_locks() {
+            match self.free_locks() {
+                // Records in flight can still be delivered again.
+                ..=0 => fetch.span.last = fetch.span.last.min(self.end_offset - 1),
+                free => fetch.wanted = fetch.wanted.min(free),
             }
         }
-        acquired
+        if self.status() == ShareStatus::Active
+            && fetch.wanted > 0
+            && fetch.span.first <= fetch.span.last
+        {
+            self.archive_absent(fetch.span.first);
+            self.acquire_again(&mut fetch);
+            if fetch.wanted > 0 && fetch.span.last >= self.end_offset {
+                self.acquire_new(&mut fetch);
+            }
+        }
+        fetch.acquired
     }
 
     fn lock(&mut self, now: TimeMs) -> Lock {
@@ -81,15 +138,9 @@ impl SharePartition {
         }
     }
 
-    /// Acquires the available in-flight records within `span`, and returns their number.
-    fn acquire_again(
-        &mut self,
-        member: MemberId,
-        limit: Offset,
-        span: OffsetRange,
-        now: TimeMs,
-        acquired: &mut Vec<AcquiredRange>,
-    ) -> Offset {
+    /// Acquires available in-flight records.
+    fn acquire_again(&mut self, fetch: &mut Fetch<'_>) {
+        let span = fetch.span;
         let preceding = self.batches.range(..=span.first).next_back();
         let from = preceding
             .filter(|(_, batch)| batch.range.contains(span.first))
@@ -99,53 +150,93 @@ impl SharePartition {
             .range(from..=span.last)
             .map(|(&key, _)| key)
             .collect();
-        let mut count = 0;
         for key in keys {
-            if count >= limit {
+            if fetch.wanted <= 0 {
                 break;
             }
-            let mut lock = self.lock(now);
-            let lock_count = &mut self.lock_count;
-            let batch = self.batches.get_mut(&key).expect("its key was just read");
-            let whole = span.contains(batch.range.first) && span.contains(batch.range.last);
-            if !whole {
-                if !batch.shared().is_none_or(Record::is_available) {
-                    continue;
-                }
-                batch.split(|| Self::next_lock_number(lock_count));
+            self.cut_undelivered(key, fetch);
+            let is_throttled = self.batches[&key].runs().any(|(run, record)| {
+                span.contains(run.first)
+                    && record.is_available()
+                    && self.settings.halvings(record) > 0
+            });
+            // A throttled batch never shares a fetch with other records.
+            if !is_throttled || fetch.acquired.is_empty() {
+                self.acquire_batch(key, is_throttled, fetch);
             }
-            for (range, record) in batch.runs_mut() {
-                if span.contains(range.first) && record.is_available() {
-                    *record = Record::acquired(member, record.delivery_count + 1, lock);
-                    acquired.push(AcquiredRange {
-                        range,
-                        delivery_count: record.delivery_count,
-                    });
-                    count += range.len();
-                    lock.number = Self::next_lock_number(lock_count);
-                }
+            if is_throttled {
+                fetch.wanted = 0;
             }
         }
-        count
     }
 
-    /// Acquires the fetched records beyond the end offset.
-    fn acquire_new(
-        &mut self,
-        member: MemberId,
-        limit: Offset,
-        fetched: &[OffsetRange],
-        span: OffsetRange,
-        now: TimeMs,
-        acquired: &mut Vec<AcquiredRange>,
-    ) {
-        let first = span.first.max(self.end_offset);
-        let mut last = span.last;
-        if limit < last - first + 1 {
-            let wanted = first + limit - 1;
-            let whole = fetched.iter().find(|batch| batch.contains(wanted));
-            last = whole.map_or(wanted, |batch| batch.last);
+    /// Cuts the batch under `key` after the wanted records, if it is a gap in the persisted state.
+    /// Released versions acquire such offsets like new ones.
+    fn cut_undelivered(&mut self, key: Offset, fetch: &Fetch<'_>) {
+        let batch = &self.batches[&key];
+        let gap = batch.shared().filter(|record| {
+            self.settings.rules.is_released() && record.is_available() && record.delivery_count == 0
+        });
+        let (Some(&record), end) = (gap, batch.range.last) else {
+            return;
+        };
+        let last = fetch.last_wanted(key.max(fetch.span.first), end.min(fetch.span.last));
+        if last < end {
+            self.insert(OffsetRange::new(key, last), record);
+            self.insert(OffsetRange::new(last + 1, end), record);
         }
+    }
+
+    /// Acquires available records of the in-flight batch under `key`
+    /// (`SharePartition.acquireSubsetBatchRecords`).
+    fn acquire_batch(&mut self, key: Offset, is_throttled: bool, fetch: &mut Fetch<'_>) {
+        let mut lock = self.lock(fetch.now);
+        let (settings, span, lock_count) = (self.settings, fetch.span, &mut self.lock_count);
+        let batch = self.batches.get_mut(&key).expect("its key was just read");
+        if !batch.shared().is_none_or(Record::is_available) {
+            return;
+        }
+        let size = batch.range.len();
+        let mut limit = match settings.acquire_mode {
+            AcquireMode::BatchOptimized => size,
+            AcquireMode::RecordLimit => fetch.wanted,
+        };
+        let whole = span.contains(batch.range.first) && span.contains(batch.range.last);
+        if !whole || is_throttled || limit < size {
+            batch.split(|| Self::next_lock_number(lock_count));
+        }
+        let (mut count, mut has_throttled) = (0, false);
+        let available = batch
+            .runs_mut()
+            .filter(|(run, record)| span.contains(run.first) && record.is_available());
+        for (run, record) in available {
+            let is_alone = settings.is_delivered_alone(record);
+            if is_alone && count > 0 {
+                break;
+            }
+            // The first throttled record sets the portion. Kafka ignores one that is already exceeded.
+            let halvings = settings.halvings(record);
+            if halvings > 0 && !std::mem::replace(&mut has_throttled, true) {
+                let portion = size.checked_shr(halvings).unwrap_or(0).max(1);
+                if portion > count {
+                    limit = limit.min(portion);
+                }
+            }
+            *record = Record::acquired(fetch.member, record.delivery_count + 1, lock);
+            fetch.add(run, record.delivery_count);
+            lock.number = Self::next_lock_number(lock_count);
+            count += run.len();
+            if is_alone || count >= limit {
+                break;
+            }
+        }
+    }
+
+    /// Acquires the fetched records beyond the end offset (`SharePartition.acquireNewBatchRecords`).
+    /// The last batch is in flight whole, even if the member gets only a part of it.
+    fn acquire_new(&mut self, fetch: &mut Fetch<'_>) {
+        let first = fetch.span.first.max(self.end_offset);
+        let last = fetch.last_wanted(first, fetch.span.last);
         if first > self.end_offset {
             if self.end_offset > self.start_offset {
                 let absent = OffsetRange::new(self.end_offset, first - 1);
@@ -154,13 +245,32 @@ impl SharePartition {
                 self.start_offset = first;
             }
         }
-        let lock = self.lock(now);
-        let range = OffsetRange::new(first, last);
-        self.insert(range, Record::acquired(member, 1, lock));
+        self.insert(
+            OffsetRange::new(first, last),
+            Record::unowned(RecordState::Available, 0),
+        );
         self.end_offset = last + 1;
-        acquired.push(AcquiredRange {
-            range,
-            delivery_count: 1,
-        });
+        self.acquire_batch(first, false, fetch);
+    }
+}
+
+impl ShareSettings {
+    /// Returns how often the portion of a batch is halved if it includes this available record.
+    /// Throttling starts after half of the delivery limit, and at least two deliveries.
+    fn halvings(&self, record: &Record) -> u32 {
+        if !self.rules.throttles_redelivery() {
+            return 0;
+        }
+        let unthrottled = self.delivery_count_limit.div_ceil(2).max(2);
+        (record.delivery_count + 1)
+            .saturating_sub(unthrottled)
+            .into()
+    }
+
+    /// Whether this available record is delivered alone, because the next delivery is its last.
+    fn is_delivered_alone(&self, record: &Record) -> bool {
+        self.rules.throttles_redelivery()
+            && self.delivery_count_limit > 2
+            && record.delivery_count + 1 == self.delivery_count_limit
     }
 }

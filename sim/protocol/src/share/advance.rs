@@ -13,7 +13,8 @@ impl SharePartition {
     /// above the start offset.
     ///
     /// Available records below it are archived and not counted. Acquired ones stay until their
-    /// member releases them. Nothing is written.
+    /// member releases them. Nothing is written. In released versions the start offset passes
+    /// terminal records only after the next write (`SharePartition.updateCacheAndOffsets`).
     pub fn log_start_moved(&mut self, log_start: Offset) {
         if log_start <= self.start_offset {
             return;
@@ -30,7 +31,7 @@ impl SharePartition {
         }
         self.start_offset = log_start;
         self.end_offset = self.end_offset.max(log_start);
-        if !self.settings.defects.start_offset_moves_back {
+        if !self.settings.defects.start_offset_moves_back && !self.settings.rules.is_released() {
             self.advance_start();
         }
     }
@@ -40,7 +41,7 @@ impl SharePartition {
     pub(super) fn advance_start(&mut self) {
         if self.settings.defects.start_offset_moves_back {
             self.search_start_from_oldest();
-        } else {
+        } else if !self.waits_for_deleted_records() {
             self.start_offset = self.end_of_settled(self.start_offset);
         }
         if self.start_offset >= self.end_offset {
@@ -49,8 +50,20 @@ impl SharePartition {
         let start = self.start_offset;
         let keep_all = self.settings.defects.start_offset_moves_back;
         self.batches.retain(|_, batch| {
-            batch.range.last >= start || keep_all && !is_settled(batch) || is_held(batch)
+            batch.range.last >= start
+                || keep_all && !is_settled(batch)
+                || batch.runs().any(|(_, record)| is_held(record))
         });
+    }
+
+    /// Whether a member still holds deleted records. Released versions do not advance the start
+    /// offset then (`SharePartition.findLastOffsetAcknowledgedAndMetadata`, 4.2).
+    fn waits_for_deleted_records(&self) -> bool {
+        self.settings.rules.is_released()
+            && self
+                .runs()
+                .take_while(|(run, _)| run.first < self.start_offset)
+                .any(|(_, record)| is_held(record))
     }
 
     /// Returns the first offset at or above `from` that is not settled, at most the end offset.
@@ -116,9 +129,7 @@ fn is_settled(batch: &Batch) -> bool {
     batch.runs().all(|(_, record)| record.is_settled())
 }
 
-/// Whether a member holds records of the batch, or a write of them is under way.
-fn is_held(batch: &Batch) -> bool {
-    batch
-        .runs()
-        .any(|(_, record)| record.state == RecordState::Acquired || record.pending.is_some())
+/// Whether a member holds the record, or a write of it is under way.
+fn is_held(record: &Record) -> bool {
+    record.state == RecordState::Acquired || record.pending.is_some()
 }

@@ -3,6 +3,7 @@
 //! - [`SharePartition`]: the state of each record, on the share-partition leader.
 //! - [`ShareState`]: the state that the share coordinator persists.
 //! - [`share_offset`]: the offsets and the lag that the group coordinator reports.
+//! - [`ShareRules`]: the differences between Kafka versions.
 //!
 //! A leader returns its changes as a [`StateWrite`]. The caller applies it to a [`ShareState`] and
 //! then calls [`SharePartition::complete_write`]. So a write can be late, lost or fenced.
@@ -15,6 +16,7 @@ mod coordinator;
 mod partition;
 mod persister;
 mod record;
+mod rules;
 pub mod wire;
 
 pub use acknowledge::AcknowledgeBatch;
@@ -26,3 +28,4 @@ pub use persister::{
     UNKNOWN_COUNT,
 };
 pub use record::{AcknowledgeType, Lock, MemberId, NO_MEMBER, OffsetRange, Record, RecordState};
+pub use rules::{AcquireMode, ShareRules};

@@ -4,20 +4,23 @@
 //! pending write to the share coordinator.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::batch::Batch;
 use super::persister::{PersisterError, ShareState, StateBatch, StateWrite, UNINITIALIZED_OFFSET};
 use super::record::{OffsetRange, Record, RecordState};
+use super::rules::{AcquireMode, ShareRules};
 use crate::{Offset, TimeMs};
 
 /// Defects of released Kafka versions; a partition has none unless they are switched on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct ShareDefects {
-    /// After the log start offset has passed acquired records, their release moves the start offset
-    /// back, because the search begins at the oldest in-flight record.
+    /// KAFKA-19859, fixed in 4.2: after the log start offset has passed acquired records, their
+    /// release moves the start offset back, because the search begins at the oldest in-flight
+    /// record.
     pub start_offset_moves_back: bool,
-    /// A new leader skips the offsets that were acquired when the old one failed, because they were
-    /// not persisted. They are never delivered again.
+    /// KAFKA-18494, fixed in 4.1: a new leader skips the offsets that were acquired when the old one
+    /// failed, because they were not persisted. They are never delivered again.
     pub loses_acquired_at_failover: bool,
     /// KAFKA-19476, fixed in 4.2: if a state write fails after the acquisition lock has expired,
     /// the record returns to Acquired without a lock. No other member ever gets it.
@@ -27,12 +30,15 @@ pub struct ShareDefects {
 /// The settings of a share partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ShareSettings {
+    pub rules: ShareRules,
     /// `group.share.delivery.count.limit`; at least 1.
     pub delivery_count_limit: u16,
     /// `group.share.partition.max.record.locks`: the maximum number of records in flight.
     pub max_record_locks: u32,
     /// `group.share.record.lock.duration.ms`.
     pub record_lock_duration_ms: TimeMs,
+    /// `share.acquire.mode` of all members.
+    pub acquire_mode: AcquireMode,
     pub defects: ShareDefects,
 }
 
@@ -48,12 +54,7 @@ impl ShareSettings {
 impl Default for ShareSettings {
     /// Kafka's defaults of October 2024.
     fn default() -> Self {
-        ShareSettings {
-            delivery_count_limit: 5,
-            max_record_locks: 200,
-            record_lock_duration_ms: 30_000,
-            defects: ShareDefects::default(),
-        }
+        ShareRules::Draft2024.settings()
     }
 }
 
@@ -126,7 +127,7 @@ impl SharePartition {
         settings: ShareSettings,
         leader_epoch: i32,
         state_epoch: i32,
-        in_flight: std::ops::Range<Offset>,
+        in_flight: Range<Offset>,
         records: impl IntoIterator<Item = (Offset, Record)>,
     ) -> SharePartition {
         let batches = records
@@ -228,19 +229,27 @@ impl SharePartition {
     /// Returns the delivery complete count (KIP-1226): the in-flight records that are Acknowledged
     /// or Archived, including those with a pending write.
     pub fn delivery_complete_count(&self) -> Offset {
-        self.count_records(|record| record.state.is_terminal())
+        self.count_records(self.start_offset..Offset::MAX, |record| {
+            record.state.is_terminal()
+        })
     }
 
     /// Returns the true lag: the records from the start offset to `log_end` that may still be
     /// delivered.
     pub fn undelivered(&self, log_end: Offset) -> Offset {
-        (log_end - self.start_offset - self.count_records(Record::is_settled)).max(0)
+        self.undelivered_in(0..log_end)
     }
 
-    /// Counts the matching records from the start offset on.
-    fn count_records(&self, matches: impl Fn(&Record) -> bool) -> Offset {
+    /// As [`Self::undelivered`], for a log that has only the offsets `log`. The leader may not have
+    /// noticed yet that others were deleted or truncated.
+    pub fn undelivered_in(&self, log: Range<Offset>) -> Offset {
+        let first = log.start.max(self.start_offset);
+        (log.end - first).max(0) - self.count_records(first..log.end, Record::is_settled)
+    }
+
+    fn count_records(&self, offsets: Range<Offset>, matches: impl Fn(&Record) -> bool) -> Offset {
         let runs = self.runs().filter(|(_, record)| matches(record));
-        runs.map(|(range, _)| (range.last - range.first.max(self.start_offset) + 1).max(0))
+        runs.map(|(run, _)| (offsets.end.min(run.last + 1) - offsets.start.max(run.first)).max(0))
             .sum()
     }
 
@@ -268,8 +277,12 @@ impl SharePartition {
 
     /// Whether a record can be redelivered, or fewer than `max_record_locks` are in flight.
     pub fn can_acquire(&self) -> bool {
-        self.next_fetch_offset() != self.end_offset
-            || self.end_offset - self.start_offset < Offset::from(self.settings.max_record_locks)
+        self.next_fetch_offset() != self.end_offset || self.free_locks() > 0
+    }
+
+    /// Returns how many more records may be in flight; negative if the limit is exceeded.
+    pub(super) fn free_locks(&self) -> Offset {
+        Offset::from(self.settings.max_record_locks) - (self.end_offset - self.start_offset)
     }
 
     /// Returns a new lock number. Locks with the same deadline expire in the order of their

@@ -4,6 +4,7 @@
 //! group's offset is altered or deleted.
 
 use super::record::{OffsetRange, RecordState};
+use super::rules::ShareRules;
 use crate::Offset;
 
 /// The start offset of a group that has none yet. It then starts according to its reset policy.
@@ -154,7 +155,7 @@ impl ShareState {
     ///
     /// # Errors
     /// If the leader epoch or the state epoch is fenced. Nothing changes then.
-    pub fn write(&mut self, write: &StateWrite) -> Result<(), PersisterError> {
+    pub fn write(&mut self, write: &StateWrite, rules: ShareRules) -> Result<(), PersisterError> {
         if write.leader_epoch < self.leader_epoch {
             return Err(PersisterError::FencedLeaderEpoch);
         }
@@ -162,15 +163,18 @@ impl ShareState {
             return Err(PersisterError::FencedStateEpoch);
         }
         self.leader_epoch = write.leader_epoch;
-        self.start_offset = write.start_offset;
-        self.delivery_complete_count = write.delivery_complete_count;
+        let mut progress = (write.start_offset, write.delivery_complete_count);
+        if rules.keeps_persisted_progress() {
+            progress = progress.max((self.start_offset, self.delivery_complete_count));
+        }
+        (self.start_offset, self.delivery_complete_count) = progress;
         for batch in &write.batches {
             overlay(&mut self.batches, *batch);
         }
         self.batches
-            .retain(|batch| batch.range.last >= write.start_offset);
+            .retain(|batch| batch.range.last >= self.start_offset);
         if let Some(first) = self.batches.first_mut() {
-            first.range.first = first.range.first.max(write.start_offset);
+            first.range.first = first.range.first.max(self.start_offset);
         }
         merge_adjacent(&mut self.batches);
         Ok(())

@@ -23,6 +23,8 @@ use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::protocol::Offset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::Config;
+use crate::protocol::node::broker::Replica;
+use crate::protocol::records::Records;
 
 /// The name of the lag rule of share groups.
 const SHARE_RULE: &str = "kip-1226";
@@ -71,14 +73,14 @@ struct Process {
 }
 
 /// The state of a partition as a client sees it.
-struct PartitionAccess {
+struct PartitionAccess<'a> {
     high_watermark: Offset,
-    /// The process of the reachable leader.
-    process: Option<Process>,
+    /// The leader and its process, if clients can reach it.
+    leader: Option<(Process, &'a Replica)>,
 }
 
-impl PartitionAccess {
-    fn at(partition: usize, view: &View<'_>, monitor: &Monitor) -> Self {
+impl<'a> PartitionAccess<'a> {
+    fn at(partition: usize, view: &View<'a>, monitor: &Monitor) -> Self {
         let partition = PartitionIndex(partition as u32);
         let ((_, log), host) = (
             monitor.latest_leader(view, partition),
@@ -86,9 +88,12 @@ impl PartitionAccess {
         );
         PartitionAccess {
             high_watermark: log.high_watermark,
-            process: host.map(|host| Process {
-                broker: host.broker,
-                incarnation: view.brokers[host.broker.index()].incarnation().0,
+            leader: host.map(|host| {
+                let process = Process {
+                    broker: host.broker,
+                    incarnation: view.brokers[host.broker.index()].incarnation().0,
+                };
+                (process, view.replica_on(host))
             }),
         }
     }
@@ -156,29 +161,37 @@ impl LagActors {
         }
     }
 
+    /// Takes or postpones a share group's next step. After a lag sample, returns the partition and
+    /// the lowest offset that one of its groups may still read.
     pub fn step_share_group(
         &mut self,
         index: u32,
         view: &View<'_>,
+        records: &Records,
         monitor: &mut Monitor,
         now: SimTime,
         observer: &mut dyn Observer,
-    ) {
+    ) -> Option<(usize, Offset)> {
         let group = &mut self.share_groups[index as usize];
-        let access = PartitionAccess::at(group.partition, view, monitor);
-        if group.needs_leader() {
-            let Some(process) = access.process else {
-                return group.timers.postpone(now + RETRY_BACKOFF);
-            };
-            group.set_leader(process);
+        let partition = group.partition;
+        let access = PartitionAccess::at(partition, view, monitor);
+        if let Some((process, leader)) = access.leader {
+            group.set_leader(process, leader);
+        } else if group.needs_leader() {
+            group.timers.postpone(now + RETRY_BACKOFF);
+            return None;
         }
-        if group.step(now, access.high_watermark) {
-            group
-                .timers
-                .add(now + self.watch_interval, share::Step::SampleLag);
-            group.report(access.high_watermark, now, &mut monitor.stats.lag, observer);
-            self.copy_counters(&mut monitor.stats.lag);
+        if !group.step(now, access.high_watermark, records) {
+            return None;
         }
+        group
+            .timers
+            .add(now + self.watch_interval, share::Step::SampleLag);
+        group.report(access.high_watermark, now, &mut monitor.stats.lag, observer);
+        self.copy_counters(&mut monitor.stats.lag);
+        let groups = self.share_groups.iter();
+        let readers = groups.filter(|group| group.partition == partition);
+        Some((partition, readers.map(ShareGroup::first_needed).min()?))
     }
 
     /// Copies the counters of all actors to the summary.
@@ -223,7 +236,7 @@ impl ShareGroup {
             progress_age_ms: age(reported.summary_at),
             parts: LagParts::Share {
                 leader: &self.leader,
-                persisted: self.persisted.summary(),
+                persisted: self.summary(),
                 high_watermark: end,
                 described: reported.response,
             },

@@ -5,6 +5,7 @@
 
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
+use crate::protocol::profile::OffsetReset;
 use crate::protocol::share::ShareSettings;
 
 /// The mirrors and share groups of a cluster.
@@ -117,10 +118,15 @@ pub struct ShareGroupSpec {
     pub members: u32,
     /// From a member's acknowledgement, or a fetch that found nothing, to its next fetch; above 0.
     pub fetch_interval: SimDuration,
-    /// The maximum number of records that a member acquires in one fetch; at least 1.
+    /// `max.poll.records`; at least 1.
     pub max_records: u32,
-    /// The time that a member needs for the records of one fetch.
-    pub process_time: SimDuration,
+    /// The time that each member needs for the records of one poll. It has `members` elements.
+    pub process_times: Vec<SimDuration>,
+    /// When the members first fetch.
+    pub start: SimTime,
+    /// `share.auto.offset.reset` of a new group, which has no start offset until its first write.
+    /// `None` for a group whose start offset is 0.
+    pub offset_reset: Option<OffsetReset>,
     /// Every Nth offset is released on its first delivery.
     pub release_every: Option<u32>,
     /// Every Nth offset is rejected.

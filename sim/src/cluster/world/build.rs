@@ -129,6 +129,10 @@ impl Cluster {
             timestamps: Timestamps::new(spec),
             notifications: Default::default(),
         };
+        for group in &spec.lag.share_groups {
+            let partition = spec.partition_index(group.partition);
+            arena.records.keep_from(partition.index(), 0);
+        }
         let mut cluster = Cluster {
             spec: spec.clone(),
             controller: ControllerNode::new(controller, config.brokers),

@@ -209,13 +209,17 @@ impl Cluster {
             Event::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
             Event::MirrorStep(mirror) => self.step_mirror(mirror as usize, observer),
             Event::ShareStep(group) => {
-                self.lag.step_share_group(
+                let unfinished = self.lag.step_share_group(
                     group,
                     view!(self),
+                    &self.arena.records,
                     &mut self.environment.monitor,
                     now,
                     observer,
                 );
+                if let Some((partition, offset)) = unfinished {
+                    self.arena.records.keep_from(partition, offset);
+                }
                 self.lag.schedule(&mut self.environment.scheduler);
             }
         }

@@ -357,17 +357,19 @@ impl Broker {
         };
         if replica.batches != unit {
             let (state, base) = (&replica.state, before.log_end_offset);
-            let min_follower_end = || {
+            let kept_from = cx.arena.records.kept_from(replica.partition.index());
+            let replicated_end = || {
                 state
                     .follower_slots()
                     .map(|slot| state.follower(slot).log_end_offset)
                     .min()
                     .unwrap_or(base)
+                    .min(kept_from)
             };
             replica.batches = cx
                 .arena
                 .records
-                .append(replica.term, base, unit, min_follower_end);
+                .append(replica.term, base, unit, replicated_end);
         }
         cx.emit(Event::Appended {
             replica,

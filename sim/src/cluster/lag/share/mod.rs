@@ -4,6 +4,7 @@
 //! A "write" sends the state of records from the leader to the share coordinator, which persists
 //! it. A scripted group takes only the steps listed in `ShareGroupSpec::script`.
 
+mod member;
 mod script;
 mod writes;
 
@@ -11,16 +12,19 @@ use std::collections::VecDeque;
 
 use self::writes::{WriteFaults, WriteOutcome};
 use super::timer_queue::TimerQueue;
-use super::{Process, ScriptCounts, is_every_nth, millis};
+use super::{Process, ScriptCounts, millis};
 use crate::cluster::spec::{FirstReading, ShareGroupSpec, ShareStep};
 use crate::cluster::summary::ShareCounts;
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::Offset;
 use crate::protocol::controller::BrokerId;
+use crate::protocol::node::broker::Replica;
+use crate::protocol::profile::OffsetReset;
+use crate::protocol::records::Records;
 use crate::protocol::share::{
-    AcknowledgeBatch, MemberId, OffsetRange, PersisterError, ShareOffset, SharePartition,
-    ShareState, StateSummary, StateWrite, UNKNOWN_COUNT, share_offset,
+    AcquiredRange, MemberId, PersisterError, ShareOffset, SharePartition, ShareState, StateSummary,
+    StateWrite, UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
 };
+use crate::protocol::{Offset, TermId};
 
 /// A pending step of a share group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,8 +34,7 @@ pub(super) enum Step {
     },
     Acknowledge {
         member: MemberId,
-        range: OffsetRange,
-        first_delivery: bool,
+        records: Vec<AcquiredRange>,
     },
     WriteArrives {
         write: StateWrite,
@@ -112,6 +115,14 @@ pub(super) struct ReportedLag {
     truth: Option<(Offset, Offset)>,
 }
 
+/// The log of a partition's leader.
+#[derive(Clone, Copy, Debug)]
+struct Log {
+    term: TermId,
+    start: Offset,
+    high_watermark: Offset,
+}
+
 /// The state of one share group.
 #[derive(Clone, Debug)]
 pub(super) struct ShareGroup {
@@ -126,7 +137,12 @@ pub(super) struct ShareGroup {
     led_by: Process,
     /// The state that the share coordinator has stored.
     pub(super) persisted: ShareState,
-    log_start: Offset,
+    /// The log of the last leader that the group reached.
+    log: Log,
+    /// The log start offset that `spec.log_starts` or the script has set, only for this group.
+    moved_log_start: Offset,
+    /// Whether a member has fetched, or the group is scripted.
+    has_started: bool,
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
     pub(super) reported: ReportedLag,
@@ -158,10 +174,13 @@ impl ShareGroup {
         broker: BrokerId,
         watch_interval: SimDuration,
     ) -> ShareGroup {
-        let mut persisted = ShareState::initialized(0, 0);
-        if spec.written_before_upgrade {
-            persisted = ShareState::restored(0, 0, 0, UNKNOWN_COUNT, Vec::new());
-        }
+        let persisted = if spec.offset_reset.is_some() {
+            ShareState::initialized(0, UNINITIALIZED_OFFSET)
+        } else if spec.written_before_upgrade {
+            ShareState::restored(0, 0, 0, UNKNOWN_COUNT, Vec::new())
+        } else {
+            ShareState::initialized(0, 0)
+        };
         let mut group = ShareGroup {
             spec: spec.clone(),
             partition,
@@ -173,7 +192,13 @@ impl ShareGroup {
                 incarnation: 0,
             },
             persisted,
-            log_start: 0,
+            log: Log {
+                term: TermId::EMPTY,
+                start: 0,
+                high_watermark: 0,
+            },
+            moved_log_start: 0,
+            has_started: !spec.script.is_empty(),
             lock_check_at: None,
             reported: ReportedLag::default(),
             read: None,
@@ -195,7 +220,7 @@ impl ShareGroup {
             return group;
         }
         for member in 1..=spec.members {
-            group.timers.add(SimTime::ZERO, Step::Fetch { member });
+            group.timers.add(spec.start, Step::Fetch { member });
         }
         group
             .timers
@@ -227,11 +252,52 @@ impl ShareGroup {
         })
     }
 
-    /// Sets the leading process. A new one reads the persisted state.
-    pub(super) fn set_leader(&mut self, leader: Process) {
-        if std::mem::replace(&mut self.led_by, leader) != leader {
+    /// Sets the reachable leader. A new process reads the persisted state.
+    pub(super) fn set_leader(&mut self, process: Process, leader: &Replica) {
+        let log_start = self.log_start();
+        self.log = Log {
+            term: leader.term(),
+            start: leader.log_start_offset(),
+            high_watermark: leader.log().high_watermark,
+        };
+        if std::mem::replace(&mut self.led_by, process) != process && !self.is_scripted() {
             self.take_over();
+        } else if !self.has_started {
+            // The reset policy applies to the log at the time of the first fetch.
+            self.read_state();
+        } else if self.log_start() > log_start {
+            self.notice_log_start();
         }
+    }
+
+    fn log_start(&self) -> Offset {
+        self.log.start.max(self.moved_log_start)
+    }
+
+    /// Tells the leader the log start offset, unless it has to find out by a fetch.
+    fn notice_log_start(&mut self) {
+        if self.is_scripted() || !self.spec.settings.rules.is_released() {
+            self.leader.log_start_moved(self.log_start());
+        }
+    }
+
+    /// Returns the lowest offset that may still be delivered, also after a failover or an alteration.
+    pub(super) fn first_needed(&self) -> Offset {
+        let altered = self.spec.alterations.iter().map(|&(_, offset)| offset);
+        let start = match self.persisted.start_offset() {
+            UNINITIALIZED_OFFSET => self.leader.start_offset(),
+            persisted => persisted,
+        };
+        altered.fold(start, Offset::min).max(self.log_start())
+    }
+
+    /// Returns the share coordinator's summary.
+    pub(super) fn summary(&self) -> StateSummary {
+        let mut summary = self.persisted.summary();
+        if !self.spec.settings.rules.reports_lag() {
+            summary.delivery_complete_count = UNKNOWN_COUNT;
+        }
+        summary
     }
 
     /// Starts a new leader epoch from the persisted state.
@@ -243,16 +309,22 @@ impl ShareGroup {
     /// The leader reads the persisted state.
     fn read_state(&mut self) {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
+        // `SharePartition.startOffsetDuringInitialization`
+        let reset_offset = match self.spec.offset_reset {
+            Some(OffsetReset::Latest) => self.log.high_watermark,
+            _ => self.log_start(),
+        };
         let read = self.persisted.read(self.leader_epoch);
         self.leader
-            .initialize(read, self.log_start)
+            .initialize(read, reset_offset)
             .expect("the persisted state is sound");
-        self.leader.log_start_moved(self.log_start);
+        self.notice_log_start();
     }
 
     /// Returns the number of records below the high watermark `end` that may still be delivered.
+    /// Deleted records do not count.
     pub(super) fn true_lag(&self, end: Offset) -> Offset {
-        self.leader.undelivered(end)
+        self.leader.undelivered_in(self.log_start()..end)
     }
 
     /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
@@ -264,19 +336,13 @@ impl ShareGroup {
 
     /// Takes the next step; `end` is the partition's high watermark. Returns whether to sample the
     /// lag.
-    pub(super) fn step(&mut self, now: SimTime, end: Offset) -> bool {
+    pub(super) fn step(&mut self, now: SimTime, end: Offset, records: &Records) -> bool {
         let Some(step) = self.timers.next() else {
             return false;
         };
         match step {
-            Step::Fetch { member } => self.fetch(member, now, end),
-            Step::Acknowledge {
-                member,
-                range,
-                first_delivery,
-            } => {
-                self.acknowledge(member, range, first_delivery, now);
-            }
+            Step::Fetch { member } => self.fetch(member, now, records),
+            Step::Acknowledge { member, records } => self.acknowledge(member, &records, now),
             Step::WriteArrives { write, outcome } => {
                 let error = self.deliver(&write, outcome);
                 self.timers.add(
@@ -341,7 +407,7 @@ impl ShareGroup {
             let current = self.persisted.summary();
             (write.leader_epoch, write.state_epoch) = (current.leader_epoch, current.state_epoch);
         }
-        self.persisted.write(&write).err()
+        self.persisted.write(&write, self.spec.settings.rules).err()
     }
 
     /// Passes the result of a write to the leader, and returns true.
@@ -357,8 +423,8 @@ impl ShareGroup {
     }
 
     fn move_log_start(&mut self, offset: Offset) {
-        self.log_start = self.log_start.max(offset);
-        self.leader.log_start_moved(offset);
+        self.moved_log_start = self.moved_log_start.max(offset);
+        self.notice_log_start();
     }
 
     fn alter(&mut self, offset: Offset) {
@@ -369,9 +435,7 @@ impl ShareGroup {
     /// The group coordinator makes the first of its two reads.
     fn read_first(&mut self, now: SimTime, end: Offset) {
         let read = match self.spec.first_reading {
-            FirstReading::Summary => {
-                Read::Summary(self.persisted.summary(), end - self.true_lag(end))
-            }
+            FirstReading::Summary => Read::Summary(self.summary(), end - self.true_lag(end)),
             FirstReading::EndOffset => Read::EndOffset(end),
         };
         self.read = Some((read, now));
@@ -386,7 +450,7 @@ impl ShareGroup {
         let completed = end - self.true_lag(end);
         let (summary, completed, end, summary_at, end_at) = match read {
             Read::Summary(summary, completed) => (summary, completed, end, read_at, now),
-            Read::EndOffset(end) => (self.persisted.summary(), completed, end, now, read_at),
+            Read::EndOffset(end) => (self.summary(), completed, end, now, read_at),
         };
         let is_lag_known =
             summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
@@ -409,88 +473,6 @@ impl ShareGroup {
             truth: Some((end, (end - completed).max(0))),
         };
         true
-    }
-
-    fn fetch(&mut self, member: MemberId, now: SimTime, end: Offset) {
-        let from = self.leader.next_fetch_offset().max(self.log_start);
-        let to = end.min(self.fetch_end(from));
-        let acquired = if from < to && self.leader.can_acquire() {
-            let fetched = [OffsetRange::new(from, to - 1)];
-            self.leader
-                .acquire(member, self.spec.max_records, &fetched, millis(now))
-        } else {
-            Vec::new()
-        };
-        if acquired.is_empty() {
-            self.timers
-                .add(now + self.spec.fetch_interval, Step::Fetch { member });
-            return;
-        }
-        let done = now + self.spec.process_time;
-        for acquired in acquired {
-            let first_delivery = acquired.delivery_count == 1;
-            self.timers.add(
-                done,
-                Step::Acknowledge {
-                    member,
-                    range: acquired.range,
-                    first_delivery,
-                },
-            );
-        }
-        self.timers
-            .add(done + self.spec.fetch_interval, Step::Fetch { member });
-        self.schedule_lock_check();
-    }
-
-    /// Returns the exclusive end offset of a fetch that starts at `from` and covers
-    /// `max.poll.records` available records.
-    fn fetch_end(&self, from: Offset) -> Offset {
-        let skipped = self
-            .leader
-            .runs()
-            .filter(|(range, record)| range.last >= from && !record.is_available());
-        skipped.fold(
-            from + Offset::from(self.spec.max_records),
-            |to, (range, _)| {
-                if range.first < to {
-                    to + range.last + 1 - range.first.max(from)
-                } else {
-                    to
-                }
-            },
-        )
-    }
-
-    fn acknowledge(
-        &mut self,
-        member: MemberId,
-        range: OffsetRange,
-        first_delivery: bool,
-        now: SimTime,
-    ) {
-        let spec = &self.spec;
-        let batches: Vec<AcknowledgeBatch> = (range.first..=range.last)
-            .filter(|&offset| !is_every_nth(spec.forget_every, offset))
-            .map(|offset| {
-                let ack_type = if is_every_nth(spec.reject_every, offset) {
-                    REJECT
-                } else if is_every_nth(spec.release_every, offset) && first_delivery {
-                    RELEASE
-                } else {
-                    ACCEPT
-                };
-                AcknowledgeBatch::all(offset, offset, ack_type)
-            })
-            .collect();
-        // The acknowledgement fails if the lock has expired or the leader has changed.
-        if let Ok(Some(write)) = self.leader.acknowledge(member, &batches) {
-            self.counts.acknowledged += batches
-                .iter()
-                .filter(|batch| batch.types != [RELEASE])
-                .count() as u64;
-            self.send(write, now);
-        }
     }
 
     /// Sends a write to the share coordinator. The faults that are active now decide its outcome.

@@ -17,7 +17,7 @@ impl ShareGroup {
         match step {
             ShareStep::Acquire(offset) => {
                 let next = self.leader.next_fetch_offset();
-                (next == offset && next < end && next >= self.log_start).then_some(())?;
+                (next == offset && next < end && next >= self.log_start()).then_some(())?;
                 let fetched = [OffsetRange::new(offset, offset)];
                 let acquired = self.leader.acquire(MEMBER, 1, &fetched, millis(now));
                 (!acquired.is_empty()).then_some(())?;

@@ -1,0 +1,179 @@
+//! The rules and settings of share groups under a profile.
+//!
+//! A setting can come from four places. The first that has it wins: `share.*` and then
+//! `group.share.*` in `[[share-group]]`, then the same two in `[settings]`.
+
+use isrlab_sim::cluster::spec::{ClusterSpec, ShareGroupSpec};
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::OffsetReset;
+use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
+
+use super::{Blueprint, set};
+use crate::diagnostic::Problem;
+use crate::document::Location;
+use crate::file::{Millis, Settings, ShareDefect, ShareGroup};
+
+/// Sets the rules and settings of each share group in `spec`. `broker` is the table `[settings]`.
+pub(super) fn apply_settings(
+    blueprint: &Blueprint,
+    broker: &Settings,
+    spec: &mut ClusterSpec,
+) -> Result<(), Problem> {
+    let (profile, broker_at) = (&spec.profile, blueprint.root.entry("settings"));
+    if spec.lag.share_groups.is_empty() {
+        // `--properties` may bring the settings of a newer cluster, which have no effect here.
+        let mut keys = broker_at.keys();
+        keys.retain(|key| !broker_at.entry(key).span.is_override());
+        return check_keys(&keys, broker_at, profile.share, profile);
+    }
+    let tables = blueprint
+        .root
+        .zip("share-group", &blueprint.file.share_groups);
+    for ((table, at), group) in tables.zip(&mut spec.lag.share_groups) {
+        let rules = rules_of(table, at, profile)?;
+        for at in [at, broker_at] {
+            check_keys(&at.keys(), at, Some(rules), profile)?;
+        }
+        configure(group, rules, table, broker);
+        check_bounds(&group.settings, &table.name, broker, broker_at)?;
+    }
+    Ok(())
+}
+
+fn rules_of(table: &ShareGroup, at: &Location, profile: &Profile) -> Result<ShareRules, Problem> {
+    // Older releases of isrlab saved counterexamples as scripts under such profiles.
+    let is_old_script =
+        !table.steps.is_empty() && !profile.share.is_some_and(ShareRules::reports_lag);
+    let selected = match table.rules {
+        Some(rules) => rules.0,
+        None => is_old_script.then_some(ShareRules::Draft2024),
+    };
+    selected.or(profile.share).ok_or_else(|| {
+        let accepted = format!(
+            "{}, or `rules = \"2024\"` in this table",
+            versions_with(|_| true)
+        );
+        at.problem(format!("{} has no share groups", profile.name))
+            .accepted(accepted)
+    })
+}
+
+/// Refuses the settings of share groups among `keys` that `rules` lack.
+fn check_keys(
+    keys: &[&str],
+    at: &Location,
+    rules: Option<ShareRules>,
+    profile: &Profile,
+) -> Result<(), Problem> {
+    let is_missing = |key: &&&str| {
+        (key.starts_with("share.") || key.starts_with("group.share."))
+            && !rules.is_some_and(|rules| rules.has_setting(key))
+    };
+    let Some(key) = keys.iter().find(is_missing) else {
+        return Ok(());
+    };
+    let versions = versions_with(|rules| rules.has_setting(key));
+    if rules == profile.share {
+        at.refuse(
+            key,
+            format!("is not a setting of {}", profile.name),
+            versions,
+        )
+    } else {
+        let accepted = format!("`rules = \"profile\"` under {versions}");
+        at.refuse(key, "is not a setting of the rules \"2024\"", accepted)
+    }
+}
+
+/// Names the versions that have share groups whose rules match.
+fn versions_with(matches: impl Fn(ShareRules) -> bool) -> String {
+    let versions = Profile::VERSIONS.iter();
+    let matching = versions.filter(|profile| profile.share.is_some_and(&matches));
+    let names: Vec<&str> = matching.map(|profile| profile.name).collect();
+    names.join(", ")
+}
+
+fn configure(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup, broker: &Settings) {
+    let mut settings = rules.settings();
+    // The two tables have the same keys.
+    macro_rules! apply {
+        ($table:ident) => {
+            let limit = $table.group_delivery_count_limit;
+            set(
+                &mut settings.delivery_count_limit,
+                limit.or($table.delivery_count_limit),
+            );
+            let locks = $table.group_max_record_locks;
+            set(
+                &mut settings.max_record_locks,
+                locks.or($table.max_record_locks),
+            );
+            let duration = $table.group_record_lock_duration_ms;
+            let duration = duration.or($table.record_lock_duration_ms);
+            set(&mut settings.record_lock_duration_ms, duration.map(millis));
+            set(
+                &mut settings.acquire_mode,
+                $table.share_acquire_mode.map(|mode| mode.0),
+            );
+        };
+    }
+    apply!(broker);
+    apply!(table);
+    if let Some(defect) = table.defect {
+        settings.defects.start_offset_moves_back = defect == ShareDefect::StartOffsetMovesBack;
+        settings.defects.loses_acquired_at_failover = defect == ShareDefect::LosesAcquired;
+    }
+    group.settings = settings;
+    let reset = table
+        .share_auto_offset_reset
+        .or(broker.share_auto_offset_reset);
+    group.offset_reset = reset
+        .map(|reset| reset.0)
+        .or(table.start.map(|_| OffsetReset::Latest));
+}
+
+fn millis(duration: Millis) -> i64 {
+    duration.0 as i64
+}
+
+/// Checks the settings of the group `name` against `group.share.min.*` and `group.share.max.*`.
+fn check_bounds(
+    settings: &ShareSettings,
+    name: &str,
+    broker: &Settings,
+    at: &Location,
+) -> Result<(), Problem> {
+    let bounded = [
+        (
+            "delivery.count.limit",
+            i64::from(settings.delivery_count_limit),
+            broker.share_min_delivery_count_limit.map(i64::from),
+            broker.share_max_delivery_count_limit.map(i64::from),
+        ),
+        (
+            "partition.max.record.locks",
+            i64::from(settings.max_record_locks),
+            broker.share_min_record_locks.map(i64::from),
+            broker.share_max_record_locks.map(i64::from),
+        ),
+        (
+            "record.lock.duration.ms",
+            settings.record_lock_duration_ms,
+            broker.share_min_record_lock_duration_ms.map(millis),
+            broker.share_max_record_lock_duration_ms.map(millis),
+        ),
+    ];
+    for (setting, value, min, max) in bounded {
+        let (key, bound, accepted) = match (min, max) {
+            (Some(min), _) if value < min => ("min", min, "at most"),
+            (_, Some(max)) if value > max => ("max", max, "at least"),
+            _ => continue,
+        };
+        return at.refuse(
+            &format!("group.share.{key}.{setting}"),
+            format!("is {bound}, but share group \"{name}\" has {value}"),
+            format!("{accepted} {value}"),
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,275 @@
+//! Share groups under the rules of each Kafka version.
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{LagParts, LagSample, Observer, RunOptions};
+use isrlab_sim::protocol::share::{RecordState, ShareSettings};
+
+/// One batch of this many records at 100 ms.
+fn batch(records: u32) -> String {
+    format!(
+        "arrivals = {{ kind = 'recorded', times = ['100ms'] }}\n'records.per.request' = {records}"
+    )
+}
+
+/// 1,000 batches of one record in the first second.
+const SINGLES: &str =
+    "arrivals = { rate = '1000/s', first = '1ms', until = '1001ms' }\n'records.per.request' = 1";
+
+/// `group` has the keys of the share group, and may go on with further tables.
+fn parse(profile: &str, producer: &str, group: &str) -> Result<Scenario, String> {
+    let text = format!(
+        "title = 't'\nduration = '40s'\nsample.every = '100ms'\ncompare = '{profile}'\nbrokers = 2\n\
+         [[topic]]\nname = 't'\nreplicas = [1, 2]\n[[producer]]\nname = 'p'\n{producer}\n\
+         [[share-group]]\nname = 'g'\n{group}"
+    );
+    Scenario::parse(&text, "share.toml").map_err(|error| error.to_string())
+}
+
+/// The values of all lag samples, without repetitions.
+#[derive(Debug, Default)]
+struct Samples {
+    /// The acquired offsets with their delivery counts, unless there are none.
+    acquired: Vec<Vec<(i64, u16)>>,
+    reported: Vec<Option<i64>>,
+    truth: Vec<i64>,
+    acknowledged: u64,
+}
+
+impl Observer for Samples {
+    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
+        let LagParts::Share { leader, .. } = sample.parts else {
+            return;
+        };
+        let acquired: Vec<(i64, u16)> = leader
+            .runs()
+            .filter(|(_, record)| record.state == RecordState::Acquired)
+            .flat_map(|(run, record)| (run.first..=run.last).map(|at| (at, record.delivery_count)))
+            .collect();
+        self.acquired
+            .extend((!acquired.is_empty()).then_some(acquired));
+        self.reported.push(sample.reported);
+        self.truth.push(sample.truth);
+    }
+}
+
+impl Samples {
+    fn of(profile: &str, producer: &str, group: &str) -> Samples {
+        let scenario = parse(profile, producer, group).unwrap_or_else(|error| panic!("{error}"));
+        let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+        let mut samples = Samples::default();
+        let mut simulation = Simulation::new(&spec, 1).unwrap();
+        let result = simulation.run(&RunOptions::default(), &mut samples, &mut |_| true);
+        samples.acknowledged = result.unwrap().1.lag.groups.acknowledged;
+        samples.acquired.dedup();
+        samples.reported.dedup();
+        samples.truth.dedup();
+        samples
+    }
+
+    /// Returns how many records were acquired at a time.
+    fn sizes(&self) -> Vec<usize> {
+        self.acquired.iter().map(Vec::len).collect()
+    }
+}
+
+/// The expected deliveries and lags are those of a real Kafka 4.3.1.
+#[test]
+fn deliveries_shrink_near_the_limit() {
+    let group = "forget.every = 1\nshare.record.lock.duration.ms = '2s'\nprocess.time = '2s'";
+    for profile in ["kafka-4.2", "kafka-4.3", "kafka-4.4"] {
+        let samples = Samples::of(profile, &batch(10), group);
+        assert_eq!(
+            samples.sizes(),
+            [10, 10, 10, 5, 1, 1, 1, 1, 1, 5, 1, 1, 1, 1, 1]
+        );
+        assert!(
+            samples
+                .reported
+                .ends_with(&[10, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0].map(Some))
+        );
+    }
+    let before = Samples::of("kafka-4.1", &batch(10), group);
+    assert_eq!((before.sizes(), before.reported), (vec![10; 5], vec![None]));
+}
+
+#[test]
+fn a_poll_takes_whole_batches_unless_it_is_limited() {
+    for (profile, key, sizes) in [
+        ("kafka-4.0", "", &[10][..]),
+        ("kafka-4.4", "", &[10]),
+        (
+            "kafka-4.2",
+            "share.acquire.mode = 'record_limit'",
+            &[4, 4, 2],
+        ),
+        ("kafka-3.9", "rules = '2024'", &[4, 4, 2]),
+    ] {
+        let group = format!("max.poll.records = 4\nprocess.time = '1s'\n{key}");
+        assert_eq!(
+            Samples::of(profile, &batch(10), &group).sizes(),
+            sizes,
+            "{profile}"
+        );
+    }
+}
+
+#[test]
+fn the_lock_limit_cuts_a_fetch_from_4_2_on() {
+    let group = "fetch.interval = '2s'\nprocess.time = '5s'\n\
+                 group.share.partition.max.record.locks = 150";
+    for (profile, producer, first) in [
+        ("kafka-4.0", SINGLES, 1_000),
+        ("kafka-4.1", SINGLES, 500),
+        ("kafka-4.2", SINGLES, 150),
+        (
+            "kafka-4.2",
+            &SINGLES.replace("request' = 1", "request' = 100"),
+            200,
+        ),
+    ] {
+        let producer = format!("{producer}\n'record.bytes' = 10");
+        assert_eq!(
+            Samples::of(profile, &producer, group).sizes()[0],
+            first,
+            "{profile}"
+        );
+    }
+}
+
+/// The followers have long fetched these batches when the group reads them.
+#[test]
+fn a_late_group_still_sees_batches_of_different_sizes() {
+    let sizes: Vec<usize> = (0..150).map(|index| 1 + index % 3).collect();
+    let times: Vec<String> = (1..=150).map(|index| format!("{}ms", 20 * index)).collect();
+    let producer =
+        format!("arrivals = {{ kind = 'recorded', times = {times:?}, records = {sizes:?} }}");
+    let group = "start = '5s'\nshare.auto.offset.reset = 'earliest'\n\
+                 max.poll.records = 1\nprocess.time = '150ms'";
+    assert_eq!(Samples::of("kafka-4.4", &producer, group).sizes(), sizes);
+}
+
+#[test]
+fn a_new_group_starts_at_the_end_and_has_no_lag_until_it_writes() {
+    let latest = Samples::of("kafka-4.4", &batch(10), "start = '5s'");
+    assert_eq!(
+        (latest.acknowledged, latest.reported, latest.truth),
+        (0, vec![None], vec![0])
+    );
+    let group = "start = '5s'\n[settings]\nshare.auto.offset.reset = 'earliest'";
+    let earliest = Samples::of("kafka-4.4", &batch(10), group);
+    assert_eq!(
+        (earliest.acknowledged, earliest.reported),
+        (10, vec![None, Some(0)])
+    );
+}
+
+#[test]
+fn each_member_has_its_own_processing_time() {
+    let group = "process.time = ['1s', '10s']\nmax.poll.records = 1";
+    assert_eq!(
+        Samples::of("kafka-4.4", SINGLES, group).acknowledged,
+        39 + 3
+    );
+}
+
+/// The group has finished 100 records that only the old leader had. It skips the next 30.
+#[test]
+fn an_unclean_election_makes_the_lag_negative() {
+    let producer =
+        "acks = 1\narrivals = { kind = 'recorded', times = ['15s', '35s'], records = [100, 30] }";
+    let faults = "[settings]\nunclean.leader.election.enable = true\n\
+                  broker.session.timeout.ms = '3s'\nbroker.heartbeat.interval.ms = '1s'\n\
+                  [[fault]]\nname = 'a'\nkind = 'crash'\nbroker = 2\nat = '1s'\nrestart.after = '24s'\n\
+                  [[fault]]\nname = 'b'\nkind = 'crash'\nbroker = 1\nat = '18s'";
+    let samples = Samples::of("kafka-4.4", producer, faults);
+    assert_eq!(
+        (samples.acknowledged, samples.truth.last()),
+        (100, Some(&0))
+    );
+    assert!(
+        samples
+            .reported
+            .ends_with(&[Some(0), Some(-100), Some(-70)]),
+        "{samples:?}"
+    );
+}
+
+fn settings(scenario: &Scenario) -> ShareSettings {
+    let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    spec.lag.share_groups[0].settings
+}
+
+#[test]
+fn the_most_specific_setting_wins() {
+    let key = "share.partition.max.record.locks";
+    for (profile, group, locks) in [
+        ("kafka-4.0", String::new(), 200),
+        ("kafka-4.1", String::new(), 2_000),
+        ("kafka-4.4", "rules = '2024'".into(), 200),
+        ("kafka-4.4", format!("[settings]\ngroup.{key} = 7"), 7),
+        (
+            "kafka-4.4",
+            format!("[settings]\ngroup.{key} = 7\n{key} = 8"),
+            8,
+        ),
+        (
+            "kafka-4.4",
+            format!("group.{key} = 9\n[settings]\n{key} = 8"),
+            9,
+        ),
+        ("kafka-4.4", format!("group.{key} = 9\n{key} = 10"), 10),
+    ] {
+        let scenario = parse(profile, SINGLES, &group).unwrap();
+        assert_eq!(
+            settings(&scenario).max_record_locks,
+            locks,
+            "{profile} {group}"
+        );
+    }
+    let set = [("group.share.delivery.count.limit".into(), "3".into())];
+    let scenario = parse("kafka-4.4", SINGLES, "").unwrap();
+    assert_eq!(
+        settings(&scenario.with_overrides(&set).unwrap()).delivery_count_limit,
+        3
+    );
+}
+
+#[test]
+fn errors_name_the_versions_that_have_a_key() {
+    for (profile, group, message) in [
+        (
+            "kafka-3.9",
+            "",
+            "kafka-4.0, kafka-4.1, kafka-4.2, kafka-4.3, kafka-4.4, or `rules",
+        ),
+        (
+            "kafka-4.1",
+            "share.acquire.mode = 'record_limit'",
+            ": kafka-4.2, kafka-4.3, kafka-4.4",
+        ),
+        (
+            "kafka-4.2",
+            "[settings]\nshare.delivery.count.limit = 3",
+            ": kafka-4.3, kafka-4.4",
+        ),
+        (
+            "kafka-4.4",
+            "rules = '2024'\nshare.delivery.count.limit = 3",
+            "of the rules \"2024\"",
+        ),
+        (
+            "kafka-4.4",
+            "[settings]\ngroup.share.max.delivery.count.limit = 4",
+            "at least 5",
+        ),
+        (
+            "kafka-4.4",
+            "members = 3\nprocess.time = ['1s', '2s']",
+            "one for each member",
+        ),
+    ] {
+        let error = parse(profile, SINGLES, group).unwrap_err();
+        assert!(error.contains(message), "{error}");
+    }
+}

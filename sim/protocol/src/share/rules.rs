@@ -1,0 +1,113 @@
+//! The rules of share partitions by Kafka version.
+//!
+//! They follow the sources of 4.0.2, 4.1.2, 4.2.1 and 4.3.1, and the compiled classes of 4.4.0.
+
+use super::partition::{ShareDefects, ShareSettings};
+
+named_enum! {
+    /// The rules of share groups in one Kafka version. A later version compares as greater.
+    pub enum ShareRules: "share rules" {
+        /// Kafka's development branch of October 2024 without its defects, and with the lag of
+        /// KIP-1226. A fetch ends after `max.poll.records`, even within a batch.
+        Draft2024 = "2024",
+        /// Early access.
+        Kafka40 = "4.0",
+        /// Preview.
+        Kafka41 = "4.1",
+        Kafka42 = "4.2",
+        Kafka43 = "4.3",
+        Kafka44 = "4.4",
+    }
+}
+
+named_enum! {
+    /// `share.acquire.mode` (KIP-1206): whether a fetch may exceed `max.poll.records`.
+    pub enum AcquireMode: "acquire mode" {
+        /// A member gets whole batches.
+        BatchOptimized = "batch_optimized",
+        /// A member gets at most `max.poll.records`.
+        RecordLimit = "record_limit",
+    }
+}
+
+impl ShareRules {
+    /// Returns the defaults (`ShareGroupConfig`), and the defects that no [`crate::profile::Defect`]
+    /// stands for.
+    pub fn settings(self) -> ShareSettings {
+        ShareSettings {
+            rules: self,
+            delivery_count_limit: 5,
+            max_record_locks: if self < Self::Kafka41 { 200 } else { 2_000 },
+            record_lock_duration_ms: 30_000,
+            acquire_mode: AcquireMode::BatchOptimized,
+            defects: ShareDefects {
+                start_offset_moves_back: matches!(self, Self::Kafka40 | Self::Kafka41),
+                loses_acquired_at_failover: self == Self::Kafka40,
+                keeps_expired_locks: false,
+            },
+        }
+    }
+
+    /// Whether this version has a setting of share groups that isrlab simulates (`ShareGroupConfig`,
+    /// `GroupConfig` and `ConsumerConfig`).
+    pub fn has_setting(self, name: &str) -> bool {
+        match name {
+            "share.acquire.mode" => self >= Self::Kafka42,
+            "share.delivery.count.limit"
+            | "share.partition.max.record.locks"
+            | "group.share.min.delivery.count.limit"
+            | "group.share.max.delivery.count.limit"
+            | "group.share.min.partition.max.record.locks"
+            | "group.share.max.partition.max.record.locks" => self >= Self::Kafka43,
+            _ => true,
+        }
+    }
+
+    /// Whether these are the rules of a release. There a member fetches the producers' batches
+    /// whole, and the leader notices deleted records only when it tries to read them
+    /// (`ShareFetchUtils.processFetchResponse`).
+    pub fn is_released(self) -> bool {
+        self != Self::Draft2024
+    }
+
+    /// Whether the share coordinator stores the delivery complete count, so that the group
+    /// coordinator can report a lag (KIP-1226, 4.2).
+    pub fn reports_lag(self) -> bool {
+        !matches!(self, Self::Kafka40 | Self::Kafka41)
+    }
+
+    /// Whether a fetch tells the leader `max.poll.records`. In 4.0 only its size limits a fetch
+    /// (`ShareSessionHandler.newShareFetchBuilder`).
+    pub fn fetch_has_record_limit(self) -> bool {
+        self != Self::Kafka40
+    }
+
+    /// Returns the size limit of a fetch, in bytes: the default of `max.partition.fetch.bytes` in
+    /// 4.0, and of `fetch.max.bytes` later.
+    pub fn fetch_max_bytes(self) -> u64 {
+        match self {
+            Self::Draft2024 => u64::MAX,
+            Self::Kafka40 => 1 << 20,
+            _ => 50 << 20,
+        }
+    }
+
+    /// Whether a fetch acquires only as many records as there are free locks, rounded up to a whole
+    /// batch (`SharePartition.lastOffsetAndMaxRecordsToAcquire`, 4.2). Before, one free lock is
+    /// enough for a fetch of any size.
+    pub(super) fn caps_fetch_by_locks(self) -> bool {
+        self >= Self::Kafka42
+    }
+
+    /// Whether records near the delivery limit are delivered in smaller portions
+    /// (`SharePartition.shouldThrottleRecordsDelivery`, 4.2).
+    pub(super) fn throttles_redelivery(self) -> bool {
+        self >= Self::Kafka42
+    }
+
+    /// Whether a write can lower neither the persisted start offset, nor the delivery complete
+    /// count of the same start offset (`ShareCoordinatorShard.generateShareStateRecord`, 4.4).
+    pub(super) fn keeps_persisted_progress(self) -> bool {
+        self >= Self::Kafka44
+    }
+}
