@@ -179,8 +179,17 @@ fn run_scenario(
         return Err(Error::Stopped);
     }
     let document = document::replay(&report);
-    let is_shown =
-        |section: &&Section| ["violations", "incidents", "lag", "results"].contains(&section.id);
+    let is_shown = |section: &&Section| {
+        [
+            "backlog",
+            "share-offsets",
+            "violations",
+            "incidents",
+            "lag",
+            "results",
+        ]
+        .contains(&section.id)
+    };
     let playbacks = plan
         .profiles
         .iter()

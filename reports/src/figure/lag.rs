@@ -3,13 +3,15 @@
 //! A *mirror* is a MirrorMaker task. A *rule* is one way to compute its lag, or that of a share
 //! group. The *true lag* is the number of records still to be replicated or delivered.
 
+use isrlab_sim::cluster::LagCounts;
 use itertools::Itertools;
 
 use super::{
     Data, Figure, Interpolation, Panel, Replay, Scale, Shape, Style, Subplot, Texts, Unit, bands,
     fault_legend, palette, spans_where, times_ms,
 };
-use crate::recording::{LagRule, LagSeries};
+use crate::human;
+use crate::recording::LagSeries;
 
 /// The true lag is wide, so that it remains visible where the reported lag equals it.
 const TRUE_LAG: Style = Style::new("c4", Shape::Wide);
@@ -27,9 +29,8 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     for group in &replay.groups {
         for (index, lag) in group.run.lags.iter().enumerate() {
             let title = format!("{} on {}, {}", lag.actor, lag.partition, group.profiles);
-            let subplots = (0..lag.rules.len())
-                .map(|rule| subplot(lag, rule, low, high))
-                .collect();
+            let rules = (0..lag.rules.len()).map(|rule| subplot(lag, rule, low, high));
+            let subplots = std::iter::once(backlog(lag)).chain(rules).collect();
             panels.push(Panel {
                 bands: bands(&group.run.faults, Some(&lag.actor)),
                 ..replay.panel(group, index, title, subplots)
@@ -42,7 +43,7 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     ];
     if all()
         .flat_map(|lag| &lag.rules)
-        .any(|rule| rule.unknown > 0)
+        .any(|(_, counts)| counts.unknown > 0)
     {
         legend.push(NOT_REPORTED.labelled("no lag reported"));
     }
@@ -63,9 +64,24 @@ fn extremes<'a>(lags: impl Iterator<Item = &'a i64>) -> (f64, f64) {
     })
 }
 
+/// Plots the true lag alone, because a rule that is far off makes it too small to read.
+fn backlog(lag: &LagSeries) -> Subplot {
+    let times = lag.points.iter().map(|point| point.at_ns).collect_vec();
+    let true_lags = lag.points.iter().map(|point| &point.true_lag);
+    let (_, high) = extremes(true_lags.clone());
+    let line = Data::Line {
+        x: times_ms(&times),
+        y: true_lags.map(|&lag| Some(lag as f64)).collect(),
+        interpolation: Interpolation::Step,
+    };
+    let y = Scale::linear(Unit::Count, 0.0, high.max(1.0) * 1.07);
+    let title = "true backlog, records".to_owned();
+    Subplot::new(title, 60.0, y, vec![TRUE_LAG.mark("true", line)])
+}
+
 /// Plots one rule. `low` and `high` are the range of all lags in the figure, in records.
 fn subplot(lag: &LagSeries, rule_index: usize, low: f64, high: f64) -> Subplot {
-    let rule = &lag.rules[rule_index];
+    let (name, counts) = &lag.rules[rule_index];
     let times = lag.points.iter().map(|point| point.at_ns).collect_vec();
     let true_lags = lag
         .points
@@ -95,7 +111,11 @@ fn subplot(lag: &LagSeries, rule_index: usize, low: f64, high: f64) -> Subplot {
         .zip(reported.iter().map(Option::is_none));
     let spans = spans_where(is_unknown, times.last().copied().unwrap_or(0));
     if !spans.is_empty() {
-        marks.push(NOT_REPORTED.mark("no lag reported", Data::Spans { lane: None, spans }));
+        // The span is drawn first, so that it does not cover the true lag.
+        marks.insert(
+            0,
+            NOT_REPORTED.mark("no lag reported", Data::Spans { lane: None, spans }),
+        );
     }
     let (rule_low, rule_high) = extremes(true_lags.iter().chain(&reported).flatten());
     let (low, high) = if (rule_high - rule_low) * OWN_SCALE_RATIO < high - low {
@@ -110,28 +130,23 @@ fn subplot(lag: &LagSeries, rule_index: usize, low: f64, high: f64) -> Subplot {
         high.max(1.0) + padding,
     );
     Subplot::new(
-        format!("{}, records: {}", rule.name, accuracy(lag, rule)),
+        format!("{name}, records: {}", accuracy(counts)),
         42.0,
         y,
         marks,
     )
 }
 
-fn accuracy(lag: &LagSeries, rule: &LagRule) -> String {
-    let percent = |part: u64, total: u64| ((100 * part + total / 2) / total).max(1);
-    let wrong = match (lag.total - rule.unknown, rule.wrong) {
-        (0, _) => return "never reported".into(),
-        (_, 0) => "always right".into(),
-        (reported_count, wrong) => format!(
-            "wrong in {} % of the samples",
-            percent(wrong, reported_count)
-        ),
-    };
-    match rule.unknown {
-        0 => wrong,
-        unknown => format!(
-            "missing in {} % of the samples, else {wrong}",
-            percent(unknown, lag.total)
-        ),
-    }
+/// Lists the share of the samples that were exact, stale, wrong and unknown.
+fn accuracy(counts: &LagCounts) -> String {
+    let kinds = counts.by_accuracy().into_iter();
+    kinds
+        .filter(|&(_, samples)| samples > 0)
+        .map(|(name, samples)| {
+            format!(
+                "{} {name}",
+                human::share(samples as f64 / counts.samples as f64)
+            )
+        })
+        .join(", ")
 }

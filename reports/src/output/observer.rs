@@ -2,12 +2,14 @@
 //!
 //! A *spool* buffers the rows of one run and one table until all earlier runs are written.
 
+use std::collections::BTreeMap;
+
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{RunError, RunObserver, RunOutcome, RunOutput};
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{
-    BrokerChange, IsrChange, LagSample, LeaderChange, LocalRoleChange, Observer, RunSummary,
-    Sample, Step, TimestampCheck, Truncation, Unavailable,
+    BrokerChange, IsrChange, LagSample, LeaderChange, LocalRoleChange, Observer, ReaderSummary,
+    RunSummary, Sample, Step, TimestampCheck, Truncation, Unavailable,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
@@ -25,6 +27,8 @@ pub struct RunData {
     /// One for each event table.
     pub spools: Vec<Spool>,
     pub recording: Option<RunRecording>,
+    /// The mirrors and share groups, by name.
+    pub readers: BTreeMap<String, ReaderSummary>,
 }
 
 /// Passes a run's events to its expectations, tables and recorders.
@@ -97,12 +101,14 @@ impl<O: AsMut<[CsvFile]>> RunObserver<RunData> for ReplayObserver<'_, O> {
                 .for_each(|table| table.at_end(&results));
         }
         spool(&mut self.tables, &mut self.spools)?;
+        let readers = summary.lag.readers.clone();
         let recording = self
             .recorder
             .map(|recorder| recorder.finish(summary, incidents));
         Ok(RunData {
             spools: self.spools,
             recording,
+            readers,
         })
     }
 }

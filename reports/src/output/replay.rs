@@ -243,6 +243,7 @@ impl Output for ReplayOutput<'_> {
                 self.summary
                     .push(&identity_fields(self.plan, cell, Some(seed)), &record)?;
                 self.cells[cell].add(self.plan, record);
+                self.cells[cell].add_lags(seed, data.readers);
             }
             RunOutcome::Interrupted { reached_ns } => {
                 let reached_ns = Some(*reached_ns);

@@ -3,7 +3,7 @@
 //! A *mirror* is a MirrorMaker task. A *rule* is one way to compute its lag, or that of a share
 //! group.
 
-use isrlab_sim::cluster::LagSample;
+use isrlab_sim::cluster::{LagCounts, LagSample, LagSummary};
 
 use super::downsampler::Downsampler;
 
@@ -14,20 +14,11 @@ pub struct LagSeries {
     pub actor: String,
     /// Such as `orders-0`.
     pub partition: String,
-    pub rules: Vec<LagRule>,
+    /// The name of each rule, and its counts over all points before downsampling.
+    pub rules: Vec<(String, LagCounts)>,
     pub points: Vec<LagPoint>,
     /// The number of points before downsampling.
     pub total: u64,
-}
-
-/// The accuracy of one rule, over all points before downsampling.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct LagRule {
-    pub name: String,
-    /// The number of points at which the rule had no value. A lag of 0 is a value.
-    pub unknown: u64,
-    /// The number of points at which it reported a wrong lag.
-    pub wrong: u64,
 }
 
 /// The lags at one time, in records.
@@ -35,7 +26,7 @@ pub struct LagRule {
 pub struct LagPoint {
     pub at_ns: u64,
     pub true_lag: i64,
-    /// In the order of [`LagSeries::rules`]; may be shorter. `None` if the rule reported no lag.
+    /// In the order of [`LagSeries::rules`]. `None` if the rule reported no lag.
     pub reported: Vec<Option<i64>>,
 }
 
@@ -43,7 +34,7 @@ pub struct LagRecorder {
     pub series: LagSeries,
     /// Each rule reports separately, so a point is complete only when a later sample arrives.
     current: Option<LagPoint>,
-    points: Downsampler<LagPoint, 2>,
+    points: Downsampler<LagPoint, 3>,
 }
 
 impl LagRecorder {
@@ -69,28 +60,12 @@ impl LagRecorder {
         {
             self.complete_point();
         }
-        let rules = &mut self.series.rules;
-        let index = rules
-            .iter()
-            .position(|rule| rule.name == sample.rule)
-            .unwrap_or_else(|| {
-                rules.push(LagRule {
-                    name: sample.rule.into(),
-                    ..LagRule::default()
-                });
-                rules.len() - 1
-            });
-        match sample.reported {
-            None => rules[index].unknown += 1,
-            Some(reported) => rules[index].wrong += u64::from(reported != sample.truth),
-        }
         let point = self.current.get_or_insert(LagPoint {
             at_ns,
             true_lag: sample.truth,
             reported: Vec::new(),
         });
-        point.reported.resize(rules.len(), None);
-        point.reported[index] = sample.reported;
+        point.reported.push(sample.reported);
     }
 
     fn complete_point(&mut self) {
@@ -102,18 +77,23 @@ impl LagRecorder {
             .iter()
             .flatten()
             .map(|reported| (reported - point.true_lag) as f64);
-        // Downsampling keeps the largest overestimate and the largest underestimate.
+        // Downsampling keeps the largest backlog, overestimate and underestimate.
         let scores = [
+            Some(point.true_lag as f64),
             errors.clone().reduce(f64::max),
             errors.map(|error| -error).reduce(f64::max),
         ];
         self.points.push(scores, || point);
     }
 
-    pub fn finish(mut self) -> LagSeries {
+    pub fn finish(mut self, summary: &LagSummary) -> LagSeries {
         self.complete_point();
         let (points, total) = self.points.finish();
+        let reader = summary.readers.get(&self.series.actor);
         LagSeries {
+            rules: reader
+                .map(|reader| reader.rules.clone())
+                .unwrap_or_default(),
             points,
             total,
             ..self.series

@@ -23,7 +23,7 @@ use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::Truncation;
 use isrlab_sim::history::{Loss, Overview};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
-pub use lag::{LagRule, LagSeries};
+pub use lag::LagSeries;
 pub use recorder::RunRecorder;
 pub use steps::{StepRecord, Steps};
 pub use timestamps::TimestampSeries;

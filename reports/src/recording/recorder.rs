@@ -177,7 +177,11 @@ impl RunRecorder {
             broker_events,
             overview: summary.history.overview,
             losses: summary.history.losses,
-            lags: self.lags.into_iter().map(LagRecorder::finish).collect(),
+            lags: self
+                .lags
+                .into_iter()
+                .map(|lag| lag.finish(&summary.lag))
+                .collect(),
             timestamps: self
                 .timestamps
                 .into_iter()

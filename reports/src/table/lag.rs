@@ -4,7 +4,7 @@
 //! group.
 
 use isrlab_runner::layout::PartitionName;
-use isrlab_sim::cluster::{ClusterSpec, LagSample, Observer};
+use isrlab_sim::cluster::{ClusterSpec, LagParts, LagSample, Observer};
 
 use super::{Columns, Table, Writer};
 
@@ -47,6 +47,22 @@ impl Table for Lag {
                 "Age of the progress that the rule uses: a mirror's last callback, or a share group's last summary. \
                  Empty if it has none.",
                 |row| row.sample.progress_age_ms,
+            )
+            .text(
+                "accuracy",
+                "name",
+                "`exact`; `stale` if the lag differs only because its inputs are old; `wrong`; or `unknown`.",
+                |row| row.sample.accuracy().name(),
+            )
+            .value("processed_records", "records", "Records copied, accepted or rejected since time 0.", |row| row.sample.processed)
+            .value(
+                "start_offset",
+                "offset",
+                "The start offset in the group coordinator's last response. Empty if there is none, and for a mirror.",
+                |row| match row.sample.parts {
+                    LagParts::Share { described, .. } => described.map(|offset| offset.start_offset).filter(|&offset| offset >= 0),
+                    LagParts::Mirror { .. } => None,
+                },
             )
     }
 }

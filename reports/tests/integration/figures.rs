@@ -46,6 +46,7 @@ fn lags_and_timestamps_are_drawn() {
     let lags = drawn(library("mirror-lag"), "lag.svg");
     assert_well_formed(&lags);
     for text in [
+        "true backlog, records",
         "jira, records: ",
         "end-offsets, records: ",
         ">no lag reported<",

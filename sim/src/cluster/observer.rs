@@ -260,6 +260,44 @@ pub struct LagSample<'a> {
     pub parts: LagParts<'a>,
 }
 
+impl LagSample<'_> {
+    /// Compares the reported lag with the true lag, now and when the rule read its inputs.
+    pub fn accuracy(&self) -> Accuracy {
+        // A report about a topic that was recreated since is only old.
+        let (low, high) = self.truth_since_read.unwrap_or((i64::MIN, i64::MAX));
+        match self.reported {
+            None => Accuracy::Unknown,
+            Some(lag) if lag == self.truth => Accuracy::Exact,
+            Some(lag) if lag < low => Accuracy::Wrong(low - lag),
+            Some(lag) if lag > high => Accuracy::Wrong(lag - high),
+            Some(_) => Accuracy::Stale,
+        }
+    }
+}
+
+/// How a reported lag compares with the true lag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Accuracy {
+    Exact,
+    /// It differs, but only because its inputs are old.
+    Stale,
+    /// It differs by this many records more than the age of its inputs explains.
+    Wrong(i64),
+    /// The rule has no value.
+    Unknown,
+}
+
+impl Accuracy {
+    pub fn name(self) -> &'static str {
+        match self {
+            Accuracy::Exact => "exact",
+            Accuracy::Stale => "stale",
+            Accuracy::Wrong(_) => "wrong",
+            Accuracy::Unknown => "unknown",
+        }
+    }
+}
+
 /// The inputs of a lag calculation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LagParts<'a> {

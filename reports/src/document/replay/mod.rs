@@ -1,9 +1,9 @@
 //! The document of `isrlab replay`. A *variant* is one profile (ISR rule or Kafka version) with all its seeds.
 //!
-//! A *mirror* is a MirrorMaker task. A *lag rule* is one way to compute its lag, or that of a
-//! share group. The *premise* of an expectation is the event that must occur for it to be tested.
+//! The *premise* of an expectation is the event that must occur for it to be tested.
 
 mod incidents;
+mod lag;
 mod timestamps;
 mod verdict;
 
@@ -43,15 +43,6 @@ const RESULT_COLUMNS: [(&str, &str, Format); 10] = [
     ("produce_latency_p99_ms", "p99 latency", human::duration),
     ("produce_latency_max_ms", "max latency", human::duration),
     ("records_appended", "records appended", human::count),
-];
-
-/// The metric prefix and the display name of each rule that reports a lag.
-const LAG_RULES: [(&str, &str); 5] = [
-    ("mirror_lag_jira", "jira"),
-    ("mirror_lag_jira_corrected", "jira-corrected"),
-    ("mirror_lag_last_polled", "last-polled"),
-    ("mirror_lag_end_offsets", "end-offsets"),
-    ("share_lag", "share group lag"),
 ];
 
 /// The maximum number of ISR changes that the page lists.
@@ -128,13 +119,16 @@ fn document(report: &Report, summary: &str, mut page: PageContent<'_>) -> Docume
     } else {
         (overview, None)
     };
-    let is_only_about_lags = !lag_rules(report).is_empty() && verdict::is_uneventful(report);
+    let is_only_about_lags = lag::applies(report) && verdict::is_uneventful(report);
+    let [backlog, share_offsets] = lag::backlog_sections(report);
     let notes = page
         .notes
         .iter()
         .cloned()
         .chain(page.recording.into_iter().flat_map(omissions));
     let sections = [
+        backlog,
+        share_offsets,
         Section::new("overview", "Overview", early_overview).html_only(),
         Section::new(
             "violations",
@@ -147,7 +141,11 @@ fn document(report: &Report, summary: &str, mut page: PageContent<'_>) -> Docume
             timestamps::blocks(report).into_iter().chain(timestamps),
         ),
         Section::new("incidents", "Incidents", incidents::blocks(report)),
-        Section::new("lag", "Reported lag", [lags(report)].into_iter().chain(lag)),
+        Section::new(
+            "lag",
+            "Reported lag",
+            lag::reported(report).into_iter().chain(lag),
+        ),
         Section {
             in_text: !is_only_about_lags && !verdict::is_only_about_timestamps(report),
             ..Section::new("results", "Results", results)
@@ -232,68 +230,6 @@ fn is_about_one_isr(variant: &CellResult) -> bool {
         && mean(variant, "leader_changes") == 0.0
 }
 
-struct LagRule {
-    name: &'static str,
-    metric_prefix: &'static str,
-    /// Whether every reported lag equalled the true lag.
-    is_right: bool,
-}
-
-/// Returns the rules that reported a lag.
-fn lag_rules(report: &Report) -> Vec<LagRule> {
-    let rules = LAG_RULES.into_iter().filter_map(|(metric_prefix, name)| {
-        let moments = |suffix| {
-            finished(report)
-                .map(move |variant| variant.metric(&format!("{metric_prefix}_{suffix}")))
-        };
-        let is_right = !moments("below_max")
-            .chain(moments("above_max"))
-            .any(|error| error.mean() > Some(0.0));
-        moments("max")
-            .any(|lag| lag.count() > 0)
-            .then_some(LagRule {
-                name,
-                metric_prefix,
-                is_right,
-            })
-    });
-    rules.collect()
-}
-
-/// Tabulates the range and the error of each lag rule.
-fn lags(report: &Report) -> Block {
-    let columns = [
-        ("last", "last reported"),
-        ("min", "lowest"),
-        ("max", "highest"),
-        ("below_max", "too low by up to"),
-        ("above_max", "too high by up to"),
-    ];
-    let rows = lag_rules(report).into_iter().flat_map(
-        |LagRule {
-             name,
-             metric_prefix,
-             ..
-         }| {
-            let means = |variant: &CellResult| {
-                columns
-                    .map(|(suffix, _)| variant.metric(&format!("{metric_prefix}_{suffix}")).mean())
-            };
-            grouped(finished(report).map(|variant| ((name, means(variant)), variant)))
-        },
-    );
-    let mut table = TableBuilder::new("Reported lags, in records", rows);
-    table
-        .text("lag rule", |((rule, _), _)| *rule)
-        .text(profile_header(report), |(_, variants)| names(variants));
-    for (index, (_, title)) in columns.iter().enumerate() {
-        table
-            .number(title, |((_, means), _)| Cell::number(means[index], count))
-            .help("records");
-    }
-    table.build()
-}
-
 /// Tabulates the mean of each of [`RESULT_COLUMNS`], with one row per variant.
 fn results(report: &Report, with_max_lag: bool) -> Vec<Block> {
     if report.manifest.runs_finished == 0 {
@@ -359,12 +295,15 @@ fn spread(report: &Report) -> Vec<Block> {
         return Vec::new();
     }
     let rows = finished(report).flat_map(|variant| {
-        RESULT_COLUMNS.map(|(name, title, format)| Row {
-            variant: &variant.name,
-            title,
-            values: variant.metric(name),
-            format,
-        })
+        lag::SPREAD
+            .into_iter()
+            .chain(RESULT_COLUMNS)
+            .map(|(name, title, format)| Row {
+                variant: &variant.name,
+                title,
+                values: variant.metric(name),
+                format,
+            })
     });
     let table = TableBuilder::new(
         "Spread over the seeds",
@@ -790,6 +729,7 @@ fn data(report: &Report) -> Value {
                 "share": (runs > 0).then(|| flapped as f64 / runs as f64),
                 "interval_95_wilson": wilson_interval(flapped, runs),
             },
+            "lags": lag::data(variant),
             "violations": variant.violations,
             "timestamps": timestamps::data(variant),
             "not_tested": variant.untested.iter().map(|(property, reason)| json!({ "property": property.name(), "reason": reason })).collect_vec(),

@@ -11,7 +11,7 @@ use isrlab_runner::evaluate::{VerdictKind, ViolationKind};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
-use super::{expectations_by_statement, finished, lag_rules, max, mean, names, timestamps};
+use super::{expectations_by_statement, finished, lag, max, mean, names, timestamps};
 use crate::document::{Block, Item, Status, Verdict, sections};
 use crate::human::{self, count, counted, duration};
 use crate::recording::Impact;
@@ -36,10 +36,12 @@ const FINDINGS: [fn(&CellResult) -> Vec<String>; 4] = [losses, producers, consum
 /// Describes what happened to the cluster first, and then whether that was expected.
 pub fn verdict(report: &Report) -> Verdict {
     let problems = problems(report);
+    let all_clear = lag::all_clear(report);
     let mut headline = match problems.is_empty() {
         _ if finished(report).next().is_none() || report.nothing_ran() => "Nothing ran".to_owned(),
-        true if !lag_rules(report).is_empty() => {
-            "Every reported lag was right; no produce request failed".to_owned()
+        // A scenario about lag leads with its backlog, unless a property is violated.
+        _ if all_clear.is_some() && report.violations().next().is_none() => {
+            human::capitalized(&all_clear.iter().chain(&problems).take(NAMED_MAX).join("; "))
         }
         // A reassignment has removed the others.
         true if overall_max(report, "isr_shrinks") > 0.0 => {
@@ -149,12 +151,6 @@ fn problems(report: &Report) -> Vec<String> {
         ("properties", "are")
     };
     let violated = format!("the {noun} {} {verb} violated", human::listed(violated));
-    let wrong_rules = human::listed(
-        lag_rules(report)
-            .iter()
-            .filter(|rule| !rule.is_right)
-            .map(|rule| rule.name),
-    );
     let waited = longest("records waited", "produce_wait_ms_max", 0.0)
         .filter(|_| overall_max(report, "records_delayed") > 0.0);
     let problems = [
@@ -170,7 +166,7 @@ fn problems(report: &Report) -> Vec<String> {
                 .iter()
                 .any(|violation| is_shown(&violation))
         }),
-        (!wrong_rules.is_empty()).then(|| format!("wrong lags were reported by {wrong_rules}")),
+        Some(lag::problems(report).join("; ")).filter(|clauses| !clauses.is_empty()),
         waited.or_else(|| {
             longest(
                 "partitions were not writable",
@@ -197,10 +193,10 @@ fn problems(report: &Report) -> Vec<String> {
         }),
     ];
     let mut problems = Vec::from(problems);
-    // Timestamps come right after losses and violations. Alone, they need not be a problem.
+    // Timestamps come right after losses, violations and lag. Alone, they need not be a problem.
     let has_others = problems.iter().any(Option::is_some);
     if timestamps::has_problem(report) || has_others && !timestamps::are_all_right(report) {
-        problems.insert(2, timestamps::headline(report));
+        problems.insert(3, timestamps::headline(report));
     }
     problems.into_iter().flatten().collect()
 }
@@ -212,12 +208,12 @@ pub fn is_only_about_timestamps(report: &Report) -> bool {
 }
 
 fn findings(report: &Report) -> Vec<String> {
-    let rules = lag_rules(report);
-    let mut findings = timestamps::findings(report);
-    // In a scenario about lag rules, an uneventful cluster needs no description.
+    let mut findings = lag::findings(report);
+    findings.extend(timestamps::findings(report));
+    // In a scenario about lag, an uneventful cluster needs no description.
     for clauses in FINDINGS
         .into_iter()
-        .filter(|_| rules.is_empty() || !is_uneventful(report))
+        .filter(|_| !lag::applies(report) || !is_uneventful(report))
         .filter(|_| !is_only_about_timestamps(report))
     {
         let texts = finished(report).map(|variant| (clauses(variant).join("; "), variant));
@@ -227,17 +223,6 @@ fn findings(report: &Report) -> Vec<String> {
                 .iter()
                 .map(|(text, variants)| format!("{}: {text}.", names(variants))),
         );
-    }
-    let right_rules = human::listed(
-        rules
-            .iter()
-            .filter(|rule| rule.is_right)
-            .map(|rule| rule.name),
-    );
-    if !right_rules.is_empty() {
-        findings.push(format!("Always right: {right_rules}."));
-    } else if !rules.is_empty() {
-        findings.push("No rule reported the true lag all the time.".into());
     }
     let copied_bytes_per_s = overall_max(report, "replicated_bytes_per_s_max");
     findings.extend((copied_bytes_per_s > PLAUSIBLE_BYTES_PER_S).then(|| {

@@ -222,8 +222,7 @@ impl ShareGroup {
     ) {
         let (truth, reported) = (self.true_lag(end), &self.reported);
         let age = |read: Option<SimTime>| read.map(|read| (at - read).as_millis() as i64);
-        summary.share.record(reported.lag, truth);
-        observer.lag_sampled(&LagSample {
+        let sample = LagSample {
             at,
             partition: self.partition,
             actor: &self.spec.name,
@@ -240,6 +239,12 @@ impl ShareGroup {
                 high_watermark: end,
                 described: reported.response,
             },
-        });
+        };
+        let slowest = self.spec.process_times.iter().copied().max();
+        summary.record(
+            &sample,
+            self.spec.fetch_interval + slowest.unwrap_or_default(),
+        );
+        observer.lag_sampled(&sample);
     }
 }

@@ -3,8 +3,9 @@
 //! A mirror is a MirrorMaker 2 task. A rule is one way to compute the reported lag. "Too low" and
 //! "too high" compare that with the true lag, which the simulator knows.
 
-use super::Unit::Count;
-use super::{Metric, MetricValue, Premise, concat, count, metric};
+use super::Unit::{Count, Milliseconds, PerSecond};
+use super::{Metric, MetricValue, Premise, concat, count, metric, nanos};
+use crate::cluster::summary::Backlog;
 
 /// The metrics of one lag rule. `$of` is the path of its counts in `RunSummary::lag`. `$prefix`
 /// starts each metric's name, and `$who` names the rule in the descriptions.
@@ -26,9 +27,33 @@ macro_rules! rule_metrics {
         ]
     };
 }
+
+/// The metrics of the true backlogs of all mirrors, or of all share groups.
+macro_rules! backlog_metrics {
+    ($of_mirrors:literal, $prefix:literal, $who:literal, $premise:expr) => {
+        [
+            metric(concat!($prefix, "_backlog_last"), Count, $premise,
+                |s| signed(s.lag.backlogs($of_mirrors).map(|backlog| backlog.records).sum()),
+                concat!("True backlog of all ", $who, "s at the end, in records.")),
+            metric(concat!($prefix, "_backlog_max"), Count, $premise,
+                |s| signed(s.lag.backlogs($of_mirrors).map(|backlog| backlog.records_max).max().unwrap_or(0)),
+                concat!("Largest true backlog of one ", $who, ", in records.")),
+            metric(concat!($prefix, "_backlog_growth_per_s"), PerSecond, $premise,
+                |s| total_rate(s.lag.backlogs($of_mirrors).map(Backlog::growth_per_s)),
+                concat!("Change of the backlog of all ", $who, "s at the end, in records per second; 0 without a clear trend.")),
+            metric(concat!($prefix, "_backlog_gone_ms"), Milliseconds, $premise,
+                |s| gone(s.lag.backlogs($of_mirrors)),
+                concat!("Time from which every ", $who, " has only records in flight. It is a prediction if it is after the end of the run; no value for never.")),
+            metric(concat!($prefix, "_throughput_per_s"), PerSecond, $premise,
+                |s| total_rate(s.lag.backlogs($of_mirrors).map(Backlog::throughput_per_s)),
+                concat!("Records that all ", $who, "s processed per second, each from the first to the last time that it had any.")),
+        ]
+    };
+}
+
 /// All lag metrics, in the order of the columns of `summary.csv`.
 pub(crate) const METRICS: &[Metric] =
-    &concat::<{ 5 * 6 + 6 + MIRRORS.len() + GROUPS.len() + SCRIPTS.len() }>(&[
+    &concat::<{ 5 * 6 + 6 + MIRRORS.len() + GROUPS.len() + SCRIPTS.len() + 2 * 5 }>(&[
         &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
         &rule_metrics!(
             [mirror[1]],
@@ -63,6 +88,8 @@ pub(crate) const METRICS: &[Metric] =
         ),
         GROUPS,
         SCRIPTS,
+        &backlog_metrics!(true, "mirror", "mirror", Premise::MIRRORED),
+        &backlog_metrics!(false, "share", "share group", Premise::SHARED),
     ]);
 
 #[rustfmt::skip]
@@ -99,6 +126,17 @@ const SCRIPTS: &[Metric] = &[
     metric("lag_script_steps_skipped", Count, Premise::LAG, |s| count(s.lag.script_steps_skipped),
         "Steps in the scripts that were skipped, because they were not possible at their time."),
 ];
+
+fn total_rate(rates: impl Iterator<Item = f64>) -> Option<MetricValue> {
+    // The sum of no floats is −0.
+    Some(MetricValue::PerSecond(rates.sum::<f64>() + 0.0))
+}
+
+fn gone<'a>(mut backlogs: impl Iterator<Item = &'a Backlog>) -> Option<MetricValue> {
+    nanos(backlogs.try_fold(0, |latest, backlog| {
+        Some(backlog.outlook().gone_at()?.as_nanos().max(latest))
+    })?)
+}
 
 fn optional(value: Option<i64>) -> Option<MetricValue> {
     value.map(MetricValue::Count)

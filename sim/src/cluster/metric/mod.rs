@@ -176,7 +176,9 @@ impl Metric {
             self.name.starts_with("produce_latency_") && self.name != "produce_latency_max_ms";
         let is_lag = self.name.contains("_lag")
             && (self.name.ends_with("_last") || self.name.ends_with("_min"));
+        let is_backlog = self.name.contains("_backlog_") && !self.name.ends_with("_max");
         self.unit != Unit::PerSecond
+            && !is_backlog
             && !is_quantile
             && !is_lag
             && !["isr_shrink_first_ms", "recovery_ms", "records_pending"].contains(&self.name)
@@ -483,6 +485,14 @@ mod tests {
             "mirror_lag_end_offsets_min",
             "share_lag_last",
             "share_lag_min",
+            "mirror_backlog_last",
+            "mirror_backlog_growth_per_s",
+            "mirror_backlog_gone_ms",
+            "mirror_throughput_per_s",
+            "share_backlog_last",
+            "share_backlog_growth_per_s",
+            "share_backlog_gone_ms",
+            "share_throughput_per_s",
         ];
         assert_eq!(non_monotonic, wanted);
     }

@@ -1,6 +1,12 @@
 //! Statistics of the lags of mirrors and share groups.
 
+use std::collections::BTreeMap;
+
+use super::Backlog;
+use crate::cluster::observer::{Accuracy, LagParts, LagSample};
+use crate::engine::SimDuration;
 use crate::protocol::mirror::LagRule;
+use crate::protocol::share::ShareOffset;
 
 /// The lags that one rule reported, over all samples and all mirrors or share groups. Lags are in
 /// records.
@@ -9,6 +15,12 @@ pub struct LagCounts {
     pub samples: u64,
     /// Samples in which the rule reported nothing.
     pub unknown: u64,
+    /// Samples that differed from the true lag only because their inputs were old.
+    pub stale: u64,
+    /// Samples that differed by more than that.
+    pub wrong: u64,
+    /// The largest difference that the age of the inputs does not explain.
+    pub wrong_by_max: i64,
     /// The last reported lag; `None` if it was unknown.
     pub last: Option<i64>,
     pub min: Option<i64>,
@@ -26,12 +38,67 @@ pub struct LagSummary {
     pub mirror: [LagCounts; LagRule::ALL.len()],
     /// The lags that the group coordinator reported for share groups.
     pub share: LagCounts,
+    /// Each mirror and share group, by name.
+    pub readers: BTreeMap<String, ReaderSummary>,
     /// The counters of all share groups together.
     pub groups: ShareCounts,
     /// Scripted steps that were taken.
     pub script_steps: u64,
     /// Scripted steps that were skipped because they were impossible.
     pub script_steps_skipped: u64,
+}
+
+/// The backlog and the reported lags of one mirror or share group.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct ReaderSummary {
+    pub is_mirror: bool,
+    pub backlog: Backlog,
+    /// The name and the counts of each of its lag rules.
+    pub rules: Vec<(String, LagCounts)>,
+    /// The group coordinator's last response for a share group.
+    pub described: Option<ShareOffset>,
+}
+
+impl LagSummary {
+    /// Adds a sample. `cycle` is the time that its mirror or share group needs for one poll and its
+    /// records.
+    pub(crate) fn record(&mut self, sample: &LagSample<'_>, cycle: SimDuration) {
+        let reader = match self.readers.get_mut(sample.actor) {
+            Some(reader) => reader,
+            None => self.readers.entry(sample.actor.into()).or_default(),
+        };
+        reader.backlog.record(sample, cycle);
+        let index = reader
+            .rules
+            .iter()
+            .position(|(name, _)| name == sample.rule);
+        let index = index.unwrap_or_else(|| {
+            reader
+                .rules
+                .push((sample.rule.into(), LagCounts::default()));
+            reader.rules.len() - 1
+        });
+        reader.rules[index].1.record(sample);
+        match sample.parts {
+            // A mirror reports its rules in the order of `LagRule::ALL`.
+            LagParts::Mirror { .. } => {
+                reader.is_mirror = true;
+                self.mirror[index].record(sample);
+            }
+            LagParts::Share { described, .. } => {
+                reader.described = described;
+                self.share.record(sample);
+            }
+        }
+    }
+
+    /// Returns the backlogs of all mirrors, or of all share groups.
+    pub(crate) fn backlogs(&self, of_mirrors: bool) -> impl Iterator<Item = &Backlog> {
+        let readers = self.readers.values();
+        readers
+            .filter(move |reader| reader.is_mirror == of_mirrors)
+            .map(|reader| &reader.backlog)
+    }
 }
 
 /// Counters of share groups.
@@ -63,16 +130,50 @@ impl ShareCounts {
 }
 
 impl LagCounts {
-    pub(crate) fn record(&mut self, reported: Option<i64>, true_lag: i64) {
-        self.samples += 1;
-        self.last = reported;
-        let Some(lag) = reported else {
-            self.unknown += 1;
-            return;
+    fn record(&mut self, sample: &LagSample<'_>) {
+        let (lag, accuracy) = (sample.reported, sample.accuracy());
+        let error = lag.map_or(0, |lag| lag - sample.truth);
+        let wrong_by = match accuracy {
+            Accuracy::Wrong(records) => records,
+            _ => 0,
         };
-        self.min = Some(self.min.map_or(lag, |min| min.min(lag)));
-        self.max = Some(self.max.map_or(lag, |max| max.max(lag)));
-        self.below_max = self.below_max.max(true_lag - lag);
-        self.above_max = self.above_max.max(lag - true_lag);
+        self.last = lag;
+        self.add(&LagCounts {
+            samples: 1,
+            unknown: (accuracy == Accuracy::Unknown).into(),
+            stale: (accuracy == Accuracy::Stale).into(),
+            wrong: (wrong_by > 0).into(),
+            wrong_by_max: wrong_by,
+            last: lag,
+            min: lag,
+            max: lag,
+            below_max: -error,
+            above_max: error,
+        });
+    }
+
+    /// Adds the samples of another reader or run. `last` stays.
+    pub fn add(&mut self, other: &LagCounts) {
+        self.samples += other.samples;
+        self.unknown += other.unknown;
+        self.stale += other.stale;
+        self.wrong += other.wrong;
+        self.wrong_by_max = self.wrong_by_max.max(other.wrong_by_max);
+        self.min = self.min.into_iter().chain(other.min).min();
+        self.max = self.max.max(other.max);
+        self.below_max = self.below_max.max(other.below_max);
+        self.above_max = self.above_max.max(other.above_max);
+    }
+
+    /// Returns the name of each [`Accuracy`], and its number of samples.
+    pub fn by_accuracy(&self) -> [(&'static str, u64); 4] {
+        let exact = self.samples - self.stale - self.wrong - self.unknown;
+        [
+            (Accuracy::Exact, exact),
+            (Accuracy::Stale, self.stale),
+            (Accuracy::Wrong(self.wrong_by_max), self.wrong),
+            (Accuracy::Unknown, self.unknown),
+        ]
+        .map(|(accuracy, samples)| (accuracy.name(), samples))
     }
 }

@@ -1,8 +1,10 @@
 //! The totals of a run.
 
+mod backlog;
 mod lag;
 
-pub use lag::{LagCounts, LagSummary, ShareCounts};
+pub use backlog::{Backlog, Outlook};
+pub use lag::{LagCounts, LagSummary, ReaderSummary, ShareCounts};
 
 use super::properties::PropertyHistory;
 use crate::engine::SimTime;

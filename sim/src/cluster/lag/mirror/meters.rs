@@ -50,7 +50,9 @@ impl Mirror {
         let ends = records.clone().next().zip(records.clone().next_back());
         self.task.polled(records, end);
         for meter in &mut self.meters {
-            meter.read(log_end, |lag| lag.polled(log_end, ends));
+            // `last-polled` ignores an empty poll. Its old lag is then wrong, and not only stale.
+            let is_due = meter.inputs.is_some() && meter.lag.rule() == LagRule::LastPolled;
+            meter.read(log_end, |lag| lag.polled(log_end, ends) || is_due);
         }
     }
 
@@ -96,15 +98,15 @@ impl Mirror {
             Phase::Failed(error) => TaskState::Failed(error),
         };
         let summary = &mut clients.cx.environment.monitor.stats.lag;
-        for (meter, counts) in self.meters.iter().zip(&mut summary.mirror) {
+        let cycle = self.spec.poll_interval + self.spec.source_latency * 2;
+        for meter in &self.meters {
             let (rule, state) = (meter.lag.rule(), meter.lag.state());
             // `last-polled` stores the offset of the last record, which is one below the end.
             let end_at_read = state
                 .leo
                 .filter(|_| meter.inputs.is_some())
                 .map(|leo| leo.offset + Offset::from(rule == LagRule::LastPolled));
-            counts.record(state.reported, truth);
-            clients.cx.observer.lag_sampled(&LagSample {
+            let sample = LagSample {
                 at,
                 partition: self.source.index(),
                 actor: &self.spec.name,
@@ -125,7 +127,9 @@ impl Mirror {
                     truth_at_read: end_at_read.map(|end| self.backlog.missing(start, end)),
                     task,
                 },
-            });
+            };
+            summary.record(&sample, cycle);
+            clients.cx.observer.lag_sampled(&sample);
         }
     }
 }

@@ -330,8 +330,9 @@ impl ShareGroup {
     /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
     pub(super) fn truth_since_read(&self) -> Option<(Offset, Offset)> {
         let (end, then) = self.reported.truth?;
-        let now = self.true_lag(end);
-        Some((now.min(then), now.max(then)))
+        // The share coordinator has a write before the leader gets the response.
+        let written = end - self.leader.start_offset() - self.leader.delivery_complete_count();
+        Some((written.max(0).min(then), self.true_lag(end).max(then)))
     }
 
     /// Takes the next step; `end` is the partition's high watermark. Returns whether to sample the

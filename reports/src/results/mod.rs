@@ -3,14 +3,19 @@
 //! The *premise* of an expectation is the event that must occur for it to be tested. A *share* is
 //! the fraction of runs in which something happened.
 
+mod lag;
+
+use std::collections::BTreeMap;
+
 use isrlab_runner::evaluate::{RunViolation, VerdictKind};
 use isrlab_runner::folder::Manifest;
 use isrlab_runner::{Cell, ExitCode, Plan, RunDetails, RunOutcome, RunRecord, SHARES};
 use isrlab_scenarios::ShareRule;
-use isrlab_sim::cluster::{Exercised, METRICS, TimestampStats};
+use isrlab_sim::cluster::{Exercised, METRICS, ReaderSummary, TimestampStats};
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::timestamp::TimestampPolicy;
+pub use lag::{LagResult, LagRun};
 use serde::Serialize;
 
 use crate::human;
@@ -49,6 +54,8 @@ pub struct CellResult {
     pub expectations: Vec<ExpectationResult>,
     /// Counts of events, faults and checks, summed over all runs.
     pub exercised: Exercised,
+    /// Each mirror and share group. Empty in a sweep.
+    pub lags: Vec<LagResult>,
     /// The incidents of the first run. Empty in a sweep.
     pub incidents: Vec<Incident>,
     /// The broker events of the first run. Empty in a sweep.
@@ -156,6 +163,7 @@ impl CellResult {
             stayed_out: false,
             broker_events: Vec::new(),
             runs_finished: 0,
+            lags: Vec::new(),
             metrics: METRICS.iter().map(|_| MetricStats::default()).collect(),
             hits: [0; SHARES.len()],
             expectations: Vec::new(),
@@ -175,6 +183,15 @@ impl CellResult {
     pub fn hits(&self, name: &str) -> u64 {
         let index = SHARES.iter().position(|share| share.name == name);
         self.hits[index.unwrap_or_else(|| panic!("there is no share {name}"))]
+    }
+
+    /// Adds the mirrors and share groups of a finished run.
+    pub(crate) fn add_lags(&mut self, seed: u64, mut readers: BTreeMap<String, ReaderSummary>) {
+        for lag in &mut self.lags {
+            if let Some(reader) = readers.remove(&lag.name) {
+                lag.add(seed, reader);
+            }
+        }
     }
 
     pub(crate) fn add(&mut self, plan: &Plan, record: &RunRecord) {
@@ -403,6 +420,7 @@ impl Report {
 impl From<&Cell> for CellResult {
     fn from(cell: &Cell) -> Self {
         let mut result = CellResult::new(cell.spec.profile.name, cell.layout.partitions.len());
+        result.lags = LagResult::all_of(cell);
         let topics = &cell.spec.topics;
         if topics.iter().any(|topic| topic.timestamps.is_some()) {
             let producers = cell.spec.producers.iter();

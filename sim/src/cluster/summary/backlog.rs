@@ -1,0 +1,401 @@
+//! Follows the true backlog of a mirror or share group, and predicts when it will be gone.
+//!
+//! A record is *in flight* until it has waited for longer than its reader normally needs. A reader
+//! with older records is *behind*. Memory does not grow with the length of a run.
+
+use crate::cluster::observer::{LagParts, LagSample, TaskState};
+use crate::engine::{SimDuration, SimTime};
+use crate::protocol::Offset;
+
+/// A record is in flight for this long, plus two cycles of its reader.
+const IN_FLIGHT_MIN: SimDuration = SimDuration::from_secs(2);
+/// At this many buckets, neighbours are merged.
+const BUCKETS_MAX: usize = 128;
+/// A backlog of records in flight counts as growing only if it gained more records than this.
+const GAIN_MIN: i64 = 10;
+/// It must also grow by more than this fraction of the throughput. A rising load alone does not.
+const GROWTH_SHARE_MIN: f64 = 0.02;
+
+/// The future of a backlog, if the rates at the end of the run continue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outlook {
+    /// The backlog has been empty since this time.
+    Gone(SimTime),
+    /// Only records in flight are left. The time is when the reader last caught up, if it ever was
+    /// behind.
+    KeepsUp(Option<SimTime>),
+    /// The backlog shrinks, and will be gone at this time.
+    Shrinks(SimTime),
+    /// Records are processed, but the reader stays behind.
+    Steady,
+    Grows,
+    /// The oldest record has not changed since this time.
+    Stuck(SimTime),
+    /// The mirror's task has failed, or is stopped while records wait.
+    Down(TaskState),
+}
+
+impl Outlook {
+    /// Returns when the backlog was or will be gone, apart from records in flight. `None` for never.
+    pub fn gone_at(self) -> Option<SimTime> {
+        match self {
+            Outlook::Gone(at) | Outlook::Shrinks(at) => Some(at),
+            Outlook::KeepsUp(since) => Some(since.unwrap_or(SimTime::ZERO)),
+            Outlook::Steady | Outlook::Grows | Outlook::Stuck(_) | Outlook::Down(_) => None,
+        }
+    }
+
+    pub fn is_behind(self) -> bool {
+        !matches!(self, Outlook::Gone(_) | Outlook::KeepsUp(_))
+    }
+}
+
+/// The lowest and the highest backlog of consecutive samples.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Bucket {
+    first: SimTime,
+    last: SimTime,
+    min: i64,
+    max: i64,
+}
+
+impl Bucket {
+    fn merge(self, later: Bucket) -> Bucket {
+        Bucket {
+            first: self.first,
+            last: later.last,
+            min: self.min.min(later.min),
+            max: self.max.max(later.max),
+        }
+    }
+
+    /// Merges `buckets`, which must not be empty.
+    fn of(buckets: &[Bucket]) -> Bucket {
+        let rest = buckets[1..].iter().copied();
+        rest.fold(buckets[0], Bucket::merge)
+    }
+}
+
+/// The highest backlog since the reader last kept up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Peak {
+    at: SimTime,
+    records: i64,
+    /// The deepest fall since the peak.
+    fall: i64,
+    /// The deepest fall before it. Bursts and batches cause such falls all the time.
+    earlier_fall: i64,
+}
+
+/// The true backlog of one mirror or share group, as of the last lag sample.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Backlog {
+    /// The time of the last sample.
+    pub at: SimTime,
+    /// The records that are still to be processed.
+    pub records: i64,
+    pub records_max: i64,
+    /// See [`LagSample::processed`].
+    pub processed: u64,
+    /// The position of the oldest unprocessed record: a share partition's start offset, or the
+    /// number of records that a mirror has copied.
+    pub oldest: Offset,
+    /// The position after the newest record.
+    end: Offset,
+    task: TaskState,
+    /// The time that the reader needs for one poll and its records.
+    cycle: SimDuration,
+    /// The first and the last time at which the reader had records.
+    busy: Option<(SimTime, SimTime)>,
+    empty_since: SimTime,
+    /// When `oldest` last changed, or the backlog last was empty.
+    moved_at: SimTime,
+    /// A time, and `end` at that time. Following one record at a time measures how long they wait.
+    probe: Option<(SimTime, Offset)>,
+    /// The wait of the previous probe, or of the current one if that is longer.
+    wait: SimDuration,
+    caught_up_at: Option<SimTime>,
+    peak: Peak,
+    buckets: Vec<Bucket>,
+    /// Each bucket covers 2 to the power of this many samples.
+    merges: u32,
+    samples: u64,
+}
+
+impl Backlog {
+    /// Adds a sample, unless it has the time of the previous one. `cycle` is the time that the
+    /// reader needs for one poll and its records.
+    pub(super) fn record(&mut self, sample: &LagSample<'_>, cycle: SimDuration) {
+        if self.samples > 0 && sample.at == self.at {
+            return;
+        }
+        let copied = sample.processed as Offset;
+        let (oldest, end) = match sample.parts {
+            LagParts::Mirror { task, .. } => {
+                self.task = task;
+                (copied, copied + sample.truth)
+            }
+            LagParts::Share {
+                leader,
+                high_watermark,
+                ..
+            } => (leader.start_offset(), high_watermark),
+        };
+        self.cycle = cycle;
+        self.add(sample.at, sample.truth, sample.processed, oldest..end);
+    }
+
+    fn add(&mut self, at: SimTime, records: i64, processed: u64, span: std::ops::Range<Offset>) {
+        if records > 0 || processed > self.processed {
+            self.busy = Some((self.busy.map_or(self.at, |(from, _)| from), at));
+        }
+        if self.records == 0 || span.start != self.oldest {
+            self.moved_at = at;
+        }
+        if self.records > 0 {
+            self.empty_since = at;
+        }
+        let was_behind = self.wait > self.in_flight_time();
+        self.follow_probe(at, records, &span);
+        let has_caught_up = was_behind && self.wait <= self.in_flight_time();
+        if has_caught_up {
+            self.caught_up_at = Some(at);
+        }
+        if has_caught_up || records == 0 {
+            self.peak = Peak::default();
+        }
+        if records >= self.peak.records {
+            let earlier_fall = self.peak.earlier_fall.max(self.peak.fall);
+            self.peak = Peak {
+                at,
+                records,
+                fall: 0,
+                earlier_fall,
+            };
+        }
+        self.peak.fall = self.peak.fall.max(self.peak.records - records);
+        (self.at, self.records, self.processed) = (at, records, processed);
+        (self.oldest, self.end) = (span.start, span.end);
+        self.records_max = self.records_max.max(records);
+        self.add_to_buckets();
+    }
+
+    fn follow_probe(&mut self, at: SimTime, records: i64, span: &std::ops::Range<Offset>) {
+        match self.probe {
+            _ if records == 0 => (self.probe, self.wait) = (None, SimDuration::ZERO),
+            Some((since, end)) if span.start < end => {
+                // The end falls when records are deleted.
+                self.probe = Some((since, end.min(span.end)));
+                self.wait = self.wait.max(at - since);
+            }
+            finished => {
+                // The record waited at least until the previous sample.
+                self.wait = finished.map_or(SimDuration::ZERO, |(since, _)| self.at - since);
+                self.probe = Some((at, span.end));
+            }
+        }
+    }
+
+    fn add_to_buckets(&mut self) {
+        let sample = Bucket {
+            first: self.at,
+            last: self.at,
+            min: self.records,
+            max: self.records,
+        };
+        let is_open = !self.samples.is_multiple_of(1 << self.merges);
+        self.samples += 1;
+        if is_open && let Some(last) = self.buckets.last_mut() {
+            *last = last.merge(sample);
+            return;
+        }
+        if self.buckets.len() == BUCKETS_MAX {
+            self.buckets = self.buckets.chunks(2).map(Bucket::of).collect();
+            self.merges += 1;
+        }
+        self.buckets.push(sample);
+    }
+
+    fn in_flight_time(&self) -> SimDuration {
+        SimDuration::from_nanos(
+            (self.cycle.as_nanos().saturating_mul(2)).saturating_add(IN_FLIGHT_MIN.as_nanos()),
+        )
+    }
+
+    /// Whether a record that has waited this long is no longer in flight. Half of the run is always
+    /// too long.
+    fn is_overdue(&self, wait: SimDuration) -> bool {
+        wait > self.in_flight_time().min((self.at - SimTime::ZERO) / 2)
+    }
+
+    /// Returns the records that were processed per second, from the first to the last time at which
+    /// the reader had any.
+    pub fn throughput_per_s(&self) -> f64 {
+        match self.busy {
+            Some((from, until)) if from < until => self.processed as f64 / seconds(until - from),
+            _ => 0.0,
+        }
+    }
+
+    /// Returns the records of a share group that left the backlog although no member accepted or
+    /// rejected them. This is a lower bound, because a record can be accepted twice.
+    pub fn dropped(&self) -> i64 {
+        (self.end - self.records - self.processed as i64).max(0)
+    }
+
+    /// Returns the change of the backlog at the end of the run, in records per second. It is 0
+    /// without a clear trend.
+    pub fn growth_per_s(&self) -> f64 {
+        if self.records == 0 {
+            return 0.0;
+        }
+        // After an unusual fall, the time before the peak says nothing about the future.
+        let peak = self.peak;
+        let has_turned = peak.fall > 2 * peak.earlier_fall && self.is_overdue(self.wait);
+        let start = self
+            .buckets
+            .partition_point(|bucket| has_turned && bucket.first < peak.at);
+        let buckets = &self.buckets[start..];
+        if has_turned && buckets.len() < 3 {
+            return (self.records - peak.records) as f64 / seconds(self.at - peak.at);
+        }
+        let longest = (buckets.len() / 4).max(1);
+        std::iter::successors(Some(longest), |length| Some(length / 2))
+            .take_while(|&length| length > 0 && 3 * length <= buckets.len())
+            .find_map(|length| self.trend(&buckets[buckets.len() - 3 * length..]))
+            .unwrap_or(0.0)
+    }
+
+    /// Returns the slope of `buckets` if their thirds rise or fall evenly. It compares troughs with
+    /// troughs and peaks with peaks, so that batches do not look like a trend.
+    fn trend(&self, buckets: &[Bucket]) -> Option<f64> {
+        let length = buckets.len() / 3;
+        let [a, b, c] = [0, 1, 2].map(|third| Bucket::of(&buckets[third * length..][..length]));
+        let steps = [b.min - a.min, b.max - a.max, c.min - b.min, c.max - b.max];
+        let has_direction =
+            steps.iter().all(|&step| step > 0) || steps.iter().all(|&step| step < 0);
+        let (early, late) = (steps[0] + steps[1], steps[2] + steps[3]);
+        let is_even = early.abs() <= 2 * late.abs() && late.abs() <= 2 * early.abs();
+        let time = seconds(c.first - a.first) + seconds(c.last - a.last);
+        let slope = (early + late) as f64 / time;
+        // Records in flight come and go. Only a clear rise of their number is a trend.
+        let is_clear = self.is_overdue(self.wait)
+            || (c.min - a.max > GAIN_MIN
+                && self.is_overdue(c.last - a.first)
+                && slope > GROWTH_SHARE_MIN * self.throughput_per_s());
+        (has_direction && is_even && is_clear).then_some(slope)
+    }
+
+    pub fn outlook(&self) -> Outlook {
+        let growth = self.growth_per_s();
+        let is_empty = self.records == 0;
+        match self.task {
+            TaskState::Failed(_) => Outlook::Down(self.task),
+            TaskState::Stopped if !is_empty => Outlook::Down(self.task),
+            // Under steady traffic, a backlog is often empty for a moment.
+            _ if is_empty && self.is_idle() => Outlook::Gone(self.empty_since),
+            _ if !is_empty && self.is_overdue(self.at - self.moved_at) => {
+                Outlook::Stuck(self.moved_at)
+            }
+            _ if growth > 0.0 => Outlook::Grows,
+            _ if !self.is_overdue(self.wait) => Outlook::KeepsUp(self.caught_up_at),
+            _ if growth < 0.0 => {
+                let left_ns = (self.records as f64 / -growth * 1e9) as u64;
+                Outlook::Shrinks(SimTime::from_nanos(
+                    self.at.as_nanos().saturating_add(left_ns),
+                ))
+            }
+            _ => Outlook::Steady,
+        }
+    }
+
+    /// Whether the reader has had no records for a while.
+    fn is_idle(&self) -> bool {
+        self.busy
+            .is_none_or(|(_, until)| self.at - until > IN_FLIGHT_MIN)
+    }
+}
+
+fn seconds(duration: SimDuration) -> f64 {
+    duration.as_nanos() as f64 / 1e9
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Samples a queue every 100 ms. `rates` gives the records that arrive in each step, and the
+    /// number that can be processed.
+    fn queue(duration_s: u64, rates: impl Fn(u64) -> (i64, i64)) -> Backlog {
+        let (mut backlog, mut oldest, mut end) = (Backlog::default(), 0, 0);
+        for step in 1..=duration_s * 10 {
+            let (arrivals, capacity) = rates(step);
+            oldest = (oldest + capacity).min(end);
+            end += arrivals;
+            let at = SimTime::from_millis(step * 100);
+            backlog.add(at, end - oldest, oldest as u64, oldest..end);
+        }
+        backlog
+    }
+
+    #[test]
+    fn records_in_flight_are_not_a_backlog_even_under_a_rising_load() {
+        for backlog in [
+            queue(60, |step| ((step * 7 % 13) as i64, 100)),
+            queue(60, |step| (step as i64, 1_000)),
+            queue(60, |step| (10, if step % 10 == 0 { 1_000 } else { 0 })),
+        ] {
+            assert_eq!(backlog.outlook(), Outlook::KeepsUp(None));
+        }
+    }
+
+    #[test]
+    fn an_overload_grows_before_any_record_has_waited_long() {
+        let backlog = queue(10, |_| (10, 9));
+        assert_eq!(backlog.outlook(), Outlook::Grows);
+        assert_eq!(backlog.growth_per_s().round(), 10.0);
+    }
+
+    #[test]
+    fn an_overload_by_bursts_grows_although_it_shrinks_between_them() {
+        let backlog = queue(60, |step| (if step % 50 == 1 { 1_000 } else { 0 }, 15));
+        assert_eq!(backlog.outlook(), Outlook::Grows);
+        assert!((40.0..60.0).contains(&backlog.growth_per_s()));
+    }
+
+    #[test]
+    fn the_end_of_a_recovery_is_predicted() {
+        // Nothing is processed from 5 s to 18 s. Then the backlog falls by 100 records per second.
+        let rates = |step| (10, if (50..180).contains(&step) { 0 } else { 20 });
+        let Outlook::Shrinks(predicted) = queue(20, rates).outlook() else {
+            panic!("{:?}", queue(20, rates).outlook());
+        };
+        let Outlook::KeepsUp(Some(actual)) = queue(60, rates).outlook() else {
+            panic!("{:?}", queue(60, rates).outlook());
+        };
+        assert_eq!(predicted.as_secs(), 31);
+        assert!(actual.as_secs().abs_diff(31) <= 2, "{actual}");
+    }
+
+    #[test]
+    fn a_standing_backlog_is_found_in_a_long_run_with_bounded_memory() {
+        let backlog = queue(3_600, |step| (10, if step < 100 { 0 } else { 10 }));
+        assert_eq!(backlog.outlook(), Outlook::Steady);
+        assert!(backlog.buckets.len() <= BUCKETS_MAX);
+    }
+
+    #[test]
+    fn throughput_ignores_the_time_after_a_job_has_finished() {
+        let backlog = queue(60, |step| (if step == 1 { 1_000 } else { 0 }, 10));
+        let gone = SimTime::from_millis(10_100);
+        assert_eq!(backlog.outlook(), Outlook::Gone(gone));
+        assert_eq!(backlog.throughput_per_s().round(), 99.0);
+    }
+
+    #[test]
+    fn a_task_that_is_down_does_not_keep_up() {
+        let mut backlog = queue(60, |_| (1, 1));
+        backlog.task = TaskState::Stopped;
+        assert_eq!(backlog.outlook(), Outlook::Down(TaskState::Stopped));
+    }
+}
