@@ -30,15 +30,17 @@ pub(super) fn states_left(levels: &[u64]) -> Option<u64> {
         return None;
     }
     let (mut size, mut left) = (*levels.last()? as f64, 0.0);
-    for level in LEVELS.. {
+    let left_max = 100.0 * levels.iter().sum::<u64>() as f64;
+    let mut level = LEVELS;
+    while left < left_max {
         size *= (mean + slope * (level as f64 - middle)).exp();
         if size < 1.0 {
-            break;
+            return Some(left as u64);
         }
         left += size;
+        level += 1;
     }
-    let states_so_far: u64 = levels.iter().sum();
-    (left < 100.0 * states_so_far as f64).then_some(left as u64)
+    None
 }
 
 #[cfg(test)]
@@ -59,6 +61,14 @@ mod tests {
                 "{known}: {estimate} instead of {left}"
             );
         }
+    }
+
+    /// The extrapolated levels exceed the range of `f64` before they shrink.
+    #[test]
+    fn there_is_no_estimate_if_the_growth_barely_slows() {
+        let mut levels: Vec<u64> = (10..19).map(|power| 1 << power).collect();
+        levels[8] -= 100;
+        assert_eq!(states_left(&levels), None);
     }
 
     #[test]
