@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use isrlab_sim::protocol::share::{ShareDefects, ShareSettings};
+use isrlab_sim::protocol::share::{ShareDefects, ShareRules, ShareSettings};
 use strum::IntoStaticStr;
 
 use crate::parameter::{ParameterError, counted, in_range};
@@ -27,16 +27,24 @@ pub enum ShareVariant {
     /// [`ShareDefects::keeps_expired_locks`]
     #[strum(serialize = "KAFKA-19476")]
     KeepsExpiredLocks,
+    /// The rules of Kafka 4.2 and 4.3. All variants above have [`ShareRules::Draft2024`].
+    #[strum(serialize = "kafka-4.2")]
+    Kafka42,
+    /// The rules of Kafka 4.4, whose share coordinator keeps the highest start offset and count.
+    #[strum(serialize = "kafka-4.4")]
+    Kafka44,
 }
 
 impl ShareVariant {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 8] = [
         Self::Kip1226,
         Self::EndFirst,
         Self::NoFencing,
         Self::StartOffsetMovesBack,
         Self::LosesAcquired,
         Self::KeepsExpiredLocks,
+        Self::Kafka42,
+        Self::Kafka44,
     ];
 
     pub fn name(self) -> &'static str {
@@ -44,6 +52,11 @@ impl ShareVariant {
     }
 
     pub(super) fn settings(self) -> ShareSettings {
+        let rules = match self {
+            Self::Kafka42 => ShareRules::Kafka42,
+            Self::Kafka44 => ShareRules::Kafka44,
+            _ => ShareRules::Draft2024,
+        };
         ShareSettings {
             delivery_count_limit: ShareConstants::DELIVERIES,
             max_record_locks: ShareConstants::RECORDS_MAX,
@@ -53,7 +66,7 @@ impl ShareVariant {
                 loses_acquired_at_failover: self == Self::LosesAcquired,
                 keeps_expired_locks: self == Self::KeepsExpiredLocks,
             },
-            ..ShareSettings::default()
+            ..rules.settings()
         }
     }
 }

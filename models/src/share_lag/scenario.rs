@@ -28,8 +28,10 @@ const NEED_REPORT: [&str; 3] = ["exact-when-current", "never-negative", "never-u
 impl Replay for ShareLag {
     fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
         let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
+        let rules = self.variant.settings().rules;
         let mut group = ShareGroup {
             name: NAME.into(),
+            rules: (!rules.is_released()).then_some(Named(Some(rules))),
             topic: Some(TOPIC.into()),
             delivery_count_limit: Some(ShareConstants::DELIVERIES),
             max_record_locks: Some(ShareConstants::RECORDS_MAX),
@@ -37,9 +39,10 @@ impl Replay for ShareLag {
             state_version: path[0].state.persisted.count.is_none().then_some(0),
             ..ShareGroup::default()
         };
-        let mut profile = "kafka-3.9";
+        let mut profile = "kafka-4.4";
         match self.variant {
-            ShareVariant::Kip1226 => {}
+            ShareVariant::Kip1226 | ShareVariant::Kafka44 => {}
+            ShareVariant::Kafka42 => profile = "kafka-4.2",
             ShareVariant::KeepsExpiredLocks => profile = "kafka-4.1",
             ShareVariant::EndFirst => group.describe_first = Some(Named(FirstReading::EndOffset)),
             ShareVariant::NoFencing => group.fencing = Some(Fencing::Off),

@@ -36,7 +36,7 @@ const SMALL: [(&str, usize); 10] = [
 ];
 
 const TIMESTAMPS: usize = 95;
-const SHARE: usize = 6 * 6 * 8;
+const SHARE: usize = 6 * 8 * 8;
 
 /// Checks with millions of states.
 const LARGE: [(&str, usize); 8] = [

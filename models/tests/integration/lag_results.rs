@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use isrlab_checker::{Engine, Options, Verdict, check};
 use isrlab_models::check::table;
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
-use isrlab_models::share_lag::{ShareConstants, ShareLag, ShareVariant};
+use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareVariant};
+use stateright::Model;
 
 /// Returns the properties that this model is expected to violate.
 fn violated(model: &str) -> BTreeSet<String> {
@@ -75,6 +76,42 @@ fn the_share_lag_rises_only_after_a_failed_write() {
         ]
     );
     assert_eq!(of("2 records"), names(&["count-never-falls"]));
+}
+
+#[test]
+fn the_released_share_rules_violate_what_the_kip_does() {
+    for row in table() {
+        for release in ["kafka-4.2", "kafka-4.4"] {
+            let Some(bound) = row
+                .model
+                .strip_prefix(&format!("share-lag {release}, 2 records"))
+            else {
+                continue;
+            };
+            let kip = violated(&format!("share-lag kip-1226, 2 records{bound}"));
+            assert_eq!(
+                row.verdict == Verdict::Violated,
+                kip.contains(&row.property),
+                "{}",
+                row.model
+            );
+            assert!(!kip.contains("never-negative"), "{bound}");
+        }
+    }
+}
+
+#[test]
+fn a_leader_reads_altered_state_again_while_failovers_remain() {
+    let constants = ShareConstants {
+        failovers: 1,
+        alterations: 1,
+        ..ShareConstants::plain(1)
+    };
+    let model = ShareLag::new(ShareVariant::Kip1226, constants).unwrap();
+    let altered = model.next_state(&model.init_states()[0], ShareAction::Alter { offset: 0 });
+    let mut actions = Vec::new();
+    model.actions(&altered.unwrap(), &mut actions);
+    assert!(actions.contains(&ShareAction::ReadAgain) && actions.contains(&ShareAction::FailOver));
 }
 
 #[test]

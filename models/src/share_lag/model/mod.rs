@@ -148,7 +148,8 @@ impl ShareLag {
         }
         if u32::from(state.leader_epoch) < constants.failovers {
             actions.push(ShareAction::FailOver);
-        } else if state.state_epoch != state.persisted.state_epoch {
+        }
+        if state.state_epoch != state.persisted.state_epoch {
             actions.push(ShareAction::ReadAgain);
         }
         if u32::from(state.log_moves) < constants.log_moves {
