@@ -22,7 +22,7 @@
     </dependency>
     <dependency>
       <groupId>org.apache.kafka</groupId>
-      <artifactId>kafka-tools</artifactId>
+      <artifactId>TOOLS_ARTIFACT</artifactId>
       <version>KAFKA_VERSION</version>
     </dependency>
     <!-- Kafka 0.10 needs this part of Java 8. -->

@@ -386,8 +386,8 @@ impl Scenario {
         comments.chain([settings.lines]).collect()
     }
 
-    /// Returns the Kafka settings of a `producer`, `consumer` or `topic` table as Java properties.
-    /// The text is empty if there is no such table.
+    /// Returns the Kafka settings of a `producer`, `consumer`, `share-group` or `topic` table as
+    /// Java properties. The text is empty if there is no such table.
     pub fn properties_of(&self, section: &str, name: &str) -> String {
         let file = self.file();
         match section {
@@ -396,6 +396,9 @@ impl Scenario {
             }
             "consumer" => {
                 to_kafka_settings(file.consumers.iter().find(|table| table.name == name)).lines
+            }
+            "share-group" => {
+                to_kafka_settings(file.share_groups.iter().find(|table| table.name == name)).lines
             }
             "topic" => to_kafka_settings(file.topics.iter().find(|table| table.name == name)).lines,
             _ => String::new(),

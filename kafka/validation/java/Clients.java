@@ -17,11 +17,14 @@ import org.apache.kafka.common.serialization.*;
  * Prints `ready` when each partition has acknowledged a record. The scenario starts with the first byte on standard
  * input, and ends with the input. Prints each record as `ack`, `failed` or `read`, followed by `PARTITION NUMBER MS`.
  * `first` marks the first record after the warm-up, and `kept` each record that a new consumer finds at the end.
+ * `copy` marks each record in a mirror's target. Lines about consumed records end with the record's timestamp.
  *
  * The argument is the folder with `load.properties`, `producer.properties` and `consumer.properties`.
  */
 public class Clients {
     static final PrintStream OUT = System.out;
+    /** The warm-up has single records, and no longer pause than this. */
+    static final long WARM_UP_GAP_NS = 100_000_000;
     static final CountDownLatch started = new CountDownLatch(1);
     static volatile boolean startRequested, stopRequested;
     /** The number of the scenario's first record. Earlier ones warm up the brokers. */
@@ -41,7 +44,7 @@ public class Clients {
 
     static void run(CountDownLatch othersReady) throws Exception {
         CountDownLatch acknowledged = new CountDownLatch((int) number("partitions"));
-        Thread reader = thread(() -> read("read"));
+        Thread reader = thread(() -> read("read", "topic"));
         thread(() -> {
             acknowledged.await();
             othersReady.await();
@@ -54,7 +57,10 @@ public class Clients {
         thread(() -> write(acknowledged)).join();
         reader.join();
         // A record that was read can still be lost afterwards.
-        read("kept");
+        read("kept", "topic");
+        if (load.containsKey("target")) {
+            read("copy", "target");
+        }
         OUT.println("done");
         System.exit(0);
     }
@@ -65,7 +71,7 @@ public class Clients {
         try (var producer = new KafkaProducer<>(settings("producer"), new LongSerializer(), new ByteArraySerializer())) {
             long next = System.nanoTime(), start = 0;
             Random random = new Random();
-            for (long number = 0; !stopRequested; number++, next += gapNs(random)) {
+            for (long number = 0; !stopRequested; number++) {
                 if (startRequested && number < firstNumber) {
                     firstNumber = number;
                     print("first", 0, number, "");
@@ -92,27 +98,34 @@ public class Clients {
                         acknowledged.countDown();
                     }
                 });
+                if (number < firstNumber || (number - firstNumber + 1) % number("records") == 0) {
+                    if (Boolean.parseBoolean(load.getProperty("flush"))) {
+                        producer.flush();
+                    }
+                    next += Math.min(gapNs(random), number < firstNumber ? WARM_UP_GAP_NS : Long.MAX_VALUE);
+                }
             }
         }
         return null;
     }
 
-    /** The time until the next record: constant, or exponentially distributed for Poisson arrivals. */
+    /** The time until the next arrival: constant, or exponentially distributed for Poisson arrivals. */
     static long gapNs(Random random) {
         double factor = Boolean.parseBoolean(load.getProperty("poisson")) ? random.nextExponential() : 1;
         return Math.round(factor * number("interval.ns"));
     }
 
-    static Void read(String event) throws Exception {
+    /** Reads the topic that the property `topicKey` names. */
+    static Void read(String event, String topicKey) throws Exception {
         try (var consumer = new KafkaConsumer<>(settings("consumer"), new LongDeserializer(), new ByteArrayDeserializer())) {
             var partitions = IntStream.range(0, (int) number("partitions"));
-            consumer.assign(partitions.mapToObj(id -> new TopicPartition(load.getProperty("topic"), id)).toList());
+            consumer.assign(partitions.mapToObj(id -> new TopicPartition(load.getProperty(topicKey), id)).toList());
             consumer.seekToBeginning(consumer.assignment());
             long quietSince = System.currentTimeMillis();
             // Stop once the producer has stopped and no record has arrived for 3 s.
             while (!stopRequested || System.currentTimeMillis() - quietSince < 3_000) {
                 for (var record : poll(consumer)) {
-                    print(event, record.partition(), (Long) record.key(), "");
+                    print(event, record.partition(), (Long) record.key(), " " + record.timestamp());
                     quietSince = System.currentTimeMillis();
                 }
             }

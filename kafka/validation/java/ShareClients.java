@@ -1,4 +1,5 @@
 import java.io.ByteArrayOutputStream;
+import java.io.IOException;
 import java.io.PrintStream;
 import java.time.Duration;
 import java.util.*;
@@ -8,7 +9,10 @@ import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.tools.consumer.group.ShareGroupCommand;
 import org.apache.kafka.tools.consumer.group.ShareGroupCommandOptions;
 
-/** Adds a share group to `Clients`, and prints what `kafka-share-groups` reports as `lag PARTITION LAG MS`. */
+/**
+ * Adds a share group to `Clients`. Prints the size of each poll as `delivery 0 RECORDS MS`, and what `kafka-share-groups`
+ * reports as `lag 0 LAG MS` and `start 0 OFFSET MS`.
+ */
 public class ShareClients extends Clients {
     public static void main(String[] args) throws Exception {
         configure(args[0]);
@@ -20,19 +24,22 @@ public class ShareClients extends Clients {
         run(firstReceived);
     }
 
-    static Void work(CountDownLatch firstReceived) {
-        Map<String, Object> settings = new HashMap<>();
-        List.of("bootstrap.servers", "group.id", "max.poll.records").forEach(name -> settings.put(name, load.get(name)));
+    static Void work(CountDownLatch firstReceived) throws IOException {
+        Properties settings = settings("member");
+        settings.put("group.id", load.get("group.id"));
         settings.put("share.acknowledgement.mode", "explicit");
-        settings.put("share.acquire.mode", "record_limit");
         try (var member = new KafkaShareConsumer<>(settings, new LongDeserializer(), new ByteArrayDeserializer())) {
             member.subscribe(List.of(load.getProperty("topic")));
             while (!stopRequested) {
                 boolean isAfterWarmUp = false;
-                for (var record : member.poll(Duration.ofMillis(200))) {
+                var records = member.poll(Duration.ofMillis(200));
+                for (var record : records) {
                     firstReceived.countDown();
                     isAfterWarmUp |= record.key() >= firstNumber;
                     member.acknowledge(record, outcome(record));
+                }
+                if (isAfterWarmUp) {
+                    print("delivery", 0, records.count(), "");
                 }
                 sleepUntil(System.nanoTime() + (isAfterWarmUp ? number("process.ns") : 0));
                 member.commitSync();
@@ -73,9 +80,11 @@ public class ShareClients extends Clients {
             "--bootstrap-server", load.getProperty("bootstrap.servers"), "--describe", "--group", load.getProperty("group.id")
         }));
         var rows = output.toString().strip().lines().map(line -> List.of(line.split(" +"))).toList();
-        int column = rows.size() < 2 ? -1 : rows.get(0).indexOf("LAG");
-        if (column >= 0 && !rows.get(1).get(column).equals("-")) {
-            print("lag", 0, Long.parseLong(rows.get(1).get(column)), "");
-        }
+        Map.of("lag", "LAG", "start", "START-OFFSET").forEach((event, heading) -> {
+            int column = rows.size() < 2 ? -1 : rows.get(0).indexOf(heading);
+            if (column >= 0 && !rows.get(1).get(column).equals("-")) {
+                print(event, 0, Long.parseLong(rows.get(1).get(column)), "");
+            }
+        });
     }
 }

@@ -12,15 +12,15 @@ use crate::{Cluster, Error, Result, write};
 
 /// One line of the clients' output.
 pub(crate) struct ClientEvent<'a> {
-    /// `first`, `ack`, `failed`, `read`, `kept` or `lag`, as described in `Clients.java` and `ShareClients.java`.
+    /// For example `ack` or `lag`. The programs in the `java` folder describe the kinds that they print.
     pub kind: &'a str,
     pub partition: usize,
-    /// The sequence number of a record, or a lag.
+    /// The sequence number of a record, an offset, or a number of records.
     pub number: i64,
     /// Milliseconds since 1970.
     pub at: i64,
-    /// The error message of a `failed` event; empty if the line has none.
-    pub error: &'a str,
+    /// The error message of a `failed` event, or the timestamp of a consumed record; otherwise empty.
+    pub detail: &'a str,
 }
 
 /// The Java process with the clients. Dropping this kills it.
@@ -42,7 +42,9 @@ impl Clients {
             let text = format!("bootstrap.servers={}\n{settings}", cluster.servers());
             write(&cluster.folder.join(format!("{name}.properties")), &text)?;
         }
-        let class = if cluster.plan.spec.lag.share_groups.is_empty() {
+        let class = if cluster.plan.mirror.is_some() {
+            "MirrorClients"
+        } else if cluster.plan.spec.lag.share_groups.is_empty() {
             "Clients"
         } else {
             "ShareClients"
@@ -108,7 +110,7 @@ impl Clients {
                 partition: fields.next()?.parse().ok()?,
                 number: fields.next()?.parse().ok()?,
                 at: fields.next()?.parse().ok()?,
-                error: fields.next().unwrap_or_default(),
+                detail: fields.next().unwrap_or_default(),
             })
         });
         events.filter(move |event| event.kind == kind)

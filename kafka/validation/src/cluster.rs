@@ -1,12 +1,14 @@
 //! A cluster of released Kafka brokers on this machine.
 //!
-//! A node is a broker, the controller or the ZooKeeper server. An `id` is the id of a node.
+//! A node is a broker, the controller, the ZooKeeper server or the Connect worker of a mirror. An `id` is the id of a node.
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
+
+use isrlab_sim::cluster::spec::TopicSpec;
 
 use crate::kafka::{Kafka, run_tool};
 use crate::proxy::{Gate, Proxy};
@@ -18,6 +20,8 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(120);
 /// One controller or ZooKeeper server, and the scenario's brokers. Their processes are killed when it is dropped.
 pub struct Cluster<'a> {
     pub(crate) kafka: &'a Kafka,
+    /// The jars of MirrorMaker 2, if the plan has a mirror.
+    mirror_maker: Option<Kafka>,
     pub(crate) plan: &'a Plan,
     pub folder: PathBuf,
     ports: BTreeMap<i32, u16>,
@@ -29,7 +33,7 @@ impl<'a> Cluster<'a> {
     /// Chooses the ports and deletes the files of the previous run. If there is a `gate`, all Kafka traffic passes through it.
     ///
     /// # Errors
-    /// If the files cannot be deleted, or a port cannot be opened.
+    /// If the files cannot be deleted, a port cannot be opened, or MirrorMaker 2 cannot be downloaded.
     pub fn new(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Cluster<'a>> {
         let folder = kafka.folder.join("runs").join(format!("{}.run", plan.name));
         if folder.exists() {
@@ -38,6 +42,10 @@ impl<'a> Cluster<'a> {
         let (ports, proxies, processes) = Default::default();
         let mut cluster = Cluster {
             kafka,
+            mirror_maker: plan
+                .mirror
+                .map(|_| kafka.install_mirror_maker())
+                .transpose()?,
             plan,
             folder,
             ports,
@@ -63,7 +71,7 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
-    /// Starts all processes and creates the topic. `overrides` returns extra lines for a node's properties file.
+    /// Starts the controller and the brokers, and creates the topics. `overrides` returns extra lines for a node's properties file.
     ///
     /// # Errors
     /// If a broker does not start, or one of Kafka's tools fails.
@@ -82,10 +90,33 @@ impl<'a> Cluster<'a> {
         self.plan
             .brokers()
             .try_for_each(|id| self.wait_for(id, " started (kafka.server.Kafka"))?;
-        self.create_topic()
+        let mut topics = self
+            .plan
+            .spec
+            .topics
+            .iter()
+            .zip(&self.plan.topic_properties);
+        topics.try_for_each(|(topic, settings)| self.create_topic(topic, settings))
     }
 
-    fn create_topic(&self) -> Result<()> {
+    /// Starts the plan's mirror, if it has one, and waits until its task runs. The task's flush timer starts then.
+    pub(crate) fn start_mirror(&mut self) -> Result<()> {
+        let Some(id) = self.plan.mirror else {
+            return Ok(());
+        };
+        let mut settings =
+            include_str!("../mirror.properties").to_owned() + &self.plan.mirror_properties;
+        for prefix in ["", "source.cluster.", "target.cluster."] {
+            settings += &format!("{prefix}bootstrap.servers={}\n", self.servers());
+        }
+        let offsets = self.folder.join("mirror.offsets");
+        settings += &format!("offset.storage.file.filename={}\n", offsets.display());
+        write(&self.properties(id), &settings)?;
+        self.launch(id)?;
+        self.wait_for(id, " replicating 1 topic-partitions ")
+    }
+
+    fn create_topic(&self, topic: &TopicSpec, settings: &str) -> Result<()> {
         let version = &self.kafka.version;
         let package = if version.is_at_least(3, 7) {
             "org.apache.kafka.tools"
@@ -101,16 +132,11 @@ impl<'a> Cluster<'a> {
         create.args([
             "--create",
             "--topic",
-            &self.plan.topic().name,
+            &topic.name,
             "--replica-assignment",
-            &self.plan.replica_assignment(),
+            &replica_assignment(topic),
         ]);
-        create.args(
-            self.plan
-                .topic_properties
-                .lines()
-                .flat_map(|setting| ["--config", setting]),
-        );
+        create.args(settings.lines().flat_map(|setting| ["--config", setting]));
         run_tool("kafka-topics", &mut create)
     }
 
@@ -220,13 +246,20 @@ impl<'a> Cluster<'a> {
     }
 
     fn launch(&mut self, id: i32) -> Result<()> {
-        let class = if self.is_zookeeper(id) {
-            "org.apache.zookeeper.server.ZooKeeperServerMain"
-        } else {
-            "kafka.Kafka"
+        let (kafka, class, files) = match &self.mirror_maker {
+            // The worker and its connector each take a file.
+            Some(jars) if self.plan.mirror == Some(id) => {
+                (jars, "org.apache.kafka.connect.cli.ConnectStandalone", 2)
+            }
+            _ if self.is_zookeeper(id) => (
+                self.kafka,
+                "org.apache.zookeeper.server.ZooKeeperServerMain",
+                1,
+            ),
+            _ => (self.kafka, "kafka.Kafka", 1),
         };
-        let mut java = self.kafka.java(class, &self.log(id));
-        java.arg(self.properties(id))
+        let mut java = kafka.java(class, &self.log(id));
+        java.args(vec![self.properties(id); files])
             .stdout(Stdio::null())
             .stderr(Stdio::null());
         self.processes
@@ -261,6 +294,16 @@ impl<'a> Cluster<'a> {
             }),
         }
     }
+}
+
+/// Returns the value for `--replica-assignment`, such as `1:2:3,2:3:1`.
+fn replica_assignment(topic: &TopicSpec) -> String {
+    let join = |ids: &[i32]| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(":");
+    let partitions = topic
+        .partitions
+        .iter()
+        .map(|partition| join(&partition.replicas));
+    partitions.collect::<Vec<_>>().join(",")
 }
 
 impl Drop for Cluster<'_> {

@@ -64,8 +64,21 @@ impl Kafka {
     /// If Java or Maven is missing or fails.
     pub fn install(release: &Version, folder: &Path) -> Result<Kafka> {
         check_java()?;
+        let folder =
+            std::path::absolute(folder.join(&release.name)).map_err(Error::file(folder))?;
+        let kafka = Kafka::download(release, folder, "kafka-tools")?;
+        kafka.compile_clients()?;
+        Ok(kafka)
+    }
+
+    /// Downloads MirrorMaker 2 of the same release. It is separate, because a repository may have a release without it.
+    pub(crate) fn install_mirror_maker(&self) -> Result<Kafka> {
+        Kafka::download(&self.version, self.folder.join("mirror"), "connect-mirror")
+    }
+
+    /// Downloads the broker and the Maven artifact `tools`.
+    fn download(release: &Version, folder: PathBuf, tools: &str) -> Result<Kafka> {
         let version = &release.name;
-        let folder = std::path::absolute(folder.join(version)).map_err(Error::file(folder))?;
         let scala = if release.is_at_least(2, 4) {
             "2.13"
         } else {
@@ -73,12 +86,13 @@ impl Kafka {
         };
         let pom = include_str!("../pom.xml")
             .replace("KAFKA_VERSION", version)
-            .replace("SCALA_VERSION", scala);
+            .replace("SCALA_VERSION", scala)
+            .replace("TOOLS_ARTIFACT", tools);
         let (pom_file, file) = (folder.join("pom.xml"), folder.join("classpath"));
         let cached = read(&file).unwrap_or_default();
         let has_jars = !cached.is_empty() && std::env::split_paths(&cached).all(|jar| jar.exists());
         if !has_jars || read(&pom_file).unwrap_or_default() != pom {
-            eprintln!("Downloading Kafka {version} with Maven");
+            eprintln!("Downloading Kafka {version} and {tools} with Maven");
             write(&pom_file, &pom)?;
             let mut maven = Command::new("mvn");
             maven.args([
@@ -91,13 +105,11 @@ impl Kafka {
             run_tool("Maven", maven.current_dir(&folder))?;
         }
         let classpath = format!("{}:{}", read(&file)?, folder.join("classes").display());
-        let kafka = Kafka {
+        Ok(Kafka {
             classpath,
             folder,
             version: release.clone(),
-        };
-        kafka.compile_clients()?;
-        Ok(kafka)
+        })
     }
 
     fn compile_clients(&self) -> Result<()> {
@@ -113,6 +125,11 @@ impl Kafka {
             .arg(self.folder.join("classes"))
             .current_dir(format!("{SOURCES}/java"))
             .arg("Clients.java");
+        javac.args(
+            self.version
+                .is_at_least(2, 4)
+                .then_some("MirrorClients.java"),
+        );
         javac.args(
             self.version
                 .is_at_least(4, 2)

@@ -1,10 +1,11 @@
 //! Translates a scenario for a real cluster, and rejects the features that cannot be applied there.
 
 use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::Mirror;
 use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FirstReading, Node, PartitionStart,
-    Partitioner, TopicSpec,
+    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FirstReading, MirrorFault, Node,
+    PartitionStart, Partitioner, TopicSpec,
 };
 use isrlab_sim::engine::{Distribution, SimTime};
 
@@ -25,15 +26,19 @@ pub struct Plan {
     pub(crate) name: String,
     /// The id of the controller, or of the ZooKeeper server.
     pub controller: i32,
+    /// The node id of the Connect worker that runs the mirror.
+    pub(crate) mirror: Option<i32>,
     pub(crate) spec: ClusterSpec,
     /// Sorted by time.
     pub(crate) actions: Vec<ScheduledAction>,
     /// The scenario's broker settings, as `key=value` lines.
     pub(crate) server_properties: String,
-    /// The settings of the scenario's only topic, as `key=value` lines.
-    pub(crate) topic_properties: String,
+    /// The settings of each topic, as `key=value` lines.
+    pub(crate) topic_properties: Vec<String>,
+    /// The scenario's settings for MirrorMaker 2, as `key=value` lines.
+    pub(crate) mirror_properties: String,
     /// The name and content of each properties file that `Clients.java` reads.
-    pub(crate) client_properties: [(&'static str, String); 3],
+    pub(crate) client_properties: [(&'static str, String); 4],
 }
 
 impl Plan {
@@ -42,7 +47,12 @@ impl Plan {
     /// # Errors
     /// [`Error::Unsupported`] names the first feature that cannot be applied to a real cluster.
     pub fn new(scenario: &Scenario, version: &Version) -> Result<Plan> {
-        let spec = scenario.cluster_spec(&version.profile)?;
+        let mut spec = scenario.cluster_spec(&version.profile)?;
+        // MirrorMaker 2 has its own clients. They are the last ones.
+        if let Some(mirror) = spec.lag.mirrors.first() {
+            spec.producers.truncate(mirror.producer as usize);
+            spec.consumers.truncate(mirror.consumer as usize);
+        }
         check_cluster(&spec, version)?;
         check_links(&spec)?;
         let mut server_properties = scenario.server_properties();
@@ -52,7 +62,7 @@ impl Plan {
         {
             return unsupported(format!("{other}, and"));
         }
-        let (share_load, share_settings) = share_group(&spec, version)?;
+        let (share_load, share_settings) = share_group(scenario, &spec, version)?;
         server_properties += &share_settings;
         let client = |table, name: &str| {
             format!("client.id={name}\n{}", scenario.properties_of(table, name))
@@ -63,31 +73,37 @@ impl Plan {
                 .first()
                 .map_or("consumer", |consumer| &consumer.name),
         );
-        // A request has one batch per partition, and a batch of size 0 takes one record.
-        let batching = if spec.producers[0].settings.arrival_is_request {
-            "batch.size=0\n"
-        } else {
-            ""
+        // A request has one batch per partition. A batch of size 0 takes one record, and a large one waits for a flush.
+        let producer = &spec.producers[0];
+        let batching = match producer.records_per_arrival {
+            _ if !producer.settings.arrival_is_request => "",
+            1 => "batch.size=0\n",
+            _ => "batch.size=1048576\nlinger.ms=10000\n",
         };
-        let controller = (1..)
-            .find(|id| spec.brokers.iter().all(|broker| broker.id != *id))
-            .expect("a free id");
+        let mut free_ids = (1..).filter(|id| spec.brokers.iter().all(|broker| broker.id != *id));
+        let controller = free_ids.next().expect("a free id");
+        let mirror = free_ids.next().filter(|_| !spec.lag.mirrors.is_empty());
+        let (mirror_load, mirror_properties) = mirror_task(scenario, &spec, version)?;
         Ok(Plan {
             name: scenario.name().to_owned(),
             controller,
-            actions: actions(&spec, controller)?,
+            mirror,
+            actions: actions(&spec, controller, mirror)?,
             server_properties,
-            topic_properties: scenario.properties_of("topic", &spec.topics[0].name),
+            topic_properties: Vec::from_iter(
+                spec.topics
+                    .iter()
+                    .map(|topic| scenario.properties_of("topic", &topic.name)),
+            ),
+            mirror_properties,
             client_properties: [
                 (
                     "load",
-                    load_properties(&spec, scenario.seed())? + &share_load,
+                    load_properties(&spec, scenario.seed())? + &share_load + &mirror_load,
                 ),
-                (
-                    "producer",
-                    client("producer", &spec.producers[0].name) + batching,
-                ),
+                ("producer", client("producer", &producer.name) + batching),
                 ("consumer", format!("enable.auto.commit=false\n{consumer}")),
+                ("member", share_settings),
             ],
             spec,
         })
@@ -97,6 +113,7 @@ impl Plan {
         self.spec.brokers.iter().map(|broker| broker.id)
     }
 
+    /// Returns the controller and the brokers.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = i32> {
         [self.controller].into_iter().chain(self.brokers())
     }
@@ -105,19 +122,9 @@ impl Plan {
         self.spec.profile.controller.has_zookeeper()
     }
 
+    /// Returns the topic of the producer and the consumers.
     pub(crate) fn topic(&self) -> &TopicSpec {
         &self.spec.topics[0]
-    }
-
-    /// Returns the value for `--replica-assignment`, such as `1:2:3,2:3:1`.
-    pub(crate) fn replica_assignment(&self) -> String {
-        let join = |ids: &[i32]| ids.iter().map(i32::to_string).collect::<Vec<_>>().join(":");
-        self.topic()
-            .partitions
-            .iter()
-            .map(|partition| join(&partition.replicas))
-            .collect::<Vec<_>>()
-            .join(",")
     }
 }
 
@@ -137,7 +144,10 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
     reject(
         "",
         &[
-            ("more than one [[topic]]", spec.topics.len() > 1),
+            (
+                "a second [[topic]] that is not a mirror's target",
+                spec.topics.len() > 1 + spec.lag.mirrors.len(),
+            ),
             (
                 "more or fewer than one [[producer]]",
                 spec.producers.len() != 1,
@@ -147,7 +157,7 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
                 "more than one [[share-group]]",
                 spec.lag.share_groups.len() > 1,
             ),
-            ("[[mirror]]", !spec.lag.mirrors.is_empty()),
+            ("more than one [[mirror]]", spec.lag.mirrors.len() > 1),
             (
                 "a change by `defects` or `fixed`",
                 spec.profile.defects != version.profile.defects,
@@ -237,7 +247,10 @@ fn load_properties(spec: &ClusterSpec, seed: u64) -> Result<String> {
                 "records.per.request with several partitions",
                 producer.settings.arrival_is_request && topic.partitions.len() > 1,
             ),
-            ("records", producer.records_per_arrival != 1),
+            (
+                "records with several partitions",
+                producer.records_per_arrival > 1 && topic.partitions.len() > 1,
+            ),
             (
                 "timestamp.unit",
                 producer.timestamps.unit != TimestampUnit::Milliseconds,
@@ -246,7 +259,7 @@ fn load_properties(spec: &ClusterSpec, seed: u64) -> Result<String> {
     )?;
     Ok(format!(
         "topic={}\npartitions={}\nrecord.bytes={}\nfirst.ns={}\ninterval.ns={}\nuntil.ns={}\n\
-         clock.offset.ns={}\nclock.drift.ppm={}\npoisson={is_poisson}\nseed={seed}\n",
+         clock.offset.ns={}\nclock.drift.ppm={}\npoisson={is_poisson}\nseed={seed}\nrecords={}\nflush={}\n",
         topic.name,
         topic.partitions.len(),
         producer.record_bytes,
@@ -255,14 +268,31 @@ fn load_properties(spec: &ClusterSpec, seed: u64) -> Result<String> {
         until.map_or(i64::MAX as u64, SimTime::as_nanos),
         producer.timestamps.clock.offset_ns,
         producer.timestamps.clock.drift_ppm,
+        producer.records_per_arrival,
+        producer.settings.arrival_is_request && producer.records_per_arrival > 1,
     ))
 }
 
-/// Returns the properties for `ShareClients.java`, and those for the brokers.
-fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String)> {
+/// Returns the properties for `ShareClients.java`, and the settings for both the brokers and the members.
+///
+/// Each ignores the settings of the other. Settings that the scenario omits have Kafka's own defaults.
+fn share_group(
+    scenario: &Scenario,
+    spec: &ClusterSpec,
+    version: &Version,
+) -> Result<(String, String)> {
     let Some(group) = spec.lag.share_groups.first() else {
         return Ok(Default::default());
     };
+    let table = &scenario.file().share_groups[0];
+    let settings =
+        scenario.server_properties() + &scenario.properties_of("share-group", &group.name);
+    // The harness does not change the configuration of a group.
+    let is_group_setting =
+        |line: &&str| line.starts_with("share.") && !line.starts_with("share.acquire.mode=");
+    if let Some(line) = settings.lines().find(is_group_setting) {
+        return unsupported(format!("the group's setting {line}"));
+    }
     reject(
         &format!("share-group.{}", group.name),
         &[
@@ -270,6 +300,13 @@ fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String)
             (
                 " on a topic with several partitions",
                 spec.topics[0].partitions.len() > 1,
+            ),
+            (".rules", table.rules.is_some()),
+            (".defect", table.defect.is_some()),
+            (".start", group.start != SimTime::ZERO),
+            (
+                ".process.time for each member",
+                table.process_time.len() > 1,
             ),
             (".forget.every", group.forget_every.is_some()),
             (".write.latency", !group.write_latency.is_zero()),
@@ -287,28 +324,84 @@ fn share_group(spec: &ClusterSpec, version: &Version) -> Result<(String, String)
         ],
     )?;
     let load = format!(
-        "group.id={}\nmembers={}\nmax.poll.records={}\nrelease.every={}\nreject.every={}\n\
+        "group.id={}\nmembers={}\nrelease.every={}\nreject.every={}\n\
          process.ns={}\nfetch.interval.ns={}\ndescribe.interval.ns={}\n",
         group.name,
         group.members,
-        group.max_records,
         group.release_every.unwrap_or(0),
         group.reject_every.unwrap_or(0),
         group.process_times[0].as_nanos(),
         group.fetch_interval.as_nanos(),
         group.describe_interval.as_nanos(),
     );
-    let settings = format!(
-        "group.share.delivery.count.limit={}\ngroup.share.partition.max.record.locks={}\n\
-         group.share.record.lock.duration.ms={}\n",
-        group.settings.delivery_count_limit,
-        group.settings.max_record_locks,
-        group.settings.record_lock_duration_ms,
-    );
     Ok((load, settings))
 }
 
-fn actions(spec: &ClusterSpec, controller: i32) -> Result<Vec<ScheduledAction>> {
+/// Returns the properties for `MirrorClients.java`, and those for MirrorMaker 2.
+fn mirror_task(
+    scenario: &Scenario,
+    spec: &ClusterSpec,
+    version: &Version,
+) -> Result<(String, String)> {
+    let Some(mirror) = scenario.file().mirrors.first() else {
+        return Ok(Default::default());
+    };
+    let Mirror {
+        name,
+        source,
+        target,
+        ..
+    } = mirror;
+    let supported = Mirror {
+        name: name.clone(),
+        source: source.clone(),
+        target: target.clone(),
+        offset_flush_interval_ms: mirror.offset_flush_interval_ms,
+        ..Mirror::default()
+    };
+    reject(
+        &format!("mirror.{name}"),
+        &[
+            (" before Kafka 2.4", !version.is_at_least(2, 4)),
+            (
+                " together with a [[share-group]]",
+                !spec.lag.share_groups.is_empty(),
+            ),
+            (
+                " on topics with several partitions",
+                spec.topics.iter().any(|topic| topic.partitions.len() > 1),
+            ),
+            (
+                ".source other than the first topic, which the clients use,",
+                *source != spec.topics[0].name
+                    || spec.producers[0].topic != 0
+                    || spec.consumers.iter().any(|consumer| consumer.topic != 0),
+            ),
+            (
+                " between topics without message.timestamp.type, whose timestamps are not simulated,",
+                spec.topics.iter().any(|topic| topic.timestamps.is_none()),
+            ),
+            (
+                ": a key other than source, target and offset.flush.interval.ms",
+                *mirror != supported,
+            ),
+        ],
+    )?;
+    let mut settings =
+        format!("name={name}\ntopics={source}\ntransforms.rename.replacement={target}\n");
+    settings.extend(
+        mirror
+            .offset_flush_interval_ms
+            .map(|interval| format!("offset.flush.interval.ms={}\n", interval.0)),
+    );
+    Ok((format!("target={target}\n"), settings))
+}
+
+fn actions(
+    spec: &ClusterSpec,
+    controller: i32,
+    mirror: Option<i32>,
+) -> Result<Vec<ScheduledAction>> {
     let mut actions = Vec::new();
     for fault in &spec.faults {
         let affects_controller = match &fault.kind {
@@ -340,16 +433,29 @@ fn actions(spec: &ClusterSpec, controller: i32) -> Result<Vec<ScheduledAction>> 
             FaultKind::Shutdown { restart_after, .. } => {
                 (Action::Terminate, Action::Start, restart_after)
             }
+            FaultKind::Mirror {
+                fault: MirrorFault::Restart,
+                length,
+                ..
+            } => (Action::Terminate, Action::Start, Some(length)),
+            FaultKind::Mirror {
+                fault: MirrorFault::Crash,
+                length,
+                ..
+            } => (Action::Kill, Action::Start, Some(length)),
             _ if is_network_fault(&fault.kind) => continue,
             _ => {
                 return unsupported(format!(
-                    "fault.{}: a kind other than pause, crash, shutdown, controller-failover, partition, link-delay \
-                     and link-stall",
+                    "fault.{}: a kind other than pause, crash, shutdown, controller-failover, partition, link-delay, \
+                     link-stall, mirror-restart and mirror-crash",
                     fault.name
                 ));
             }
         };
-        let BrokerRef::Id(node) = fault.kind.broker().unwrap_or(controller.into()) else {
+        let other = mirror
+            .filter(|_| matches!(fault.kind, FaultKind::Mirror { .. }))
+            .unwrap_or(controller);
+        let BrokerRef::Id(node) = fault.kind.broker().unwrap_or(other.into()) else {
             return unsupported(format!(
                 "fault.{}.broker: a role instead of an id",
                 fault.name

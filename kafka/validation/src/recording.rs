@@ -30,6 +30,9 @@ pub struct Recording {
     /// Pairs of a time and the lag that `kafka-share-groups` reported, in records.
     #[serde(default)]
     pub share_lag: Vec<(i64, i64)>,
+    /// `None` without a share group, and in older recordings.
+    pub share: Option<ShareStats>,
+    pub mirror: Option<MirrorStats>,
     pub timestamps: Option<TimestampStats>,
     /// The log lines that `isrlab logs` recognises.
     #[serde(default)]
@@ -63,7 +66,7 @@ impl Recording {
     }
 }
 
-/// An operation on the process of a broker or of the controller.
+/// An operation on the process of a broker, the controller or a mirror.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Action {
@@ -85,12 +88,12 @@ pub enum Action {
 pub struct RecordedAction {
     pub at_ms: i64,
     pub action: Action,
-    /// `controller`, or `broker` and an id.
+    /// `controller`, `mirror`, or `broker` and an id.
     pub target: String,
 }
 
 impl RecordedAction {
-    /// Returns `None` if the target is the controller.
+    /// Returns `None` if the target is not a broker.
     pub fn broker(&self) -> Option<i32> {
         self.target.strip_prefix("broker ")?.parse().ok()
     }
@@ -173,6 +176,31 @@ pub struct RecordCounts {
     #[serde(default)]
     pub missing_at_end: usize,
     pub consumed_twice: usize,
+}
+
+/// The progress of a share group.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ShareStats {
+    /// The number of records in each poll that returned any.
+    pub deliveries: Vec<i64>,
+    /// The distinct start offsets that `kafka-share-groups` reported. The scenario's first record has offset 0, so
+    /// negative offsets belong to the warm-up.
+    pub start_offsets: Vec<i64>,
+}
+
+/// The records in a mirror's target at the end, and its lag.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct MirrorStats {
+    /// The number of records, including duplicates.
+    pub copied: i64,
+    pub duplicated: i64,
+    /// The number of records that have the timestamp of their original.
+    pub timestamps_kept: i64,
+    /// Pairs of a time and the source's end offset minus the offset that Connect has flushed. Connect flushes the offset
+    /// of the last copied record, so the value is 1 if nothing is left.
+    pub flushed_lags: Vec<(i64, i64)>,
 }
 
 /// The outcome of timestamp validation, for a topic that limits timestamps.

@@ -11,7 +11,8 @@ use isrlab_kafka::logs::{Author, Change, Logs, parse_time};
 use crate::clients::ClientEvent;
 use crate::faults::is_network_fault;
 use crate::recording::{
-    ClientStats, Event, EventKind, RecordCounts, RecordedAction, Recording, TimestampStats,
+    ClientStats, Event, EventKind, MirrorStats, RecordCounts, RecordedAction, Recording,
+    ShareStats, TimestampStats,
 };
 use crate::{Clients, Cluster, Kafka, Plan, Result, network, read};
 
@@ -32,6 +33,7 @@ pub fn record(kafka: &Kafka, plan: &Plan, repetition: u32) -> Result<Recording> 
     cluster.start(|_| String::new())?;
     let mut clients = Clients::start(&cluster)?;
     sleep(WARM_UP);
+    cluster.start_mirror()?;
     clients.begin_scenario()?;
     let (start, started) = (unix_ms(), started.get_or_init(Instant::now));
     let sleep_until = |at_ms| sleep(Duration::from_millis(at_ms).saturating_sub(started.elapsed()));
@@ -46,6 +48,8 @@ pub fn record(kafka: &Kafka, plan: &Plan, repetition: u32) -> Result<Recording> 
         let (action, node) = (scheduled.action, scheduled.node);
         let target = if node == plan.controller {
             "controller".to_owned()
+        } else if Some(node) == plan.mirror {
+            "mirror".to_owned()
         } else {
             format!("broker {node}")
         };
@@ -275,18 +279,45 @@ impl Recorder<'_> {
                 .events(kind)
                 .filter(|event| window.contains(&event.at))
         };
-        recording.share_lag = in_window("lag")
-            .map(|lag| (lag.at - window.start, lag.number))
-            .collect();
+        let lags =
+            |kind| Vec::from_iter(in_window(kind).map(|lag| (lag.at - window.start, lag.number)));
+        recording.share_lag = lags("lag");
+        if !self.plan.spec.lag.share_groups.is_empty() {
+            // The topic has one partition, so the number of a record is its offset.
+            let mut start_offsets =
+                Vec::from_iter(in_window("start").map(|start| start.number - first));
+            start_offsets.dedup();
+            recording.share = Some(ShareStats {
+                deliveries: in_window("delivery").map(|poll| poll.number).collect(),
+                start_offsets,
+            });
+        }
+        if self.plan.mirror.is_some() {
+            let [originals, copies] = ["kept", "copy"].map(|kind| {
+                let records = clients.events(kind).filter(|record| record.number >= first);
+                Vec::from_iter(records.map(|record| (record.number, record.detail)))
+            });
+            let originals = BTreeSet::from_iter(originals);
+            let distinct = BTreeSet::from_iter(copies.iter().map(|(number, _)| number));
+            recording.mirror = Some(MirrorStats {
+                copied: copies.len() as i64,
+                duplicated: (copies.len() - distinct.len()) as i64,
+                timestamps_kept: copies
+                    .iter()
+                    .filter(|copy| originals.contains(copy))
+                    .count() as i64,
+                flushed_lags: lags("flushed"),
+            });
+        }
         if self.plan.topic().timestamps.is_some() {
             let mut stats = TimestampStats {
-                accepted: in_window("ack").count() as i64,
+                accepted: in_window("ack").filter(|ack| ack.number >= first).count() as i64,
                 ..TimestampStats::default()
             };
             // Kafka's error message gives the timestamp, and the allowed range by the broker's clock.
-            for ClientEvent { error, .. } in in_window("failed") {
+            for ClientEvent { detail, .. } in in_window("failed") {
                 if let [Some(timestamp), Some(from), Some(to)] =
-                    ["Timestamp ", "within [", ", "].map(|prefix| number_after(error, prefix))
+                    ["Timestamp ", "within [", ", "].map(|prefix| number_after(detail, prefix))
                 {
                     stats.record_rejection(timestamp, from, to);
                 }
@@ -345,7 +376,7 @@ fn decided_at(logs: &Logs, change: &Change) -> i64 {
 
 fn number_after(line: &str, prefix: &str) -> Option<i64> {
     let rest = line.split(prefix).nth(1)?;
-    rest.split(|c: char| !c.is_ascii_digit())
+    rest.split(|c: char| !c.is_ascii_digit() && c != '-')
         .next()?
         .parse()
         .ok()

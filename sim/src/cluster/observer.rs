@@ -52,6 +52,9 @@ pub trait Observer {
     /// The lag of a mirror by one rule, or of a share group, at a sampling time.
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {}
 
+    /// A member of a share group has fetched records, which one poll will return.
+    fn share_polled(&mut self, group: &str, records: i64) {}
+
     /// An attempt to send a batch failed; the producer may retry. `kind` is Kafka's name for the
     /// error, such as `NOT_LEADER_OR_FOLLOWER`. `age_ns` is the time since the batch was created.
     fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {}
@@ -130,6 +133,7 @@ impl Observer for Tee<'_> {
         stepped(step: &Step<'_>);
         sampled(sample: &Sample<'_>);
         lag_sampled(sample: &LagSample<'_>);
+        share_polled(group: &str, records: i64);
         produce_error(at: SimTime, partition: usize, kind: &'static str, age_ns: u64);
         produce_failed(at: SimTime, partition: usize, latency_ns: u64);
         timestamps_checked(batch: &TimestampCheck<'_>);

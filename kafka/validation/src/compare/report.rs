@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::Comparison;
 use super::timeline::{BrokerEvent, BrokerEventKind, ChangedBy, Timeline};
+use super::tolerance::counts;
 
 /// No reason is shown for a smaller difference. Real brokers need this long to act and to log it.
 const NOISE_MS: i64 = 150;
@@ -205,6 +206,12 @@ impl Comparison {
                 observed.accepted - predicted.accepted,
             ];
             line(f, "records with accepted timestamps", accepted, "")?;
+        }
+        for (label, [observed, predicted]) in counts([observed, predicted]) {
+            writeln!(
+                f,
+                "{label}\n  predicted {predicted:?}\n  observed  {observed:?}"
+            )?;
         }
         Ok(())
     }

@@ -1,13 +1,16 @@
 //! Simulates a scenario, and collects the events that a recording also has.
 
+use std::collections::BTreeSet;
+
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    BatchOutcome, BrokerChange, BrokerChangeKind, IsrAuthor, IsrChange, LagSample, LeaderChange,
-    Observer, RunOptions, TimestampCheck, Truncation,
+    BatchOutcome, BrokerChange, BrokerChangeKind, IsrAuthor, IsrChange, LagParts, LagSample,
+    LeaderChange, Observer, RunOptions, TimestampCheck, Truncation,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, HistoryEvent};
+use isrlab_sim::protocol::mirror::LagRule;
 
 use super::timeline::{
     BrokerEvent, BrokerEventKind, ChangedBy, IsrEvent, LeaderEvent, PartitionTimeline, Timeline,
@@ -25,6 +28,14 @@ struct TimelineBuilder {
     last_ack_ms: Vec<i64>,
     /// The time at which a consumer last read from each partition; 0 before the first read.
     last_read_ms: Vec<i64>,
+    /// The index of a mirror's target partition.
+    target: Option<usize>,
+    /// The timestamps in a mirror's source.
+    source_timestamps: BTreeSet<i64>,
+    /// The index of a mirror's consumer. A recording has only the reads of the scenario's own consumer.
+    mirror_consumer: Option<u32>,
+    /// The end of the records that the mirror has read, and how many it has read again.
+    mirror_reads: (i64, u64),
 }
 
 /// Simulates the first profile of a scenario.
@@ -48,22 +59,40 @@ pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
         leaders: replicas.iter().map(|replicas| replicas[0]).collect(),
         last_ack_ms: vec![0; replicas.len()],
         last_read_ms: vec![0; replicas.len()],
+        target: spec
+            .lag
+            .mirrors
+            .first()
+            .map(|_| spec.topics[0].partitions.len()),
+        source_timestamps: BTreeSet::new(),
+        mirror_consumer: spec.lag.mirrors.first().map(|mirror| mirror.consumer),
+        mirror_reads: (0, 0),
         replicas,
     };
     let mut cluster = Simulation::new(&spec, seed)?;
     // Lags are only reported with samples.
     let options = RunOptions {
-        sample_every: spec
-            .lag
-            .share_groups
-            .first()
-            .map(|_| spec.lag.watch_interval),
+        sample_every: (spec.lag.share_groups.len() + spec.lag.mirrors.len() > 0)
+            .then_some(spec.lag.watch_interval),
     };
     let result = cluster.run(&options, &mut builder, &mut |_| true);
     let (_, summary) = result.map_err(Error::SelfCheck)?;
-    let Findings { records, reads, .. } = summary.history;
+    builder
+        .timeline
+        .partitions
+        .truncate(spec.topics[0].partitions.len());
+    let Findings {
+        records,
+        reads,
+        mirrors,
+        ..
+    } = summary.history;
+    if let Some(mirror) = &mut builder.timeline.mirror {
+        mirror.duplicated = mirrors.duplicated as i64;
+    }
     builder.timeline.lost = records.lost + reads.missed;
-    builder.timeline.duplicated = records.duplicated + reads.again;
+    builder.timeline.duplicated =
+        (records.duplicated - mirrors.duplicated) + (reads.again - builder.mirror_reads.1);
     Ok(builder.timeline)
 }
 
@@ -130,15 +159,55 @@ impl Observer for TimelineBuilder {
     }
 
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        if let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) {
-            self.timeline
-                .share_lags
-                .push((millis(sample.at) - age_ms, lag));
+        let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) else {
+            return;
+        };
+        let report = (millis(sample.at) - age_ms, lag);
+        if let LagParts::Share {
+            described: Some(described),
+            ..
+        } = sample.parts
+        {
+            self.timeline.share_lags.push(report);
             self.timeline.share_lags.dedup();
+            let offsets = &mut self.timeline.share.get_or_insert_default().start_offsets;
+            offsets.push(described.start_offset);
+            offsets.dedup();
+        } else if sample.rule == LagRule::Flushed.name() {
+            self.timeline
+                .mirror
+                .get_or_insert_default()
+                .flushed_lags
+                .push(report);
         }
     }
 
+    fn share_polled(&mut self, _: &str, records: i64) {
+        self.timeline
+            .share
+            .get_or_insert_default()
+            .deliveries
+            .push(records);
+    }
+
     fn timestamps_checked(&mut self, check: &TimestampCheck<'_>) {
+        if let (Some(target), BatchOutcome::Appended(stored)) = (self.target, check.outcome) {
+            let timestamps = check
+                .batch
+                .records
+                .iter()
+                .map(|record| stored.timestamp(record));
+            if check.partition == target {
+                let kept =
+                    timestamps.filter(|timestamp| self.source_timestamps.contains(timestamp));
+                self.timeline.mirror.get_or_insert_default().timestamps_kept += kept.count() as i64;
+            } else {
+                self.source_timestamps.extend(timestamps);
+            }
+        }
+        if self.target == Some(check.partition) {
+            return;
+        }
         let timestamps = self.timeline.timestamps.get_or_insert_default();
         let allowed = check.policy.allowed(check.broker_clock);
         match (check.outcome, check.batch.records) {
@@ -156,7 +225,17 @@ impl Observer for TimelineBuilder {
             HistoryEvent::Acknowledged { batch } => {
                 self.produced(at, batch.stream.partition as usize)
             }
+            HistoryEvent::Read { consumer, span, .. } if self.mirror_consumer == Some(consumer) => {
+                let (end, again) = &mut self.mirror_reads;
+                *again += (span.end.min(*end) - span.start).max(0) as u64;
+                *end = span.end.max(*end);
+            }
             HistoryEvent::Read { partition, .. } => self.consumed(at, partition as usize),
+            HistoryEvent::Appended { replica, span, .. }
+                if self.target == Some(replica.partition as usize) =>
+            {
+                self.timeline.mirror.get_or_insert_default().copied += span.records() as i64;
+            }
             _ => {}
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::recording::{EventKind, Recording, TimestampStats};
+use crate::recording::{EventKind, MirrorStats, Recording, ShareStats, TimestampStats};
 
 /// The events and totals of one run.
 #[derive(Clone, Debug, Default)]
@@ -17,6 +17,8 @@ pub struct Timeline {
     pub duplicated: u64,
     /// Pairs of a time and a share group's reported lag, in records.
     pub share_lags: Vec<(i64, i64)>,
+    pub share: Option<ShareStats>,
+    pub mirror: Option<MirrorStats>,
     pub timestamps: Option<TimestampStats>,
 }
 
@@ -86,6 +88,8 @@ impl From<&Recording> for Timeline {
                 .max(recording.check.missing_at_end) as u64,
             duplicated: recording.check.consumed_twice as u64,
             share_lags: recording.share_lag.clone(),
+            share: recording.share.clone(),
+            mirror: recording.mirror.clone(),
             timestamps: recording.timestamps,
             ..Timeline::default()
         };

@@ -9,7 +9,7 @@ use std::fmt::Debug;
 use super::timeline::{
     BrokerEvent, BrokerEventKind, ChangedBy, IsrEvent, PartitionTimeline, Timeline,
 };
-use crate::recording::{Action, RecordedAction};
+use crate::recording::{Action, MirrorStats, RecordedAction};
 
 /// Fencing follows the last heartbeat by exactly the session timeout. The recorded controller was up to 0.5 s late,
 /// because the machine was busy.
@@ -49,8 +49,9 @@ pub(super) fn differences(
         differences.compare_partition(number, runs.map(|run| &run.partitions[number]));
     }
     differences.compare_errors(actions, runs);
-    // While records arrive, the lag depends on the millisecond at which it is read.
-    differences.require_equal("lags of the share group", runs.map(falling_lags));
+    for (label, values) in counts(runs) {
+        differences.require_equal(label, values);
+    }
     let [recorded, predicted] = runs.map(|run| run.timestamps.unwrap_or_default());
     let tolerance = predicted.accepted * ACCEPTED_TOLERANCE_PERCENT / 100;
     differences.require_close(
@@ -223,8 +224,60 @@ impl Differences {
     }
 }
 
-/// Returns the distinct lags that a share group reported, starting at the highest.
-pub fn falling_lags(timeline: &Timeline) -> Vec<i64> {
+/// Returns the counts of a share group or a mirror, which must be equal. The recorded run and its values come first.
+pub fn counts(runs: [&Timeline; 2]) -> Vec<(&'static str, [Vec<i64>; 2])> {
+    let mut rows = vec![("share group: lags", runs.map(falling_lags))];
+    if runs[0].share.is_some() {
+        let [recorded, simulated] = runs.map(|run| run.share.clone().unwrap_or_default());
+        let after_warm_up = recorded
+            .start_offsets
+            .into_iter()
+            .filter(|offset| *offset >= 0);
+        rows.extend([
+            (
+                "share group: start offsets",
+                [after_warm_up.collect(), simulated.start_offsets],
+            ),
+            (
+                "share group: records in each delivery",
+                [recorded.deliveries, simulated.deliveries],
+            ),
+        ]);
+    }
+    let mirror = |values: fn(&MirrorStats) -> Vec<i64>| {
+        runs.map(|run| run.mirror.as_ref().map(values).unwrap_or_default())
+    };
+    rows.extend([
+        (
+            "mirror: records in the target",
+            mirror(|stats| vec![stats.copied]),
+        ),
+        ("mirror: duplicates", mirror(|stats| vec![stats.duplicated])),
+        (
+            "mirror: timestamps kept",
+            mirror(|stats| vec![stats.timestamps_kept]),
+        ),
+        (
+            "mirror: end offset minus flushed offset",
+            mirror(settled_lags),
+        ),
+    ]);
+    rows.retain(|(_, values)| values.iter().any(|values| !values.is_empty()));
+    rows
+}
+
+/// Returns the lags that a mirror had in two consecutive samples. A single sample may fall within a burst of records.
+fn settled_lags(stats: &MirrorStats) -> Vec<i64> {
+    let periods = stats.flushed_lags.chunk_by(|one, next| one.1 == next.1);
+    periods
+        .filter(|period| period.len() > 1)
+        .map(|period| period[0].1)
+        .collect()
+}
+
+/// Returns the distinct lags that a share group reported, starting at the highest. While records arrive, the lag depends
+/// on the millisecond at which it is read.
+fn falling_lags(timeline: &Timeline) -> Vec<i64> {
     let lags = timeline.share_lags.iter().map(|(_, lag)| *lag);
     let highest = lags.clone().max();
     let mut lags: Vec<i64> = lags.skip_while(|lag| Some(*lag) != highest).collect();

@@ -6,6 +6,7 @@ mod causes;
 mod files;
 mod forgotten_proposal;
 mod kraft;
+mod live;
 mod page;
 mod plans;
 mod zookeeper;
@@ -89,6 +90,48 @@ fn the_report_shows_an_event_that_came_late() {
         report.contains("The run differs from its simulation"),
         "{report}"
     );
+}
+
+#[test]
+fn a_count_that_is_off_by_one_is_a_difference() {
+    type Change = fn(&mut Recording);
+    let changes: [(&str, &str, Change); 4] = [
+        ("mirror-restarts", "mirror: duplicates", |run| {
+            run.mirror.as_mut().unwrap().duplicated += 1
+        }),
+        (
+            "mirror-restarts",
+            "mirror: end offset minus flushed offset",
+            |run| {
+                run.mirror
+                    .as_mut()
+                    .unwrap()
+                    .flushed_lags
+                    .iter_mut()
+                    .for_each(|(_, lag)| *lag -= 1)
+            },
+        ),
+        (
+            "share-locks",
+            "share group: records in each delivery",
+            |run| run.share.as_mut().unwrap().deliveries[1] -= 1,
+        ),
+        ("share-locks", "share group: start offsets", |run| {
+            run.share.as_mut().unwrap().start_offsets[2] += 1
+        }),
+    ];
+    for (name, label, change) in changes {
+        let mut recording = files::harness_recordings()
+            .into_iter()
+            .find(|run| run.name == name)
+            .unwrap();
+        change(&mut recording);
+        let differences = compare(recording).differences;
+        assert!(
+            matches!(&differences[..], [only] if only.starts_with(label)),
+            "{differences:?}"
+        );
+    }
 }
 
 #[test]

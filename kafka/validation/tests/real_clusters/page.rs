@@ -6,7 +6,7 @@ use std::fmt::Write;
 use isrlab_validation::compare::Comparison;
 use isrlab_validation::compare::spread::SEEDS;
 use isrlab_validation::compare::timeline::{BrokerEventKind, PartitionTimeline, Timeline};
-use isrlab_validation::compare::tolerance::falling_lags;
+use isrlab_validation::compare::tolerance::counts;
 
 use crate::{DISAGREEMENTS, causes, harness_scenario, version};
 
@@ -155,12 +155,6 @@ fn lags_and_timestamps(run: &Comparison) -> String {
         ))
     };
     let rows = [
-        row("lag", |timeline| {
-            timeline
-                .share_lags
-                .first()
-                .map(|_| format!("{:?}", falling_lags(timeline)))
-        }),
         row("accepted records", |timeline| {
             Some(timeline.timestamps?.accepted.to_string())
         }),
@@ -177,7 +171,17 @@ fn lags_and_timestamps(run: &Comparison) -> String {
             ))
         }),
     ];
-    rows.into_iter().flatten().collect()
+    let counts = counts([&run.observed, &run.simulated])
+        .into_iter()
+        .map(|(what, values)| {
+            let [recorded, simulated] =
+                values.map(|values| Vec::from_iter(values.iter().map(i64::to_string)).join(", "));
+            format!(
+                "| {} | {what} | {recorded} · {simulated} |\n",
+                run.recording.id()
+            )
+        });
+    counts.chain(rows.into_iter().flatten()).collect()
 }
 
 fn named_causes(runs: &[Comparison]) -> String {

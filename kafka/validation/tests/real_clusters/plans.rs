@@ -43,6 +43,18 @@ fn unsupported_features_are_named() {
             "workers.forget.every",
         ),
         (
+            "share-locks",
+            "4.4.0",
+            ("settings.share.record.lock.duration.ms", "20s"),
+            "share.record.lock.duration.ms",
+        ),
+        (
+            "mirror-restarts",
+            "4.3.2",
+            ("mirror.copy.poll.interval", "1s"),
+            "mirror.copy: a key other than",
+        ),
+        (
             "timestamps",
             "4.4.0",
             ("producer.producer.timestamp.unit", "s"),

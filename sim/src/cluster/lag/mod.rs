@@ -181,7 +181,7 @@ impl LagActors {
             group.timers.postpone(now + RETRY_BACKOFF);
             return None;
         }
-        if !group.step(now, access.high_watermark, records) {
+        if !group.step(now, access.high_watermark, records, observer) {
             return None;
         }
         group

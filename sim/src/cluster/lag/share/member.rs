@@ -4,6 +4,7 @@
 
 use super::{ACCEPT, REJECT, RELEASE, ShareGroup, Step};
 use crate::cluster::lag::{is_every_nth, millis};
+use crate::cluster::observer::Observer;
 use crate::engine::SimTime;
 use crate::protocol::Offset;
 use crate::protocol::records::Records;
@@ -11,7 +12,13 @@ use crate::protocol::share::{AcknowledgeBatch, AcquiredRange, MemberId, OffsetRa
 
 impl ShareGroup {
     /// A member fetches. Schedules its acknowledgements and its next fetch.
-    pub(super) fn fetch(&mut self, member: MemberId, now: SimTime, records: &Records) {
+    pub(super) fn fetch(
+        &mut self,
+        member: MemberId,
+        now: SimTime,
+        records: &Records,
+        observer: &mut dyn Observer,
+    ) {
         self.has_started = true;
         let acquired = self.acquire(member, now, records);
         if acquired.is_empty() {
@@ -21,6 +28,10 @@ impl ShareGroup {
         }
         let mut at = now;
         for poll in self.polls(acquired, records) {
+            observer.share_polled(
+                &self.spec.name,
+                poll.iter().map(|acquired| acquired.range.len()).sum(),
+            );
             at += self.spec.process_times[member as usize - 1];
             let ranges_per_request = if self.spec.settings.rules.is_released() {
                 poll.len()

@@ -13,6 +13,7 @@ use std::collections::VecDeque;
 use self::writes::{WriteFaults, WriteOutcome};
 use super::timer_queue::TimerQueue;
 use super::{Process, ScriptCounts, millis};
+use crate::cluster::observer::Observer;
 use crate::cluster::spec::{FirstReading, ShareGroupSpec, ShareStep};
 use crate::cluster::summary::ShareCounts;
 use crate::engine::{SimDuration, SimTime};
@@ -337,12 +338,18 @@ impl ShareGroup {
 
     /// Takes the next step; `end` is the partition's high watermark. Returns whether to sample the
     /// lag.
-    pub(super) fn step(&mut self, now: SimTime, end: Offset, records: &Records) -> bool {
+    pub(super) fn step(
+        &mut self,
+        now: SimTime,
+        end: Offset,
+        records: &Records,
+        observer: &mut dyn Observer,
+    ) -> bool {
         let Some(step) = self.timers.next() else {
             return false;
         };
         match step {
-            Step::Fetch { member } => self.fetch(member, now, records),
+            Step::Fetch { member } => self.fetch(member, now, records, observer),
             Step::Acknowledge { member, records } => self.acknowledge(member, &records, now),
             Step::WriteArrives { write, outcome } => {
                 let error = self.deliver(&write, outcome);

@@ -1,0 +1,38 @@
+//! Runs a mirror, two share groups and a scenario with timestamps on real Kafka, and compares them with the simulator.
+//!
+//!     cargo test -p isrlab-validation --test real_clusters -- --ignored --nocapture --test-threads 1 live::
+
+use isrlab_validation::{Kafka, Plan, Version, record};
+
+fn agrees(name: &str, release: &str) {
+    let version: Version = release.parse().unwrap();
+    let plan = Plan::new(&crate::harness_scenario(name), &version).unwrap();
+    let kafka = Kafka::install(&version, env!("CARGO_TARGET_TMPDIR").as_ref()).unwrap();
+    let run = crate::compare(record(&kafka, &plan, 1).unwrap());
+    println!("{name} on Kafka {release}\n\n{run}");
+    assert!(run.differences.is_empty(), "{:#?}", run.differences);
+}
+
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn a_mirror_duplicates_records_only_after_a_crash() {
+    agrees("mirror-restarts", "4.3.2");
+}
+
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn deliveries_shrink_near_the_delivery_limit() {
+    agrees("share-throttled", "4.4.0");
+}
+
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn a_delivery_ends_with_the_batch_that_reaches_the_lock_limit() {
+    agrees("share-locks", "4.4.0");
+}
+
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn timestamps_may_be_one_hour_ahead_by_default() {
+    agrees("timestamps-default", "4.4.0");
+}
