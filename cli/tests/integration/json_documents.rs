@@ -131,6 +131,7 @@ fn replay() {
             "criterion",
             "runs_finished",
             "flapped",
+            "lags",
             "metrics",
             "expectations",
             "exercised",

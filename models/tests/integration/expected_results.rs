@@ -30,7 +30,7 @@ const SMALL: [(&str, usize); 10] = [
         20,
     ),
     ("timestamps --max-records 2", TIMESTAMPS),
-    ("mirror-lag --offsets 2", 5 * 5 * 9),
+    ("mirror-lag --offsets 2", 6 * 5 * 9),
     ("share-lag --records 1", SHARE),
     ("timestamps --max-records 2 --engine fast", 0),
 ];
@@ -55,7 +55,7 @@ const LARGE: [(&str, usize); 8] = [
         8,
     ),
     ("timestamps", TIMESTAMPS),
-    ("mirror-lag", 5 * 5 * 9),
+    ("mirror-lag", 6 * 5 * 9),
     ("share-lag", SHARE),
 ];
 

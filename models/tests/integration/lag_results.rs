@@ -50,7 +50,13 @@ fn the_corrected_rule_is_only_stale() {
             "mirror-lag {}, 3 source offsets, callbacks in any order",
             rule.name()
         );
-        assert!(violated(&model).contains("lro-never-back"), "{model}");
+        // A flush stores only an offset up to which all records are acknowledged.
+        let goes_back = rule.name() != "flushed";
+        assert_eq!(
+            violated(&model).contains("lro-never-back"),
+            goes_back,
+            "{model}"
+        );
     }
 }
 

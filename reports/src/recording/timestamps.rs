@@ -2,7 +2,6 @@
 
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::{BatchOutcome, TimestampCheck};
-use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::timestamp::{
     NO_TIMESTAMP, RecordFault, TimestampError, TimestampPolicy, TimestampType,
 };
@@ -70,7 +69,7 @@ impl TimestampRecorder {
 
     pub fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
         for (index, record) in batch.batch.records.iter().enumerate() {
-            let created = created_at(batch, index);
+            let created = batch.created[index];
             let error = |timestamp: i64| {
                 (timestamp != NO_TIMESTAMP)
                     .then(|| timestamp.saturating_sub(ClockSpec::default().read_ms(created)))
@@ -106,12 +105,6 @@ impl TimestampRecorder {
             ..self.series
         }
     }
-}
-
-/// Returns the true time at which record `index` of a batch was created.
-pub fn created_at(batch: &TimestampCheck<'_>, index: usize) -> SimTime {
-    let since_first = batch.spacing.as_nanos().saturating_mul(index as u64);
-    SimTime::from_nanos(batch.first_created.as_nanos().saturating_add(since_first))
 }
 
 /// Returns the reason why record `index` of a rejected batch is invalid, or `None` if it is valid.

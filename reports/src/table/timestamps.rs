@@ -6,7 +6,7 @@ use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, TimestampCheck};
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimestampError};
 
 use super::{Columns, Table, Writer};
-use crate::recording::timestamps::{created_at, record_fault};
+use crate::recording::timestamps::record_fault;
 
 pub struct Timestamps;
 
@@ -62,7 +62,7 @@ impl Table for Timestamps {
                 "made_ms",
                 SINCE,
                 "When the record was created, by a correct clock.",
-                |row| ClockSpec::default().read_ms(created_at(row.batch, row.index)),
+                |row| ClockSpec::default().read_ms(row.batch.created[row.index]),
             )
             .value(
                 "broker_clock_ms",

@@ -471,7 +471,7 @@ impl CheckBuilder<'_> {
                 return at.refuse(
                     "rule",
                     "is missing",
-                    "jira, jira-corrected, last-polled or end-offsets",
+                    "jira, jira-corrected, last-polled, end-offsets or flushed",
                 );
             }
             (

@@ -63,6 +63,25 @@ pub(super) fn build(
             "another name",
         );
     }
+    let of_source = blueprint
+        .producers
+        .iter()
+        .filter(|producer| producer.topic == source_topic);
+    let largest = of_source.map(|producer| producer.record_bytes).max();
+    let record_bytes = table.record_bytes.map(Into::into).or(largest).unwrap_or(1);
+    let settings = client(table, &Profile::VERSIONS[0]).producer;
+    let (batch_bytes, memory) = (
+        settings.batch_size.max(record_bytes),
+        settings.buffer_memory,
+    );
+    if u64::from(batch_bytes) > memory {
+        let message = format!("is {memory} bytes, so the task could never send a batch");
+        return at.refuse(
+            "producer.override.buffer.memory",
+            message,
+            format!("at least {batch_bytes}, the size of a batch or of a record"),
+        );
+    }
     check_order(&table.gaps, PartialOrd::lt, at.entry("gaps"))?;
     let steps = table
         .steps

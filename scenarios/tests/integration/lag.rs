@@ -117,6 +117,12 @@ fn errors_list_the_accepted_values() {
         ),
         (
             "mirror-lag",
+            "name = \"us\"",
+            "name = \"us\"\n'producer.override.buffer.memory' = 1000",
+            "at least 16384",
+        ),
+        (
+            "mirror-lag",
             "[[mirror]]",
             "[[mirror]]\nname = \"back\"\nsource = \"us.orders\"\ntarget = \"orders\"\n[[mirror]]",
             "a partition that no mirror copies to the source",

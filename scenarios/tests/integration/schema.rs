@@ -111,13 +111,14 @@ fn collect(value: &Value, into: &mut Vec<String>) {
     }
 }
 
-/// The defaults in the schema come from doc comments, and the loader has its own.
+/// The defaults in the schema come from doc comments, and the loader has its own. Any key about
+/// timestamps starts their simulation, so the scenario has one.
 #[test]
 fn setting_a_documented_default_changes_nothing() {
     let text =
         "title = 'T'\nduration = '1s'\nbrokers = 1\ncompare = 'kafka-4.4'\nbroker = [{ id = 1 }]
         topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [1] }]
-        producer = [{ name = 'p', topic = 'a', arrivals = { kind = 'paused', rate = '1/s' } }]
+        producer = [{ name = 'p', topic = 'a', 'timestamp.unit' = 'ms', arrivals = { kind = 'paused', rate = '1/s' } }]
         consumer = [{ name = 'c', topic = 'a' }]
         mirror = [{ name = 'm', source = 'a', target = 'b' }]
         share-group = [{ name = 's', topic = 'a' }]

@@ -2,7 +2,7 @@
 
 use crate::cluster::spec::REPLICAS_MAX;
 use crate::cluster::trace::TraceEvent;
-use crate::engine::{SimDuration, SimTime};
+use crate::engine::SimTime;
 use crate::history::{HistoryChecker, HistoryEvent};
 use crate::protocol::controller::kraft::ControllerError;
 pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
@@ -498,10 +498,8 @@ pub struct TimestampCheck<'a> {
     pub policy: &'a TimestampPolicy,
     /// The leader's clock, in milliseconds since the Unix epoch.
     pub broker_clock: TimeMs,
-    /// When its first record was created.
-    pub first_created: SimTime,
-    /// Time from one record to the next.
-    pub spacing: SimDuration,
+    /// The true time at which each record was created.
+    pub created: &'a [SimTime],
     /// The batch as sent.
     pub batch: SentBatch<'a>,
     pub outcome: BatchOutcome<'a>,

@@ -54,7 +54,7 @@ pub struct ProducerBatch {
     pub(super) kind: RequestKind,
     /// It begins a new producer epoch, in which Kafka counts from sequence number 0.
     pub is_first_of_epoch: bool,
-    /// It reached its delivery timeout while in flight, and was already reported as failed.
+    /// It expired or was aborted while in flight, and was already reported as failed.
     pub expired_in_flight: bool,
 }
 

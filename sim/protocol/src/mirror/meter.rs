@@ -216,9 +216,10 @@ mod tests {
             meter.polled(read(12), Some((0, 3)));
             meter.replicated(3, 5);
             meter.polled(read(12), Some((4, 9)));
+            meter.flushed(Some(1), 6);
             meter.sampled(read(12), 9);
         });
-        assert_eq!(reported, [Some(9), Some(8), Some(7), Some(8)]);
+        assert_eq!(reported, [Some(9), Some(8), Some(7), Some(8), Some(11)]);
     }
 
     #[test]
@@ -227,7 +228,7 @@ mod tests {
             meter.polled(read(112), Some((100, 109)));
             meter.sampled(read(112), 9);
         });
-        assert_eq!(reported, [None, None, Some(110), None]);
+        assert_eq!(reported, [None, None, Some(110), None, None]);
     }
 
     #[test]
@@ -237,7 +238,7 @@ mod tests {
             meter.polled(read(2), Some((0, 1)));
             meter.sampled(read(2), 9);
         });
-        assert_eq!(reported, [Some(-48), None, None, Some(-49)]);
+        assert_eq!(reported, [Some(-48), None, None, Some(-49), None]);
         let corrected = all(Some(50), |meter| {
             meter.polled(read(80), Some((0, 1)));
         });

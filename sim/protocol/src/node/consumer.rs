@@ -188,17 +188,15 @@ impl Consumer {
     }
 
     /// For each partition: the next offset to read, and when the consumer was last up to date.
-    /// Empty with [`Pace::Polled`], where the application measures its own progress.
     pub fn positions(&self) -> impl Iterator<Item = (PartitionIndex, Offset, SimTime)> {
         let all = (self.first_partition..).zip(&self.positions);
-        all.filter(|_| self.pace != Pace::Polled)
-            .map(|(partition, position)| {
-                (
-                    PartitionIndex(partition),
-                    position.offset,
-                    position.up_to_date(&self.connections),
-                )
-            })
+        all.map(|(partition, position)| {
+            (
+                PartitionIndex(partition),
+                position.offset,
+                position.up_to_date(&self.connections),
+            )
+        })
     }
 
     pub fn on_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, cx: &mut Context<'_>) {

@@ -200,7 +200,7 @@ pub struct Records {
     /// Indexed by the term in which the records were first written, like `sequences`.
     sizes: Vec<TermSizes>,
     sequences: Vec<sequence::Sequences>,
-    /// By partition: the offset from which a share group still needs the batch sizes.
+    /// By partition: the offset from which a mirror or share group still needs the batch sizes.
     kept_from: Vec<Offset>,
 }
 

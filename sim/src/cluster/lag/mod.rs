@@ -161,8 +161,7 @@ impl LagActors {
         }
     }
 
-    /// Takes or postpones a share group's next step. After a lag sample, returns the partition and
-    /// the lowest offset that one of its groups may still read.
+    /// Takes or postpones a share group's next step. Returns whether it sampled the lag.
     pub fn step_share_group(
         &mut self,
         index: u32,
@@ -171,7 +170,7 @@ impl LagActors {
         monitor: &mut Monitor,
         now: SimTime,
         observer: &mut dyn Observer,
-    ) -> Option<(usize, Offset)> {
+    ) -> bool {
         let group = &mut self.share_groups[index as usize];
         let partition = group.partition;
         let access = PartitionAccess::at(partition, view, monitor);
@@ -179,19 +178,33 @@ impl LagActors {
             group.set_leader(process, leader);
         } else if group.needs_leader() {
             group.timers.postpone(now + RETRY_BACKOFF);
-            return None;
+            return false;
         }
         if !group.step(now, access.high_watermark, records, observer) {
-            return None;
+            return false;
         }
         group
             .timers
             .add(now + self.watch_interval, share::Step::SampleLag);
         group.report(access.high_watermark, now, &mut monitor.stats.lag, observer);
         self.copy_counters(&mut monitor.stats.lag);
-        let groups = self.share_groups.iter();
-        let readers = groups.filter(|group| group.partition == partition);
-        Some((partition, readers.map(ShareGroup::first_needed).min()?))
+        true
+    }
+
+    /// Keeps the batch sizes of a partition that a mirror or share group may still read.
+    pub fn keep_batch_sizes(&self, partition: usize, records: &mut Records) {
+        let mirrors = self
+            .mirrors
+            .iter()
+            .filter(|mirror| mirror.source.index() == partition);
+        let groups = self
+            .share_groups
+            .iter()
+            .filter(|group| group.partition == partition);
+        let needed = mirrors
+            .map(Mirror::first_needed)
+            .chain(groups.map(ShareGroup::first_needed));
+        records.keep_from(partition, needed.min().unwrap_or(Offset::MAX));
     }
 
     /// Copies the counters of all actors to the summary.

@@ -483,6 +483,8 @@ mod tests {
             "mirror_lag_last_polled_min",
             "mirror_lag_end_offsets_last",
             "mirror_lag_end_offsets_min",
+            "mirror_lag_flushed_last",
+            "mirror_lag_flushed_min",
             "share_lag_last",
             "share_lag_min",
             "mirror_backlog_last",

@@ -45,7 +45,7 @@ pub struct MirrorSpec {
     pub source: PartitionRef,
     pub target: PartitionRef,
     /// The index of its consumer in [`ClusterSpec::consumers`](super::ClusterSpec::consumers). It
-    /// reads only `source`. Later mirrors have higher indices.
+    /// reads only `source`. The consumers of mirrors come last, in the order of the mirrors.
     pub consumer: u32,
     /// The index of its producer in [`ClusterSpec::producers`](super::ClusterSpec::producers). It
     /// writes only to `target`, and has no arrivals. Later mirrors have higher indices.

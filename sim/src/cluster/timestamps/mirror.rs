@@ -4,15 +4,23 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use crate::engine::SimTime;
 use crate::protocol::{Offset, TimeMs};
+
+/// The timestamp of a record, and the true time at which the record was created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Timestamp {
+    pub value: TimeMs,
+    pub created: SimTime,
+}
 
 /// The timestamps of consecutive records. Only changes are stored.
 #[derive(Clone, Debug, Default)]
-struct Runs(BTreeMap<u64, TimeMs>);
+struct Runs(BTreeMap<u64, Timestamp>);
 
 impl Runs {
     /// Replaces the timestamps from the record `first` on.
-    fn write(&mut self, first: u64, timestamps: impl IntoIterator<Item = TimeMs>) {
+    fn write(&mut self, first: u64, timestamps: impl IntoIterator<Item = Timestamp>) {
         self.0.extract_if(first.., |_, _| true).for_each(drop);
         for (record, timestamp) in (first..).zip(timestamps) {
             if self
@@ -25,10 +33,10 @@ impl Runs {
         }
     }
 
-    fn get(&self, record: u64) -> Option<TimeMs> {
-        self.0
-            .range(..=record)
-            .next_back()
+    /// Returns the timestamp of a record. A dropped record gets that of the oldest one that is kept.
+    fn get(&self, record: u64) -> Option<Timestamp> {
+        let run = self.0.range(..=record).next_back();
+        run.or(self.0.first_key_value())
             .map(|(_, &timestamp)| timestamp)
     }
 
@@ -61,7 +69,7 @@ impl MirrorTimestamps {
     }
 
     /// The source has stored records with these timestamps from the offset `base` on.
-    pub fn store(&mut self, base: Offset, timestamps: impl IntoIterator<Item = TimeMs>) {
+    pub(super) fn store(&mut self, base: Offset, timestamps: impl IntoIterator<Item = Timestamp>) {
         self.stored.write(base as u64, timestamps);
     }
 
@@ -74,7 +82,7 @@ impl MirrorTimestamps {
     }
 
     /// Returns the timestamp of a sent record; `None` if its source had none.
-    pub fn of(&self, record: u64) -> Option<TimeMs> {
+    pub(super) fn of(&self, record: u64) -> Option<Timestamp> {
         self.sent.get(record)
     }
 

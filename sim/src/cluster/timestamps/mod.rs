@@ -6,6 +6,7 @@ mod mirror;
 use std::collections::VecDeque;
 
 pub(crate) use self::mirror::MirrorTimestamps;
+use self::mirror::Timestamp;
 use crate::cluster::clock::ClockSpec;
 use crate::cluster::observer::{BatchOutcome, Observer, TimestampCheck};
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
@@ -81,6 +82,8 @@ pub(crate) struct Timestamps {
     mirrors: Vec<MirrorTimestamps>,
     /// The records of the current batch.
     sent: Vec<SentRecord>,
+    /// The true time at which each of them was created.
+    created: Vec<SimTime>,
     /// The current batch, if it passed validation.
     accepted: Option<Accepted>,
 }
@@ -126,6 +129,7 @@ impl Timestamps {
                     })
                     .collect(),
                 sent: Vec::new(),
+                created: Vec::new(),
                 accepted: None,
             })
         })
@@ -163,14 +167,19 @@ impl Timestamps {
             ..
         } = self.producers[producer as usize];
         self.sent.clear();
-        self.sent.extend((0..records).map(|index| {
-            let created_at = record_created_at(created, spacing, records, index as usize);
-            let copied = mirror.and_then(|mirror| mirror.of(first_record + u64::from(index)));
-            SentRecord::at(
-                index as usize,
-                copied.unwrap_or_else(|| unit.timestamp(clock.read_ns(created_at))),
-            )
-        }));
+        self.created.clear();
+        for index in 0..records as usize {
+            let copied = mirror.and_then(|mirror| mirror.of(first_record + index as u64));
+            let timestamp = copied.unwrap_or_else(|| {
+                let created = record_created_at(created, spacing, records, index);
+                Timestamp {
+                    value: unit.timestamp(clock.read_ns(created)),
+                    created,
+                }
+            });
+            self.sent.push(SentRecord::at(index, timestamp.value));
+            self.created.push(timestamp.created);
+        }
     }
 }
 
@@ -261,17 +270,20 @@ impl Timestamps {
         else {
             return;
         };
-        let (index, producer) = (request.partition.index(), request.producer);
-        let producer = self.producers[producer as usize];
+        let index = request.partition.index();
         for mirror in self
             .mirrors
             .iter_mut()
             .filter(|mirror| mirror.source == index)
         {
             let base = stored.end_offset - Offset::from(request.records);
+            let records = self.sent.iter().zip(&self.created);
             mirror.store(
                 base,
-                self.sent.iter().map(|record| stored.timestamp(record)),
+                records.map(|(record, &created)| Timestamp {
+                    value: stored.timestamp(record),
+                    created,
+                }),
             );
         }
         let times = &mut self.partitions[index];
@@ -286,16 +298,10 @@ impl Timestamps {
             ..TimestampStats::of_sent(&self.sent, *clock)
         };
         let mut within_limits = true;
-        for (record_index, record) in self.sent.iter().enumerate() {
+        for (record, &created_at) in self.sent.iter().zip(&self.created) {
             let timestamp = stored.timestamp(record);
             within_limits &= stored.timestamp_type(record) == TimestampType::LogAppendTime
                 || create_time_within_limits(policy, timestamp, *clock);
-            let created_at = record_created_at(
-                request.created,
-                producer.spacing,
-                request.records,
-                record_index,
-            );
             stats.add_record(
                 timestamp,
                 ClockSpec::default().read_ms(created_at),
@@ -359,18 +365,13 @@ impl Timestamps {
         at: SimTime,
         observer: &mut dyn Observer,
     ) {
-        let ProducerTimestamps {
-            spacing,
-            compression,
-            ..
-        } = self.producers[request.producer as usize];
+        let compression = self.producers[request.producer as usize].compression;
         observer.timestamps_checked(&TimestampCheck {
             at,
             partition: request.partition.index(),
             policy,
             broker_clock,
-            first_created: record_created_at(request.created, spacing, request.records, 0),
-            spacing,
+            created: &self.created,
             batch: SentBatch::new(compression, &self.sent),
             outcome,
         });

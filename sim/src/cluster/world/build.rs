@@ -129,8 +129,9 @@ impl Cluster {
             timestamps: Timestamps::new(spec),
             notifications: Default::default(),
         };
-        for group in &spec.lag.share_groups {
-            let partition = spec.partition_index(group.partition);
+        let shared = spec.lag.share_groups.iter().map(|group| group.partition);
+        for partition in shared.chain(spec.lag.mirrors.iter().map(|mirror| mirror.source)) {
+            let partition = spec.partition_index(partition);
             arena.records.keep_from(partition.index(), 0);
         }
         let mut cluster = Cluster {

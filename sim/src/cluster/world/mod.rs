@@ -137,10 +137,12 @@ impl Cluster {
                 }
             }
         };
-        let mut summary =
-            self.environment
-                .monitor
-                .finish(view!(self), &self.consumers, now, observer);
+        // The consumers of mirrors come last. Their delays are reported as backlogs.
+        let applications = &self.consumers[..self.consumers.len() - self.lag.mirrors.len()];
+        let mut summary = self
+            .environment
+            .monitor
+            .finish(view!(self), applications, now, observer);
         summary.exercised.faults = self
             .faults
             .iter()
@@ -209,7 +211,7 @@ impl Cluster {
             Event::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
             Event::MirrorStep(mirror) => self.step_mirror(mirror as usize, observer),
             Event::ShareStep(group) => {
-                let unfinished = self.lag.step_share_group(
+                let is_sampled = self.lag.step_share_group(
                     group,
                     view!(self),
                     &self.arena.records,
@@ -217,8 +219,13 @@ impl Cluster {
                     now,
                     observer,
                 );
-                if let Some((partition, offset)) = unfinished {
-                    self.arena.records.keep_from(partition, offset);
+                if is_sampled {
+                    self.lag.keep_batch_sizes(
+                        self.spec
+                            .partition_index(self.spec.lag.share_groups[group as usize].partition)
+                            .index(),
+                        &mut self.arena.records,
+                    );
                 }
                 self.lag.schedule(&mut self.environment.scheduler);
             }
@@ -409,6 +416,8 @@ impl Cluster {
         }) {
             self.lag
                 .copy_counters(&mut self.environment.monitor.stats.lag);
+            self.lag
+                .keep_batch_sizes(partition.index(), &mut self.arena.records);
         }
     }
 

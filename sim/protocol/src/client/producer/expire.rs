@@ -50,23 +50,30 @@ impl Producer {
             }
         }
         if self.settings.rules.delivery_timeout {
-            let can_expire = |&id: &BatchId| {
-                self.batches[id].kind == RequestKind::Produce && !self.batches[id].expired_in_flight
-            };
-            let mut expired = Vec::new();
-            for id in self.batches_in_flight().filter(can_expire) {
-                match self.expires_at(id) {
-                    at if at > effects.now() => next_expiry = next_expiry.min(at),
-                    _ => expired.push(id),
-                }
-            }
-            for id in expired {
-                self.batches[id].expired_in_flight = true;
-                self.fail_expired(id, effects);
-            }
+            next_expiry = next_expiry.min(self.expire_in_flight(effects.now(), effects));
         }
         self.set_timer(Timer::Expiry, 0, next_expiry, effects);
         self.needs_rebuild = true;
+    }
+
+    /// Fails the batches in flight that expire by `until`. Returns when the next one expires.
+    fn expire_in_flight(&mut self, until: SimTime, effects: &mut impl ProducerEffects) -> SimTime {
+        let mut next_expiry = SimTime::MAX;
+        let can_expire = |&id: &BatchId| {
+            self.batches[id].kind == RequestKind::Produce && !self.batches[id].expired_in_flight
+        };
+        let mut expired = Vec::new();
+        for id in self.batches_in_flight().filter(can_expire) {
+            match self.expires_at(id) {
+                at if at > until => next_expiry = next_expiry.min(at),
+                _ => expired.push(id),
+            }
+        }
+        for id in expired {
+            self.batches[id].expired_in_flight = true;
+            self.fail_expired(id, effects);
+        }
+        next_expiry
     }
 
     /// Fails every record that has no outcome yet, as `KafkaProducer.close(Duration.ZERO)` does. A
@@ -76,6 +83,7 @@ impl Producer {
         self.blocked
             .drain(..)
             .for_each(|blocked| blocked.refuse(effects));
+        self.expire_in_flight(SimTime::MAX, effects);
         for broker in 0..self.connections.len() {
             if self.connections[broker].in_flight.count > 0 {
                 self.close(broker, ProduceError::NetworkException, effects);

@@ -17,7 +17,7 @@ use super::timer_queue::TimerQueue;
 use super::{RETRY_BACKOFF, ScriptCounts, millis};
 use crate::cluster::event::Event;
 use crate::cluster::monitor::{Monitor, View};
-use crate::cluster::spec::{ClusterSpec, MirrorFault, MirrorSpec, MirrorStep};
+use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec, MirrorStep};
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::history::{HistoryEvent, Span, Stream};
 use crate::protocol::controller::PartitionIndex;
@@ -129,11 +129,13 @@ pub(in crate::cluster) struct Mirror {
     generation: u32,
     /// The number of active faults. The task starts when there is none.
     faults: u32,
+    /// The scenario stops and starts the task at some time.
+    may_restart: bool,
     /// The source offset that the task last flushed. A restarted task resumes after it.
     flushed_offset: Option<Offset>,
     /// The number of the next record that the task sends.
     next_record: u64,
-    /// Records with lower numbers are in `backlog`, or are not in the source any more.
+    /// Records with lower numbers are counted in `backlog`, or were dropped by a stop.
     next_for_backlog: u64,
     backlog: Backlog,
     meters: [Meter; LagRule::ALL.len()],
@@ -163,6 +165,9 @@ impl Mirror {
             phase: Phase::Polling,
             generation: 0,
             faults: 0,
+            may_restart: !spec.restarts.is_empty() || cluster.faults.iter().any(|fault| {
+                matches!(fault.kind, FaultKind::Mirror { mirror, .. } if cluster.lag.mirrors[mirror].name == spec.name)
+            }),
             flushed_offset: None,
             next_record: 0,
             next_for_backlog: 0,
@@ -216,6 +221,15 @@ impl Mirror {
         self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
     }
 
+    /// Returns the lowest simulated offset that this task or a later one will read.
+    pub fn first_needed(&self) -> Offset {
+        let has_ended = matches!(self.phase, Phase::Failed(_)) && !self.may_restart;
+        if has_ended || self.is_scripted() {
+            return Offset::MAX;
+        }
+        self.base + self.flushed_offset.unwrap_or(0).min(self.task.position())
+    }
+
     /// Returns the source's high watermark as a source offset.
     fn end_of(&self, source: SourceLog) -> Offset {
         (source.high_watermark - self.base).max(0)
@@ -232,15 +246,6 @@ impl Mirror {
             Step::Task(_, TaskStep::Poll) => self.poll(clients),
             Step::Task(_, TaskStep::Flush) => {
                 self.flush(now);
-                if let Some(timestamps) = clients.timestamps(self.spec.producer) {
-                    let resumes_at = self
-                        .flushed_offset
-                        .map_or(0, |offset| offset.min(self.task.position()));
-                    timestamps.release(
-                        self.base + resumes_at,
-                        self.next_record - self.task.in_flight() as u64,
-                    );
-                }
                 self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
             }
             Step::Task(_, TaskStep::StopTimeout) => self.finish_stopping(clients),
@@ -273,6 +278,13 @@ impl Mirror {
             Step::SampleLag => {
                 self.timers.add(now + self.watch_interval, step);
                 self.report(source, clients);
+                if let Some(timestamps) = clients.timestamps(self.spec.producer) {
+                    timestamps.release(
+                        self.first_needed(),
+                        self.next_record
+                            .saturating_sub(self.task.in_flight() as u64),
+                    );
+                }
             }
         }
         step == Step::SampleLag
@@ -331,8 +343,7 @@ impl Mirror {
         }
         let to = to.max(0);
         if to < self.task.position() {
-            self.next_for_backlog = self.next_record;
-            self.backlog.truncate(to);
+            self.truncate_backlog(to);
         }
         self.task.reset(to);
         clients.emit(HistoryEvent::MirrorMoved {
@@ -373,7 +384,13 @@ impl Mirror {
             .in_flight_offset(self.task.in_flight() - (self.next_record - record) as usize)
     }
 
-    /// Notes that the target has the records with numbers below `end`.
+    /// Records that the source has other records from `offset` on. Those in flight count as copied.
+    fn truncate_backlog(&mut self, offset: Offset) {
+        self.add_to_target(self.next_record);
+        self.backlog.truncate(offset);
+    }
+
+    /// Records that the target has the records with numbers below `end`.
     fn add_to_target(&mut self, end: u64) {
         for record in self.next_for_backlog..end {
             self.backlog.add_in_order(self.offset_of(record));
@@ -461,6 +478,7 @@ impl Mirror {
         self.add_to_target(clients.cx.environment.monitor.committed[self.spec.producer as usize]);
         clients.consumer.pause();
         self.next_record = clients.producer.abort(&mut clients.cx);
+        self.task = SourceTask::start(self.flushed_offset, 0);
         (self.phase, self.generation, self.next_for_backlog) =
             (phase, self.generation + 1, self.next_record);
         self.start_if_stopped(clients);
@@ -486,8 +504,8 @@ impl Mirror {
 
     /// Deletes the source topic, and creates an empty one.
     fn recreate(&mut self, source: SourceLog) {
-        (self.base, self.next_for_backlog) = (source.high_watermark, self.next_record);
-        self.backlog.truncate(0);
+        self.base = source.high_watermark;
+        self.truncate_backlog(0);
         self.meters.iter_mut().for_each(|meter| meter.inputs = None);
     }
 }
