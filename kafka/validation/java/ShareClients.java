@@ -32,7 +32,8 @@ public class ShareClients extends Clients {
             member.subscribe(List.of(load.getProperty("topic")));
             while (!stopRequested) {
                 boolean isAfterWarmUp = false;
-                var records = member.poll(Duration.ofMillis(200));
+                // Each poll requests a fetch. One that starts while a response arrives acquires records early, so wait long.
+                var records = member.poll(Duration.ofMinutes(1));
                 for (var record : records) {
                     firstReceived.countDown();
                     isAfterWarmUp |= record.key() >= firstNumber;
