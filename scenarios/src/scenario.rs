@@ -313,11 +313,17 @@ impl Scenario {
 
     /// Returns warnings about the overrides and the keys that `axes` vary. A key gets one if it has
     /// no effect under one of the `profiles`, if it replaces another key of the file, or if a more
-    /// specific key takes precedence.
+    /// specific key takes precedence. A setting of share groups also gets one if Kafka refuses it.
     pub fn notes(&self, axes: &[Axis], profiles: &[Profile]) -> Vec<String> {
         let mut notes = self.notes.clone();
         let varied = axes.iter().filter_map(|axis| self.at(&[(axis, 0)]).ok());
         notes.extend(varied.flat_map(|scenario| scenario.notes));
+        notes.extend(build::range_notes(self.file()));
+        for axis in axes.iter().filter(|axis| axis.key().contains("share.")) {
+            let varied =
+                (0..axis.values().len()).filter_map(|value| self.at(&[(axis, value)]).ok());
+            notes.extend(varied.flat_map(|scenario| build::range_notes(scenario.file())));
+        }
         let keys = self
             .overrides
             .iter()

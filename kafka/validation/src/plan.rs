@@ -308,6 +308,10 @@ fn share_group(
                 ".process.time for each member",
                 table.process_time.len() > 1,
             ),
+            (
+                ".record.process.time",
+                !table.record_process_time.is_empty(),
+            ),
             (".forget.every", group.forget_every.is_some()),
             (".write.latency", !group.write_latency.is_zero()),
             (".describe.gap", !group.describe_gap.is_zero()),

@@ -10,6 +10,7 @@ use isrlab_scenarios::file::{
     Expect, Fencing, Named, ScenarioFile, ShareDefect, ShareGroup, ShareStep, ShareStepKind,
 };
 use isrlab_sim::cluster::spec::FirstReading;
+use isrlab_sim::protocol::share::ShareRules;
 
 use super::constants::{ShareConstants, ShareVariant};
 use super::model::{ShareAction, ShareLag};
@@ -31,7 +32,7 @@ impl Replay for ShareLag {
         let rules = self.variant.settings().rules;
         let mut group = ShareGroup {
             name: NAME.into(),
-            rules: (!rules.is_released()).then_some(Named(Some(rules))),
+            rules: (rules == ShareRules::Draft2024).then_some(Named(Some(rules))),
             topic: Some(TOPIC.into()),
             delivery_count_limit: Some(ShareConstants::DELIVERIES),
             max_record_locks: Some(ShareConstants::RECORDS_MAX),

@@ -86,7 +86,7 @@ pub const KINDS: [Kind; 45] = [
     kind("mirror-step", "A mirror takes a step.",
         &["mirror", "partition", "step"]),
     kind("share-step", "A share group takes a step.",
-        &["group", "partition", "step"]),
+        &["group", "partition", "step", "member", "first_offset", "last_offset"]),
     kind("leader-changed", "The controller gives a partition another leader, or none.",
         &["partition", "former_leader", "leader", "leader_epoch", "by"]),
     kind("broker-changed", "A broker stops, starts, registers, or is fenced or unfenced.",
@@ -151,7 +151,7 @@ pub const KINDS: [Kind; 45] = [
 
 /// The fields that depend on the kind, sorted by name.
 #[rustfmt::skip]
-pub const FIELDS: [Field; 66] = [
+pub const FIELDS: [Field; 69] = [
     field("acks", "0, 1, all", "`acks` of the producer."),
     field("allowed_from_ms", "ms", "The earliest accepted timestamp, on the broker's clock."),
     field("allowed_to_ms", "ms", "The latest accepted timestamp, on the broker's clock."),
@@ -173,6 +173,7 @@ pub const FIELDS: [Field; 66] = [
     field("fault", "name", "The fault's name in the scenario."),
     field("fetch", "number", "The number of the fetch, counted from 1 for each fetcher; 0 when a fetcher starts."),
     field("fetch_offset", "offset", "The first offset that the follower requests."),
+    field("first_offset", "offset", "The first offset that a member acknowledges; null for other steps."),
     field("follower", "broker id", "The follower's broker."),
     field("former_leader", "broker id", "The previous leader."),
     field("from_ms", "ms", "`caught-up`: the previous caught-up time, null if never. `begin`: the start of the window."),
@@ -184,6 +185,7 @@ pub const FIELDS: [Field; 66] = [
         "Time since the leader last considered the follower caught up (`max-messages`: since its last fetch); null if never."),
     field("lags_ms", "ms", "`lag_ms` for each of `replicas`."),
     field("last_caught_up_ms", "ms", "Virtual time at which the follower was last caught up; negative if before the run, null if never."),
+    field("last_offset", "offset", "The last offset that a member acknowledges; null for other steps."),
     field("latency_ms", "ms", "Time since the request was created or the fetch was sent."),
     field("leader", "broker id", "The leader's broker."),
     field("leader_epoch", "number", "The leader epoch after the change."),
@@ -193,6 +195,7 @@ pub const FIELDS: [Field; 66] = [
     field("limit_messages", "records", "`replica.lag.max.messages`; null if the ISR rule does not use it."),
     field("limit_ms", "ms", "`replica.lag.time.max.ms`."),
     field("lines", "number", "Lines in this trace, without `begin` and `end`."),
+    field("member", "number", "The member of the share group that fetches or acknowledges, counted from 1; null for other steps."),
     field("mirror", "name", "The mirror."),
     field("new_isr", "broker ids", "The ISR after the change, in the order of the assignment."),
     field("old_isr", "broker ids", "The ISR before the change."),

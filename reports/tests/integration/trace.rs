@@ -340,3 +340,11 @@ fn documentation_follows_the_table() {
             .all(|field| wanted.contains(&format!("| `{}` |", field.name)))
     );
 }
+
+#[test]
+fn share_steps_name_the_member_and_its_offsets() {
+    let request = request(&scenario("share-lag-failed-writes"), TraceFormat::Text);
+    let (_, text) = traced(&request);
+    assert!(text.contains("fetch by member 3"));
+    assert!(text.contains("acknowledge by member 2: offsets 1 to 1"));
+}

@@ -10,7 +10,7 @@ use isrlab_sim::cluster::spec::{self, LagSpec, ShareGroupSpec};
 use super::{Blueprint, claim_name, or_millis, rising_times, script};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{Fencing, ShareGroup, ShareStep, ShareStepKind};
+use crate::file::{Duration, Fencing, ShareGroup, ShareStep, ShareStepKind};
 
 /// Maximum number of mirrors and share groups together.
 const ACTORS_MAX: usize = 1_000;
@@ -63,19 +63,20 @@ fn share_group(
     let alter_times = rising_times(&table.alter_at, at.entry("alter.at"))?;
     at.require_length("log.start.to", log_start_times.len())?;
     at.require_length("alter.to", alter_times.len())?;
-    let members = table
-        .members
-        .unwrap_or(table.process_time.len().max(1) as u32);
-    let process_times = match table.process_time[..] {
-        [] | [_] => vec![or_millis(table.process_time.first().copied(), 0); members as usize],
-        ref times if times.len() == members as usize => times.iter().map(|time| time.0).collect(),
-        ref times => {
-            let message = format!("has {} elements, but `members` is {members}", times.len());
-            return at.refuse(
-                "process.time",
-                message,
-                "one duration, or one for each member",
+    let listed = table
+        .process_time
+        .len()
+        .max(table.record_process_time.len());
+    let members = table.members.unwrap_or(listed.max(1) as u32);
+    let for_each_member = |key, times: &[Duration]| match times {
+        [] | [_] => Ok(vec![or_millis(times.first().copied(), 0); members as usize]),
+        _ if times.len() == members as usize => Ok(times.iter().map(|time| time.0).collect()),
+        _ => {
+            let message = format!(
+                "has {} elements, but the group has {members} members",
+                times.len()
             );
+            at.refuse(key, message, "one duration, or one for each member")
         }
     };
     Ok(ShareGroupSpec {
@@ -84,7 +85,8 @@ fn share_group(
         members,
         fetch_interval: or_millis(table.fetch_interval, 10),
         max_records: table.max_poll_records.unwrap_or(500),
-        process_times,
+        process_times: for_each_member("process.time", &table.process_time)?,
+        record_process_times: for_each_member("record.process.time", &table.record_process_time)?,
         start: table.start.unwrap_or_default().time(),
         release_every: table.release_every,
         reject_every: table.reject_every,

@@ -31,6 +31,7 @@ use isrlab_sim::protocol::profile::Defect;
 pub use recorded::InputFile;
 pub(crate) use recorded::Recordings;
 pub(crate) use settings::has_effect;
+pub(crate) use share::range_notes;
 
 use crate::diagnostic::Problem;
 use crate::document::Location;

@@ -11,7 +11,8 @@ use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
 use super::{Blueprint, set};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{Millis, Settings, ShareDefect, ShareGroup};
+use crate::file::{Millis, ScenarioFile, Settings, ShareDefect, ShareGroup};
+use crate::versions::versions_with;
 
 /// Sets the rules and settings of each share group in `spec`. `broker` is the table `[settings]`.
 pub(super) fn apply_settings(
@@ -51,7 +52,7 @@ fn rules_of(table: &ShareGroup, at: &Location, profile: &Profile) -> Result<Shar
     selected.or(profile.share).ok_or_else(|| {
         let accepted = format!(
             "{}, or `rules = \"2024\"` in this table",
-            versions_with(|_| true)
+            versions_with(|version| version.share.is_some()).unwrap_or_default()
         );
         at.problem(format!("{} has no share groups", profile.name))
             .accepted(accepted)
@@ -72,7 +73,9 @@ fn check_keys(
     let Some(key) = keys.iter().find(is_missing) else {
         return Ok(());
     };
-    let versions = versions_with(|rules| rules.has_setting(key));
+    let versions =
+        versions_with(|version| version.share.is_some_and(|rules| rules.has_setting(key)))
+            .unwrap_or_default();
     if rules == profile.share {
         at.refuse(
             key,
@@ -83,14 +86,6 @@ fn check_keys(
         let accepted = format!("`rules = \"profile\"` under {versions}");
         at.refuse(key, "is not a setting of the rules \"2024\"", accepted)
     }
-}
-
-/// Names the versions that have share groups whose rules match.
-fn versions_with(matches: impl Fn(ShareRules) -> bool) -> String {
-    let versions = Profile::VERSIONS.iter();
-    let matching = versions.filter(|profile| profile.share.is_some_and(&matches));
-    let names: Vec<&str> = matching.map(|profile| profile.name).collect();
-    names.join(", ")
 }
 
 fn configure(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup, broker: &Settings) {
@@ -134,6 +129,45 @@ fn configure(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup, 
 
 fn millis(duration: Millis) -> i64 {
     duration.0 as i64
+}
+
+/// Returns a note for each setting that Kafka refuses, whatever its other settings are
+/// (`ShareGroupConfig`, 4.0 to 4.3). Scripts get none, because models need tiny limits.
+pub(crate) fn range_notes(file: &ScenarioFile) -> Vec<String> {
+    let mut notes = Vec::new();
+    macro_rules! check {
+        ($table:ident) => {
+            let (limit, locks, duration) = (
+                [$table.delivery_count_limit, $table.group_delivery_count_limit],
+                [$table.max_record_locks, $table.group_max_record_locks],
+                [$table.record_lock_duration_ms, $table.group_record_lock_duration_ms],
+            );
+            for (index, prefix) in ["group.share", "share"].into_iter().enumerate() {
+                // A group's own delivery limit may be higher than the broker's.
+                let limit_max = [10, 25][index];
+                for (key, value, min, max) in [
+                    ("delivery.count.limit", limit[index].map(i64::from), 2, limit_max),
+                    ("partition.max.record.locks", locks[index].map(i64::from), 100, 10_000),
+                    ("record.lock.duration.ms", duration[index].map(millis), 1_000, 3_600_000),
+                ] {
+                    notes.extend(value.filter(|value| !(min..=max).contains(value)).map(|value| {
+                        format!("{prefix}.{key} is {value}; a real broker accepts only {min} to {max}")
+                    }));
+                }
+            }
+        };
+    }
+    if let Some(broker) = &file.settings {
+        check!(broker);
+    }
+    for table in file
+        .share_groups
+        .iter()
+        .filter(|table| table.steps.is_empty())
+    {
+        check!(table);
+    }
+    notes
 }
 
 /// Checks the settings of the group `name` against `group.share.min.*` and `group.share.max.*`.

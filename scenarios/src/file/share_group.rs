@@ -13,7 +13,7 @@ use super::{Duration, Millis, NAME_PATTERN, Named, NonZeroDuration, TABLES_MAX};
 
 /// A share group (KIP-932) on one partition, and the lag that the group coordinator reports
 /// (KIP-1226, from Kafka 4.2 on). The keys `group.share.*` and `share.*` override those in
-/// `[settings]`. Values outside of Kafka's ranges are simulated as given.
+/// `[settings]`. A value outside of Kafka's range is simulated as given, with a note.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[share-group]]")]
@@ -32,7 +32,8 @@ pub struct ShareGroup {
     /// When the members first fetch. The group is then new; see `share.auto.offset.reset`. Default:
     /// `"0s"`.
     pub start: Option<Duration>,
-    /// Number of members. Default: one for each element of `process.time`, or `1`.
+    /// Number of members. The one that has waited longest gets the next records. Default: one for
+    /// each element of `process.time` or `record.process.time`, or `1`.
     #[schemars(range(min = 1, max = 1_000))]
     pub members: Option<u32>,
     /// Time from a member's acknowledgement, or from a fetch without records, to its next fetch.
@@ -44,8 +45,8 @@ pub struct ShareGroup {
     #[serde(rename = "max.poll.records")]
     #[schemars(range(min = 1))]
     pub max_poll_records: Option<u32>,
-    /// How long a member works on all records of one poll, however many they are. An array has one
-    /// time for each member. Default: `"0s"`.
+    /// How long a member works on each poll, however many records it has; see also
+    /// `record.process.time`. An array has one time for each member. Default: `"0s"`.
     #[serde(
         rename = "process.time",
         default,
@@ -53,6 +54,16 @@ pub struct ShareGroup {
     )]
     #[schemars(extend("x-one-or-many" = true), length(max = 1_000))]
     pub process_time: Vec<Duration>,
+    /// How long a member works on each record, in addition to `process.time`. It acknowledges the
+    /// records of a poll together, after the last one. An array has one time for each member.
+    /// Default: `"0s"`.
+    #[serde(
+        rename = "record.process.time",
+        default,
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    #[schemars(extend("x-one-or-many" = true), length(max = 1_000))]
+    pub record_process_time: Vec<Duration>,
     /// Release every Nth record on its first delivery. Default: no record.
     #[serde(rename = "release.every")]
     #[schemars(range(min = 1))]

@@ -34,6 +34,7 @@ struct Samples {
     reported: Vec<Option<i64>>,
     truth: Vec<i64>,
     acknowledged: u64,
+    dropped: i64,
 }
 
 impl Observer for Samples {
@@ -60,7 +61,9 @@ impl Samples {
         let mut samples = Samples::default();
         let mut simulation = Simulation::new(&spec, 1).unwrap();
         let result = simulation.run(&RunOptions::default(), &mut samples, &mut |_| true);
-        samples.acknowledged = result.unwrap().1.lag.groups.acknowledged;
+        let lag = result.unwrap().1.lag;
+        samples.acknowledged = lag.groups.acknowledged;
+        samples.dropped = lag.readers["g"].backlog.dropped();
         samples.acquired.dedup();
         samples.reported.dedup();
         samples.truth.dedup();
@@ -173,6 +176,59 @@ fn each_member_has_its_own_processing_time() {
     );
 }
 
+/// The slow member gets one of the first three records, and holds it to the end.
+#[test]
+fn idle_members_take_turns_in_any_order() {
+    let producer = "arrivals = { rate = '1/s', first = '1s', until = '10500ms' }";
+    for times in ["'1h', '0s', '0s'", "'0s', '1h', '0s'", "'0s', '0s', '1h'"] {
+        let group = format!("process.time = [{times}]\nshare.record.lock.duration.ms = '1h'");
+        let samples = Samples::of("kafka-4.4", producer, &group);
+        assert_eq!(
+            (samples.acknowledged, samples.truth.last()),
+            (9, Some(&1)),
+            "{times}"
+        );
+    }
+}
+
+#[test]
+fn a_poll_takes_longer_for_each_record() {
+    for (times, acknowledged) in [
+        // A poll takes 1 s + 10 · 0.2 s.
+        ("process.time = '1s'\nrecord.process.time = '200ms'", 130),
+        ("record.process.time = ['300ms', '1500ms']", 130 + 20),
+    ] {
+        let group = format!("max.poll.records = 10\nshare.acquire.mode = 'record_limit'\n{times}");
+        let samples = Samples::of("kafka-4.4", &batch(500), &group);
+        assert_eq!(samples.acknowledged, acknowledged, "{times}");
+    }
+}
+
+#[test]
+fn a_value_that_kafka_refuses_gets_a_note() {
+    let notes = |group: &str| parse("kafka-4.4", SINGLES, group).unwrap().notes(&[], &[]);
+    assert_eq!(
+        notes("[settings]\ngroup.share.delivery.count.limit = 11"),
+        ["group.share.delivery.count.limit is 11; a real broker accepts only 2 to 10"]
+    );
+    assert_eq!(
+        notes("share.partition.max.record.locks = 99"),
+        ["share.partition.max.record.locks is 99; a real broker accepts only 100 to 10000"]
+    );
+    assert!(
+        notes("group.share.delivery.count.limit = 10\nshare.delivery.count.limit = 25").is_empty()
+    );
+}
+
+#[test]
+fn a_clean_election_drops_no_records() {
+    let producer = "arrivals = { rate = '100/s', until = '30s' }";
+    let fault = "[[fault]]\nname = 'a'\nkind = 'crash'\nbroker = 1\nat = '5s'";
+    let samples = Samples::of("kafka-4.4", producer, fault);
+    assert!(samples.acknowledged >= 3_000, "{}", samples.acknowledged);
+    assert_eq!(samples.dropped, 0);
+}
+
 /// The group has finished 100 records that only the old leader had. It skips the next 30.
 #[test]
 fn an_unclean_election_makes_the_lag_negative() {
@@ -184,8 +240,8 @@ fn an_unclean_election_makes_the_lag_negative() {
                   [[fault]]\nname = 'b'\nkind = 'crash'\nbroker = 1\nat = '18s'";
     let samples = Samples::of("kafka-4.4", producer, faults);
     assert_eq!(
-        (samples.acknowledged, samples.truth.last()),
-        (100, Some(&0))
+        (samples.acknowledged, samples.dropped, samples.truth.last()),
+        (100, 30, Some(&0))
     );
     assert!(
         samples
@@ -238,20 +294,16 @@ fn the_most_specific_setting_wins() {
 #[test]
 fn errors_name_the_versions_that_have_a_key() {
     for (profile, group, message) in [
-        (
-            "kafka-3.9",
-            "",
-            "kafka-4.0, kafka-4.1, kafka-4.2, kafka-4.3, kafka-4.4, or `rules",
-        ),
+        ("kafka-3.9", "", "kafka-4.0 to kafka-4.4, or `rules"),
         (
             "kafka-4.1",
             "share.acquire.mode = 'record_limit'",
-            ": kafka-4.2, kafka-4.3, kafka-4.4",
+            ": kafka-4.2 to kafka-4.4",
         ),
         (
             "kafka-4.2",
             "[settings]\nshare.delivery.count.limit = 3",
-            ": kafka-4.3, kafka-4.4",
+            ": kafka-4.3 to kafka-4.4",
         ),
         (
             "kafka-4.4",

@@ -324,6 +324,8 @@ pub enum LagParts<'a> {
         persisted: StateSummary,
         /// The partition's high watermark.
         high_watermark: Offset,
+        /// The committed records that the partition has lost. New records reuse their offsets.
+        truncated: Offset,
         /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
         described: Option<ShareOffset>,
     },

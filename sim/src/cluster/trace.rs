@@ -189,6 +189,10 @@ pub enum Subject<'a> {
     ShareGroup {
         group: usize,
         step: &'static str,
+        /// The member that fetches or acknowledges, counted from 1.
+        member: Option<u32>,
+        /// The first and the last offset that it acknowledges.
+        offsets: Option<(Offset, Offset)>,
         /// The partition that it reads.
         partition: usize,
     },

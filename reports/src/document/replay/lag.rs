@@ -179,7 +179,7 @@ fn details(reader: &LagResult, run: &LagRun, variant: &CellResult) -> String {
     }
     if backlog.dropped() > 0 {
         clauses.push(format!(
-            "{} left it unprocessed (delivery limit, deletion or offset reset)",
+            "{} left it unprocessed (delivery limit, deletion, truncation or offset reset)",
             counted(backlog.dropped(), "record")
         ));
     }

@@ -68,8 +68,20 @@ impl<'a> TraceFormatter<'a> {
             Subject::ShareGroup {
                 group,
                 step,
+                member,
+                offsets,
                 partition,
-            } => step_line("group", Actor::ShareGroup(group), partition, step),
+            } => {
+                let by = member.map_or(String::new(), |member| format!(" by member {member}"));
+                let of = offsets.map_or(String::new(), |(first, last)| {
+                    format!(": offsets {first} to {last}")
+                });
+                step_line("group", Actor::ShareGroup(group), partition, step)
+                    .field("member", member)
+                    .field("first_offset", offsets.map(|(first, _)| first))
+                    .field("last_offset", offsets.map(|(_, last)| last))
+                    .describe(by + &of)
+            }
             Subject::Fault(fault) => {
                 let (name, broker) = (self.names.fault(fault), self.names.fault_broker(fault));
                 let verb = if kind == "fault-starts" {

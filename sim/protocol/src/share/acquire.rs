@@ -171,11 +171,12 @@ impl SharePartition {
     }
 
     /// Cuts the batch under `key` after the wanted records, if it is a gap in the persisted state.
-    /// Released versions acquire such offsets like new ones.
     fn cut_undelivered(&mut self, key: Offset, fetch: &Fetch<'_>) {
         let batch = &self.batches[&key];
         let gap = batch.shared().filter(|record| {
-            self.settings.rules.is_released() && record.is_available() && record.delivery_count == 0
+            self.settings.rules.acquires_gaps_like_new_records()
+                && record.is_available()
+                && record.delivery_count == 0
         });
         let (Some(&record), end) = (gap, batch.range.last) else {
             return;

@@ -31,7 +31,9 @@ impl SharePartition {
         }
         self.start_offset = log_start;
         self.end_offset = self.end_offset.max(log_start);
-        if !self.settings.defects.start_offset_moves_back && !self.settings.rules.is_released() {
+        if !self.settings.defects.start_offset_moves_back
+            && !self.settings.rules.stops_at_new_log_start()
+        {
             self.advance_start();
         }
     }
@@ -56,10 +58,9 @@ impl SharePartition {
         });
     }
 
-    /// Whether a member still holds deleted records. Released versions do not advance the start
-    /// offset then (`SharePartition.findLastOffsetAcknowledgedAndMetadata`, 4.2).
+    /// Whether the start offset must stay because a member still holds deleted records.
     fn waits_for_deleted_records(&self) -> bool {
-        self.settings.rules.is_released()
+        self.settings.rules.waits_for_deleted_records()
             && self
                 .runs()
                 .take_while(|(run, _)| run.first < self.start_offset)

@@ -63,11 +63,41 @@ impl ShareRules {
         }
     }
 
-    /// Whether these are the rules of a release. There a member fetches the producers' batches
-    /// whole, and the leader notices deleted records only when it tries to read them
-    /// (`ShareFetchUtils.processFetchResponse`).
-    pub fn is_released(self) -> bool {
-        self != Self::Draft2024
+    /// Whether a fetch reads the producers' batches whole, up to [`Self::fetch_max_bytes`]
+    /// (`DelayedShareFetch`). Otherwise it reads `max.poll.records` single records.
+    pub fn fetches_whole_batches(self) -> bool {
+        self >= Self::Kafka40
+    }
+
+    /// Whether a member acknowledges a poll in one request, and merges neighbouring records of the
+    /// same type (`Acknowledgements.getAcknowledgementBatches`). Otherwise each acquired range has
+    /// its own request.
+    pub fn merges_acknowledgements(self) -> bool {
+        self >= Self::Kafka40
+    }
+
+    /// Whether the leader notices deleted records only when it tries to read them
+    /// (`ShareFetchUtils.processFetchResponse`). Otherwise it notices them at once.
+    pub fn notices_deletion_by_fetch(self) -> bool {
+        self >= Self::Kafka40
+    }
+
+    /// Whether the start offset stays at a new log start until the next write, even if the records
+    /// there are terminal (`SharePartition.updateCacheAndOffsets`).
+    pub(super) fn stops_at_new_log_start(self) -> bool {
+        self >= Self::Kafka40
+    }
+
+    /// Whether the start offset stays while a member holds deleted records
+    /// (`SharePartition.findLastOffsetAcknowledgedAndMetadata`, 4.2).
+    pub(super) fn waits_for_deleted_records(self) -> bool {
+        self >= Self::Kafka40
+    }
+
+    /// Whether offsets in a gap of the persisted state are acquired like new ones, and not all at
+    /// once (`SharePartition.acquire`).
+    pub(super) fn acquires_gaps_like_new_records(self) -> bool {
+        self >= Self::Kafka40
     }
 
     /// Whether the share coordinator stores the delivery complete count, so that the group

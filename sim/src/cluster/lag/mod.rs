@@ -140,9 +140,12 @@ impl LagActors {
     /// Describes the share group's next step for the trace.
     pub fn next_share_step(&self, group: usize) -> Subject<'static> {
         let actor = &self.share_groups[group];
+        let step = actor.timers.peek();
         Subject::ShareGroup {
             group,
-            step: actor.timers.peek().map_or("nothing", share::Step::name),
+            step: step.map_or("nothing", share::Step::name),
+            member: step.and_then(share::Step::member),
+            offsets: step.and_then(share::Step::offsets),
             partition: actor.partition,
         }
     }
@@ -175,7 +178,7 @@ impl LagActors {
         let partition = group.partition;
         let access = PartitionAccess::at(partition, view, monitor);
         if let Some((process, leader)) = access.leader {
-            group.set_leader(process, leader);
+            group.set_leader(process, leader, records);
         } else if group.needs_leader() {
             group.timers.postpone(now + RETRY_BACKOFF);
             return false;
@@ -250,10 +253,12 @@ impl ShareGroup {
                 leader: &self.leader,
                 persisted: self.summary(),
                 high_watermark: end,
+                truncated: self.truncated,
                 described: reported.response,
             },
         };
-        let slowest = self.spec.process_times.iter().copied().max();
+        let members = 1..=self.spec.members;
+        let slowest = members.map(|member| self.spec.poll_time(member, 1)).max();
         summary.record(
             &sample,
             self.spec.fetch_interval + slowest.unwrap_or_default(),

@@ -120,8 +120,10 @@ pub struct ShareGroupSpec {
     pub fetch_interval: SimDuration,
     /// `max.poll.records`; at least 1.
     pub max_records: u32,
-    /// The time that each member needs for the records of one poll. It has `members` elements.
+    /// The time that each member needs for a poll of any size. It has `members` elements.
     pub process_times: Vec<SimDuration>,
+    /// The further time that each member needs for each record. It has `members` elements.
+    pub record_process_times: Vec<SimDuration>,
     /// When the members first fetch.
     pub start: SimTime,
     /// `share.auto.offset.reset` of a new group, which has no start offset until its first write.
@@ -155,6 +157,14 @@ pub struct ShareGroupSpec {
     pub first_reading: FirstReading,
     /// Steps in order of time. If there are any, the group takes only these steps.
     pub script: Vec<(SimTime, ShareStep)>,
+}
+
+impl ShareGroupSpec {
+    /// Returns the time that a member, counted from 1, needs for a poll with this many records.
+    pub(crate) fn poll_time(&self, member: u32, records: u64) -> SimDuration {
+        let index = member as usize - 1;
+        self.process_times[index] + self.record_process_times[index] * records
+    }
 }
 
 /// The first of the group coordinator's two reads.

@@ -102,6 +102,8 @@ pub struct Backlog {
     pub oldest: Offset,
     /// The position after the newest record.
     end: Offset,
+    /// The committed records that a share partition has lost. `end` no longer counts them.
+    truncated: Offset,
     task: TaskState,
     /// The time that the reader needs for one poll and its records.
     cycle: SimDuration,
@@ -138,8 +140,12 @@ impl Backlog {
             LagParts::Share {
                 leader,
                 high_watermark,
+                truncated,
                 ..
-            } => (leader.start_offset(), high_watermark),
+            } => {
+                self.truncated = truncated;
+                (leader.start_offset(), high_watermark)
+            }
         };
         self.cycle = cycle;
         self.add(sample.at, sample.truth, sample.processed, oldest..end);
@@ -240,7 +246,7 @@ impl Backlog {
     /// Returns the records of a share group that left the backlog although no member accepted or
     /// rejected them. This is a lower bound, because a record can be accepted twice.
     pub fn dropped(&self) -> i64 {
-        (self.end - self.records - self.processed as i64).max(0)
+        (self.end + self.truncated - self.records - self.processed as i64).max(0)
     }
 
     /// Returns the change of the backlog at the end of the run, in records per second. It is 0

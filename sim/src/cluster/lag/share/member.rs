@@ -1,6 +1,9 @@
 //! The members of a share group: they fetch, process and acknowledge records.
 //!
 //! A *poll* hands fetched records to the application, which acknowledges them together.
+//!
+//! A fetch that finds no records waits, as in Kafka's purgatory. Waiting fetches are served in the
+//! order of their arrival, so idle members take turns. Only the first of them has a pending step.
 
 use super::{ACCEPT, REJECT, RELEASE, ShareGroup, Step};
 use crate::cluster::lag::{is_every_nth, millis};
@@ -20,20 +23,28 @@ impl ShareGroup {
         observer: &mut dyn Observer,
     ) {
         self.has_started = true;
+        if self.waiting.front() != Some(&member) {
+            self.waiting.push_back(member);
+            if self.waiting.len() > 1 {
+                return;
+            }
+        }
         let acquired = self.acquire(member, now, records);
         if acquired.is_empty() {
             self.timers
                 .add(now + self.spec.fetch_interval, Step::Fetch { member });
             return;
         }
+        self.waiting.pop_front();
+        if let Some(&member) = self.waiting.front() {
+            self.timers.add(now, Step::Fetch { member });
+        }
         let mut at = now;
         for poll in self.polls(acquired, records) {
-            observer.share_polled(
-                &self.spec.name,
-                poll.iter().map(|acquired| acquired.range.len()).sum(),
-            );
-            at += self.spec.process_times[member as usize - 1];
-            let ranges_per_request = if self.spec.settings.rules.is_released() {
+            let count = poll.iter().map(|acquired| acquired.range.len()).sum();
+            observer.share_polled(&self.spec.name, count);
+            at += self.spec.poll_time(member, count as u64);
+            let ranges_per_request = if self.spec.settings.rules.merges_acknowledgements() {
                 poll.len()
             } else {
                 1
@@ -54,23 +65,24 @@ impl ShareGroup {
         if !self.leader.can_acquire() {
             return Vec::new();
         }
-        if rules.is_released() && self.leader.next_fetch_offset() < self.log_start() {
+        if rules.notices_deletion_by_fetch() && self.leader.next_fetch_offset() < self.log_start() {
             self.leader.log_start_moved(self.log_start());
         }
-        // After an unclean election this can be above the log's end. The group then waits.
+        // After an unclean election this can be above the log's end. The group then waits, and skips
+        // the new records below it: `SharePartition.updateCacheAndOffsets` never lowers an offset.
         let from = self.leader.next_fetch_offset().max(self.log_start());
         let end = log.high_watermark;
         if from >= end {
             return Vec::new();
         }
         let batch_last = |offset| {
-            if rules.is_released() {
+            if rules.fetches_whole_batches() {
                 records.batch_end(log.term, offset, end) - 1
             } else {
                 offset
             }
         };
-        let last = if rules.is_released() {
+        let last = if rules.fetches_whole_batches() {
             let (count, _) = records.fit(log.term, from..end, rules.fetch_max_bytes());
             batch_last(from + count.max(1) - 1)
         } else {
@@ -161,7 +173,7 @@ impl ShareGroup {
                 };
                 match batches.last_mut() {
                     Some(batch)
-                        if spec.settings.rules.is_released()
+                        if spec.settings.rules.merges_acknowledgements()
                             && batch.range.last + 1 == offset
                             && batch.types == [ack_type] =>
                     {

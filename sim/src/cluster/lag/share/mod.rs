@@ -95,6 +95,22 @@ impl Step {
             Step::SampleLag => "lag-looked-at",
         }
     }
+
+    /// The member that takes it, if any.
+    pub(super) fn member(&self) -> Option<MemberId> {
+        match *self {
+            Step::Fetch { member } | Step::Acknowledge { member, .. } => Some(member),
+            _ => None,
+        }
+    }
+
+    /// The first and the last offset of an acknowledgement.
+    pub(super) fn offsets(&self) -> Option<(Offset, Offset)> {
+        let Step::Acknowledge { records, .. } = self else {
+            return None;
+        };
+        Some((records.first()?.range.first, records.last()?.range.last))
+    }
 }
 
 /// The result of the group coordinator's first read.
@@ -140,6 +156,10 @@ pub(super) struct ShareGroup {
     pub(super) persisted: ShareState,
     /// The log of the last leader that the group reached.
     log: Log,
+    /// The committed records that were truncated from that log.
+    pub(super) truncated: Offset,
+    /// The members whose fetches wait for records, in the order of their arrival.
+    waiting: VecDeque<MemberId>,
     /// The log start offset that `spec.log_starts` or the script has set, only for this group.
     moved_log_start: Offset,
     /// Whether a member has fetched, or the group is scripted.
@@ -198,6 +218,8 @@ impl ShareGroup {
                 start: 0,
                 high_watermark: 0,
             },
+            truncated: 0,
+            waiting: VecDeque::new(),
             moved_log_start: 0,
             has_started: !spec.script.is_empty(),
             lock_check_at: None,
@@ -254,7 +276,14 @@ impl ShareGroup {
     }
 
     /// Sets the reachable leader. A new process reads the persisted state.
-    pub(super) fn set_leader(&mut self, process: Process, leader: &Replica) {
+    pub(super) fn set_leader(&mut self, process: Process, leader: &Replica, records: &Records) {
+        if leader.term() != self.log.term {
+            let end = self.log.high_watermark.min(leader.log().log_end_offset);
+            let difference = records
+                .history
+                .first_difference(self.log.term, leader.term(), end);
+            self.truncated += self.log.high_watermark - difference.unwrap_or(end);
+        }
         let log_start = self.log_start();
         self.log = Log {
             term: leader.term(),
@@ -277,7 +306,7 @@ impl ShareGroup {
 
     /// Tells the leader the log start offset, unless it has to find out by a fetch.
     fn notice_log_start(&mut self) {
-        if self.is_scripted() || !self.spec.settings.rules.is_released() {
+        if self.is_scripted() || !self.spec.settings.rules.notices_deletion_by_fetch() {
             self.leader.log_start_moved(self.log_start());
         }
     }
