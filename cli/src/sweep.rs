@@ -9,7 +9,7 @@ use isrlab_reports::{SweepReport, document};
 use isrlab_runner::folder::{DATASET, FolderKind, Replace, Shard};
 use isrlab_runner::remote::Sweep;
 use isrlab_runner::shards::add_dataset;
-use isrlab_runner::{ExitCode, Plan, RunError, SweepResult, default_plots, plottable};
+use isrlab_runner::{ExitCode, Plan, RunError, SweepResult, plottable};
 use isrlab_scenarios::{Axis, VaryError};
 
 use crate::args::{OutputOptions, RunOptions};
@@ -45,7 +45,8 @@ pub struct SweepArgs {
     #[arg(long, value_name = "DIR", conflicts_with_all = ["scenario", "vary", "seeds", "seed", "profile", "set", "properties", "duration", "out", "shard", "plot", "force", "restart", "strict"])]
     resume: Option<PathBuf>,
     /// Print this metric, and plot it as a heat map (last two --vary keys) and a line chart (last key);
-    /// repeatable [default: print the main metrics that differ, plot isr_flaps and isr_shrinks]
+    /// repeatable [default: print the main metrics that differ; plot backlog and throughput, rejected
+    /// timestamps, or else isr_flaps and isr_shrinks]
     #[arg(long, value_name = "METRIC", value_parser = plottable)]
     plot: Vec<String>,
     /// Replace an unfinished sweep in the output folder
@@ -139,16 +140,12 @@ fn plan(args: &SweepArgs) -> Result<Plan, Error> {
     let mut default_folder = default_folder(&scenario).into_os_string();
     default_folder.push("-sweep");
     let replay = args.run.plan(scenario, reference, seeds);
-    let plan = Plan {
+    let mut plan = Plan {
         kind: FolderKind::Sweep,
         axes,
         shard: args.shard,
         out: Some(args.out.clone().unwrap_or_else(|| default_folder.into())),
-        plots: if args.plot.is_empty() {
-            default_plots()
-        } else {
-            args.plot.clone()
-        },
+        plots: args.plot.clone(),
         replace: if args.restart {
             Replace::Unfinished
         } else {
@@ -157,6 +154,9 @@ fn plan(args: &SweepArgs) -> Result<Plan, Error> {
         strict: args.strict,
         ..replay
     };
+    if plan.plots.is_empty() {
+        plan.plots = plan.default_plots();
+    }
     print_notes(&plan);
     Ok(plan)
 }

@@ -31,7 +31,7 @@ pub use exit::ExitCode;
 pub use output::{
     Output, RunContext, RunObserver, RunOutput, SweepReporter, SweepWriter, VisitRecord,
 };
-pub use plan::{Cell, Plan, default_plots, plottable, point_of, quoted};
+pub use plan::{Cell, Plan, default_plots, default_plots_with, plottable, point_of, quoted};
 pub use record::{RunDetails, RunOutcome, RunRecord};
 pub use share::{SHARES, Share};
 pub use simulate::{ClusterSimulator, RunStop, Simulator};

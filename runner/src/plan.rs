@@ -169,7 +169,7 @@ impl Plan {
         if self.kind == FolderKind::Sweep || self.seeds.count > 1 {
             option("--seeds", &self.seeds.count.to_string());
         }
-        if self.kind == FolderKind::Sweep && self.plots != default_plots() {
+        if self.kind == FolderKind::Sweep && self.plots != self.default_plots() {
             self.plots
                 .iter()
                 .for_each(|metric| option("--plot", metric));
@@ -248,6 +248,30 @@ impl Plan {
             .iter()
             .filter_map(|profile| self.scenario.cluster_spec(profile).ok())
             .collect()
+    }
+
+    /// Returns [`Self::specs`], and the last cell of a sweep. A varied key can add timestamps.
+    pub fn specs_with_varied_keys(&self) -> Vec<ClusterSpec> {
+        let mut specs = self.specs();
+        if !self.axes.is_empty() {
+            let last = (self.points() * self.profiles.len()).saturating_sub(1);
+            let scenario = self.scenario.at(&self.point(last)).ok();
+            specs.extend(
+                scenario.and_then(|scenario| scenario.cluster_spec(self.profile(last)).ok()),
+            );
+        }
+        specs
+    }
+
+    /// Returns the metrics that this sweep plots without `--plot`.
+    pub fn default_plots(&self) -> Vec<String> {
+        let specs = self.specs_with_varied_keys();
+        let has = |part: fn(&ClusterSpec) -> bool| specs.iter().any(part);
+        default_plots_with(
+            has(|spec| !spec.lag.mirrors.is_empty()),
+            has(|spec| !spec.lag.share_groups.is_empty()),
+            has(|spec| spec.topics.iter().any(|topic| topic.timestamps.is_some())),
+        )
     }
 
     /// Builds a cell.
@@ -503,7 +527,24 @@ impl Plan {
     }
 }
 
-/// The metrics that a sweep plots without `--plot`.
+/// The metrics that a sweep plots without `--plot`, if its cluster has these parts.
+pub fn default_plots_with(mirrors: bool, share_groups: bool, timestamps: bool) -> Vec<String> {
+    let plots = [
+        (mirrors, "mirror_backlog_last"),
+        (mirrors, "mirror_throughput_per_s"),
+        (share_groups, "share_backlog_last"),
+        (share_groups, "share_throughput_per_s"),
+        (timestamps, "timestamp_records_rejected"),
+    ];
+    if mirrors || share_groups || timestamps {
+        let shown = plots.into_iter().filter(|&(is_shown, _)| is_shown);
+        shown.map(|(_, metric)| metric.to_owned()).collect()
+    } else {
+        default_plots()
+    }
+}
+
+/// The same for a cluster without mirrors, share groups and timestamps.
 pub fn default_plots() -> Vec<String> {
     ["isr_flaps", "isr_shrinks"].map(str::to_owned).to_vec()
 }

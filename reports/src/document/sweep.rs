@@ -10,16 +10,17 @@ use std::collections::BTreeMap;
 use isrlab_kafka::group::grouped;
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::folder::{RunState, Source};
-use isrlab_runner::{ExitCode, RunError, default_plots, quoted};
+use isrlab_runner::{ExitCode, RunError, default_plots, default_plots_with, quoted};
 use itertools::Itertools;
 use serde_json::{Value, json};
 
+use super::replay::TIMESTAMP_ERROR_MS_MAX;
 use super::{
     Action, Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty,
     sections, skipped,
 };
 use crate::human::{self, count, counted};
-use crate::sweep_report::{MAIN_METRICS, MetricColumns, Quantity, SweepReport};
+use crate::sweep_report::{MAIN_METRICS, MetricColumns, Quantity, READER_METRICS, SweepReport};
 
 /// The maximum number of rows in the HTML table of cells.
 const CELLS_MAX: usize = 1_500;
@@ -36,7 +37,7 @@ const METRICS_MAX: usize = 4;
 /// Prefixes of the metrics that come after [`MAIN_METRICS`] in importance.
 const SECONDARY_PREFIXES: [&str; 5] = [
     "consumer_lag",
-    "mirror_lag",
+    "mirror_lag_flushed",
     "share_lag",
     "timestamp",
     "log_append_time",
@@ -55,6 +56,24 @@ const CLIENT_IMPACTS: [(&str, f64, &str); 4] = [
     ),
     ("unavailable_ms_max", 100.0, "partitions were not writable"),
 ];
+
+/// The same for mirrors, share groups and timestamps. The last field is the metric that gives the size.
+#[rustfmt::skip]
+const READER_IMPACTS: [(&str, f64, &str, &str); 10] = [
+    ("mirror_tasks_failed", 0.0, "a mirror failed", "mirror_backlog_last"),
+    ("mirror_tasks_behind", 0.0, "a mirror ended behind", "mirror_backlog_last"),
+    ("share_groups_behind", 0.0, "a share group ended behind", "share_backlog_last"),
+    ("mirror_records_skipped", 0.0, "mirroring skipped records", "mirror_records_skipped"),
+    ("share_records_unprocessed", 0.0, "a share group never processed some records", "share_records_unprocessed"),
+    ("lag_records_unread", 0.0, "a partition had no mirror or share group", "lag_records_unread"),
+    ("mirror_records_duplicated", 0.0, "mirroring duplicated records", "mirror_records_duplicated"),
+    ("timestamp_records_rejected", 0.0, "timestamps were rejected", "timestamp_records_rejected"),
+    ("timestamp_ahead_ms_max", TIMESTAMP_ERROR_MS_MAX as f64, "stored timestamps were far ahead", "timestamp_ahead_ms_max"),
+    ("timestamp_behind_ms_max", TIMESTAMP_ERROR_MS_MAX as f64, "stored timestamps were far behind", "timestamp_behind_ms_max"),
+];
+
+/// The prefix of the metrics of each kind of reader, and its name.
+const READERS: [(&str, &str); 2] = [("mirror", "mirror"), ("share", "share group")];
 
 /// The metrics in the HTML table of cells. Those that are always 0 are omitted.
 const COLUMNS: [&str; 11] = [
@@ -148,7 +167,9 @@ fn verdict(report: &SweepReport) -> Verdict {
     });
     let total = report.expectations.len();
     let expectations = counted(total, "expectation");
-    let (mut clauses, mut findings) = client_impacts(report);
+    let (mut clauses, impacts) = client_impacts(report);
+    let mut findings = backlog_findings(report);
+    findings.extend(impacts);
     let violated = report.failed_guarantees.iter();
     let violated = violated.map(|(name, runs)| {
         format!(
@@ -163,12 +184,15 @@ fn verdict(report: &SweepReport) -> Verdict {
     if clauses.is_empty() {
         status = Status::Ok;
         clauses.push(format!(
-            "every replica stayed in the ISR, in all {} cells",
+            "{}, in all {} cells",
+            all_clear(report),
             count(report.cells.len())
         ));
     }
     let mut headline = human::capitalized(&clauses.iter().take(3).join("; "));
-    findings.extend(isr_findings(report));
+    if is_about_isr(report) || isr_problem(report).is_some() {
+        findings.extend(isr_findings(report));
+    }
     if report.exit_code() == ExitCode::Bug {
         (status, headline) = (Status::Failed, sections::BUG.into());
     } else if failed > 0 {
@@ -197,6 +221,58 @@ fn verdict(report: &SweepReport) -> Verdict {
         headline,
         findings,
     }
+}
+
+/// Returns the metrics that the sweep plots without `--plot`.
+fn leading_metrics(report: &SweepReport) -> Vec<String> {
+    let has = |name| report.metric(name).is_some();
+    default_plots_with(
+        has("mirror_backlog_last"),
+        has("share_backlog_last"),
+        has("timestamp_records_rejected"),
+    )
+}
+
+/// Returns whether the cluster has no mirrors, share groups or timestamps.
+fn is_about_isr(report: &SweepReport) -> bool {
+    leading_metrics(report) == default_plots()
+}
+
+/// Returns the clause for a headline without problems.
+fn all_clear(report: &SweepReport) -> String {
+    let readers = READERS
+        .iter()
+        .filter(|(prefix, _)| report.metric(&format!("{prefix}_backlog_last")).is_some());
+    match readers.map(|(_, noun)| noun).join(" and ").as_str() {
+        _ if is_about_isr(report) => "every replica stayed in the ISR".into(),
+        "" => "no timestamp was rejected".into(),
+        readers => format!("every {readers} ended with at most records in flight"),
+    }
+}
+
+/// Describes the range of the backlogs and throughputs over all runs.
+fn backlog_findings(report: &SweepReport) -> Vec<String> {
+    let findings = READERS.iter().filter_map(|(prefix, noun)| {
+        let range = |suffix: &str| {
+            let metric = report.metric(&format!("{prefix}_{suffix}"))?;
+            let low = metric.min.iter().copied().reduce(f64::min)?;
+            let high = metric.max.iter().copied().reduce(f64::max)?;
+            Some(
+                [low, high]
+                    .map(|value| metric.format(value))
+                    .iter()
+                    .dedup()
+                    .join(" to "),
+            )
+        };
+        Some(human::capitalized(&format!(
+            "{noun}s: backlog {} at the end, peak {}, throughput {} records/s.",
+            range("backlog_last")?,
+            range("backlog_max")?,
+            range("throughput_per_s")?
+        )))
+    });
+    findings.collect()
 }
 
 /// Returns those of `indexes` whose cell has a mean of `metric` above `threshold`.
@@ -237,10 +313,13 @@ fn findings_by_profile(
         .collect()
 }
 
-/// Returns the clauses for the headline, and the findings, about each of [`CLIENT_IMPACTS`] that occurred.
+/// Returns the clauses for the headline, and the findings, about each of [`CLIENT_IMPACTS`] and
+/// [`READER_IMPACTS`] that occurred. Only a loss comes before the latter.
 fn client_impacts(report: &SweepReport) -> (Vec<String>, Vec<String>) {
     let (mut clauses, mut findings) = (Vec::new(), Vec::new());
-    for (name, threshold, clause) in CLIENT_IMPACTS {
+    let [loss, others @ ..] =
+        CLIENT_IMPACTS.map(|(name, threshold, clause)| (name, threshold, clause, name));
+    for (name, threshold, clause, size) in [loss].into_iter().chain(READER_IMPACTS).chain(others) {
         let in_cells = |affected: usize, total: usize| {
             format!(
                 "{clause} in {} of {}",
@@ -252,7 +331,7 @@ fn client_impacts(report: &SweepReport) -> (Vec<String>, Vec<String>) {
         clauses.extend((affected > 0).then(|| in_cells(affected, report.cells.len())));
         findings.extend(findings_by_profile(report, |profile| {
             let (metric, affected) = (
-                report.metric(name)?,
+                report.metric(size)?,
                 cells_above(report, name, threshold, report.indexes_of(profile)),
             );
             let worst = metric.format(
@@ -262,8 +341,13 @@ fn client_impacts(report: &SweepReport) -> (Vec<String>, Vec<String>) {
                     .reduce(f64::max)?,
             );
             let clause = in_cells(affected.len(), report.indexes_of(profile).count());
+            let what = if size.contains("_backlog_") {
+                "backlog "
+            } else {
+                ""
+            };
             Some(format!(
-                "{clause} (up to {worst}){}",
+                "{clause} ({what}up to {worst}){}",
                 only_with(report, &affected)
             ))
         }));
@@ -367,10 +451,10 @@ fn only_with(report: &SweepReport, indexes: &[usize]) -> String {
 }
 
 /// Returns the metrics that the terminal shows: those of `--plot`, or else the most important ones that differ between
-/// cells. A loss always comes first.
+/// cells. A loss always comes first. Then come backlogs, throughputs and rejected timestamps, even if they do not differ.
 fn shown_metrics(report: &SweepReport) -> Vec<&MetricColumns> {
     let plots = &report.manifest.plots;
-    let has_custom_plots = *plots != default_plots();
+    let has_custom_plots = *plots != leading_metrics(report);
     let mut shown: Vec<&MetricColumns> = if has_custom_plots {
         plots
             .iter()
@@ -394,8 +478,9 @@ fn shown_metrics(report: &SweepReport) -> Vec<&MetricColumns> {
                     && all_shrinks_flapped
                     && flaps.into_iter().any(differs))
         };
-        let main = MAIN_METRICS
+        let main = READER_METRICS
             .into_iter()
+            .chain(MAIN_METRICS)
             .filter(|name| !is_redundant(name))
             .filter_map(|name| report.metric(name));
         let is_secondary = |metric: &&MetricColumns| {
@@ -403,9 +488,12 @@ fn shown_metrics(report: &SweepReport) -> Vec<&MetricColumns> {
                 .iter()
                 .any(|prefix| metric.name.starts_with(prefix))
         };
-        let mut differing = main
-            .chain(report.metrics.iter().filter(is_secondary))
-            .filter(|metric| metric.differs())
+        let leading = plots.iter().filter(|_| !is_about_isr(report));
+        let others = main.chain(report.metrics.iter().filter(is_secondary));
+        let mut differing = leading
+            .filter_map(|name| report.metric(name))
+            .chain(others.filter(|metric| metric.differs()))
+            .unique_by(|&metric| &metric.name)
             .collect_vec();
         if differing.is_empty() {
             differing.extend(report.metrics.iter().filter(|metric| metric.differs()));
@@ -686,8 +774,9 @@ fn cells(report: &SweepReport) -> Vec<Block> {
             table.text(&key.title, cell)
         };
     }
-    let names = COLUMNS
+    let names = READER_METRICS
         .into_iter()
+        .chain(COLUMNS)
         .chain(report.manifest.plots.iter().map(String::as_str))
         .unique();
     for metric in names.filter_map(|name| report.metric(name)) {

@@ -127,11 +127,16 @@ impl TryFrom<isrlab_runner::SweepResult> for SweepReport {
 }
 
 /// Whether the sweep draws the map of flapping regions. Under a fault, a replica that leaves the ISR
-/// and returns is not flapping, so the map then needs `--plot flapped`.
+/// and returns is not flapping, so the map then needs `--plot flapped`. So it does with mirrors and
+/// share groups.
 fn draws_regions(plan: &Plan) -> bool {
     plan.axes.len() > 1
         && (plan.plots.iter().any(|metric| metric == "flapped")
-            || plan.specs().iter().all(|spec| spec.faults.is_empty()))
+            || plan.specs().iter().all(|spec| {
+                spec.faults.is_empty()
+                    && spec.lag.mirrors.is_empty()
+                    && spec.lag.share_groups.is_empty()
+            }))
 }
 
 /// The names and columns of the CSV files, in the order of the manifest.

@@ -28,6 +28,8 @@ pub struct LagRun {
     pub outlook: Outlook,
     /// The group coordinator's last response for a share group.
     pub described: Option<ShareOffset>,
+    /// See [`ReaderSummary::unread`].
+    pub unread: Vec<usize>,
 }
 
 impl LagRun {
@@ -39,12 +41,13 @@ impl LagRun {
     /// Sorts runs from the best to the worst.
     pub fn severity(&self) -> (u8, i64, i64) {
         let rank = match self.outlook {
-            Outlook::Gone(_) | Outlook::KeepsUp(_) => u8::from(self.has_problem()),
-            Outlook::Shrinks(_) => 2,
-            Outlook::Steady => 3,
-            Outlook::Grows => 4,
-            Outlook::Stuck(_) => 5,
-            Outlook::Down(_) => 6,
+            Outlook::Gone(_) | Outlook::KeepsUp(_) if self.has_problem() => 2,
+            Outlook::Gone(_) | Outlook::KeepsUp(_) => u8::from(self.backlog.has_caught_up()),
+            Outlook::Shrinks(_) => 3,
+            Outlook::Steady => 4,
+            Outlook::Grows => 5,
+            Outlook::Stuck(_) => 6,
+            Outlook::Down(_) => 7,
         };
         (rank, self.backlog.records, self.backlog.records_max)
     }
@@ -79,6 +82,7 @@ impl LagResult {
             outlook: reader.backlog.outlook(),
             backlog: reader.backlog,
             described: reader.described,
+            unread: reader.unread,
         };
         self.runs_with_problem += u64::from(run.has_problem());
         let is_worst = (self.worst.as_ref()).is_none_or(|worst| run.severity() > worst.severity());

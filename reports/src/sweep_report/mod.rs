@@ -37,6 +37,25 @@ pub(crate) const MAIN_METRICS: [&str; 10] = [
     "produce_latency_p99_ms",
     "under_replicated_ms",
 ];
+/// The same for mirrors, share groups and timestamps. They come before [`MAIN_METRICS`].
+pub(crate) const READER_METRICS: [&str; 16] = [
+    "mirror_backlog_last",
+    "mirror_throughput_per_s",
+    "share_backlog_last",
+    "share_throughput_per_s",
+    "timestamp_records_rejected",
+    "mirror_tasks_failed",
+    "mirror_records_skipped",
+    "share_records_unprocessed",
+    "lag_records_unread",
+    "mirror_records_duplicated",
+    "mirror_backlog_max",
+    "share_backlog_max",
+    "mirror_tasks_behind",
+    "share_groups_behind",
+    "timestamp_ahead_ms_max",
+    "timestamp_behind_ms_max",
+];
 
 /// The results of a sweep.
 ///
@@ -222,8 +241,11 @@ impl SweepReport {
 
     fn read_cells(&mut self) -> Result<(), RunError> {
         let (cells, metrics, plots) = (&mut self.cells, &mut self.metrics, &self.manifest.plots);
-        let is_always_kept =
-            |name: &str| MAIN_METRICS.contains(&name) || plots.iter().any(|plot| plot == name);
+        let is_always_kept = |name: &str| {
+            MAIN_METRICS.contains(&name)
+                || READER_METRICS.contains(&name)
+                || plots.iter().any(|plot| plot == name)
+        };
         read_rows(&self.folder.join("cells.csv"), |row: CellRow| {
             if cells.last() != Some(&row.cell) {
                 cells.push(row.cell);

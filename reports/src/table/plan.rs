@@ -31,7 +31,7 @@ pub fn identity_fields(plan: &Plan, cell: usize, seed: Option<u64>) -> Vec<Strin
 
 /// The metrics that apply to the plan's cluster, with their indexes in [`METRICS`].
 pub fn used_metrics(plan: &Plan) -> impl Iterator<Item = (usize, &'static Metric)> {
-    let specs = plan.specs();
+    let specs = plan.specs_with_varied_keys();
     METRICS
         .iter()
         .enumerate()

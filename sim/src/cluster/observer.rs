@@ -328,6 +328,8 @@ pub enum LagParts<'a> {
         truncated: Offset,
         /// The group coordinator's latest `DescribeShareGroupOffsets` response, if any.
         described: Option<ShareOffset>,
+        /// The start offset at the group's first fetch. Earlier records are not meant for it.
+        first_offset: Offset,
     },
 }
 

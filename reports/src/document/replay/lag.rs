@@ -9,6 +9,7 @@ use std::cmp::Reverse;
 use isrlab_kafka::group::grouped;
 use isrlab_sim::cluster::{LagCounts, Outlook, TaskState};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::mirror::LagRule;
 use isrlab_sim::protocol::share::wire::{
     DescribeShareGroupOffsets, DescribedGroup, DescribedPartition, DescribedTopic,
 };
@@ -22,6 +23,8 @@ use crate::results::{CellResult, LagResult, LagRun, Report};
 
 /// The maximum number of readers that the findings describe.
 const FINDINGS_MAX: usize = 3;
+/// The maximum number of unread partitions that the headline names.
+const UNREAD_MAX: usize = 4;
 /// The maximum number of rows in a table of readers.
 const ROWS_MAX: usize = 20;
 /// The metrics of records that a mirror did not copy exactly once, and a verb for each.
@@ -122,15 +125,28 @@ fn state(reader: &LagResult, run: &LagRun) -> String {
         }
         Outlook::Gone(_) if backlog.processed == 0 => "processed no records".into(),
         Outlook::Gone(_) => "has no backlog".into(),
+        Outlook::KeepsUp(_) if backlog.has_caught_up() => {
+            format!(
+                "caught up after a backlog of {}",
+                counted(backlog.records_max, "record")
+            )
+        }
         Outlook::KeepsUp(_) if backlog.records == 0 => "keeps up".into(),
         Outlook::KeepsUp(_) => {
             let records = counted(backlog.records, "record");
             format!("keeps up, with {records} in flight")
         }
         Outlook::Shrinks(_) => format!("{behind} and catches up by {growth} records/s"),
-        Outlook::Steady => format!("{behind} and does not catch up"),
+        Outlook::Steady => format!("{behind} and has not caught up"),
         Outlook::Grows => format!("{behind}, and the backlog grows by {growth} records/s"),
-        Outlook::Stuck(_) => format!("is stuck {} behind", counted(backlog.records, "record")),
+        Outlook::Stuck(since) if reader.is_mirror => {
+            format!("{behind}, with no progress since {}", time(since))
+        }
+        Outlook::Stuck(since) => format!(
+            "{behind}, with no progress at offset {} since {}",
+            backlog.oldest,
+            time(since)
+        ),
         Outlook::Down(TaskState::Failed(error)) => {
             format!("failed with {} and {behind}", error.name())
         }
@@ -162,15 +178,10 @@ fn details(reader: &LagResult, run: &LagRun, variant: &CellResult) -> String {
         Outlook::KeepsUp(Some(at)) => Some(format!("{peak}, and it caught up at {}", time(at))),
         Outlook::KeepsUp(None) => Some(peak),
         Outlook::Shrinks(at) => Some(format!("{peak} and will be gone at about {}", time(at))),
-        Outlook::Stuck(since) if reader.is_mirror => {
-            Some(format!("records have waited since {}", time(since)))
+        Outlook::Steady | Outlook::Stuck(_) => {
+            Some(format!("{peak} and was not gone within the run"))
         }
-        Outlook::Stuck(since) => Some(format!(
-            "offset {} has been the oldest unfinished record since {}",
-            backlog.oldest,
-            time(since)
-        )),
-        Outlook::Steady | Outlook::Grows => Some("at this rate it never catches up".into()),
+        Outlook::Grows => Some("at this rate it never catches up".into()),
         Outlook::Down(_) => None,
     });
     if matches!(run.outlook, Outlook::Stuck(_) | Outlook::Down(_)) && backlog.growth_per_s() > 0.0 {
@@ -179,8 +190,8 @@ fn details(reader: &LagResult, run: &LagRun, variant: &CellResult) -> String {
     }
     if backlog.dropped() > 0 {
         clauses.push(format!(
-            "{} left it unprocessed (delivery limit, deletion, truncation or offset reset)",
-            counted(backlog.dropped(), "record")
+            "{} never processed (delivery limit, deletion, truncation or offset reset)",
+            human::plural(backlog.dropped(), "record was", "records were")
         ));
     }
     let runs = match (variant.runs_finished, reader.runs_with_problem) {
@@ -198,9 +209,6 @@ fn details(reader: &LagResult, run: &LagRun, variant: &CellResult) -> String {
 pub fn problems(report: &Report) -> Vec<String> {
     let rows = rows(report);
     let mut problems = Vec::new();
-    if applies(report) && rows.is_empty() {
-        problems.push("no lag was sampled, because sample.every is longer than the run".into());
-    }
     let mut bad = rows.iter().filter(|row| row.run.has_problem());
     if let Some(worst) = bad.next() {
         let others = bad.map(|row| &row.reader.name).unique();
@@ -235,6 +243,16 @@ pub fn problems(report: &Report) -> Vec<String> {
             ));
         }
     }
+    let unread = unread(&rows);
+    if !unread.is_empty() {
+        let more = unread.len().saturating_sub(UNREAD_MAX);
+        let more = (more > 0).then(|| counted(more, "more partition"));
+        let named = unread.into_iter().take(UNREAD_MAX).chain(more);
+        problems.push(format!(
+            "no mirror or share group reads {}",
+            human::listed(named)
+        ));
+    }
     // The rules of a mirror are compared with each other, and some are always off by one. Only a
     // share group has a lag that Kafka itself reports.
     let of_groups = accuracies(report)
@@ -248,7 +266,18 @@ pub fn problems(report: &Report) -> Vec<String> {
     problems
 }
 
-/// Returns the start of the headline if no reader is behind.
+/// Returns the partitions that have records but no reader, in topics that have a reader.
+fn unread(rows: &[Row<'_>]) -> Vec<String> {
+    let all = rows.iter().flat_map(|row| {
+        let topic = &row.reader.partition.topic;
+        row.run.unread.iter().map(move |number| (topic, number))
+    });
+    let all = all.sorted().dedup();
+    all.map(|(topic, number)| format!("{topic}-{number}"))
+        .collect()
+}
+
+/// Returns the last clause of the headline if no reader is behind.
 pub fn all_clear(report: &Report) -> Option<String> {
     let rows = rows(report);
     let worst = rows.first().filter(|row| !row.run.has_problem())?;
@@ -261,6 +290,14 @@ pub fn all_clear(report: &Report) -> Option<String> {
     ];
     let kinds = kinds.into_iter().filter(|&(number, _)| number > 0);
     Some(match readers.len() {
+        all if worst.run.backlog.has_caught_up() => {
+            let others = if all > 1 { "; no other is behind" } else { "" };
+            format!(
+                "{}{}{others}",
+                state(worst.reader, worst.run),
+                under(report, &worst.variants)
+            )
+        }
         1 => state(worst.reader, worst.run),
         _ => {
             let kinds = kinds.map(|(number, noun)| counted(number, noun));
@@ -269,7 +306,7 @@ pub fn all_clear(report: &Report) -> Option<String> {
     })
 }
 
-/// Returns sentences about the worst readers, and one about the reported lags.
+/// Returns sentences about the worst readers, the unread partitions and the reported lags.
 pub fn findings(report: &Report) -> Vec<String> {
     let rows = rows(report);
     let mut findings = Vec::new();
@@ -287,21 +324,50 @@ pub fn findings(report: &Report) -> Vec<String> {
             details(row.reader, row.run, row.variants[0])
         )));
     }
+    if !unread(&rows).is_empty() {
+        let records = finished(report).map(|variant| max(variant, "lag_records_unread"));
+        findings.push(format!(
+            "A mirror or share group reads only one partition. The backlogs omit {} in partitions without one.",
+            counted(records.fold(0.0, f64::max), "record")
+        ));
+    }
     let by_rule = grouped(
         accuracies(report)
             .into_iter()
-            .map(|rule| (rule.name, rule.counts)),
+            .map(|rule| ((rule.name, rule.is_mirror), rule.counts)),
     );
-    let outcomes = by_rule.into_iter().map(|(name, all)| {
+    let sums = by_rule.into_iter().map(|(rule, all)| {
         let mut sum = LagCounts::default();
         all.iter().for_each(|counts| sum.add(counts));
-        (outcome(&sum), name)
+        (rule, sum)
     });
-    let outcomes = grouped(outcomes)
+    let (mut proposals, mut of_groups) = (Vec::new(), Vec::new());
+    for ((name, is_mirror), sum) in sums {
+        if name == LagRule::Flushed.name() {
+            let outcome = match sum.below_max.max(sum.above_max) {
+                0 => outcome(&sum),
+                error => format!(
+                    "off by up to {}, stale readings included",
+                    counted(error, "record")
+                ),
+            };
+            findings.push(format!(
+                "Reported lag: {name}, the only mirror lag that released Kafka offers, was {outcome}."
+            ));
+        } else if is_mirror {
+            proposals.push((outcome(&sum), name));
+        } else {
+            of_groups.push(format!("Reported lag: {name} {}.", outcome(&sum)));
+        }
+    }
+    let outcomes = grouped(proposals)
         .into_iter()
         .map(|(outcome, names)| format!("{} {outcome}", human::listed(names)))
         .join("; ");
-    findings.extend((!outcomes.is_empty()).then(|| format!("Reported lag: {outcomes}.")));
+    findings.extend(
+        (!outcomes.is_empty()).then(|| format!("The other four rules are proposals: {outcomes}.")),
+    );
+    findings.extend(of_groups);
     findings
 }
 
@@ -383,12 +449,14 @@ fn backlogs(report: &Report) -> Vec<Block> {
         .text("gone", |row| match row.run.outlook {
             Outlook::Gone(_) if row.run.backlog.records_max == 0 => "no backlog".into(),
             Outlook::Gone(at) | Outlook::KeepsUp(Some(at)) => format!("at {}", time(at)),
+            Outlook::KeepsUp(None) if row.run.backlog.has_caught_up() => "caught up".into(),
             Outlook::KeepsUp(None) => "keeps up".into(),
             Outlook::Shrinks(at) => format!("at about {}", time(at)),
-            Outlook::Steady | Outlook::Grows => "never".into(),
-            Outlook::Stuck(_) => "never: stuck".into(),
+            Outlook::Grows => "never".into(),
             Outlook::Down(TaskState::Failed(_)) => "never: failed".into(),
-            Outlook::Down(_) => "never: stopped".to_owned(),
+            Outlook::Steady | Outlook::Stuck(_) | Outlook::Down(_) => {
+                "not within the run".to_owned()
+            }
         })
         .help("When only records in flight are left, if the rates at the end of the run continue");
     let seeds = if report.manifest.seeds.count > 1 {
@@ -497,7 +565,8 @@ fn accuracies(report: &Report) -> Vec<RuleRow<'_>> {
                     variants,
                 })
         });
-    rows.collect()
+    rows.sorted_by_key(|row| row.name != LagRule::Flushed.name())
+        .collect()
 }
 
 /// Tabulates how often and how far each rule was off.

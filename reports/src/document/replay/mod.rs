@@ -7,6 +7,8 @@ mod lag;
 mod timestamps;
 mod verdict;
 
+pub(super) use timestamps::TIMESTAMP_ERROR_MS_MAX;
+
 use isrlab_kafka::group::grouped;
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::{ExitCode, VERSION};

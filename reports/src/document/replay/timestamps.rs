@@ -20,6 +20,9 @@ const PRODUCERS_MAX: usize = 40;
 const TOPICS_MAX: usize = 8;
 /// The maximum number of producers or variants that a sentence names.
 const NAMED_MAX: usize = 3;
+/// A stored timestamp that is further from the true time is a warning. One hour is the default of
+/// `message.timestamp.after.max.ms` since Kafka 4.0.
+pub const TIMESTAMP_ERROR_MS_MAX: i64 = 3_600_000;
 
 /// Each wrong unit, with the factor between a timestamp in it and the right one.
 const UNITS: [(&str, f64); 3] = [
@@ -79,10 +82,14 @@ fn distances(ahead_ms: i64, behind_ms: i64) -> String {
         .join(", ")
 }
 
-/// Returns whether records were rejected, or stored with timestamps in a wrong unit.
+fn is_far_off(stats: &TimestampStats) -> bool {
+    stats.ahead_max_ms.max(stats.behind_max_ms) > TIMESTAMP_ERROR_MS_MAX
+}
+
+/// Returns whether records were rejected, or stored with timestamps far from the true time.
 pub fn has_problem(report: &Report) -> bool {
     let mut all = finished(report).flat_map(producers);
-    all.any(|result| result.stats.records_rejected > 0 || stored_unit(&result.stats).is_some())
+    all.any(|result| result.stats.records_rejected > 0 || is_far_off(&result.stats))
 }
 
 /// Returns whether every checked record was stored with the time of its creation, in order.
@@ -104,14 +111,29 @@ pub fn headline(report: &Report) -> Option<String> {
     let groups =
         grouped(checked.map(|variant| (counts(&total(producers(variant)), variant), variant)));
     let noun = sections::profile_noun(&report.manifest).plural;
+    let under = |variants: &[&CellResult]| match variants.len() {
+        all if all == finished(report).count() => String::new(),
+        ..=NAMED_MAX => format!(" under {}", names(variants)),
+        many => format!(" under {many} {noun}"),
+    };
+    let far_off = finished(report).filter(|variant| is_far_off(&total(producers(variant))));
+    let far_off = far_off.collect_vec();
+    let start = if far_off.is_empty() {
+        "timestamps:".to_owned()
+    } else {
+        let all = total(far_off.iter().copied().flat_map(producers));
+        let [ahead, behind] = [all.ahead_max_ms, all.behind_max_ms]
+            .map(|ms| if ms > TIMESTAMP_ERROR_MS_MAX { ms } else { 0 });
+        format!(
+            "stored timestamps are up to {}{};",
+            distances(ahead, behind),
+            under(&far_off)
+        )
+    };
     let clauses = groups
         .iter()
         .map(|([accepted, rejected, overwritten], variants)| {
-            let under = match variants.len() {
-                all if all == finished(report).count() => String::new(),
-                ..=NAMED_MAX => format!(" under {}", names(variants)),
-                many => format!(" under {many} {noun}"),
-            };
+            let under = under(variants);
             format!(
                 "{} accepted, {} rejected and {} overwritten{under}",
                 counted(*accepted, "record"),
@@ -124,7 +146,7 @@ pub fn headline(report: &Report) -> Option<String> {
     } else {
         ""
     };
-    (!groups.is_empty()).then(|| format!("timestamps: {average}{}", clauses.format("; ")))
+    (!groups.is_empty()).then(|| format!("{start} {average}{}", clauses.format("; ")))
 }
 
 /// Returns a sentence for each topic.

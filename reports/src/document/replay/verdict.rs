@@ -39,9 +39,9 @@ pub fn verdict(report: &Report) -> Verdict {
     let all_clear = lag::all_clear(report);
     let mut headline = match problems.is_empty() {
         _ if finished(report).next().is_none() || report.nothing_ran() => "Nothing ran".to_owned(),
-        // A scenario about lag leads with its backlog, unless a property is violated.
+        // A scenario about lag also names its backlog, unless a property is violated.
         _ if all_clear.is_some() && report.violations().next().is_none() => {
-            human::capitalized(&all_clear.iter().chain(&problems).take(NAMED_MAX).join("; "))
+            human::capitalized(&problems.iter().take(NAMED_MAX).chain(&all_clear).join("; "))
         }
         // A reassignment has removed the others.
         true if overall_max(report, "isr_shrinks") > 0.0 => {
@@ -182,7 +182,10 @@ fn problems(report: &Report) -> Vec<String> {
             "consumer_gap_ms_max",
             STARVED_MS_MIN,
         ),
-        where_nonzero("records were written twice", "records_duplicated"),
+        // The duplicates of mirrors have their own clause.
+        where_affected("records were written twice", &|variant| {
+            mean(variant, "records_duplicated") > mean(variant, "mirror_records_duplicated")
+        }),
         where_nonzero(
             "partitions were below min.insync.replicas",
             "under_min_isr_ms",

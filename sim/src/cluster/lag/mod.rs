@@ -10,6 +10,8 @@ mod mirror;
 mod share;
 mod timer_queue;
 
+use std::collections::BTreeSet;
+
 pub(super) use mirror::{Mirror, MirrorClients, SourceLog};
 use share::ShareGroup;
 
@@ -42,13 +44,66 @@ fn is_every_nth(every: Option<u32>, offset: Offset) -> bool {
     every.is_some_and(|every| offset % Offset::from(every) == Offset::from(every) - 1)
 }
 
+/// Records which partitions have records but no mirror or share group, although another partition
+/// of their topic has one.
+pub(super) fn find_unread(spec: &ClusterSpec, view: &View<'_>, monitor: &mut Monitor) {
+    let (mirrors, groups) = (spec.lag.mirrors.iter(), spec.lag.share_groups.iter());
+    let readers = mirrors
+        .map(|mirror| (&mirror.name, mirror.source))
+        .chain(groups.map(|group| (&group.name, group.partition)));
+    let read: BTreeSet<_> = readers.clone().map(|(_, partition)| partition).collect();
+    let topics: BTreeSet<_> = read.iter().map(|&(topic, _)| topic).collect();
+    for topic in topics {
+        let mut unread = Vec::new();
+        for number in 0..spec.topics[topic].partitions.len() {
+            let (_, log) = monitor.latest_leader(view, spec.partition_index((topic, number)));
+            if log.high_watermark > 0 && !read.contains(&(topic, number)) {
+                unread.push(number);
+                monitor.stats.lag.records_unread += log.high_watermark;
+            }
+        }
+        for (name, _) in readers
+            .clone()
+            .filter(|(_, partition)| partition.0 == topic)
+        {
+            if let Some(reader) = monitor.stats.lag.readers.get_mut(name.as_str()) {
+                reader.unread.clone_from(&unread);
+            }
+        }
+    }
+}
+
 /// All mirrors and share groups of a cluster.
 #[derive(Clone, Debug)]
 pub(super) struct LagActors {
     pub mirrors: Vec<Mirror>,
     share_groups: Vec<ShareGroup>,
-    /// The time between lag samples.
-    watch_interval: SimDuration,
+    samples: SampleTimes,
+}
+
+/// Lags are sampled at an interval, and at the end of the run.
+#[derive(Clone, Copy, Debug)]
+struct SampleTimes {
+    interval: SimDuration,
+    end: SimTime,
+}
+
+impl SampleTimes {
+    fn of(spec: &ClusterSpec) -> Self {
+        SampleTimes {
+            interval: spec.lag.watch_interval,
+            end: SimTime::ZERO + spec.duration,
+        }
+    }
+
+    fn after(self, now: SimTime) -> SimTime {
+        let next = now + self.interval;
+        if now < self.end {
+            next.min(self.end)
+        } else {
+            next
+        }
+    }
 }
 
 /// Counts the steps of a script.
@@ -101,9 +156,9 @@ impl<'a> PartitionAccess<'a> {
 
 impl LagActors {
     pub fn new(spec: &ClusterSpec, config: &Config) -> Self {
-        let (index, watch_interval) = (
+        let (index, samples) = (
             |partition| spec.partition_index(partition).index(),
-            spec.lag.watch_interval,
+            SampleTimes::of(spec),
         );
         let mirrors = spec
             .lag
@@ -117,13 +172,13 @@ impl LagActors {
                 &group,
                 partition,
                 config.partitions[partition].hosts[0].broker,
-                watch_interval,
+                samples,
             )
         });
         LagActors {
             mirrors: mirrors.collect(),
             share_groups: share_groups.collect(),
-            watch_interval,
+            samples,
         }
     }
 
@@ -188,7 +243,7 @@ impl LagActors {
         }
         group
             .timers
-            .add(now + self.watch_interval, share::Step::SampleLag);
+            .add(self.samples.after(now), share::Step::SampleLag);
         group.report(access.high_watermark, now, &mut monitor.stats.lag, observer);
         self.copy_counters(&mut monitor.stats.lag);
         true
@@ -255,6 +310,7 @@ impl ShareGroup {
                 high_watermark: end,
                 truncated: self.truncated,
                 described: reported.response,
+                first_offset: self.first_offset,
             },
         };
         let members = 1..=self.spec.members;

@@ -5,7 +5,8 @@
 
 use super::Unit::{Count, Milliseconds, PerSecond};
 use super::{Metric, MetricValue, Premise, concat, count, metric, nanos};
-use crate::cluster::summary::Backlog;
+use crate::cluster::observer::TaskState;
+use crate::cluster::summary::{Backlog, Outlook};
 
 /// The metrics of one lag rule. `$of` is the path of its counts in `RunSummary::lag`. `$prefix`
 /// starts each metric's name, and `$who` names the rule in the descriptions.
@@ -43,7 +44,7 @@ macro_rules! backlog_metrics {
                 concat!("Change of the backlog of all ", $who, "s at the end, in records per second; 0 without a clear trend.")),
             metric(concat!($prefix, "_backlog_gone_ms"), Milliseconds, $premise,
                 |s| gone(s.lag.backlogs($of_mirrors)),
-                concat!("Time from which every ", $who, " has only records in flight. It is a prediction if it is after the end of the run; no value for never.")),
+                concat!("Time from which every ", $who, " has only records in flight. It is a prediction if it is after the end of the run; no value if no end is in sight.")),
             metric(concat!($prefix, "_throughput_per_s"), PerSecond, $premise,
                 |s| total_rate(s.lag.backlogs($of_mirrors).map(Backlog::throughput_per_s)),
                 concat!("Records that all ", $who, "s processed per second, each from the first to the last time that it had any.")),
@@ -52,45 +53,62 @@ macro_rules! backlog_metrics {
 }
 
 /// All lag metrics, in the order of the columns of `summary.csv`.
-pub(crate) const METRICS: &[Metric] =
-    &concat::<{ 5 * 6 + 6 + MIRRORS.len() + GROUPS.len() + SCRIPTS.len() + 2 * 5 }>(&[
-        &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
-        &rule_metrics!(
-            [mirror[1]],
-            "mirror_lag_jira_corrected",
-            "`jira-corrected`",
-            Premise::MIRRORED
-        ),
-        &rule_metrics!(
-            [mirror[2]],
-            "mirror_lag_last_polled",
-            "`last-polled`",
-            Premise::MIRRORED
-        ),
-        &rule_metrics!(
-            [mirror[3]],
-            "mirror_lag_end_offsets",
-            "`end-offsets`",
-            Premise::MIRRORED
-        ),
-        &rule_metrics!(
-            [mirror[4]],
-            "mirror_lag_flushed",
-            "`flushed`",
-            Premise::MIRRORED
-        ),
-        MIRRORS,
-        &rule_metrics!(
-            [share],
-            "share_lag",
-            "the group coordinator (KIP-1226)",
-            Premise::SHARED
-        ),
-        GROUPS,
-        SCRIPTS,
-        &backlog_metrics!(true, "mirror", "mirror", Premise::MIRRORED),
-        &backlog_metrics!(false, "share", "share group", Premise::SHARED),
-    ]);
+pub(crate) const METRICS: &[Metric] = &concat::<
+    { 5 * 6 + 6 + MIRRORS.len() + GROUPS.len() + SCRIPTS.len() + 2 * 5 + OUTCOMES.len() },
+>(&[
+    &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
+    &rule_metrics!(
+        [mirror[1]],
+        "mirror_lag_jira_corrected",
+        "`jira-corrected`",
+        Premise::MIRRORED
+    ),
+    &rule_metrics!(
+        [mirror[2]],
+        "mirror_lag_last_polled",
+        "`last-polled`",
+        Premise::MIRRORED
+    ),
+    &rule_metrics!(
+        [mirror[3]],
+        "mirror_lag_end_offsets",
+        "`end-offsets`",
+        Premise::MIRRORED
+    ),
+    &rule_metrics!(
+        [mirror[4]],
+        "mirror_lag_flushed",
+        "`flushed`",
+        Premise::MIRRORED
+    ),
+    MIRRORS,
+    &rule_metrics!(
+        [share],
+        "share_lag",
+        "the group coordinator (KIP-1226)",
+        Premise::SHARED
+    ),
+    GROUPS,
+    SCRIPTS,
+    &backlog_metrics!(true, "mirror", "mirror", Premise::MIRRORED),
+    &backlog_metrics!(false, "share", "share group", Premise::SHARED),
+    OUTCOMES,
+]);
+
+#[rustfmt::skip]
+const OUTCOMES: &[Metric] = &[
+    metric("mirror_tasks_failed", Count, Premise::MIRRORED, |s| count_outlooks(s.lag.backlogs(true), has_failed),
+        "Mirrors whose task has failed at the end."),
+    metric("mirror_tasks_behind", Count, Premise::MIRRORED,
+        |s| count_outlooks(s.lag.backlogs(true), |outlook| outlook.is_behind() && !has_failed(outlook)),
+        "Mirrors that are behind at the end, but have not failed. Records in flight do not count."),
+    metric("share_groups_behind", Count, Premise::SHARED, |s| count_outlooks(s.lag.backlogs(false), Outlook::is_behind),
+        "Share groups that are behind at the end. Records in flight do not count."),
+    metric("share_records_unprocessed", Count, Premise::SHARED, |s| signed(s.lag.backlogs(false).map(Backlog::dropped).sum()),
+        "Records that share groups passed and never processed, because of the delivery limit, a deletion, a truncation or an offset reset."),
+    metric("lag_records_unread", Count, Premise::LAG, |s| signed(s.lag.records_unread),
+        "Records in partitions without a mirror or share group. Only topics with one on another partition count."),
+];
 
 #[rustfmt::skip]
 const MIRRORS: &[Metric] = &[
@@ -126,6 +144,21 @@ const SCRIPTS: &[Metric] = &[
     metric("lag_script_steps_skipped", Count, Premise::LAG, |s| count(s.lag.script_steps_skipped),
         "Steps in the scripts that were skipped, because they were not possible at their time."),
 ];
+
+fn has_failed(outlook: Outlook) -> bool {
+    matches!(outlook, Outlook::Down(TaskState::Failed(_)))
+}
+
+fn count_outlooks<'a>(
+    backlogs: impl Iterator<Item = &'a Backlog>,
+    is_counted: fn(Outlook) -> bool,
+) -> Option<MetricValue> {
+    count(
+        backlogs
+            .filter(|backlog| is_counted(backlog.outlook()))
+            .count() as u64,
+    )
+}
 
 fn total_rate(rates: impl Iterator<Item = f64>) -> Option<MetricValue> {
     // The sum of no floats is −0.

@@ -181,7 +181,17 @@ impl Metric {
             && !is_backlog
             && !is_quantile
             && !is_lag
-            && !["isr_shrink_first_ms", "recovery_ms", "records_pending"].contains(&self.name)
+            && ![
+                "isr_shrink_first_ms",
+                "recovery_ms",
+                "records_pending",
+                "mirror_tasks_failed",
+                "mirror_tasks_behind",
+                "share_groups_behind",
+                "share_records_unprocessed",
+                "lag_records_unread",
+            ]
+            .contains(&self.name)
     }
 }
 
@@ -495,6 +505,11 @@ mod tests {
             "share_backlog_growth_per_s",
             "share_backlog_gone_ms",
             "share_throughput_per_s",
+            "mirror_tasks_failed",
+            "mirror_tasks_behind",
+            "share_groups_behind",
+            "share_records_unprocessed",
+            "lag_records_unread",
         ];
         assert_eq!(non_monotonic, wanted);
     }

@@ -15,6 +15,8 @@ const BUCKETS_MAX: usize = 128;
 const GAIN_MIN: i64 = 10;
 /// It must also grow by more than this fraction of the throughput. A rising load alone does not.
 const GROWTH_SHARE_MIN: f64 = 0.02;
+/// A peak is far above the records in flight if it is more than this many times as high.
+const PEAK_FACTOR_MIN: i64 = 10;
 
 /// The future of a backlog, if the rates at the end of the run continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +38,8 @@ pub enum Outlook {
 }
 
 impl Outlook {
-    /// Returns when the backlog was or will be gone, apart from records in flight. `None` for never.
+    /// Returns when the backlog was or will be gone, apart from records in flight. `None` if
+    /// no end is in sight.
     pub fn gone_at(self) -> Option<SimTime> {
         match self {
             Outlook::Gone(at) | Outlook::Shrinks(at) => Some(at),
@@ -100,6 +103,8 @@ pub struct Backlog {
     /// The position of the oldest unprocessed record: a share partition's start offset, or the
     /// number of records that a mirror has copied.
     pub oldest: Offset,
+    /// The position at which the reader began.
+    first: Offset,
     /// The position after the newest record.
     end: Offset,
     /// The committed records that a share partition has lost. `end` no longer counts them.
@@ -141,9 +146,10 @@ impl Backlog {
                 leader,
                 high_watermark,
                 truncated,
+                first_offset,
                 ..
             } => {
-                self.truncated = truncated;
+                (self.first, self.truncated) = (first_offset, truncated);
                 (leader.start_offset(), high_watermark)
             }
         };
@@ -246,7 +252,7 @@ impl Backlog {
     /// Returns the records of a share group that left the backlog although no member accepted or
     /// rejected them. This is a lower bound, because a record can be accepted twice.
     pub fn dropped(&self) -> i64 {
-        (self.end + self.truncated - self.records - self.processed as i64).max(0)
+        (self.end + self.truncated - self.first - self.records - self.processed as i64).max(0)
     }
 
     /// Returns the change of the backlog at the end of the run, in records per second. It is 0
@@ -281,9 +287,11 @@ impl Backlog {
         let has_direction =
             steps.iter().all(|&step| step > 0) || steps.iter().all(|&step| step < 0);
         let (early, late) = (steps[0] + steps[1], steps[2] + steps[3]);
-        let is_even = early.abs() <= 2 * late.abs() && late.abs() <= 2 * early.abs();
-        let time = seconds(c.first - a.first) + seconds(c.last - a.last);
-        let slope = (early + late) as f64 / time;
+        let time = |x: Bucket, y: Bucket| seconds(y.first - x.first) + seconds(y.last - x.last);
+        // The last sample can come sooner than the others.
+        let is_even =
+            (0.5..=2.0).contains(&((early as f64 * time(b, c)) / (late as f64 * time(a, b))));
+        let slope = (early + late) as f64 / time(a, c);
         // Records in flight come and go. Only a clear rise of their number is a trend.
         let is_clear = self.is_overdue(self.wait)
             || (c.min - a.max > GAIN_MIN
@@ -304,6 +312,10 @@ impl Backlog {
                 Outlook::Stuck(self.moved_at)
             }
             _ if growth > 0.0 => Outlook::Grows,
+            // So few samples show neither a trend nor how long records wait.
+            _ if self.samples < 3 && self.exceeds(self.records, self.in_flight_time()) => {
+                Outlook::Steady
+            }
             _ if !self.is_overdue(self.wait) => Outlook::KeepsUp(self.caught_up_at),
             _ if growth < 0.0 => {
                 let left_ns = (self.records as f64 / -growth * 1e9) as u64;
@@ -313,6 +325,18 @@ impl Backlog {
             }
             _ => Outlook::Steady,
         }
+    }
+
+    /// Whether the reader keeps up now, but was behind or had a far larger backlog before.
+    pub fn has_caught_up(&self) -> bool {
+        let had_peak = self.records_max > PEAK_FACTOR_MIN * self.records.max(1)
+            && self.exceeds(self.records_max, IN_FLIGHT_MIN);
+        matches!(self.outlook(), Outlook::KeepsUp(since) if since.is_some() || had_peak)
+    }
+
+    /// Whether `records` are more than the reader processes in `time`.
+    fn exceeds(&self, records: i64, time: SimDuration) -> bool {
+        records as f64 > self.throughput_per_s() * seconds(time)
     }
 
     /// Whether the reader has had no records for a while.

@@ -42,6 +42,8 @@ pub struct LagSummary {
     pub readers: BTreeMap<String, ReaderSummary>,
     /// The counters of all share groups together.
     pub groups: ShareCounts,
+    /// The records in all [unread](ReaderSummary::unread) partitions.
+    pub records_unread: i64,
     /// Scripted steps that were taken.
     pub script_steps: u64,
     /// Scripted steps that were skipped because they were impossible.
@@ -57,6 +59,8 @@ pub struct ReaderSummary {
     pub rules: Vec<(String, LagCounts)>,
     /// The group coordinator's last response for a share group.
     pub described: Option<ShareOffset>,
+    /// The numbers of the partitions of its topic that have records, but no mirror or share group.
+    pub unread: Vec<usize>,
 }
 
 impl LagSummary {

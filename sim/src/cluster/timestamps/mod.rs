@@ -288,7 +288,7 @@ impl Timestamps {
         }
         let times = &mut self.partitions[index];
         let before = times.marks.back().copied();
-        let mut running_max = before.map_or(NO_TIMESTAMP, |mark| mark.running_max);
+        let mut running_max = before.map_or(TimeMs::MIN, |mark| mark.running_max);
         let is_log_append_time = policy.timestamp_type == TimestampType::LogAppendTime;
         let records = u64::from(request.records);
         let mut stats = TimestampStats {
@@ -307,7 +307,9 @@ impl Timestamps {
                 ClockSpec::default().read_ms(created_at),
                 running_max,
             );
-            running_max = running_max.max(timestamp);
+            if timestamp != NO_TIMESTAMP {
+                running_max = running_max.max(timestamp);
+            }
         }
         let mut is_monotonic = true;
         if let (true, Some((last, epoch))) =

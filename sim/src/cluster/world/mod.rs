@@ -137,6 +137,7 @@ impl Cluster {
                 }
             }
         };
+        super::lag::find_unread(&self.spec, view!(self), &mut self.environment.monitor);
         // The consumers of mirrors come last. Their delays are reported as backlogs.
         let applications = &self.consumers[..self.consumers.len() - self.lag.mirrors.len()];
         let mut summary = self

@@ -14,7 +14,7 @@ use self::backlog::Backlog;
 pub(in crate::cluster) use self::clients::MirrorClients;
 use self::meters::{Meter, reading};
 use super::timer_queue::TimerQueue;
-use super::{RETRY_BACKOFF, ScriptCounts, millis};
+use super::{RETRY_BACKOFF, SampleTimes, ScriptCounts, millis};
 use crate::cluster::event::Event;
 use crate::cluster::monitor::{Monitor, View};
 use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec, MirrorStep};
@@ -121,7 +121,7 @@ pub(in crate::cluster) struct Mirror {
     /// The records that its producer sends to the target.
     stream: Stream,
     /// The time between lag samples.
-    watch_interval: SimDuration,
+    samples: SampleTimes,
     pub(super) timers: TimerQueue<Step>,
     task: SourceTask,
     phase: Phase,
@@ -159,7 +159,7 @@ impl Mirror {
                 producer: spec.producer,
                 partition: cluster.partition_index(spec.target).0,
             },
-            watch_interval: cluster.lag.watch_interval,
+            samples: SampleTimes::of(cluster),
             timers: TimerQueue::default(),
             task: SourceTask::start(None, 0),
             phase: Phase::Polling,
@@ -183,7 +183,7 @@ impl Mirror {
         };
         mirror
             .timers
-            .add(SimTime::ZERO + mirror.watch_interval, Step::SampleLag);
+            .add(mirror.samples.after(SimTime::ZERO), Step::SampleLag);
         for &(at, step) in &spec.script {
             mirror.timers.add(at, Step::Scripted(step));
         }
@@ -276,7 +276,7 @@ impl Mirror {
                 self.script.record(was_taken);
             }
             Step::SampleLag => {
-                self.timers.add(now + self.watch_interval, step);
+                self.timers.add(self.samples.after(now), step);
                 self.report(source, clients);
                 if let Some(timestamps) = clients.timestamps(self.spec.producer) {
                     timestamps.release(

@@ -12,11 +12,11 @@ use std::collections::VecDeque;
 
 use self::writes::{WriteFaults, WriteOutcome};
 use super::timer_queue::TimerQueue;
-use super::{Process, ScriptCounts, millis};
+use super::{Process, SampleTimes, ScriptCounts, millis};
 use crate::cluster::observer::Observer;
 use crate::cluster::spec::{FirstReading, ShareGroupSpec, ShareStep};
 use crate::cluster::summary::ShareCounts;
-use crate::engine::{SimDuration, SimTime};
+use crate::engine::SimTime;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::profile::OffsetReset;
@@ -164,6 +164,8 @@ pub(super) struct ShareGroup {
     moved_log_start: Offset,
     /// Whether a member has fetched, or the group is scripted.
     has_started: bool,
+    /// The start offset at the first fetch.
+    pub(super) first_offset: Offset,
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
     pub(super) reported: ReportedLag,
@@ -187,13 +189,12 @@ const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 
 impl ShareGroup {
-    /// Creates the group and schedules its first steps. `watch_interval` is the time between lag
-    /// samples.
+    /// Creates the group and schedules its first steps.
     pub(super) fn new(
         spec: &ShareGroupSpec,
         partition: usize,
         broker: BrokerId,
-        watch_interval: SimDuration,
+        samples: SampleTimes,
     ) -> ShareGroup {
         let persisted = if spec.offset_reset.is_some() {
             ShareState::initialized(0, UNINITIALIZED_OFFSET)
@@ -222,6 +223,7 @@ impl ShareGroup {
             waiting: VecDeque::new(),
             moved_log_start: 0,
             has_started: !spec.script.is_empty(),
+            first_offset: 0,
             lock_check_at: None,
             reported: ReportedLag::default(),
             read: None,
@@ -235,7 +237,7 @@ impl ShareGroup {
         group.take_over();
         group
             .timers
-            .add(SimTime::ZERO + watch_interval, Step::SampleLag);
+            .add(samples.after(SimTime::ZERO), Step::SampleLag);
         for &(at, step) in &spec.script {
             group.timers.add(at, Step::Scripted(step));
         }
@@ -348,6 +350,9 @@ impl ShareGroup {
         self.leader
             .initialize(read, reset_offset)
             .expect("the persisted state is sound");
+        if !self.has_started {
+            self.first_offset = self.leader.start_offset();
+        }
         self.notice_log_start();
     }
 
