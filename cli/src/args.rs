@@ -9,7 +9,7 @@ use clap::{Args, ValueEnum};
 use isrlab_reports::document::Document;
 use isrlab_runner::Plan;
 use isrlab_runner::folder::{Replace, Seeds};
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{Scenario, Selection};
 use isrlab_sim::protocol::Profile;
 
 /// The format of a result.
@@ -54,19 +54,18 @@ impl RunOptions {
             .map_or_else(isrlab_runner::cores, NonZeroUsize::get)
     }
 
+    /// Returns the profiles of `--profile`, each once.
+    pub fn selection(&self) -> Selection {
+        let mut seen = HashSet::new();
+        let mut profiles = self.profile.clone();
+        profiles.retain(|profile| seen.insert(profile.name));
+        Selection::Given(profiles)
+    }
+
     /// Returns the plan of a replay that runs `seeds` seeds and writes no files.
     /// `reference` is the scenario's name or path, as given on the command line.
     pub fn plan(&self, scenario: Scenario, reference: &str, seeds: u64) -> Plan {
         let mut plan = Plan::replay(scenario, reference);
-        if !self.profile.is_empty() {
-            let mut seen = HashSet::new();
-            plan.profiles = self
-                .profile
-                .iter()
-                .copied()
-                .filter(|profile| seen.insert(profile.name))
-                .collect();
-        }
         plan.seeds = Seeds {
             first: self.seed.unwrap_or(plan.seeds.first),
             count: seeds,

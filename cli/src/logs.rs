@@ -12,7 +12,7 @@ use isrlab_kafka::logs::{Change, Logs, Settings, format_time};
 use isrlab_reports::document::{self, Trial};
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, Seeds, write_results};
 use isrlab_runner::{ClusterSimulator, Control, ExitCode, Plan, RunError, quoted};
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{Scenario, Selection};
 use isrlab_sim::protocol::Profile;
 
 use crate::args::{Format, key_value};
@@ -68,7 +68,7 @@ pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
     if !args.properties.is_empty() {
         let properties;
         (settings, properties) = Settings::read(&args.properties, &args.profile)?;
-        scenario::print_unused(properties);
+        scenario::print_unused(&properties, &[args.profile]);
     }
     if let Some(path) = &args.to_scenario {
         check_scenario_path(path, args)?;
@@ -159,6 +159,19 @@ fn what_if(
             Some((key, version)) if key == "kafka" => {
                 let name = format!("kafka-{}", version.trim_start_matches("kafka-"));
                 plan.profiles = vec![name.parse().map_err(invalid)?];
+                // The other version starts with the same files, and ignores what it lacks.
+                let selected = scenario
+                    .clone()
+                    .select(Selection::Given(plan.profiles.clone()));
+                let (upgraded, properties) = selected
+                    .with_properties(&args.properties)
+                    .map_err(invalid)?;
+                scenario::print_lacking(&properties, &plan.profiles);
+                let minimum =
+                    min_isr.map(|count| ("min.insync.replicas".to_owned(), count.to_string()));
+                plan.scenario = upgraded
+                    .with_overrides(minimum.as_slice())
+                    .map_err(invalid)?;
             }
             Some((key, value)) => {
                 plan.scenario = scenario

@@ -10,7 +10,7 @@ use isrlab_runner::{ClusterSimulator, ExitCode};
 use crate::args::{Format, OutputOptions, RunOptions};
 use crate::output::Error;
 use crate::progress::with_progress;
-use crate::scenario::{Changes, default_folder, load, print_notes};
+use crate::scenario::{Changes, default_folder, load_for, print_notes};
 
 #[derive(Debug, Args)]
 pub struct ReplayArgs {
@@ -39,7 +39,7 @@ pub struct ReplayArgs {
 
 pub fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
     let mut plan = args.run.plan(
-        load(&args.scenario, &args.changes)?,
+        load_for(&args.scenario, &args.changes, args.run.selection())?,
         &args.scenario,
         args.seeds,
     );

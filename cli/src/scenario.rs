@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use isrlab_runner::Plan;
-use isrlab_scenarios::{LoadError, Properties, Scenario, library};
+use isrlab_scenarios::{LoadError, Properties, Scenario, Selection, library};
+use isrlab_sim::protocol::Profile;
 
 use crate::args::key_value;
 use crate::output;
@@ -28,6 +29,15 @@ pub struct Changes {
 
 /// Loads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
 pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, LoadError> {
+    load_for(reference, changes, Selection::Compared)
+}
+
+/// Like [`load`], but checks the changes only under the profiles that will run.
+pub fn load_for(
+    reference: &str,
+    changes: &Changes,
+    selection: Selection,
+) -> Result<Scenario, LoadError> {
     let in_library = library().iter().any(|entry| entry.name == reference);
     let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
     let scenario = if !in_library && (looks_like_path || Path::new(reference).exists()) {
@@ -40,11 +50,11 @@ pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, LoadError> {
     } else {
         Scenario::from_library(reference)?
     };
-    let scenario = if changes.properties.is_empty() {
-        scenario
-    } else {
-        with_properties(&scenario, changes)?
-    };
+    let (mut scenario, mut properties) = (scenario.select(selection), None);
+    if !changes.properties.is_empty() {
+        let (changed, read) = scenario.with_properties(&changes.properties)?;
+        (scenario, properties) = (changed, Some(read));
+    }
     let mut overrides = changes.set.clone();
     overrides.extend(
         changes
@@ -52,26 +62,22 @@ pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, LoadError> {
             .clone()
             .map(|duration| ("duration".to_owned(), duration)),
     );
-    if overrides.is_empty() {
-        Ok(scenario)
-    } else {
-        scenario.with_overrides(&overrides)
+    if !overrides.is_empty() {
+        scenario = scenario.with_overrides(&overrides)?;
     }
-}
-
-fn with_properties(scenario: &Scenario, changes: &Changes) -> Result<Scenario, LoadError> {
-    let (scenario, properties) = scenario.with_properties(&changes.properties)?;
-    print_unused(properties);
+    if let Some(properties) = properties {
+        print_unused(&properties, scenario.selected());
+    }
     Ok(scenario)
 }
 
-/// Prints the settings of `--properties` that are not used.
-pub fn print_unused(properties: Properties) {
+/// Prints the settings of `--properties` that are not used under the `profiles`.
+pub fn print_unused(properties: &Properties, profiles: &[Profile]) {
     const NAMES_MAX: usize = 8;
     let setting_count = properties.used.len() + properties.not_simulated.len();
     for (names, what) in [
-        (properties.not_simulated, "not simulated"),
-        (properties.unknown, "not settings of Kafka"),
+        (&properties.not_simulated, "not simulated"),
+        (&properties.unknown, "not broker or group settings"),
     ] {
         if !names.is_empty() {
             let more = names.len().saturating_sub(NAMES_MAX);
@@ -84,10 +90,18 @@ pub fn print_unused(properties: Properties) {
             output::note(&format!("note: --properties: {what}: {shown}{more}"));
         }
     }
+    print_lacking(properties, profiles);
     output::note(&format!(
         "note: --properties: {} of {setting_count} settings are used",
-        properties.used.len()
+        properties.used_under(profiles).len()
     ));
+}
+
+/// Prints the settings of `--properties` that one of the `profiles` lacks.
+pub fn print_lacking(properties: &Properties, profiles: &[Profile]) {
+    for note in properties.notes(profiles) {
+        output::note(&format!("note: --properties: {note}"));
+    }
 }
 
 /// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are

@@ -15,7 +15,7 @@ use isrlab_scenarios::{Axis, VaryError};
 use crate::args::{OutputOptions, RunOptions};
 use crate::output::Error;
 use crate::progress::with_progress;
-use crate::scenario::{Changes, default_folder, load, print_notes};
+use crate::scenario::{Changes, default_folder, load_for, print_notes};
 
 #[derive(Debug, Args)]
 pub struct SweepArgs {
@@ -112,7 +112,7 @@ fn print(result: SweepResult, options: &OutputOptions) -> Result<ExitCode, Error
 
 fn plan(args: &SweepArgs) -> Result<Plan, Error> {
     let reference = args.scenario.as_deref().unwrap_or_default();
-    let scenario = load(reference, &args.changes)?;
+    let scenario = load_for(reference, &args.changes, args.run.selection())?;
     let axes = args.vary.iter().map(|text| {
         let invalid = |error| {
             RunError::refused(format!(

@@ -9,19 +9,22 @@ use isrlab_reports::trace::{
 };
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::{ExitCode, RunError};
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{Scenario, Selection};
 use isrlab_sim::cluster::ClusterSpec;
 
-use crate::scenario::load;
+use crate::scenario::load_for;
 use crate::trace_args::TraceArgs;
 use crate::{interrupt, output};
 
 pub fn trace(args: &TraceArgs) -> ExitCode {
-    let scenario = match load(&args.scenario, &args.changes) {
+    let selection = args
+        .profile
+        .map_or(Selection::First, |profile| Selection::Given(vec![profile]));
+    let scenario = match load_for(&args.scenario, &args.changes, selection) {
         Ok(scenario) => scenario,
         Err(diagnostics) => return output::failure(diagnostics),
     };
-    let profile = args.profile.unwrap_or(scenario.variants()[0]);
+    let profile = scenario.selected()[0];
     let spec = match scenario.cluster_spec(&profile) {
         Ok(spec) => spec,
         Err(diagnostics) => return output::failure(diagnostics),

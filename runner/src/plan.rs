@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use isrlab_scenarios::{Axis, Expectation, InputFile, Scenario, library, similar_metrics};
+use isrlab_scenarios::{
+    Axis, Expectation, InputFile, Scenario, Selection, library, similar_metrics,
+};
 use isrlab_sim::cluster::{ClusterSpec, METRICS};
 use isrlab_sim::protocol::Profile;
 
@@ -58,7 +60,7 @@ impl Plan {
         Plan {
             kind: FolderKind::Replay,
             reference: reference.to_owned(),
-            profiles: scenario.variants().to_vec(),
+            profiles: scenario.selected().to_vec(),
             axes: Vec::new(),
             seeds: Seeds {
                 first: scenario.seed(),
@@ -460,8 +462,13 @@ impl Plan {
         };
         let overrides: Vec<(String, String)> =
             manifest.overrides.iter().filter_map(split).collect();
+        let profiles = manifest.profiles.iter().map(|name| name.parse::<Profile>());
+        let profiles: Vec<Profile> = profiles
+            .collect::<Result<_, _>>()
+            .map_err(|error| refuse(error.to_string()))?;
         let scenario = scenario
             .and_then(|loaded| {
+                let loaded = loaded.select(Selection::Given(profiles.clone()));
                 if overrides.is_empty() {
                     Ok(loaded)
                 } else {
@@ -470,12 +477,9 @@ impl Plan {
             })
             .map_err(|diagnostics| refuse(format!("its scenario is invalid:\n{diagnostics}")))?;
         let axes = manifest.vary.iter().map(|key| key.given.parse::<Axis>());
-        let profiles = manifest.profiles.iter().map(|name| name.parse::<Profile>());
         let plan = Plan {
             kind: manifest.kind,
-            profiles: profiles
-                .collect::<Result<_, _>>()
-                .map_err(|error| refuse(error.to_string()))?,
+            profiles,
             axes: axes
                 .collect::<Result<_, _>>()
                 .map_err(|error| refuse(error.to_string()))?,

@@ -49,7 +49,7 @@ pub use expect::{Expectation, ExpectationObserver, ShareRule, Verdict};
 pub use library::{LibraryEntry, library};
 pub use properties::{Properties, property_entries};
 pub use reference::{keys_of, reference};
-pub use scenario::{FILE_BYTES_MAX, Scenario};
+pub use scenario::{FILE_BYTES_MAX, Scenario, Selection};
 pub use schema::schema;
 pub use source::{Position, Snippet};
 pub use suggest::similar_metrics;

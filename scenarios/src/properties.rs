@@ -6,10 +6,23 @@
 use std::collections::BTreeMap;
 
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::Profile;
 use serde::Serialize;
 
+use crate::build::has_setting;
 use crate::kafka::{is_not_simulated, is_setting};
 use crate::schema::SchemaNode;
+use crate::versions::versions_with;
+
+/// The override `properties.NAME` is like `settings.NAME`, but a profile that lacks the setting
+/// ignores it, as a broker does. Manifests and printed commands keep `--properties` in this form.
+pub(crate) const PROPERTY_PREFIX: &str = "properties.";
+
+/// Returns `settings.NAME` for the key `properties.NAME`, and `None` for other keys.
+pub(crate) fn setting_key(key: &str) -> Option<String> {
+    let name = key.strip_prefix(PROPERTY_PREFIX)?;
+    Some(format!("settings.{name}"))
+}
 
 /// The broker settings of `server.properties` files, grouped by whether isrlab uses them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,7 +31,7 @@ pub struct Properties {
     pub used: Vec<(String, String)>,
     /// Settings of Kafka that are not simulated.
     pub not_simulated: Vec<String>,
-    /// Names that Kafka does not have.
+    /// Names that are no broker or group settings. Some may be settings of topics or clients.
     pub unknown: Vec<String>,
 }
 
@@ -39,6 +52,31 @@ impl Properties {
             .key("settings")
             .and_then(|settings| settings.key(name))
             .is_some()
+    }
+
+    /// Returns those of the used settings that at least one of the `profiles` has.
+    pub fn used_under(&self, profiles: &[Profile]) -> Vec<(String, String)> {
+        let mut used = self.used.clone();
+        used.retain(|(name, _)| profiles.iter().any(|profile| has_setting(name, profile)));
+        used
+    }
+
+    /// Returns a note about each of the used settings that one of the `profiles` lacks.
+    pub fn notes(&self, profiles: &[Profile]) -> Vec<String> {
+        let note = |(name, _): &(String, String)| {
+            let lacking = profiles
+                .iter()
+                .filter(|profile| !has_setting(name, profile));
+            let lacking: Vec<&str> = lacking.map(|profile| profile.name).collect();
+            let owners = versions_with(|version| has_setting(name, version))?;
+            (!lacking.is_empty()).then(|| {
+                format!(
+                    "{name} has no effect under {}; it exists under {owners}",
+                    lacking.join(", ")
+                )
+            })
+        };
+        self.used.iter().filter_map(note).collect()
     }
 
     /// Adds the settings of one more file.

@@ -20,8 +20,8 @@ use crate::document::Document;
 use crate::expect::{self, Expectation, ExpectationObserver, RunLength, Verdict};
 use crate::file::{ExpectationScope, ScenarioFile};
 use crate::library::library;
-use crate::properties::{Properties, to_kafka_settings};
-use crate::source::{OVERRIDE_NAME, Sources, position};
+use crate::properties::{PROPERTY_PREFIX, Properties, setting_key, to_kafka_settings};
+use crate::source::{Sources, position};
 use crate::suggest::did_you_mean;
 use crate::sweep::{Axis, Cells, SweepSpec};
 
@@ -37,7 +37,30 @@ const RUN_KEYS: [&str; 5] = [
     "expectations.scope",
 ];
 
-/// A checked scenario. Its cluster can be simulated under each of its [variants](Scenario::variants).
+/// The profiles that will run. Overrides are checked only under these.
+#[derive(Clone, Debug, Default)]
+pub enum Selection {
+    /// All [variants](Scenario::variants) of the scenario.
+    #[default]
+    Compared,
+    /// Its first variant.
+    First,
+    /// These profiles; all variants if there are none.
+    Given(Vec<Profile>),
+}
+
+impl Selection {
+    fn among<'a>(&'a self, compared: &'a [Profile]) -> &'a [Profile] {
+        match self {
+            Selection::First => &compared[..1],
+            Selection::Given(profiles) if !profiles.is_empty() => profiles,
+            _ => compared,
+        }
+    }
+}
+
+/// A checked scenario. Its cluster can be simulated under each of its [variants](Scenario::variants),
+/// unless it has a [`Selection`] of other profiles.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     input: Input,
@@ -62,6 +85,7 @@ struct Input {
     origin: String,
     text: String,
     recordings: Recordings,
+    selection: Selection,
 }
 
 impl Scenario {
@@ -139,8 +163,21 @@ impl Scenario {
         Input::new(origin.to_owned(), text, recordings).load(&[], Scope::FILE)
     }
 
-    /// Overrides the broker settings with those in `server.properties` files. Also returns the
-    /// settings of the files, including those that are not simulated.
+    /// Selects the profiles under which later overrides are checked.
+    #[must_use]
+    pub fn select(mut self, selection: Selection) -> Scenario {
+        self.input.selection = selection;
+        self
+    }
+
+    /// Returns the profiles of its [`Selection`]; at least one.
+    pub fn selected(&self) -> &[Profile] {
+        self.input.selection.among(self.variants())
+    }
+
+    /// Overrides the broker settings with those in `server.properties` files. A profile ignores the
+    /// settings that it lacks. Also returns the settings of the files, including those that are not
+    /// simulated.
     ///
     /// # Errors
     /// If a file cannot be read, if two have different values, or if a value is wrong.
@@ -160,15 +197,9 @@ impl Scenario {
             properties
                 .used
                 .iter()
-                .map(|(name, value)| (format!("settings.{name}"), value.clone())),
+                .map(|(name, value)| (format!("{PROPERTY_PREFIX}{name}"), value.clone())),
         );
-        let scenario = self.reload(&all, None).map_err(|mut error| {
-            if error.file == OVERRIDE_NAME {
-                error.0.file = "--properties".to_owned();
-            }
-            error
-        })?;
-        Ok((scenario, properties))
+        Ok((self.reload(&all, None)?, properties))
     }
 
     /// Replaces values, like `--set KEY=VALUE`. Earlier overrides stay. Values need no quotes.
@@ -187,7 +218,7 @@ impl Scenario {
                 .is_ok_and(|without| without.runs_like(&scenario))
             {
                 scenario.notes.push(format!(
-                    "{key}={value} changes nothing: the scenario already has this value"
+                    "{key}={value} changes nothing: the runs are the same without it"
                 ));
             }
         }
@@ -203,7 +234,7 @@ impl Scenario {
             == (other.seed(), other.sample_every(), other.variants())
             && as_written(self) == as_written(other)
             && self
-                .variants()
+                .selected()
                 .iter()
                 .all(|profile| self.cluster_spec(profile) == other.cluster_spec(profile))
     }
@@ -327,10 +358,10 @@ impl Scenario {
         let keys = self
             .overrides
             .iter()
-            .map(|(key, _)| key.as_str())
-            .chain(axes.iter().map(Axis::key));
+            .map(|(key, _)| setting_key(key).unwrap_or_else(|| key.clone()))
+            .chain(axes.iter().map(|axis| axis.key().to_owned()));
         for key in keys {
-            let is_ignored = |profile: &&Profile| !build::has_effect(key, profile);
+            let is_ignored = |profile: &&Profile| !build::has_effect(&key, profile);
             let ignoring: Vec<&str> = profiles
                 .iter()
                 .filter(is_ignored)
@@ -428,7 +459,7 @@ impl Scenario {
     ///
     /// # Errors
     /// If the scenario's settings contradict the defaults of the profile. Never for one of
-    /// [`Scenario::variants`].
+    /// [`Scenario::variants`], unless other profiles are selected.
     pub fn cluster_spec(&self, profile: &Profile) -> Result<ClusterSpec, LoadError> {
         self.blueprint
             .cluster(profile)
@@ -499,6 +530,7 @@ impl Input {
             origin,
             text: text.to_owned(),
             recordings,
+            selection: Selection::Compared,
         }
     }
 
@@ -512,10 +544,20 @@ impl Input {
         for (axis, _) in scope.point.unwrap_or_default() {
             sources.mark_varied(axis.key());
         }
-        let Document { file, root, notes } = Document::read(text, overrides, &mut sources)
+        let Document {
+            file,
+            root,
+            notes,
+            properties,
+        } = Document::read(text, overrides, &mut sources)
             .map_err(|problem| problem.resolve(&sources))?;
-        let blueprint = Blueprint::new(file, root, &mut self.recordings, scope)
+        let blueprint = Blueprint::new(file, root, properties, &mut self.recordings, scope)
             .map_err(|problem| problem.resolve(&sources))?;
+        for profile in self.selection.among(&blueprint.compare) {
+            blueprint
+                .cluster(profile)
+                .map_err(|problem| problem.resolve(&sources))?;
+        }
         Ok(Scenario {
             input: self,
             overrides: overrides.to_vec(),

@@ -3,7 +3,10 @@
 use std::ops::Range;
 
 /// The name of an override in messages.
-pub(crate) const OVERRIDE_NAME: &str = "--set";
+const OVERRIDE_NAME: &str = "--set";
+
+/// The name in messages of an override from a `server.properties` file.
+pub(crate) const PROPERTIES_NAME: &str = "--properties";
 
 /// The name in messages of an override that a sweep varies.
 const VARIED_NAME: &str = "--vary";
@@ -63,8 +66,8 @@ pub(crate) struct Sources {
     overrides: String,
     /// The keys that a sweep varies.
     varied_keys: Vec<String>,
-    /// The offsets of the overrides of those keys.
-    varied: Vec<Range<usize>>,
+    /// The offset at which each override starts, and its name in messages.
+    names: Vec<(usize, &'static str)>,
 }
 
 impl Sources {
@@ -74,7 +77,7 @@ impl Sources {
             file: text.to_owned(),
             overrides: String::new(),
             varied_keys: Vec::new(),
-            varied: Vec::new(),
+            names: Vec::new(),
         }
     }
 
@@ -87,22 +90,27 @@ impl Sources {
     pub fn push_override(&mut self, key: &str, value: &str) -> usize {
         let start = OVERRIDES_START + self.overrides.len();
         self.overrides += &format!("{key}={value}\n");
-        if self.varied_keys.iter().any(|varied| varied == key) {
-            self.varied
-                .push(start..OVERRIDES_START + self.overrides.len());
-        }
+        let is_varied = self.varied_keys.iter().any(|varied| varied == key);
+        let name = if is_varied {
+            VARIED_NAME
+        } else {
+            OVERRIDE_NAME
+        };
+        self.names.push((start, name));
         start
     }
 
-    /// Returns the name of the file, [`OVERRIDE_NAME`] or [`VARIED_NAME`].
-    pub fn name(&self, span: Span) -> &str {
-        if self.varied.iter().any(|range| range.contains(&span.start)) {
-            VARIED_NAME
-        } else if span.is_override() {
-            OVERRIDE_NAME
-        } else {
-            &self.file_name
+    /// Attributes the last override to `--properties`.
+    pub fn mark_property(&mut self) {
+        if let Some((_, name)) = self.names.last_mut() {
+            *name = PROPERTIES_NAME;
         }
+    }
+
+    /// Returns the name of the file, or of the option that an override came from.
+    pub fn name(&self, span: Span) -> &str {
+        let found = self.names.iter().rfind(|(start, _)| *start <= span.start);
+        found.map_or(&self.file_name, |(_, name)| name)
     }
 
     /// Returns the text that contains a span, and the span's range in it.

@@ -83,7 +83,7 @@ fn settings_of_real_brokers_are_used() {
     let got = lab.run(&[&args[..], &["--properties", "server.properties"]].concat());
     let got = got
         .err_has("not simulated: log.dirs")
-        .err_has("not settings of Kafka: no.such.key")
+        .err_has("not broker or group settings: no.such.key")
         .err_has("1 of 2 settings are used");
     assert_eq!(
         got.json()["variants"][0]["metrics"]["isr_shrinks"]["mean"],
@@ -249,6 +249,24 @@ fn logs_are_read_with_the_settings_of_the_brokers() {
     run("--to-scenario one --force")
         .code(2)
         .err_has("is one of the properties files");
+}
+
+#[test]
+fn logs_ignore_the_properties_that_a_version_lacks() {
+    let lab = Lab::new();
+    lab.write("a.log", LINES);
+    lab.write(
+        "old",
+        "log.message.timestamp.difference.max.ms=1000\nreplica.lag.time.max.ms=4000\n",
+    );
+    let run = |more: &str| {
+        lab.run_line(&format!("isrlab logs a.log --properties old {more}"))
+            .code(0)
+            .err_has("difference.max.ms has no effect under kafka-4.4; it exists under")
+    };
+    run("--to-scenario a.toml").err_has("1 of 2 settings are used");
+    lab.run(&words("validate a.toml")).code(0);
+    run("--profile kafka-3.9 --what-if kafka=4.4").err_has("2 of 2 settings are used");
 }
 
 #[test]

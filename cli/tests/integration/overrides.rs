@@ -255,3 +255,100 @@ fn a_value_that_does_something_else_than_expected_is_noted() {
         .code(0)
         .err_has("idle.toml: note: replica.lag.max.messages has no effect");
 }
+
+/// A producer whose clock is two days ahead, under two old versions.
+fn lab_with_fast_clock() -> Lab {
+    let lab = Lab::new();
+    lab.write(
+        "t.toml",
+        "title = 't'\nduration = '1s'\ncompare = ['kafka-3.6', 'kafka-3.5']\nbrokers = 1\n\
+         [[topic]]\nname = 't'\nreplicas = [1]\n\
+         [[producer]]\nname = 'p'\nrate = '10/s'\nclock.offset = '2d'\n",
+    );
+    lab
+}
+
+#[test]
+fn overrides_are_checked_only_under_the_profiles_that_run() {
+    let lab = lab_with_fast_clock();
+    let key = "log.message.timestamp.after.max.ms";
+    let run = |line: &str| lab.run_line(&format!("isrlab {}", line.replace("KEY", key)));
+    run("replay t.toml --set KEY=3d")
+        .code(2)
+        .err_has("does not exist under kafka-3.5");
+    run("replay t.toml --profile kafka-4.4 --set KEY=3d --out r").code(0);
+    run("report r").code(0);
+    run("trace t.toml --profile kafka-4.4 --set KEY=3d").code(0);
+    run("trace t.toml --set KEY=3d").code(0);
+    run("sweep t.toml --profile kafka-4.4 --vary KEY=3d,4d").code(0);
+    for part in 1..=2 {
+        run(&format!("sweep t.toml --profile kafka-4.4 --set KEY=3d --vary producer.p.rate=5/s,9/s --shard {part}/2 --out {part}")).code(0);
+    }
+    run("merge 1 2 --out all").code(0);
+}
+
+#[test]
+fn a_version_ignores_the_properties_that_it_lacks() {
+    let lab = lab_with_fast_clock();
+    let old = "log.message.timestamp.difference.max.ms";
+    lab.write(
+        "p",
+        format!(
+            "{old}=86400000\nlog.message.timestamp.after.max.ms=9223372036854775807\n\
+                 group.share.delivery.count.limit=2\nmax.poll.records=1\n"
+        ),
+    );
+    let replay = "isrlab replay t.toml --profile kafka-3.5 --profile kafka-4.4 --format json";
+    let got = lab
+        .run_line(&format!("{replay} --properties p --out r"))
+        .code(0)
+        .err_has(&format!(
+            "{old} has no effect under kafka-4.4; it exists under"
+        ))
+        .err_has("count.limit has no effect under kafka-3.5; it exists under kafka-4.0 to")
+        .err_has("not broker or group settings: max.poll.records");
+    let accepts = |got: &Got| {
+        [0, 1].map(|variant| {
+            got.json()["variants"][variant]["metrics"]["timestamp_records_accepted"]["mean"]
+                .as_f64()
+                .unwrap()
+                > 0.0
+        })
+    };
+    // Without the file it is the other way round.
+    assert_eq!(accepts(&got), [false, true]);
+
+    let manifest: serde_json::Value = serde_json::from_str(&lab.read("r/manifest.json")).unwrap();
+    let command = manifest["command"].as_str().unwrap();
+    let again = lab.run_line(&format!("{command} --format json")).code(0);
+    assert_eq!(accepts(&again), [false, true]);
+
+    lab.run_line(&format!("{replay} --properties p --set {old}=1d"))
+        .code(2)
+        .err_has(&format!("--set: settings.{old}"));
+}
+
+#[test]
+fn a_setting_that_a_topic_replaces_changes_nothing() {
+    let key = "message.timestamp.after.max.ms";
+    lab_with_fast_clock()
+        .run_line(&format!(
+            "isrlab replay t.toml --profile kafka-4.4 --set log.{key}=1d --set topic.t.{key}=3d"
+        ))
+        .err_has(&format!(
+            "log.{key}=1d changes nothing: the runs are the same without it"
+        ));
+}
+
+#[test]
+fn a_range_may_have_negative_durations() {
+    let lab = lab_with_fast_clock();
+    lab.run_line("isrlab sweep t.toml --vary producer.p.clock.offset=-1s..1s/3 --out s")
+        .code(0);
+    let manifest: serde_json::Value = serde_json::from_str(&lab.read("s/manifest.json")).unwrap();
+    assert_eq!(
+        manifest["vary"][0]["values"],
+        serde_json::json!(["-1s", "0s", "1s"])
+    );
+    assert_eq!(manifest["vary"][0]["unit"], "ms");
+}

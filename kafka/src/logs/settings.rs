@@ -14,7 +14,8 @@ pub(super) const MIN_ISR: &str = "min.insync.replicas";
 pub struct Settings(pub(super) BTreeMap<String, String>);
 
 impl Settings {
-    /// Reads `server.properties` files. Also returns which names are used.
+    /// Reads `server.properties` files, without the settings that `profile` lacks. Also returns
+    /// which names are used.
     ///
     /// # Errors
     /// If a file cannot be read, if two have different values, or if a value is wrong.
@@ -35,17 +36,11 @@ impl Settings {
         let (scenario, properties) =
             Scenario::parse(&smallest.to_toml(), "--properties")?.with_properties(files)?;
         let without_units = property_entries(&scenario.server_properties());
-        Ok((
-            Settings(
-                properties
-                    .used
-                    .iter()
-                    .cloned()
-                    .chain(without_units)
-                    .collect(),
-            ),
-            properties,
-        ))
+        let mut settings = BTreeMap::from_iter(properties.used_under(&[*profile]));
+        for (name, value) in without_units {
+            settings.entry(name).and_modify(|given| *given = value);
+        }
+        Ok((Settings(settings), properties))
     }
 
     pub(super) fn number(&self, name: &str) -> Option<i64> {

@@ -30,7 +30,7 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 pub use recorded::InputFile;
 pub(crate) use recorded::Recordings;
-pub(crate) use settings::has_effect;
+pub(crate) use settings::{has_effect, has_setting};
 pub(crate) use share::range_notes;
 
 use crate::diagnostic::Problem;
@@ -53,6 +53,8 @@ pub(crate) struct Blueprint {
     pub file: ScenarioFile,
     /// The location of the file's top-level table, for error messages.
     root: Location,
+    /// The keys of `[settings]` whose values come from `server.properties` files.
+    properties: Vec<String>,
     /// The profiles to run: those in `compare`, or the defaults if it is absent.
     pub compare: Vec<Profile>,
     /// The virtual time between two samples of the cluster's state.
@@ -71,10 +73,11 @@ pub(crate) struct Blueprint {
 }
 
 impl Blueprint {
-    /// Checks a file under each of its compared profiles.
+    /// Checks what does not depend on the profile. [`Blueprint::cluster`] checks the rest.
     pub fn new(
         file: ScenarioFile,
         root: Location,
+        properties: Vec<String>,
         recordings: &mut Recordings,
         scope: Scope<'_>,
     ) -> Result<Self, Problem> {
@@ -91,6 +94,7 @@ impl Blueprint {
                 .map_or(round_up(file.duration.0 / 1_000), Into::into),
             file,
             root,
+            properties,
             compare: vec![],
             expectations: vec![],
             topics: vec![],
@@ -107,9 +111,6 @@ impl Blueprint {
         this.compare = this.compared_profiles()?;
         this.expectations = expect::build(&this, scope)?;
         this.sample_every = this.limited_sample_interval()?;
-        for profile in &this.compare {
-            this.cluster(profile)?;
-        }
         Ok(this)
     }
 
@@ -134,7 +135,7 @@ impl Blueprint {
             );
         }
         let mut profile = profile.with_defects(&defects, &to_defects(&self.file.fixed));
-        let settings = self.file.settings.clone().unwrap_or_default();
+        let settings = settings::under(self, &profile);
         let mut spec = ClusterSpec {
             replication: settings::build(&settings, self.root.entry("settings"), &mut profile)?,
             profile,

@@ -4,7 +4,7 @@ use isrlab_sim::cluster::spec::ReplicationSettings;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::{IsrCriterion, Profile};
 
-use super::set;
+use super::{Blueprint, set, share, timestamps};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::Settings;
@@ -19,6 +19,34 @@ pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
         "zookeeper.session.timeout.ms" => profile.controller.has_zookeeper(),
         _ => true,
     }
+}
+
+/// Whether the brokers of a profile know a key of `[settings]`. Others are an error in a scenario.
+pub(crate) fn has_setting(name: &str, profile: &Profile) -> bool {
+    !timestamps::lacks_broker_key(profile, name)
+        && !share::lacks_key(profile.share, name)
+        && (name != "eligible.leader.replicas.version" || profile.with_elr(true).is_some())
+}
+
+/// Returns the keys of `[settings]`, without those from `server.properties` that the profile lacks.
+pub(super) fn keys_under<'a>(blueprint: &'a Blueprint, profile: &Profile) -> Vec<&'a str> {
+    let mut keys = blueprint.root.entry("settings").keys();
+    keys.retain(|key| {
+        has_setting(key, profile) || !blueprint.properties.iter().any(|name| name == key)
+    });
+    keys
+}
+
+/// Returns `[settings]` with only the [`keys_under`] the profile.
+pub(super) fn under(blueprint: &Blueprint, profile: &Profile) -> Settings {
+    let settings = blueprint.file.settings.clone().unwrap_or_default();
+    if blueprint.properties.is_empty() {
+        return settings;
+    }
+    let keys = keys_under(blueprint, profile);
+    let mut table = toml::Table::try_from(settings).expect("settings are a table");
+    table.retain(|key, _| keys.contains(&key));
+    table.try_into().expect("each key is optional")
 }
 
 /// Applies the table to the profile's defaults.

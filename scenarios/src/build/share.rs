@@ -8,7 +8,7 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::OffsetReset;
 use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
 
-use super::{Blueprint, set};
+use super::{Blueprint, set, settings};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Millis, ScenarioFile, Settings, ShareDefect, ShareGroup};
@@ -21,20 +21,17 @@ pub(super) fn apply_settings(
     spec: &mut ClusterSpec,
 ) -> Result<(), Problem> {
     let (profile, broker_at) = (&spec.profile, blueprint.root.entry("settings"));
+    let broker_keys = settings::keys_under(blueprint, profile);
     if spec.lag.share_groups.is_empty() {
-        // `--properties` may bring the settings of a newer cluster, which have no effect here.
-        let mut keys = broker_at.keys();
-        keys.retain(|key| !broker_at.entry(key).span.is_override());
-        return check_keys(&keys, broker_at, profile.share, profile);
+        return check_keys(&broker_keys, broker_at, profile.share, profile);
     }
     let tables = blueprint
         .root
         .zip("share-group", &blueprint.file.share_groups);
     for ((table, at), group) in tables.zip(&mut spec.lag.share_groups) {
         let rules = rules_of(table, at, profile)?;
-        for at in [at, broker_at] {
-            check_keys(&at.keys(), at, Some(rules), profile)?;
-        }
+        check_keys(&at.keys(), at, Some(rules), profile)?;
+        check_keys(&broker_keys, broker_at, Some(rules), profile)?;
         configure(group, rules, table, broker);
         check_bounds(&group.settings, &table.name, broker, broker_at)?;
     }
@@ -59,6 +56,12 @@ fn rules_of(table: &ShareGroup, at: &Location, profile: &Profile) -> Result<Shar
     })
 }
 
+/// Whether `key` is a setting of share groups that `rules` lack.
+pub(super) fn lacks_key(rules: Option<ShareRules>, key: &str) -> bool {
+    (key.starts_with("share.") || key.starts_with("group.share."))
+        && !rules.is_some_and(|rules| rules.has_setting(key))
+}
+
 /// Refuses the settings of share groups among `keys` that `rules` lack.
 fn check_keys(
     keys: &[&str],
@@ -66,11 +69,7 @@ fn check_keys(
     rules: Option<ShareRules>,
     profile: &Profile,
 ) -> Result<(), Problem> {
-    let is_missing = |key: &&&str| {
-        (key.starts_with("share.") || key.starts_with("group.share."))
-            && !rules.is_some_and(|rules| rules.has_setting(key))
-    };
-    let Some(key) = keys.iter().find(is_missing) else {
+    let Some(key) = keys.iter().find(|key| lacks_key(rules, key)) else {
         return Ok(());
     };
     let versions =

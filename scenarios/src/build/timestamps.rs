@@ -7,7 +7,7 @@ use isrlab_sim::protocol::timestamp::{
     TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
 };
 
-use super::Blueprint;
+use super::{Blueprint, settings};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Millis, Settings, Topic};
@@ -52,15 +52,12 @@ pub(super) fn topics_under(
         return Ok(topics);
     }
     let Blueprint { file, root, .. } = blueprint;
-    let brokers = file
-        .settings
-        .as_ref()
-        .map(broker_config)
-        .unwrap_or_default();
-    check_keys(root.entry("settings"), BROKER_PREFIX, profile, None)?;
+    let brokers = broker_config(&settings::under(blueprint, profile));
+    let keys = settings::keys_under(blueprint, profile);
+    check_keys(keys, root.entry("settings"), BROKER_PREFIX, profile, None)?;
     for (topic, (table, at)) in topics.iter_mut().zip(root.zip("topic", &file.topics)) {
         let chosen = table.timestamp_rules.map(|named| named.0);
-        check_keys(at, "", profile, chosen)?;
+        check_keys(at.keys(), at, "", profile, chosen)?;
         topic.timestamps = chosen
             .or(profile.timestamp_rules)
             .map(|rules| TimestampPolicy {
@@ -71,16 +68,29 @@ pub(super) fn topics_under(
     Ok(topics)
 }
 
+/// Whether `name` is a broker setting about timestamps that the profile lacks.
+pub(super) fn lacks_broker_key(profile: &Profile, name: &str) -> bool {
+    let key = name
+        .strip_prefix(BROKER_PREFIX)
+        .and_then(|key| key.parse().ok());
+    key.is_some_and(|key| !has(profile.timestamp_rules, key))
+}
+
+fn has(rules: Option<TimestampRules>, key: TimestampKey) -> bool {
+    rules.is_some_and(|rules| rules.has(key))
+}
+
 /// Refuses a key that the `chosen` rules lack, or without them the profile.
 fn check_keys(
+    keys: Vec<&str>,
     at: &Location,
     prefix: &str,
     profile: &Profile,
     chosen: Option<TimestampRules>,
 ) -> Result<(), Problem> {
-    let has = |rules: Option<TimestampRules>, key| rules.is_some_and(|rules| rules.has(key));
     let rules = chosen.or(profile.timestamp_rules);
-    let mut given = (at.keys().into_iter())
+    let mut given = keys
+        .into_iter()
         .filter_map(|name| Some((name, name.strip_prefix(prefix)?.parse().ok()?)));
     let Some((name, key)) = given.find(|&(_, key)| !has(rules, key)) else {
         return Ok(());

@@ -16,8 +16,9 @@ use toml::de::DeValue;
 
 use crate::diagnostic::Problem;
 use crate::file::ScenarioFile;
+use crate::properties::setting_key;
 use crate::schema::SchemaNode;
-use crate::source::{Sources, Span};
+use crate::source::{PROPERTIES_NAME, Sources, Span};
 use crate::suggest::excerpt;
 
 /// A file with its overrides applied. Its values have the right types and ranges.
@@ -27,6 +28,8 @@ pub(crate) struct Document {
     pub root: Location,
     /// Notes for the user: an override replaced another key, or a more specific key overrides it.
     pub notes: Vec<String>,
+    /// The keys of `[settings]` whose values come from `server.properties` files.
+    pub properties: Vec<String>,
 }
 
 /// The position of a value in the sources, with the positions of its keys or elements.
@@ -53,7 +56,12 @@ impl Document {
         let mut table = dotted::parse(text, &mut masked)?;
         let mut notes = Vec::new();
         for (key, value) in overrides {
-            notes.extend(overrides::apply(&mut table, key.trim(), value, sources)?);
+            let property = setting_key(key.trim());
+            let key = property.as_deref().unwrap_or(key.trim());
+            notes.extend(overrides::apply(&mut table, key, value, sources)?);
+            if property.is_some() {
+                sources.mark_property();
+            }
         }
         let table = Spanned::new(0..0, DeValue::Table(table));
         let (value, root) = check::check(table, SchemaNode::root(), String::new())?;
@@ -68,7 +76,17 @@ impl Document {
                 });
             at.invalid(error.inner().message())
         })?;
-        Ok(Document { file, root, notes })
+        let settings = root.entry("settings").entries.iter();
+        let properties = settings
+            .filter(|(_, at)| sources.name(at.span) == PROPERTIES_NAME)
+            .map(|(key, _)| key.clone())
+            .collect();
+        Ok(Document {
+            file,
+            root,
+            notes,
+            properties,
+        })
     }
 }
 

@@ -9,8 +9,8 @@ use crate::file::{Rate, parse_size};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Quantity {
-    /// A duration in nanoseconds.
-    Nanos(u64),
+    /// A duration in nanoseconds. The offset of a clock may be negative.
+    Nanos(i128),
     /// A size in bytes.
     Bytes(i64),
     /// An integer without a unit.
@@ -29,7 +29,7 @@ impl Quantity {
         if let Ok(whole) = text.parse::<i64>() {
             let millis = u64::try_from(whole).ok().filter(|_| key.ends_with(".ms"));
             return match millis.and_then(|millis| millis.checked_mul(1_000_000)) {
-                Some(nanos) => Quantity::Nanos(nanos),
+                Some(nanos) => Quantity::Nanos(nanos.into()),
                 None => Quantity::Whole(whole),
             };
         }
@@ -44,8 +44,9 @@ impl Quantity {
         if let Some(Rate(rate)) = Rate::parse(text) {
             return Quantity::PerSecond(rate);
         }
-        if let Ok(duration) = text.parse::<SimDuration>() {
-            return Quantity::Nanos(duration.as_nanos());
+        let (sign, digits) = text.strip_prefix('-').map_or((1, text), |rest| (-1, rest));
+        if let Ok(duration) = digits.parse::<SimDuration>() {
+            return Quantity::Nanos(sign * i128::from(duration.as_nanos()));
         }
         parse_size(text.strip_suffix("/s").unwrap_or(text)).map_or(Quantity::Text, Quantity::Bytes)
     }
@@ -63,7 +64,7 @@ impl Quantity {
     /// Formats the number for a table, with durations in milliseconds; `None` for a text.
     pub fn in_column(self) -> Option<String> {
         match self {
-            Quantity::Nanos(nanos) => Some(MetricValue::Nanos(nanos).to_string()),
+            Quantity::Nanos(nanos) => Some(signed(nanos, MetricValue::Nanos)),
             Quantity::Bytes(whole) | Quantity::Whole(whole) => Some(whole.to_string()),
             Quantity::Real(real) | Quantity::PerSecond(real) => Some(real.to_string()),
             Quantity::Text => None,
@@ -73,7 +74,7 @@ impl Quantity {
     /// Formats the number with its unit, as `--set` accepts it; `None` for a text.
     pub fn as_override(self) -> Option<String> {
         match self {
-            Quantity::Nanos(nanos) => Some(SimDuration::from_nanos(nanos).to_string()),
+            Quantity::Nanos(nanos) => Some(signed(nanos, SimDuration::from_nanos)),
             Quantity::Bytes(bytes) => Some(format!("{bytes}B")),
             Quantity::Whole(whole) => Some(whole.to_string()),
             Quantity::Real(real) => Some(real.to_string()),
@@ -107,6 +108,12 @@ impl Quantity {
             _ => None,
         }
     }
+}
+
+/// Formats a duration as its sign and its `length`.
+fn signed<T: std::fmt::Display>(nanos: i128, length: fn(u64) -> T) -> String {
+    let sign = if nanos < 0 { "-" } else { "" };
+    format!("{sign}{}", length(nanos.unsigned_abs() as u64))
 }
 
 #[cfg(test)]

@@ -69,7 +69,7 @@ pub(super) fn values(
             }
         };
         match (first, last) {
-            (Nanos(low), Nanos(high)) => Ok(Nanos(whole(low.into(), high.into()) as u64)),
+            (Nanos(low), Nanos(high)) => Ok(Nanos(whole(low, high))),
             (Bytes(low), Bytes(high)) => Ok(Bytes(whole(low.into(), high.into()) as i64)),
             (Whole(low), Whole(high)) => Ok(Whole(whole(low.into(), high.into()) as i64)),
             (PerSecond(_), PerSecond(_)) => Ok(PerSecond(real())),

@@ -270,7 +270,7 @@ fn an_override_without_effect_says_so() {
         ["replica.lag.max.messages has no effect under kafka-3.7"]
     );
     let duration = scenario.duration().to_string();
-    let same = format!("duration={duration} changes nothing: the scenario already has this value");
+    let same = format!("duration={duration} changes nothing: the runs are the same without it");
     assert_eq!(notes("duration", &duration), [same]);
     assert_eq!(notes("duration", "61s"), Vec::<String>::new());
     let axes: [Axis; 2] = [
