@@ -64,7 +64,7 @@ pub struct CellResult {
     pub timestamps: Vec<ProducerTimestampResult>,
 }
 
-/// What the leaders did with the timestamps of one producer.
+/// The results of the timestamp checks of one producer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerTimestampResult {
     pub producer: String,

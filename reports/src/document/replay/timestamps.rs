@@ -1,4 +1,4 @@
-//! What the leaders did with timestamps: accepted, rejected and overwritten records for each topic
+//! The results of timestamp checks: accepted, rejected and overwritten records for each topic
 //! and producer. Overwritten records are among the accepted ones.
 
 use std::cmp::Reverse;
