@@ -36,7 +36,7 @@ pub enum RunOutcome {
         violations: Vec<RunViolation>,
         /// Only a replay reports it, and a replay has no journal.
         #[serde(skip)]
-        details: RunDetails,
+        details: Box<RunDetails>,
     },
     /// Only a replay keeps an interrupted run.
     Interrupted { reached_ns: u64 },
@@ -114,7 +114,7 @@ impl RunOutcome {
             metrics,
             verdicts,
             violations,
-            details,
+            details: Box::new(details),
         }
     }
 
@@ -216,7 +216,7 @@ mod tests {
             metrics,
             verdicts: vec![verdict],
             violations: vec![],
-            details: RunDetails::default(),
+            details: Box::default(),
         };
         let record = RunRecord { run: 17, outcome };
         let text = serde_json::to_string(&record).unwrap();

@@ -132,6 +132,7 @@ fn replay() {
             "runs_finished",
             "flapped",
             "lags",
+            "timestamps",
             "metrics",
             "expectations",
             "exercised",

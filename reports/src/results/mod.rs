@@ -211,7 +211,7 @@ impl CellResult {
             unhealthy_at_end,
             stayed_out,
             producer_timestamps,
-        } = details;
+        } = details.as_ref();
         for (sum, stats) in self.timestamps.iter_mut().zip(producer_timestamps) {
             sum.stats.add(stats);
         }

@@ -30,7 +30,7 @@ pub struct ShareGroup {
     /// script under a profile that reports no lag.
     pub rules: Option<Named<Option<ShareRules>>>,
     /// When the members first fetch. The group is then new; see `share.auto.offset.reset`. Default:
-    /// `"0s"`.
+    /// the group exists when the run begins, with start offset 0.
     pub start: Option<Duration>,
     /// Number of members. The one that has waited longest gets the next records. Default: one for
     /// each element of `process.time` or `record.process.time`, or `1`.

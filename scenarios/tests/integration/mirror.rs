@@ -30,8 +30,6 @@ impl Observer for LastSample {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
-
     #[test]
     fn the_target_has_every_record_and_the_counted_duplicates(
         faults in prop::collection::vec((select(&FAULTS), 1..30_000), 0..6),

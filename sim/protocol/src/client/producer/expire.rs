@@ -94,6 +94,11 @@ impl Producer {
                 self.fail_expired(id, effects);
                 self.batches.release(id);
             }
+            // Its successor has another producer id, so it does not continue the sequence numbers.
+            if self.settings.enable_idempotence {
+                let queue = &mut self.queues[partition];
+                (queue.needs_new_epoch, queue.unresolved_sequence) = (true, queue.next_sequence);
+            }
         }
         self.needs_rebuild = true;
         self.run_deferred(effects);
