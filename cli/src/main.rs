@@ -55,6 +55,7 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
             );
             ExitCode::BadInput
         }
+        // `round` is the folder of one attempt to do a sweep's missing runs on remote workers.
         Command::Worker { round, until_eof } => remote::worker(&round, until_eof)?,
         Command::SlurmMerge { round } => remote::merge_job(&round)?,
         Command::Schema => library::print_schema(),

@@ -36,6 +36,7 @@ pub fn error(message: &str) {
 pub fn failure(error: impl Into<Error>) -> ExitCode {
     let error = error.into();
     match error {
+        // Not a failure: Slurm jobs were submitted, and the user chose not to wait for them.
         Error::Runner(RunError::Detached { .. }) => note(&error.to_string()),
         _ => self::error(&error.to_string()),
     }

@@ -48,6 +48,7 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     });
     let mut results = results.map_err(|error| RunError::refused(error.to_string()))?;
     let write_result = write_counterexamples(common, &results);
+    // Detailed results keep only one counterexample for each property, variant and verdict.
     results.drop_similar_counterexamples();
 
     let check_code = exit_code(&results, common.strict);
@@ -120,6 +121,7 @@ fn exit_code(results: &Results, strict: bool) -> ExitCode {
 
 /// Returns the command that shows the most important counterexample.
 fn counterexample_command(args: &CheckArgs, results: &Results) -> Option<String> {
+    // `sentences` has one entry for each property: its statement and its result for each variant.
     let violations = results.sentences.iter().filter_map(|sentence| {
         Some((
             sentence.kind,

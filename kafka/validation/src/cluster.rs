@@ -30,7 +30,9 @@ pub struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// Chooses the ports and deletes the files of the previous run. If there is a `gate`, all Kafka traffic passes through it.
+    /// Chooses the ports and deletes the files of the previous run. If there is a `gate`, all Kafka
+    /// traffic passes through it. A gate is a callback that can delay a message: the proxy forwards
+    /// the message when the call returns.
     ///
     /// # Errors
     /// If the files cannot be deleted, a port cannot be opened, or MirrorMaker 2 cannot be downloaded.

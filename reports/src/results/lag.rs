@@ -12,11 +12,13 @@ pub struct LagResult {
     pub is_mirror: bool,
     /// The partition that it reads.
     pub partition: PartitionName,
-    /// The first of its worst runs; `None` if no run sampled its lag.
+    /// The run with the highest severity, or the first of them in a tie; `None` if no run sampled
+    /// the lag.
     pub worst: Option<LagRun>,
     /// The number of runs in which it [has a problem](LagRun::has_problem).
     pub runs_with_problem: u64,
-    /// The name of each lag rule, and its counts over all runs. `last` is from the worst run.
+    /// The name of each lag rule, and its counts over all runs. Only `LagCounts::last`, the last
+    /// reported lag, comes from the worst run alone.
     pub rules: Vec<(String, LagCounts)>,
 }
 
@@ -33,12 +35,13 @@ pub struct LagRun {
 }
 
 impl LagRun {
-    /// Whether it is behind, or records left its backlog without being processed.
+    /// Whether the mirror or share group is behind, or records left its backlog unprocessed.
     pub fn has_problem(&self) -> bool {
         self.outlook.is_behind() || self.backlog.dropped() > 0
     }
 
-    /// Sorts runs from the best to the worst.
+    /// Returns a sort key that is greater for a worse run: the rank of the outlook, then the final
+    /// backlog, then the peak backlog.
     pub fn severity(&self) -> (u8, i64, i64) {
         let rank = match self.outlook {
             Outlook::Gone(_) | Outlook::KeepsUp(_) if self.has_problem() => 2,
@@ -76,6 +79,7 @@ impl LagResult {
             .collect()
     }
 
+    /// Adds the result of the run with this seed.
     pub(super) fn add(&mut self, seed: u64, reader: ReaderSummary) {
         let run = LagRun {
             seed,
@@ -86,6 +90,7 @@ impl LagResult {
         };
         self.runs_with_problem += u64::from(run.has_problem());
         let is_worst = (self.worst.as_ref()).is_none_or(|worst| run.severity() > worst.severity());
+        // The sum keeps the `last` of `self.rules`, so a new worst run swaps its counts in first.
         let mut others = reader.rules;
         if is_worst {
             self.worst = Some(run);

@@ -223,6 +223,7 @@ impl Manifest {
 
     /// The manifest in a folder; `None` if isrlab wrote none.
     pub fn find(folder: &Path) -> Result<Option<Self>, RunError> {
+        // `read_member` reads a small file of a result folder, and gives `None` if it is missing.
         let Some(text) = read_member(&folder.join(MANIFEST))? else {
             return Ok(None);
         };
@@ -256,6 +257,9 @@ impl Manifest {
     }
 
     /// Checks that a new result may replace this one.
+    ///
+    /// `replace` says what the user allows it to replace: a result of the same kind and scenario
+    /// (`Same`), any result but an unfinished sweep (`Any`), or even that (`Unfinished`).
     pub(super) fn check_replaceable(
         &self,
         path: &Path,

@@ -1,5 +1,5 @@
-//! The `[[mirror]]` tables. A mirror copies one partition to another, with a consumer and a producer
-//! that follow those of the file in the specification.
+//! The `[[mirror]]` tables. A mirror copies one partition to another with its own consumer and
+//! producer. In the `ClusterSpec`, these clients come after the clients that the file declares.
 
 use isrlab_sim::cluster::spec::{
     self, Arrivals, ConsumerSpec, LinkEnd, LinkOverride, LinkSpec, MirrorSpec, PartitionRef,
@@ -19,7 +19,7 @@ pub(super) fn client_names(mirror: &str) -> [String; 2] {
     ["consumer", "producer"].map(|client| format!("{mirror}.{client}"))
 }
 
-/// Converts the table that follows those of the mirrors `earlier`.
+/// Validates and converts one `[[mirror]]` table. `earlier` holds the mirrors above it in the file.
 pub(super) fn build(
     blueprint: &Blueprint,
     table: &Mirror,
@@ -135,7 +135,8 @@ fn mirror_step(step: &MirrorStep) -> spec::MirrorStep {
     }
 }
 
-/// Returns a mirror's producer, without its client settings.
+/// Returns a mirror's producer, without its client settings. It has no arrivals of its own, because
+/// the mirror supplies its records.
 pub(super) fn producer(mirror: &MirrorSpec) -> ProducerSpec {
     let ([_, name], (topic, partition)) = (client_names(&mirror.name), mirror.target);
     ProducerSpec {
@@ -174,7 +175,8 @@ pub(super) fn client(table: &Mirror, profile: &Profile) -> ClientProfile {
     client
 }
 
-/// Returns the links of a mirror's clients whose latency differs from that of `default`.
+/// Returns a link for each client of the mirror whose latency the table sets. The link takes its
+/// bandwidth from `default`.
 pub(super) fn links(table: &Mirror, default: LinkSpec) -> impl Iterator<Item = LinkOverride> {
     let clients = client_names(&table.name).into_iter();
     clients

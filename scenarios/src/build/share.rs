@@ -1,7 +1,8 @@
 //! The rules and settings of share groups under a profile.
 //!
-//! A setting can come from four places. The first that has it wins: `share.*` and then
-//! `group.share.*` in `[[share-group]]`, then the same two in `[settings]`.
+//! A setting can come from four places. From the highest precedence to the lowest, they are
+//! `share.*` in `[[share-group]]`, `group.share.*` in `[[share-group]]`, `share.*` in `[settings]`,
+//! and `group.share.*` in `[settings]`.
 
 use isrlab_sim::cluster::spec::{ClusterSpec, ShareGroupSpec};
 use isrlab_sim::protocol::Profile;
@@ -38,8 +39,11 @@ pub(super) fn apply_settings(
     Ok(())
 }
 
+/// Returns the rules that the table selects, or else those of the profile. Fails if neither has
+/// any.
 fn rules_of(table: &ShareGroup, at: &Location, profile: &Profile) -> Result<ShareRules, Problem> {
-    // Older releases of isrlab saved counterexamples as scripts under such profiles.
+    // Older releases of isrlab saved counterexamples as scripts under profiles that report no share
+    // lag. These scripts run with the 2024 rules.
     let is_old_script =
         !table.steps.is_empty() && !profile.share.is_some_and(ShareRules::reports_lag);
     let selected = match table.rules {
@@ -87,6 +91,7 @@ fn check_keys(
     }
 }
 
+/// Sets the group's settings: the defaults of `rules`, overridden by `broker` and then by `table`.
 fn configure(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup, broker: &Settings) {
     let mut settings = rules.settings();
     // The two tables have the same keys.

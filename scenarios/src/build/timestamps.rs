@@ -32,7 +32,8 @@ pub(super) fn are_simulated(blueprint: &Blueprint) -> bool {
         })
 }
 
-/// Returns the newest version that has all timestamp keys of the file, or else the newest.
+/// Returns the newest Kafka version that supports every timestamp key in the file. If no version
+/// does, returns the newest version.
 pub(super) fn default_profile(blueprint: &Blueprint) -> Profile {
     let [.., newest] = Profile::VERSIONS;
     let has_keys = |profile: &Profile| topics_under(blueprint, profile).is_ok();
@@ -80,7 +81,8 @@ fn has(rules: Option<TimestampRules>, key: TimestampKey) -> bool {
     rules.is_some_and(|rules| rules.has(key))
 }
 
-/// Refuses a key that the `chosen` rules lack, or without them the profile.
+/// Refuses the first timestamp key that the rules lack. `chosen` holds the topic's own rules; if it
+/// is `None`, the profile's rules apply. `prefix` is `log.` for brokers and empty for topics.
 fn check_keys(
     keys: Vec<&str>,
     at: &Location,

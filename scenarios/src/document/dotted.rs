@@ -12,8 +12,9 @@ use crate::schema::SchemaNode;
 /// Parses a scenario.
 ///
 /// TOML refuses `target` together with an unquoted `target.latency`, because a string cannot also
-/// be a table. So a text that fails is parsed again with the dots of its keys hidden. That keeps
-/// all positions. The result may borrow from that copy, which is stored in `masked`.
+/// be a table. So if parsing fails, this function parses a copy in which underscores replace the
+/// dots in keys. Byte positions are the same in both texts. The copy is stored in `masked`, because
+/// the result may borrow from it.
 pub(super) fn parse<'a>(
     text: &'a str,
     masked: &'a mut Option<String>,
@@ -31,7 +32,8 @@ pub(super) fn parse<'a>(
     restore_table(table.into_inner(), text, masked)
 }
 
-/// Replaces the dots in unquoted keys by underscores, except those that lead into a table.
+/// Replaces the dots in unquoted keys by underscores. Keeps the dots after the name of a nested
+/// table, and all dots of a key that the schema does not have.
 fn hide_dots(text: &str) -> String {
     let keys: Vec<_> = SchemaNode::tables().flat_map(SchemaNode::keys).collect();
     let mut masked = text.to_owned();
@@ -73,7 +75,7 @@ fn extends(key: &str, prefix: &str) -> bool {
         .is_some_and(|rest| rest.starts_with('.'))
 }
 
-/// Gives the keys of a table that was parsed from `masked` their names in `text`.
+/// Restores the original key names from `text` in a table that was parsed from `masked`.
 fn restore_table<'a>(table: DeTable<'a>, text: &str, masked: &str) -> Result<DeTable<'a>, Problem> {
     let mut restored = DeTable::new();
     for (key, value) in table {

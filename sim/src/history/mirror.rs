@@ -13,13 +13,14 @@ use crate::protocol::Offset;
 /// Maps the records of a mirror's stream to the records of its source.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Origins {
-    /// Consecutive records, by the number of the first one.
+    /// The source span of each run of consecutive records, keyed by its first record number.
     spans: BTreeMap<u64, Span>,
 }
 
 impl Origins {
-    /// The records from number `first` on are those of `span`. A stopped task may have given these
-    /// numbers to records that its producer never accepted.
+    /// Maps the record numbers from `first` on to the offsets of `span`. This replaces older
+    /// entries for these numbers, which a stopped task leaves if its producer never accepted the
+    /// records.
     pub fn add(&mut self, first: u64, span: Span) {
         self.spans.split_off(&first);
         if let Some((&previous, last)) = self.spans.iter_mut().next_back() {
@@ -55,17 +56,18 @@ impl Origins {
     }
 }
 
+/// Tracks what one mirror copied, in order to count duplicated and skipped records.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MirrorHistory {
     /// The source partition.
     pub source: u32,
-    /// The records that were not acknowledged.
+    /// The source offsets of the records that the target has not acknowledged.
     pub origins: Origins,
     /// The offsets of the source that reached the target, or that hold no record.
     copied: Reader,
     /// The mirror has passed the offsets of the source below this one.
     reached: Offset,
-    /// The producer has given up on the records with lower numbers that it had not sent.
+    /// A record number. The producer has given up on all unsent records below it.
     pub failed_end: u64,
 }
 
@@ -77,6 +79,8 @@ impl MirrorHistory {
         }
     }
 
+    /// Records that the mirror passed `span` to its producer, with record numbers from `first` on.
+    /// `first` is `None` if the offsets hold no records; they then count as copied.
     pub fn forward(&mut self, first: Option<u64>, span: Span) {
         match first {
             Some(first) => self.origins.add(first, span),
@@ -89,8 +93,8 @@ impl MirrorHistory {
         self.reached = offset;
     }
 
-    /// Records the first append of a batch. Returns how many of its records other batches had
-    /// brought to the target.
+    /// Records the first append of a batch to the target. Returns the number of duplicates: source
+    /// records that an earlier batch had already copied.
     pub fn append(&mut self, batch: Batch) -> u64 {
         let mut again = 0;
         for span in self.origins.of(batch.numbers()) {
@@ -101,6 +105,7 @@ impl MirrorHistory {
     }
 
     /// Counts the records of the source's final log that the mirror passed and did not copy.
+    /// Records that are still in flight do not count.
     pub fn skipped(&self, source: &Replicas) -> u64 {
         let passed = source.surviving(0, self.reached);
         let missing = passed.flat_map(|span| span.without(self.copied.spans()));

@@ -9,6 +9,8 @@ use super::tolerance::counts;
 /// No reason is shown for a smaller difference. Real brokers need this long to act and to log it.
 const NOISE_MS: i64 = 150;
 
+// The "phase" of a periodic action is where in its period the timer stands. It differs between a
+// real run and its simulation, which shifts the events that the action causes.
 const SESSION_TIMER: &str = "phase of heartbeats and of the session check";
 const START_UP: &str = "start-up, phase of heartbeats";
 
@@ -76,6 +78,7 @@ fn events(timeline: &Timeline) -> Vec<Event> {
             });
         }
     }
+    // Pairs of a time and a lag. The tool that reports the real lag is `kafka-share-groups`.
     let lags = timeline.share_lags.chunk_by(|one, next| one.1 == next.1);
     events.extend(lags.map(|same| Event {
         label: format!("share group: lag {}", same[0].1),

@@ -41,7 +41,7 @@ pub const SPREAD: [(&str, &str, Format); 4] = [
     ("share_throughput_per_s", "processed per s", rate),
 ];
 
-/// One reader, under the variants in which it has the same result.
+/// The worst run of one reader. Variants that describe this run in the same words share a row.
 struct Row<'a> {
     reader: &'a LagResult,
     run: &'a LagRun,
@@ -78,7 +78,8 @@ fn rows(report: &Report) -> Vec<Row<'_>> {
     rows
 }
 
-/// Returns ` under kafka-4.1`, or nothing if `variants` are all variants.
+/// Returns a suffix such as ` under kafka-4.1`. It is empty if `variants` includes every variant
+/// with a finished run.
 fn under(report: &Report, variants: &[&CellResult]) -> String {
     if variants.len() == finished(report).count() {
         String::new()
@@ -96,7 +97,8 @@ fn title(reader: &LagResult) -> String {
     format!("{kind} {}", reader.name)
 }
 
-/// Formats a point in time. Samples and predictions are not exact to the millisecond.
+/// Formats a point in time. From 1 s on it rounds to 100 ms, because samples and predictions are
+/// not exact to the millisecond.
 fn time(at: SimTime) -> String {
     match ms(at.as_nanos()) {
         0.0 => "0 s".into(),
@@ -371,6 +373,8 @@ pub fn findings(report: &Report) -> Vec<String> {
     findings
 }
 
+/// Describes the accuracy of a lag rule by its worst sample. A stale lag differs from the true lag
+/// only because its inputs are old; a wrong lag differs by more than that.
 fn outcome(counts: &LagCounts) -> String {
     if counts.wrong > 0 {
         format!("wrong by up to {}", counted(counts.wrong_by_max, "record"))
@@ -412,6 +416,7 @@ fn variant_names<'a>(variants: &[&'a CellResult]) -> Vec<&'a str> {
     variants.iter().map(|variant| &*variant.name).collect()
 }
 
+/// Returns the note for a table that was cut at `ROWS_MAX` rows; empty if all `total` rows fit.
 fn omitted_rows(total: usize) -> String {
     if total > ROWS_MAX {
         format!(
@@ -533,11 +538,14 @@ fn share_offsets(report: &Report) -> Vec<Block> {
 struct RuleRow<'a> {
     name: &'a str,
     is_mirror: bool,
-    /// `last` is the sum over the readers.
+    /// The counts of all readers together. `counts.last` is the sum of their last reported lags, or
+    /// `None` if any of those is unknown.
     counts: LagCounts,
     variants: Vec<&'a CellResult>,
 }
 
+/// Sums the counts of each lag rule over all readers of a variant. The rule `flushed` comes first,
+/// because it is the only mirror lag that released Kafka offers.
 fn accuracies(report: &Report) -> Vec<RuleRow<'_>> {
     let all = finished(report).flat_map(|variant| {
         let rules = variant.lags.iter().flat_map(|reader| {

@@ -15,16 +15,17 @@ use crate::document::{Block, Cell, TableBuilder, sections};
 use crate::human::{self, count, counted};
 use crate::results::{CellResult, ProducerTimestampResult, Report};
 
-/// The maximum number of producers in the table, and of topics in the findings, for each variant.
+/// The maximum number of producers in the table, for each variant (one profile with all its seeds).
 const PRODUCERS_MAX: usize = 40;
+/// The maximum number of topics in the findings, for each variant.
 const TOPICS_MAX: usize = 8;
 /// The maximum number of producers or variants that a sentence names.
 const NAMED_MAX: usize = 3;
-/// A stored timestamp that is further from the true time is a warning. One hour is the default of
-/// `message.timestamp.after.max.ms` since Kafka 4.0.
+/// The report warns if a stored timestamp is further than this from the true time. One hour is the
+/// default of `message.timestamp.after.max.ms` since Kafka 4.0.
 pub const TIMESTAMP_ERROR_MS_MAX: i64 = 3_600_000;
 
-/// Each wrong unit, with the factor between a timestamp in it and the right one.
+/// The units that a producer may use by mistake. Each factor converts milliseconds to that unit.
 const UNITS: [(&str, f64); 3] = [
     ("seconds", 1e-3),
     ("microseconds", 1e3),
@@ -55,7 +56,8 @@ fn counts(stats: &TimestampStats, variant: &CellResult) -> [f64; 3] {
     .map(|sum| sum as f64 / variant.runs_finished as f64)
 }
 
-/// Returns the wrong unit that explains how far timestamps are ahead or behind, if one does.
+/// Guesses the wrong unit from the largest distances ahead of and behind the clock. A unit matches
+/// if it predicts one of these timestamps within a factor of 2.
 fn likely_unit(ahead_ms: i64, behind_ms: i64) -> Option<&'static str> {
     let now = CLOCK_AT_START_MS as f64;
     let factors = [now + ahead_ms as f64, now - behind_ms as f64].map(|timestamp| timestamp / now);
@@ -206,6 +208,7 @@ fn describe_topic(results: &[&ProducerTimestampResult], variant: &CellResult) ->
     format!("({}): {}", policy.unwrap_or_default(), clauses.join("; "))
 }
 
+/// Lists the producers that `is_named` selects, or counts them if there are more than `NAMED_MAX`.
 fn producer_names(
     results: &[&ProducerTimestampResult],
     is_named: fn(&TimestampStats) -> bool,

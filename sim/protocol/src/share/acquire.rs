@@ -15,7 +15,7 @@ pub struct AcquiredRange {
     pub delivery_count: u16,
 }
 
-/// A fetch while the leader serves it.
+/// The state of one fetch while the leader acquires records for it.
 struct Fetch<'a> {
     member: MemberId,
     now: TimeMs,
@@ -29,8 +29,8 @@ struct Fetch<'a> {
 }
 
 impl Fetch<'_> {
-    /// Returns the last offset of the batch in which the wanted records from `first` on end, at
-    /// most `last`.
+    /// Returns the last offset to acquire when starting at `first`: that of the last wanted record,
+    /// rounded up to the end of its batch and capped at `last`.
     fn last_wanted(&self, first: Offset, last: Offset) -> Offset {
         let wanted = first + self.wanted - 1;
         if wanted < last {
@@ -170,7 +170,9 @@ impl SharePartition {
         }
     }
 
-    /// Cuts the batch under `key` after the wanted records, if it is a gap in the persisted state.
+    /// Splits the in-flight batch that starts at `key` after the wanted records, so that the fetch
+    /// does not acquire all of it. Applies only to a gap in the persisted state, whose records are
+    /// available and have a delivery count of 0.
     fn cut_undelivered(&mut self, key: Offset, fetch: &Fetch<'_>) {
         let batch = &self.batches[&key];
         let gap = batch.shared().filter(|record| {
@@ -215,7 +217,8 @@ impl SharePartition {
             if is_alone && count > 0 {
                 break;
             }
-            // The first throttled record sets the portion. Kafka ignores one that is already exceeded.
+            // The first throttled record sets the portion: the number of records to take from this
+            // batch. Kafka ignores the portion if the fetch has already taken that many.
             let halvings = settings.halvings(record);
             if halvings > 0 && !std::mem::replace(&mut has_throttled, true) {
                 let portion = size.checked_shr(halvings).unwrap_or(0).max(1);
@@ -233,8 +236,9 @@ impl SharePartition {
         }
     }
 
-    /// Acquires the fetched records beyond the end offset (`SharePartition.acquireNewBatchRecords`).
-    /// The last batch is in flight whole, even if the member gets only a part of it.
+    /// Acquires the fetched records beyond the end offset
+    /// (`SharePartition.acquireNewBatchRecords`). The whole last batch becomes in flight, even if
+    /// the member gets only a part of it.
     fn acquire_new(&mut self, fetch: &mut Fetch<'_>) {
         let first = fetch.span.first.max(self.end_offset);
         let last = fetch.last_wanted(first, fetch.span.last);
@@ -256,8 +260,9 @@ impl SharePartition {
 }
 
 impl ShareSettings {
-    /// Returns how often the portion of a batch is halved if it includes this available record.
-    /// Throttling starts after half of the delivery limit, and at least two deliveries.
+    /// Returns how many times to halve a batch's size to get the number of records that one fetch
+    /// may take with this record; 0 means no throttling. Throttling starts once the record has been
+    /// delivered half the delivery limit (rounded up) and at least twice.
     fn halvings(&self, record: &Record) -> u32 {
         if !self.rules.throttles_redelivery() {
             return 0;

@@ -31,8 +31,8 @@ named_enum! {
 }
 
 impl ShareRules {
-    /// Returns the defaults (`ShareGroupConfig`), and the defects that no [`crate::profile::Defect`]
-    /// stands for.
+    /// Returns this version's default settings (`ShareGroupConfig`) and its defects, except those
+    /// that the profile switches on through a [`crate::profile::Defect`].
     pub fn settings(self) -> ShareSettings {
         ShareSettings {
             rules: self,
@@ -48,8 +48,8 @@ impl ShareRules {
         }
     }
 
-    /// Whether this version has a setting of share groups that isrlab simulates (`ShareGroupConfig`,
-    /// `GroupConfig` and `ConsumerConfig`).
+    /// Whether this version has the share group setting `name` (`ShareGroupConfig`, `GroupConfig`
+    /// and `ConsumerConfig`). Does not validate the name: an unknown one returns `true`.
     pub fn has_setting(self, name: &str) -> bool {
         match name {
             "share.acquire.mode" => self >= Self::Kafka42,
@@ -82,8 +82,8 @@ impl ShareRules {
         self >= Self::Kafka40
     }
 
-    /// Whether the start offset stays at a new log start until the next write, even if the records
-    /// there are terminal (`SharePartition.updateCacheAndOffsets`).
+    /// Whether the start offset stays at a new log start until the next state write, even if the
+    /// records there are acknowledged or archived (`SharePartition.updateCacheAndOffsets`).
     pub(super) fn stops_at_new_log_start(self) -> bool {
         self >= Self::Kafka40
     }
@@ -94,8 +94,9 @@ impl ShareRules {
         self >= Self::Kafka40
     }
 
-    /// Whether offsets in a gap of the persisted state are acquired like new ones, and not all at
-    /// once (`SharePartition.acquire`).
+    /// Whether a fetch applies its record limit within a gap, as it does for new records
+    /// (`SharePartition.acquire`). Otherwise it acquires the whole gap. A gap is a range of
+    /// in-flight offsets for which the share coordinator has persisted no state.
     pub(super) fn acquires_gaps_like_new_records(self) -> bool {
         self >= Self::Kafka40
     }
@@ -135,8 +136,9 @@ impl ShareRules {
         self >= Self::Kafka42
     }
 
-    /// Whether a write can lower neither the persisted start offset, nor the delivery complete
-    /// count of the same start offset (`ShareCoordinatorShard.generateShareStateRecord`, 4.4).
+    /// Whether the share coordinator keeps its start offset and delivery complete count if a write
+    /// has a lower start offset, or the same start offset and a lower count
+    /// (`ShareCoordinatorShard.generateShareStateRecord`, 4.4).
     pub(super) fn keeps_persisted_progress(self) -> bool {
         self >= Self::Kafka44
     }

@@ -19,8 +19,8 @@ named_enum! {
         V2_4 = "2.4",
         /// Kafka 2.5 to 3.5. The error lists every invalid record (`LogValidator` in 2.5.1 and 3.5.2).
         V2_5 = "2.5",
-        /// Kafka 3.6 and 3.7. Each direction has a limit, and falls back to the old one for both
-        /// (`LogValidator` and `LogConfig` in 3.6.2).
+        /// Kafka 3.6 and 3.7. Past and future timestamps have separate limits. An unset limit falls
+        /// back to `message.timestamp.difference.max.ms` (`LogValidator` and `LogConfig` in 3.6.2).
         V3_6 = "3.6",
         /// Kafka 3.8 and 3.9. The offset of the largest timestamp is always the last of its batch
         /// (`LogValidator.assignOffsetsNonCompressed` in 3.8.1).
@@ -167,10 +167,10 @@ impl TimestampPolicy {
     /// Returns the policy of a topic. Its values replace the brokers', and those replace the
     /// defaults. Values that the rules do not have are ignored.
     ///
-    /// From 3.6 to 3.9 a direction without a limit takes the limit for both directions. This
+    /// From 3.6 to 3.9 an unset `before_max` or `after_max` falls back to `difference_max`. This
     /// happens first for the brokers (`KafkaConfig.logMessageTimestampBeforeMaxMs` in 3.6.2 and
-    /// 3.9.2), and then for the topic (`LogConfig.getMessageTimestampBeforeMaxMs`). So if both set
-    /// only the old limit, that of the brokers applies.
+    /// 3.9.2), and then for the topic (`LogConfig.getMessageTimestampBeforeMaxMs`). So if the
+    /// brokers and the topic both set only `difference_max`, the brokers' value applies.
     pub fn configured(
         rules: TimestampRules,
         brokers: &TimestampConfig,

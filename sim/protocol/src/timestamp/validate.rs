@@ -123,8 +123,10 @@ fn fault_0_10(
         .then_some((timestamp, RecordFault::MarkedLogAppendTime))
 }
 
-/// Kafka from 0.11 on checks the limits, and then the header's type bit. From 3.6 on it checks the
-/// bit only with LogAppendTime or without a timestamp. It cannot rebuild a batch with a negative timestamp.
+/// Returns the rejected records of a format 2 batch (Kafka 0.11 and later). Kafka checks the
+/// limits, and then the header's type bit. From 3.6 on it checks the bit only if the topic uses
+/// LogAppendTime or the record has no timestamp. A timestamp below −1 is also rejected if the codec
+/// changes, because Kafka must then rebuild the batch.
 fn faults_format_2(
     policy: &TimestampPolicy,
     batch: &SentBatch<'_>,

@@ -96,6 +96,8 @@ impl SampleTimes {
         }
     }
 
+    /// Returns the time of the next sample after `now`. The last interval is cut short so that a
+    /// sample falls on the end of the run.
     fn after(self, now: SimTime) -> SimTime {
         let next = now + self.interval;
         if now < self.end {

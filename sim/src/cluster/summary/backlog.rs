@@ -7,15 +7,17 @@ use crate::cluster::observer::{LagParts, LagSample, TaskState};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
 
-/// A record is in flight for this long, plus two cycles of its reader.
+/// A record counts as in flight for this long, plus twice `Backlog::cycle`.
 const IN_FLIGHT_MIN: SimDuration = SimDuration::from_secs(2);
 /// At this many buckets, neighbours are merged.
 const BUCKETS_MAX: usize = 128;
 /// A backlog of records in flight counts as growing only if it gained more records than this.
 const GAIN_MIN: i64 = 10;
-/// It must also grow by more than this fraction of the throughput. A rising load alone does not.
+/// A backlog of records in flight must also grow by more than this fraction of the throughput to
+/// count as growing. This excludes the small growth that a rising load causes.
 const GROWTH_SHARE_MIN: f64 = 0.02;
-/// A peak is far above the records in flight if it is more than this many times as high.
+/// A past peak shows that the reader caught up only if it exceeds the current backlog by more than
+/// this factor.
 const PEAK_FACTOR_MIN: i64 = 10;
 
 /// The future of a backlog, if the rates at the end of the run continue.
@@ -84,9 +86,10 @@ impl Bucket {
 struct Peak {
     at: SimTime,
     records: i64,
-    /// The deepest fall since the peak.
+    /// The largest drop below the peak since it was reached, in records.
     fall: i64,
-    /// The deepest fall before it. Bursts and batches cause such falls all the time.
+    /// The largest drop before the peak, in records. It is the baseline for the normal drops that
+    /// bursts and batches cause.
     earlier_fall: i64,
 }
 
@@ -117,12 +120,14 @@ pub struct Backlog {
     empty_since: SimTime,
     /// When `oldest` last changed, or the backlog last was empty.
     moved_at: SimTime,
-    /// A time, and `end` at that time. Following one record at a time measures how long they wait.
+    /// The record whose wait is being measured: the time at which it was the newest, and `end` at
+    /// that time. When `oldest` reaches that position, the next probe starts.
     probe: Option<(SimTime, Offset)>,
     /// The wait of the previous probe, or of the current one if that is longer.
     wait: SimDuration,
     caught_up_at: Option<SimTime>,
     peak: Peak,
+    /// The history of the backlog, oldest first, in at most `BUCKETS_MAX` buckets.
     buckets: Vec<Bucket>,
     /// Each bucket covers 2 to the power of this many samples.
     merges: u32,
@@ -157,6 +162,8 @@ impl Backlog {
         self.add(sample.at, sample.truth, sample.processed, oldest..end);
     }
 
+    /// Adds a sample with a backlog of `records`. `span` holds the new values of `oldest` and
+    /// `end`.
     fn add(&mut self, at: SimTime, records: i64, processed: u64, span: std::ops::Range<Offset>) {
         if records > 0 || processed > self.processed {
             self.busy = Some((self.busy.map_or(self.at, |(from, _)| from), at));
@@ -192,6 +199,7 @@ impl Backlog {
         self.add_to_buckets();
     }
 
+    /// Updates `wait`, and starts a new probe if the reader has passed the current one.
     fn follow_probe(&mut self, at: SimTime, records: i64, span: &std::ops::Range<Offset>) {
         match self.probe {
             _ if records == 0 => (self.probe, self.wait) = (None, SimDuration::ZERO),
@@ -234,8 +242,8 @@ impl Backlog {
         )
     }
 
-    /// Whether a record that has waited this long is no longer in flight. Half of the run is always
-    /// too long.
+    /// Whether a record that has waited for `wait` is no longer in flight. The limit is capped at
+    /// half of the elapsed time, so that a short run can also show a reader that is behind.
     fn is_overdue(&self, wait: SimDuration) -> bool {
         wait > self.in_flight_time().min((self.at - SimTime::ZERO) / 2)
     }
@@ -261,7 +269,8 @@ impl Backlog {
         if self.records == 0 {
             return 0.0;
         }
-        // After an unusual fall, the time before the peak says nothing about the future.
+        // If the backlog has dropped more than twice as far as it did before the peak, the reader
+        // is recovering. Only the samples since the peak then predict the future.
         let peak = self.peak;
         let has_turned = peak.fall > 2 * peak.earlier_fall && self.is_overdue(self.wait);
         let start = self
@@ -278,8 +287,9 @@ impl Backlog {
             .unwrap_or(0.0)
     }
 
-    /// Returns the slope of `buckets` if their thirds rise or fall evenly. It compares troughs with
-    /// troughs and peaks with peaks, so that batches do not look like a trend.
+    /// Returns the slope of `buckets` in records per second, if their three thirds rise or fall at
+    /// a similar rate. It compares minima with minima and maxima with maxima, so that batches do
+    /// not look like a trend.
     fn trend(&self, buckets: &[Bucket]) -> Option<f64> {
         let length = buckets.len() / 3;
         let [a, b, c] = [0, 1, 2].map(|third| Bucket::of(&buckets[third * length..][..length]));
@@ -288,7 +298,7 @@ impl Backlog {
             steps.iter().all(|&step| step > 0) || steps.iter().all(|&step| step < 0);
         let (early, late) = (steps[0] + steps[1], steps[2] + steps[3]);
         let time = |x: Bucket, y: Bucket| seconds(y.first - x.first) + seconds(y.last - x.last);
-        // The last sample can come sooner than the others.
+        // Compare rates and not differences, because the last sample interval can be shorter.
         let is_even =
             (0.5..=2.0).contains(&((early as f64 * time(b, c)) / (late as f64 * time(a, b))));
         let slope = (early + late) as f64 / time(a, c);

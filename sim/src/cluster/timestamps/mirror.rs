@@ -14,7 +14,8 @@ pub(super) struct Timestamp {
     pub created: SimTime,
 }
 
-/// The timestamps of consecutive records. Only changes are stored.
+/// The timestamps of consecutive records, keyed by offset or record number. An entry applies to all
+/// records up to the next entry.
 #[derive(Clone, Debug, Default)]
 struct Runs(BTreeMap<u64, Timestamp>);
 
@@ -33,13 +34,15 @@ impl Runs {
         }
     }
 
-    /// Returns the timestamp of a record. A dropped record gets that of the oldest one that is kept.
+    /// Returns the timestamp of a record. A record below the first entry gets that entry's
+    /// timestamp.
     fn get(&self, record: u64) -> Option<Timestamp> {
         let run = self.0.range(..=record).next_back();
         run.or(self.0.first_key_value())
             .map(|(_, &timestamp)| timestamp)
     }
 
+    /// Frees the entries that apply only to records below `record`.
     fn drop_below(&mut self, record: u64) {
         if let Some((&first, _)) = self.0.range(..=record).next_back() {
             self.0 = self.0.split_off(&first);
@@ -53,9 +56,9 @@ pub(crate) struct MirrorTimestamps {
     /// The index of the source partition.
     pub source: usize,
     pub producer: u32,
-    /// By offset in the source.
+    /// The timestamps in the source's log, by offset.
     stored: Runs,
-    /// By the number that the producer gives to the record.
+    /// The timestamps of forwarded records, by the producer's record number.
     sent: Runs,
 }
 
@@ -86,7 +89,8 @@ impl MirrorTimestamps {
         self.sent.get(record)
     }
 
-    /// The mirror will not read below `offset` again, nor send a record with a number below `record`.
+    /// Frees the timestamps below the source offset `offset` and below the record number `record`.
+    /// The mirror must not read or send those records again.
     pub fn release(&mut self, offset: Offset, record: u64) {
         self.stored.drop_below(offset as u64);
         self.sent.drop_below(record);

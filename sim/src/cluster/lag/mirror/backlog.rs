@@ -9,6 +9,7 @@ use crate::protocol::Offset;
 /// Tracks which records of the source are in the target. All offsets are source offsets.
 #[derive(Clone, Debug)]
 pub(super) struct Backlog {
+    /// Every Nth offset is a gap: it holds no record.
     gap_every: Option<u32>,
     /// Further offsets without a record, in ascending order.
     gaps: Vec<Offset>,
@@ -56,7 +57,8 @@ impl Backlog {
         self.records(start, end) - out_of_order
     }
 
-    /// Adds a record to the target. Earlier records that it lacks will not follow.
+    /// Marks the record at `offset` as copied. Earlier records that were not copied count as
+    /// skipped, and leave the backlog.
     pub fn add_in_order(&mut self, offset: Offset) {
         self.copied += u64::from(offset >= self.copied_end);
         self.copied_end = self.copied_end.max(offset + 1);
@@ -67,7 +69,7 @@ impl Backlog {
         self.copied += u64::from(offset >= self.copied_end && self.out_of_order.insert(offset));
     }
 
-    /// The source has other records from `offset` on than those that were copied.
+    /// Forgets the copies from `offset` on, because the source has replaced those records.
     pub fn truncate(&mut self, offset: Offset) {
         self.copied_end = self.copied_end.min(offset);
         self.out_of_order.split_off(&offset);

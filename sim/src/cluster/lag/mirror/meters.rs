@@ -7,10 +7,12 @@ use crate::engine::SimTime;
 use crate::protocol::Offset;
 use crate::protocol::mirror::{LagMeter, LagRule, Reading};
 
+/// One lag rule, and the inputs from which it computed its latest lag.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Meter {
     pub lag: LagMeter,
-    /// The inputs of its latest lag; `None` if the task or the source topic is newer.
+    /// `None` until the rule reads an end offset, and again after the task restarts or the source
+    /// topic is recreated.
     pub inputs: Option<Inputs>,
 }
 
@@ -18,11 +20,13 @@ pub(super) struct Meter {
 pub(super) struct Inputs {
     /// The source's true end offset when the rule read one.
     log_end: Offset,
+    /// The rule's last replicated offset (LRO) at that time, as a source offset.
     lro: Option<Offset>,
 }
 
 impl Meter {
-    /// Passes an end offset to the rule with `update`, which returns whether the rule uses it.
+    /// Calls `update`, which passes `log_end` to the rule. If it returns `true`, stores `log_end`
+    /// and the rule's last replicated offset as the new inputs.
     fn read(&mut self, log_end: Reading, update: impl FnOnce(&mut LagMeter) -> bool) {
         if update(&mut self.lag) {
             let lro = self.lag.state().lro.map(|lro| lro.offset);
@@ -46,11 +50,13 @@ impl Mirror {
     /// rule. `log_end` is the end offset in the response.
     pub(super) fn take_poll(&mut self, end: Offset, log_end: Reading) {
         let offsets = self.task.position()..end;
+        // A gap is an offset that holds no record.
         let records = offsets.filter(|&offset| !self.backlog.is_gap(offset));
         let ends = records.clone().next().zip(records.clone().next_back());
         self.task.polled(records, end);
         for meter in &mut self.meters {
-            // `last-polled` ignores an empty poll. Its old lag is then wrong, and not only stale.
+            // `last-polled` ignores an empty poll. Its inputs are renewed anyway, so that its old
+            // lag counts as wrong and not merely as stale.
             let is_due = meter.inputs.is_some() && meter.lag.rule() == LagRule::LastPolled;
             meter.read(log_end, |lag| lag.polled(log_end, ends) || is_due);
         }
@@ -82,11 +88,15 @@ impl Mirror {
 
     /// Emits one sample for each rule.
     pub(super) fn report(&mut self, source: SourceLog, clients: &mut MirrorClients<'_>) {
+        // Subtracting `base` gives a source offset, which restarts at 0 when the topic is
+        // recreated.
         let (at, start, end) = (clients.now(), source.start - self.base, self.end_of(source));
+        // A scripted mirror takes only the steps that its specification lists.
         if !self.is_scripted() {
             self.add_to_target(
                 clients.cx.environment.monitor.committed[self.spec.producer as usize],
             );
+            // The rule `Flushed` is the source's end offset minus the offset that Connect flushed.
             if source.is_reachable {
                 self.on_sampled(reading(end, at), at, |rule| rule == LagRule::Flushed);
             }
@@ -98,6 +108,7 @@ impl Mirror {
             Phase::Failed(error) => TaskState::Failed(error),
         };
         let summary = &mut clients.cx.environment.monitor.stats.lag;
+        // The time for one poll: the interval between polls, plus a round trip to the source.
         let cycle = self.spec.poll_interval + self.spec.source_latency * 2;
         for meter in &self.meters {
             let (rule, state) = (meter.lag.rule(), meter.lag.state());
@@ -113,6 +124,7 @@ impl Mirror {
                 rule: rule.name(),
                 reported: state.reported,
                 truth,
+                // The lowest and highest lag that a correct rule could report from inputs this old.
                 truth_since_read: meter.inputs.map(|Inputs { log_end, lro }| {
                     let now = self.backlog.missing(start, log_end);
                     let first = lro.map_or(0, |lro| lro + 1).max(start);

@@ -120,7 +120,7 @@ pub(in crate::cluster) struct Mirror {
     pub source: PartitionIndex,
     /// The records that its producer sends to the target.
     stream: Stream,
-    /// The time between lag samples.
+    /// The schedule of lag samples.
     samples: SampleTimes,
     pub(super) timers: TimerQueue<Step>,
     task: SourceTask,
@@ -129,7 +129,8 @@ pub(in crate::cluster) struct Mirror {
     generation: u32,
     /// The number of active faults. The task starts when there is none.
     faults: u32,
-    /// The scenario stops and starts the task at some time.
+    /// Whether the scenario has a restart or a fault for this mirror. Either can revive a failed
+    /// task.
     may_restart: bool,
     /// The source offset that the task last flushed. A restarted task resumes after it.
     flushed_offset: Option<Offset>,
@@ -221,7 +222,8 @@ impl Mirror {
         self.set_timer(now + self.spec.flush_interval, TaskStep::Flush);
     }
 
-    /// Returns the lowest simulated offset that this task or a later one will read.
+    /// Returns the lowest simulated offset that this task or a restarted one may read;
+    /// `Offset::MAX` if the consumer will not read again.
     pub fn first_needed(&self) -> Offset {
         let has_ended = matches!(self.phase, Phase::Failed(_)) && !self.may_restart;
         if has_ended || self.is_scripted() {
@@ -254,7 +256,7 @@ impl Mirror {
                 self.timers
                     .add(now + self.spec.sample_interval, Step::SampleSent);
             }
-            // The rule is computed by the task.
+            // The task computes `end-offsets`, so the request is dropped while the task is down.
             Step::SampleArrives if matches!(self.phase, Phase::Stopped | Phase::Failed(_)) => {}
             Step::SampleArrives if !source.is_reachable => {
                 self.timers.add(now + RETRY_BACKOFF, step)
@@ -398,7 +400,9 @@ impl Mirror {
         self.next_for_backlog = self.next_for_backlog.max(end);
     }
 
-    /// Handles the outcomes that the producer has, and continues if the task waited for them.
+    /// Handles the producer's acknowledgements and errors. An error ends the task. Otherwise a
+    /// blocked task resumes polling once the producer has buffer memory, and a stopping task stops
+    /// once no records are in flight.
     pub fn run_callbacks(&mut self, clients: &mut MirrorClients<'_>) {
         let (now, callbacks) = (clients.now(), clients.producer.take_callbacks());
         if self.is_scripted() {
@@ -456,6 +460,8 @@ impl Mirror {
         self.start_if_stopped(clients);
     }
 
+    /// Stops the task. A restart of a running task is graceful: it waits up to `STOP_TIMEOUT` for
+    /// the records in flight, and then flushes. Any other stop is immediate and does not flush.
     fn stop(&mut self, fault: MirrorFault, clients: &mut MirrorClients<'_>) {
         match (fault, self.phase) {
             (MirrorFault::Restart, Phase::Polling | Phase::Blocked) => {

@@ -122,7 +122,8 @@ impl ShareGroup {
     fn polls(&self, acquired: Vec<AcquiredRange>, records: &Records) -> Vec<Vec<AcquiredRange>> {
         let max = Offset::from(self.spec.max_records);
         let mut polls: Vec<Vec<AcquiredRange>> = Vec::new();
-        // The records that the last poll still wants, and its end once it has them.
+        // `wanted` is the number of records that the current poll still needs. `poll_end` is the
+        // exclusive end offset of the batch that fills the poll.
         let (mut wanted, mut poll_end) = (0, 0);
         for acquired in acquired {
             let OffsetRange { mut first, last } = acquired.range;

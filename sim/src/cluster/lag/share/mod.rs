@@ -365,7 +365,8 @@ impl ShareGroup {
     /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
     pub(super) fn truth_since_read(&self) -> Option<(Offset, Offset)> {
         let (end, then) = self.reported.truth?;
-        // The share coordinator has a write before the leader gets the response.
+        // The share coordinator stores a write before the leader gets the response. So the lower
+        // bound counts records with a pending write as complete.
         let written = end - self.leader.start_offset() - self.leader.delivery_complete_count();
         Some((written.max(0).min(then), self.true_lag(end).max(then)))
     }
