@@ -18,6 +18,7 @@ const ACTORS_MAX: usize = 1_000;
 pub(super) fn build(blueprint: &Blueprint) -> Result<LagSpec, Problem> {
     let mut lag = LagSpec {
         watch_interval: blueprint.sample_every,
+        last_sample: blueprint.file.duration.time(),
         ..LagSpec::default()
     };
     let mut names = HashSet::new();

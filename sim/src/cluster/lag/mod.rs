@@ -92,7 +92,7 @@ impl SampleTimes {
     fn of(spec: &ClusterSpec) -> Self {
         SampleTimes {
             interval: spec.lag.watch_interval,
-            end: SimTime::ZERO + spec.duration,
+            end: spec.lag.last_sample,
         }
     }
 

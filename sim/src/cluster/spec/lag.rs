@@ -13,6 +13,8 @@ use crate::protocol::share::ShareSettings;
 pub struct LagSpec {
     /// The interval at which lags are sampled; above 0 if there is a mirror or share group.
     pub watch_interval: SimDuration,
+    /// The time of one more sample: the end of the scenario. A trace that stops earlier has none.
+    pub last_sample: SimTime,
     /// MirrorMaker 2's source tasks.
     pub mirrors: Vec<MirrorSpec>,
     pub share_groups: Vec<ShareGroupSpec>,

@@ -359,7 +359,13 @@ impl ShareGroup {
     /// Returns the number of records below the high watermark `end` that may still be delivered.
     /// Deleted records do not count.
     pub(super) fn true_lag(&self, end: Offset) -> Offset {
-        self.leader.undelivered_in(self.log_start()..end)
+        // A script follows the model, where only the leader's start offset excludes a record.
+        let start = if self.is_scripted() {
+            self.log.start
+        } else {
+            self.log_start()
+        };
+        self.leader.undelivered_in(start..end)
     }
 
     /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
