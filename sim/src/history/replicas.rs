@@ -442,6 +442,23 @@ impl Replicas {
                     .next_back()
                     .filter(|last| !survived(last.step))?
                     .cause()
+            })
+            .or_else(|| {
+                // A leader lost records, and wrote these at the same offsets in the same epoch. The
+                // next leader kept the former ones, because no truncation rule detects that.
+                let is_replaced = |removed: &&Removed| {
+                    let former = removed.span.clip(span.start, span.end);
+                    let former = former.filter(|former| former.term < span.term);
+                    former
+                        .zip(leader)
+                        .is_some_and(|(former, leader)| self.log(leader).overlaps(former))
+                };
+                self.removed
+                    .values()
+                    .flatten()
+                    .filter(is_fault)
+                    .rfind(is_replaced)?
+                    .cause()
             });
         let allowed_by = (unclean.map(|_| Allowance::UncleanElection))
             .or(by_acks.map(|(_, allowance)| allowance))
