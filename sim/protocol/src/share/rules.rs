@@ -77,7 +77,7 @@ impl ShareRules {
     }
 
     /// Whether the leader notices deleted records only when it tries to read them
-    /// (`ShareFetchUtils.processFetchResponse`). Otherwise it notices them at once.
+    /// (`ShareFetchUtils.processFetchResponse`). Otherwise it notices them immediately.
     pub fn notices_deletion_by_fetch(self) -> bool {
         self >= Self::Kafka40
     }
