@@ -13,7 +13,9 @@ mod drive;
 mod error;
 pub mod evaluate;
 mod exit;
+mod finding;
 pub mod folder;
+pub mod fuzz;
 mod journal;
 pub mod layout;
 mod output;
@@ -28,6 +30,7 @@ pub use drive::{Control, Progress, run_all};
 pub use error::RunError;
 pub use evaluate::VerdictKind;
 pub use exit::ExitCode;
+pub use finding::{EXPECTATION, Finding};
 pub use output::{
     Output, RunContext, RunObserver, RunOutput, SweepReporter, SweepWriter, VisitRecord,
 };

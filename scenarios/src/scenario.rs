@@ -163,6 +163,25 @@ impl Scenario {
         Input::new(origin.to_owned(), text, recordings).load(&[], Scope::FILE)
     }
 
+    /// Checks a scenario that a program has built. `name` stands for its file in messages.
+    ///
+    /// # Errors
+    /// If it has a mistake. Positions refer to the text of [`ScenarioFile::to_toml`].
+    pub fn from_values(file: ScenarioFile, name: &str) -> Result<Scenario, LoadError> {
+        Scenario::parse(&file.to_toml(), name)
+    }
+
+    /// Like [`Scenario::from_values`], with the name and the recorded files of this scenario.
+    ///
+    /// # Errors
+    /// If `file` has a mistake.
+    pub fn with_file(&self, file: ScenarioFile) -> Result<Scenario, LoadError> {
+        let Input {
+            origin, recordings, ..
+        } = &self.input;
+        Input::new(origin.clone(), &file.to_toml(), recordings.clone()).load(&[], Scope::FILE)
+    }
+
     /// Selects the profiles under which later overrides are checked.
     #[must_use]
     pub fn select(mut self, selection: Selection) -> Scenario {

@@ -19,7 +19,7 @@ use crate::suggest::quoted_list;
 pub(crate) const KIND: &str = "kind";
 
 /// The tables below the top level, in the order of the reference page.
-const TABLES: [&str; 15] = [
+const TABLES: [&str; 16] = [
     "Settings",
     "Broker",
     "Topic",
@@ -35,6 +35,7 @@ const TABLES: [&str; 15] = [
     "ShareStep",
     "Expect",
     "Sweep",
+    "Fuzz",
 ];
 
 /// The schema of [`ScenarioFile`], still with the `x-` keywords that [`schema`] removes.

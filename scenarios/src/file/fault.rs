@@ -1,7 +1,10 @@
 //! The `[[fault]]` tables.
 
+use std::sync::LazyLock;
+
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
 use schemars::JsonSchema;
+use serde::de::value::{Error, U32Deserializer};
 use serde::{Deserialize, Serialize};
 
 use super::{BrokerRef, Duration, NAME_PATTERN, Node, NonZeroDuration};
@@ -197,6 +200,34 @@ pub enum FaultKind {
     /// ones leave when the new ones are in the ISR.
     #[schemars(extend("x-requires" = ["replicas"], "x-allows" = ["topic", "partition"]))]
     Reassignment,
+}
+
+impl FaultKind {
+    /// Returns every kind, in the order of their declaration.
+    pub fn all() -> &'static [FaultKind] {
+        static ALL: LazyLock<Vec<FaultKind>> = LazyLock::new(|| {
+            let at_index = |index| FaultKind::deserialize(U32Deserializer::<Error>::new(index));
+            (0..).map_while(|index| at_index(index).ok()).collect()
+        });
+        &ALL
+    }
+
+    /// Returns its name in scenarios.
+    pub fn name(self) -> String {
+        let value = toml::Value::try_from(self).expect("a kind is a string");
+        value.as_str().unwrap_or_default().to_owned()
+    }
+
+    pub fn needs_mirror(self) -> bool {
+        matches!(self, Self::MirrorRestart | Self::MirrorCrash)
+    }
+
+    pub fn needs_share_group(self) -> bool {
+        matches!(
+            self,
+            Self::ShareWriteFails | Self::ShareWriteResponseLost | Self::ShareWriteLate
+        )
+    }
 }
 
 /// The reason for a controller failover.

@@ -38,6 +38,7 @@ mod consumer;
 mod delay;
 mod expect;
 mod fault;
+mod fuzz;
 mod link;
 mod mirror;
 mod producer;
@@ -54,6 +55,7 @@ pub use consumer::*;
 pub use delay::*;
 pub use expect::*;
 pub use fault::*;
+pub use fuzz::*;
 use indexmap::IndexMap;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
@@ -166,6 +168,8 @@ pub struct ScenarioFile {
     pub expectations: Vec<Expect>,
     /// The default axes and seeds of `isrlab sweep`. Default: set on the command line.
     pub sweep: Option<Sweep>,
+    /// The limits of `isrlab fuzz`. Default: the defaults of `[fuzz]`.
+    pub fuzz: Option<Fuzz>,
 }
 
 /// The runs that an expectation applies to by default.

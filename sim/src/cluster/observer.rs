@@ -1,6 +1,7 @@
 //! Callbacks for the events of a run.
 
 use crate::cluster::spec::REPLICAS_MAX;
+use crate::cluster::state::AbstractState;
 use crate::cluster::trace::TraceEvent;
 use crate::engine::SimTime;
 use crate::history::{HistoryChecker, HistoryEvent};
@@ -78,6 +79,15 @@ pub trait Observer {
         true
     }
 
+    /// Whether [`Observer::states_changed`] is called. The result must not change during a run.
+    fn wants_states(&self) -> bool {
+        false
+    }
+
+    /// Receives the state of each replica of a partition, by slot, after a step that may have
+    /// changed a role, an ISR or a broker, or that truncated a log.
+    fn states_changed(&mut self, at: SimTime, partition: usize, replicas: &[AbstractState]) {}
+
     /// Whether [`Observer::traced`] is called. The result must not change during a run.
     fn wants_trace(&self) -> bool {
         false
@@ -121,7 +131,12 @@ impl Observer for Tee<'_> {
         self.observer.wants_trace()
     }
 
+    fn wants_states(&self) -> bool {
+        self.observer.wants_states()
+    }
+
     forward! {
+        states_changed(at: SimTime, partition: usize, replicas: &[AbstractState]);
         isr_changed(change: &IsrChange);
         leader_changed(change: &LeaderChange);
         role_changed(change: &LocalRoleChange);

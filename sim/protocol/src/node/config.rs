@@ -56,6 +56,24 @@ pub struct ReplicationSettings {
 }
 
 impl ReplicationSettings {
+    /// Returns the session timeout of the profile's controller: that of ZooKeeper or of KRaft.
+    pub fn session_timeout(&self, profile: &Profile) -> SimDuration {
+        match profile.controller.has_zookeeper() {
+            true => self.zookeeper_session_timeout,
+            false => self.broker_session_timeout,
+        }
+    }
+
+    /// Returns the timeout of a fetcher's request. A fetch that only waits for data must not time out.
+    pub fn fetch_timeout(&self) -> SimDuration {
+        let (timeout, wait) = (self.request_timeout, self.replica_fetch_wait_max);
+        if timeout > wait {
+            timeout
+        } else {
+            timeout + wait
+        }
+    }
+
     /// Returns the defaults of a profile.
     pub fn of_profile(profile: &Profile) -> Self {
         let defaults = &profile.defaults;
@@ -122,10 +140,7 @@ impl PartitionConfig {
 impl Config {
     /// Returns the timeout of a broker's session with the KRaft controller or with ZooKeeper.
     pub fn session_timeout(&self) -> SimDuration {
-        match self.profile.controller.has_zookeeper() {
-            true => self.settings.zookeeper_session_timeout,
-            false => self.settings.broker_session_timeout,
-        }
+        self.settings.session_timeout(&self.profile)
     }
 
     /// Returns the time between two heartbeats. A ZooKeeper client pings three times per session timeout.
@@ -133,19 +148,6 @@ impl Config {
         match self.profile.controller.has_zookeeper() {
             true => self.settings.zookeeper_session_timeout / 3,
             false => self.settings.broker_heartbeat_interval,
-        }
-    }
-
-    /// Returns the timeout of a fetcher's request. A fetch that only waits for data must not time out.
-    pub fn fetch_timeout(&self) -> SimDuration {
-        let (timeout, wait) = (
-            self.settings.request_timeout,
-            self.settings.replica_fetch_wait_max,
-        );
-        if timeout > wait {
-            timeout
-        } else {
-            timeout + wait
         }
     }
 

@@ -211,6 +211,10 @@ impl Monitor {
             }
             self.emit_status(partition, out);
         }
+        if self.wants_states {
+            self.changed_states.extend(&self.changed_partitions);
+            self.changed_states.dedup();
+        }
         self.changed_partitions.clear();
     }
 

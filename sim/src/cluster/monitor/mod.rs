@@ -7,6 +7,7 @@
 
 mod availability;
 mod partition;
+mod state;
 mod trace;
 
 use partition::{IsrUpdate, PartitionRecord};
@@ -75,6 +76,8 @@ pub(super) struct Monitor {
     /// Whether to report fetches that change no offset. True if the run is traced or
     /// [`Observer::wants_idle_steps`] is true.
     pub wants_unchanged: bool,
+    /// The result of [`Observer::wants_states`].
+    wants_states: bool,
     checks_properties: bool,
     /// The `broker.id` of each broker, indexed by `BrokerId`.
     pub ids: Vec<i32>,
@@ -87,9 +90,13 @@ pub(super) struct Monitor {
     isr_updates: Vec<IsrUpdate>,
     changed_partitions: Vec<PartitionIndex>,
     changed_brokers: Vec<BrokerId>,
+    /// The partitions whose abstract states [`Self::flush`] has to report.
+    changed_states: Vec<PartitionIndex>,
     /// By broker: whether it accepts connections. A replica can become leader before then, but
     /// `BecameLeader` is only emitted once its broker is serving.
     is_serving: Vec<bool>,
+    /// By broker: whether the controller has fenced it.
+    is_fenced: Vec<bool>,
     /// By broker: the latest second in which it got records from leaders, and their bytes.
     replicated: Vec<(u64, u64)>,
     event_counts: [u64; EventKind::NAMES.len()],
@@ -139,6 +146,7 @@ impl Monitor {
             committed: vec![0; spec.producers.len()],
             partitions,
             is_serving: vec![true; brokers.len()],
+            is_fenced: vec![false; brokers.len()],
             replicated: vec![(0, 0); brokers.len()],
             ..Monitor::default()
         }
@@ -147,6 +155,7 @@ impl Monitor {
     pub fn begin(&mut self, observer: &dyn Observer) {
         self.stats.events = 0;
         self.is_traced = observer.wants_trace();
+        self.wants_states = observer.wants_states();
         self.wants_unchanged = self.is_traced || observer.wants_idle_steps();
     }
 
@@ -214,6 +223,9 @@ impl Monitor {
         if self.is_traced {
             self.trace(event, broker, network, out);
         }
+        if self.wants_states {
+            self.record_state_change(event);
+        }
         let Reporter { config, now, .. } = *out;
         let (broker_id, stats) = (self.ids[broker], &mut self.stats);
         let id = |replica: &Replica| history::Replica {
@@ -268,6 +280,7 @@ impl Monitor {
             Event::HighWatermark { replica, .. } => {
                 let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
                 record.end_stall(replica.slot(), now, stats);
+                record.committed = record.committed.max(log.high_watermark);
                 record.behind_since[replica.slot()] =
                     (log.high_watermark < log.log_end_offset).then_some(now);
                 out.history(HistoryEvent::HighWatermark {
@@ -605,6 +618,9 @@ impl Monitor {
                 self.report_isr_change(update, log, follower_state, out);
             }
             self.update_availability(view, out);
+        }
+        while let Some(partition) = self.changed_states.pop() {
+            self.report_states(view, partition, now, observer);
         }
     }
 

@@ -16,7 +16,7 @@ use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{Config, Host, REPLICAS_MAX, clock_ms};
-use crate::protocol::{FollowerLog, FollowerState, ReplicaSet, ReplicaSlot, TimeMs};
+use crate::protocol::{FollowerLog, FollowerState, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// A high watermark has stalled if it stays below the log end offset for longer than this.
 const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
@@ -41,6 +41,11 @@ pub(super) struct PartitionRecord {
     pub isr: ReplicaSet,
     /// The eligible leader replicas (KIP-966).
     pub elr: ReplicaSet,
+    /// The replicas that a reassignment adds and removes.
+    pub adding: ReplicaSet,
+    pub removing: ReplicaSet,
+    /// The highest high watermark of any leader.
+    pub committed: Offset,
     /// The time up to which `count_isr_time` has counted.
     isr_since: SimTime,
     /// Replicas that have left the ISR and have not come back.
@@ -146,6 +151,8 @@ impl Monitor {
         (record.leader, record.leader_epoch, record.replicas) =
             (leader, state.leader_epoch, replicas);
         (record.elr, record.is_recovering) = (elr, is_recovering);
+        [record.adding, record.removing] =
+            [&state.adding, &state.removing].map(|list| assignment.slots(list));
         record.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
         if let Some(slot) = elected {
             // Without an eligible replica, the controller elects the last known leader even if

@@ -49,6 +49,27 @@ pub struct ClusterSpec {
 }
 
 impl ClusterSpec {
+    /// Returns the time without faults after which every partition must have recovered: twice the
+    /// longest timeout.
+    pub fn quiet_time(&self) -> SimDuration {
+        let request_timeouts = self
+            .producers
+            .iter()
+            .map(|producer| producer.settings.request_timeout);
+        // A delay that began during a fault outlasts it.
+        let delays = self.faults.iter().filter_map(|fault| match fault.kind {
+            FaultKind::SlowDisk { extra, .. } | FaultKind::LinkDelay { extra, .. } => Some(extra),
+            _ => None,
+        });
+        let timeouts = [
+            self.replication.session_timeout(&self.profile),
+            self.replication.replica_lag_time_max,
+            self.replication.fetch_timeout(),
+        ];
+        let longest = request_timeouts.chain(delays).chain(timeouts).max();
+        longest.unwrap_or_default() * 2
+    }
+
     /// Broker ids of all replicas that a partition has at some time of the run.
     pub fn replicas_ever(&self, target: PartitionRef) -> Vec<i32> {
         replicas_ever(

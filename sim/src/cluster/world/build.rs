@@ -11,7 +11,7 @@ use crate::cluster::network::{Network, Peer};
 use crate::cluster::observer::{NoObserver, Observer};
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::spec::{
-    ClusterSpec, EarlierTerms, FaultKind, PartitionSpec, PartitionStart, REPLICAS_MAX, SpecError,
+    ClusterSpec, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, SpecError,
 };
 use crate::cluster::timestamps::Timestamps;
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
@@ -293,30 +293,9 @@ impl Cluster {
                     .mirror_of_producer(id)
                     .map(|mirror| self.lag.mirrors[mirror].source.0),
             });
-        let request_timeouts = spec
-            .producers
-            .iter()
-            .map(|producer| producer.settings.request_timeout);
-        // A delay that began during a fault outlasts it.
-        let delays = spec.faults.iter().filter_map(|fault| match fault.kind {
-            FaultKind::SlowDisk { extra, .. } | FaultKind::LinkDelay { extra, .. } => Some(extra),
-            _ => None,
-        });
-        let fetch = self.config.fetch_timeout();
-        let timeouts = [
-            self.config.session_timeout(),
-            spec.replication.replica_lag_time_max,
-            fetch,
-        ];
-        let quiet_time = request_timeouts
-            .chain(delays)
-            .chain(timeouts)
-            .max()
-            .unwrap_or_default()
-            * 2;
         CheckerConfig {
             duration: spec.duration,
-            quiet_time,
+            quiet_time: spec.quiet_time(),
             partitions: partitions.collect(),
             producers: producers.collect(),
         }

@@ -351,7 +351,7 @@ impl Broker {
     }
 
     fn await_response(&mut self, id: FetcherIndex, sent_at: SimTime, cx: &mut Context<'_>) {
-        self.process.fetchers[id].timeout_at = Some(sent_at + cx.config.fetch_timeout());
+        self.process.fetchers[id].timeout_at = Some(sent_at + cx.config.settings.fetch_timeout());
         self.set_timeout(id, cx);
     }
 

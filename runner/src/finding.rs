@@ -1,0 +1,61 @@
+//! The identity of a failure, for the fuzzer and the shrinker.
+
+use std::fmt;
+
+use isrlab_scenarios::Scenario;
+use serde::{Deserialize, Serialize};
+
+use crate::evaluate::{VerdictKind, ViolationKind};
+use crate::record::RunOutcome;
+
+/// The `property` of a failed `[[expect]]` table.
+pub const EXPECTATION: &str = "expectation";
+
+/// A way to fail. Two runs fail in the same way if they have an equal finding.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Finding {
+    /// A failed expectation counts as a violated guarantee.
+    pub kind: ViolationKind,
+    /// The name of a property, or [`EXPECTATION`].
+    pub property: String,
+    /// The name of a cause, or the sentence of the expectation.
+    pub cause: String,
+}
+
+impl Finding {
+    /// Returns the findings of a run of `scenario`, the most serious first.
+    ///
+    /// They include the violations that the scenario expects, and the losses that its settings allow.
+    pub fn all_in(scenario: &Scenario, outcome: &RunOutcome) -> Vec<Finding> {
+        let violations = outcome.violations().iter().map(|violation| Finding {
+            kind: violation.kind,
+            property: violation.property.clone(),
+            cause: violation.cause.clone(),
+        });
+        let failed = outcome
+            .verdicts()
+            .iter()
+            .filter(|verdict| verdict.kind == VerdictKind::Violated);
+        let expectations = failed.map(|verdict| Finding {
+            kind: ViolationKind::Guarantee,
+            property: EXPECTATION.to_owned(),
+            cause: scenario.expectations()[verdict.index].that().to_owned(),
+        });
+        let mut findings: Vec<Finding> = violations.chain(expectations).collect();
+        findings.sort();
+        findings.dedup();
+        findings
+    }
+
+    /// Whether `name` is its cause, its property, or `PROPERTY:CAUSE`.
+    pub fn is_named(&self, name: &str) -> bool {
+        name == self.cause || name == self.property || name == self.to_string()
+    }
+}
+
+/// `PROPERTY:CAUSE`.
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.property, self.cause)
+    }
+}

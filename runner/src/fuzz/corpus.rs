@@ -1,0 +1,115 @@
+//! Coverage of abstract states, and the scenarios that reach them.
+//!
+//! The guidance follows Gulcan and others, "Model-Guided Fuzzing of Distributed Systems" (2025): a
+//! scenario that reaches a new abstract state is kept and mutated. As in Go-Explore (Ecoffet and
+//! others, 2021), a mutation repeats the run up to that state, and changes what comes after it.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use isrlab_scenarios::file::ScenarioFile;
+use isrlab_sim::cluster::{AbstractState, Observer};
+use isrlab_sim::engine::{SimTime, Stream};
+use serde::{Deserialize, Serialize};
+
+/// The first time that a run reached an abstract state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Visit {
+    /// The bits of an [`AbstractState`].
+    pub state: u32,
+    /// The number of faults that had begun.
+    pub faults: u32,
+    /// The virtual time, in nanoseconds.
+    pub at_ns: u64,
+}
+
+impl Visit {
+    /// Fewer faults leave more room for mutations.
+    fn is_better_than(&self, other: &Visit) -> bool {
+        self.faults < other.faults
+    }
+}
+
+/// Collects the abstract states of one run.
+#[derive(Clone, Debug, Default)]
+pub struct Coverage {
+    visits: BTreeMap<AbstractState, Visit>,
+    faults: u32,
+}
+
+impl Observer for Coverage {
+    fn wants_idle_steps(&self) -> bool {
+        false
+    }
+
+    fn wants_states(&self) -> bool {
+        true
+    }
+
+    fn fault(&mut self, _: SimTime, _: usize, started: bool) {
+        self.faults += u32::from(started);
+    }
+
+    fn states_changed(&mut self, at: SimTime, _: usize, replicas: &[AbstractState]) {
+        for &state in replicas {
+            self.visits.entry(state).or_insert(Visit {
+                state: state.0,
+                faults: self.faults,
+                at_ns: at.as_nanos(),
+            });
+        }
+    }
+}
+
+/// For each abstract state, the scenario that reached it with the fewest faults.
+///
+/// The number of abstract states is finite, so memory does not grow with the number of runs.
+#[derive(Clone, Debug, Default)]
+pub struct Corpus {
+    /// In the order in which the states were first reached.
+    entries: Vec<(Visit, Arc<ScenarioFile>)>,
+    indexes: HashMap<u32, usize>,
+}
+
+impl Corpus {
+    /// Returns the visits of a run that would improve the corpus. Most runs have none.
+    pub fn discoveries(&self, coverage: &Coverage) -> Vec<Visit> {
+        let visits = coverage.visits.values().copied();
+        visits.filter(|visit| self.is_improved_by(visit)).collect()
+    }
+
+    fn is_improved_by(&self, visit: &Visit) -> bool {
+        let known = self.indexes.get(&visit.state);
+        known.is_none_or(|&index| visit.is_better_than(&self.entries[index].0))
+    }
+
+    /// Adds the [discoveries](Self::discoveries) of a run of `scenario`.
+    pub fn add(&mut self, scenario: ScenarioFile, discoveries: &[Visit]) {
+        let scenario = Arc::new(scenario);
+        for &visit in discoveries {
+            let entry = (visit, Arc::clone(&scenario));
+            match self.indexes.get(&visit.state) {
+                Some(&index) if self.is_improved_by(&visit) => self.entries[index] = entry,
+                Some(_) => {}
+                None => {
+                    self.indexes.insert(visit.state, self.entries.len());
+                    self.entries.push(entry);
+                }
+            }
+        }
+    }
+
+    /// Returns the states that were reached.
+    pub fn states(&self) -> impl ExactSizeIterator<Item = AbstractState> {
+        self.entries
+            .iter()
+            .map(|entry| AbstractState(entry.0.state))
+    }
+
+    /// Draws a state to continue from. Returns its scenario and time; `None` if there is none.
+    pub fn choose(&self, random: &mut Stream) -> Option<(&ScenarioFile, SimTime)> {
+        let count = self.entries.len() as u64;
+        let (visit, scenario) = (count > 0).then(|| &self.entries[random.below(count) as usize])?;
+        Some((scenario, SimTime::from_nanos(visit.at_ns)))
+    }
+}

@@ -1,0 +1,233 @@
+//! Draws brokers, topics, settings, links and clients.
+//!
+//! The clusters are small and have little load, because protocol bugs need few replicas and few
+//! records. Most have short timeouts, so that more happens in each virtual second.
+
+use isrlab_scenarios::file::*;
+use isrlab_sim::engine::{Distribution, SimDuration};
+use isrlab_sim::protocol::profile::ClientProfile;
+use isrlab_sim::protocol::share::ShareRules;
+use isrlab_sim::protocol::{Acks, Profile};
+
+use super::Random;
+
+/// Replaces the cluster of `file`. Its settings stay. `kinds` are the faults that it may get.
+pub fn draw(
+    file: &mut ScenarioFile,
+    profile: &Profile,
+    is_safe: bool,
+    kinds: &[FaultKind],
+    random: &mut Random,
+) {
+    let has_short_timeouts = !random.one_in(4);
+    let settings = file.settings.get_or_insert_default();
+    draw_settings(settings, profile, is_safe, random);
+    if has_short_timeouts {
+        shorten_timeouts(settings, profile, random);
+    }
+    let min_isr = settings.min_insync_replicas.unwrap_or(1) as usize;
+    let replicas = random.pick(&[2, 3, 3, 3, 4]).clamp(min_isr.min(8), 8);
+    let ids: Vec<i32> = (1..=(replicas + random.pick(&[0, 0, 1, 1, 2])) as i32).collect();
+    let mut assignments = vec![ids[..replicas].to_vec()];
+    for _ in 0..random.pick(&[0, 0, 1, 1, 2]) {
+        assignments.push(random.subset(&ids, replicas));
+    }
+    file.broker_count = Some(ids.len() as i32);
+    file.brokers = Vec::from_iter(random.one_in(6).then(|| busy_broker(random)));
+    file.topics = vec![topic("a", assignments)];
+    file.links = ["follower", "producer", "controller"]
+        .into_iter()
+        .filter_map(|name| random.one_in(3).then(|| (name.to_owned(), link(random))))
+        .collect();
+    file.producers = (0..random.pick(&[1, 1, 1, 2]))
+        .map(|index| producer(index, has_short_timeouts, is_safe, random))
+        .collect();
+    file.consumers = Vec::from_iter(random.one_in(4).then(|| Consumer {
+        name: "c".into(),
+        topic: Some("a".into()),
+        client_version: client_version(random),
+        ..Consumer::default()
+    }));
+    (file.mirrors, file.share_groups) = Default::default();
+    add_readers(file, profile, kinds);
+}
+
+fn topic(name: &str, replicas: Vec<Vec<i32>>) -> Topic {
+    Topic {
+        name: name.into(),
+        replicas,
+        ..Topic::default()
+    }
+}
+
+fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, random: &mut Random) {
+    set(
+        &mut settings.min_insync_replicas,
+        random.pick(&[None, Some(2), Some(2)]),
+    );
+    let is_unclean = !is_safe && random.one_in(3);
+    let is_default = is_unclean == profile.defaults.unclean_leader_election_enable;
+    set(
+        &mut settings.unclean_leader_election_enable,
+        (!is_default).then_some(is_unclean),
+    );
+    set(&mut settings.num_replica_fetchers, random.maybe(8, &[2]));
+    set(
+        &mut settings.replica_fetch_min_bytes,
+        random.maybe(8, &[Bytes(300), Bytes(3_000)]),
+    );
+    set(
+        &mut settings.replica_fetch_max_bytes,
+        random.maybe(4, &[Bytes(1_000), Bytes(20_000)]),
+    );
+    set(
+        &mut settings.leader_imbalance_check_interval_seconds,
+        random.maybe(6, &[5, 20]),
+    );
+    if profile.share.is_some() {
+        set(
+            &mut settings.eligible_leader_replicas_version,
+            random.maybe(4, &[0, 1]),
+        );
+    }
+}
+
+fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut Random) {
+    let lag_ms = random.pick(&[1_000, 2_000, 5_000, 10_000]);
+    set(&mut settings.replica_lag_time_max_ms, Some(Millis(lag_ms)));
+    let request_ms = random.pick(&[3_000, 5_000, 10_000]);
+    set(&mut settings.request_timeout_ms, Some(Millis(request_ms)));
+    if profile.controller.has_zookeeper() {
+        set(
+            &mut settings.zookeeper_session_timeout_ms,
+            Some(Millis(6_000)),
+        );
+    } else if random.one_in(2) {
+        set(&mut settings.broker_session_timeout_ms, Some(Millis(4_000)));
+        set(
+            &mut settings.broker_heartbeat_interval_ms,
+            Some(Millis(1_000)),
+        );
+    }
+}
+
+/// Sets a key unless the file has it.
+fn set<T>(key: &mut Option<T>, value: Option<T>) {
+    *key = key.take().or(value);
+}
+
+fn delay(random: &mut Random) -> Delay {
+    let typical = SimDuration::from_millis(random.pick(&[1, 2, 5, 20, 50]));
+    Delay(random.pick(&[
+        Distribution::Constant(typical),
+        Distribution::Uniform {
+            min: typical / 10,
+            max: typical * 2,
+        },
+        Distribution::Exponential { mean: typical },
+        Distribution::LogNormal {
+            median: typical,
+            sigma: 0.8,
+        },
+    ]))
+}
+
+fn link(random: &mut Random) -> Link {
+    Link {
+        latency: Some(delay(random)),
+        ..Link::default()
+    }
+}
+
+fn busy_broker(random: &mut Random) -> Broker {
+    Broker {
+        id: 1,
+        num_io_threads: Some(2),
+        service_time: Some(delay(random)),
+        ..Broker::default()
+    }
+}
+
+fn client_version(random: &mut Random) -> Option<ClientVersion> {
+    random.maybe(8, &ClientProfile::VERSIONS).map(ClientVersion)
+}
+
+fn producer(
+    index: usize,
+    has_short_timeouts: bool,
+    is_safe: bool,
+    random: &mut Random,
+) -> Producer {
+    let acks = match is_safe {
+        true => Acks::All,
+        false => random.pick(&[Acks::None, Acks::Leader, Acks::All]),
+    };
+    let rate = Some(Rate(random.pick(&[1.0, 1.0, 2.0, 2.0, 5.0, 10.0])));
+    let arrivals = match random.between(0, 3) {
+        0 => Some(Arrivals {
+            kind: Some(ArrivalKind::Poisson),
+            rate,
+            ..Arrivals::default()
+        }),
+        1 => Some(Arrivals {
+            kind: Some(ArrivalKind::OnOff),
+            rate,
+            on: Some(Duration::from_millis(random.pick(&[1_000, 5_000]))),
+            off: Some(Duration::from_millis(random.pick(&[2_000, 10_000]))),
+            ..Arrivals::default()
+        }),
+        _ => None,
+    };
+    let mut producer = Producer {
+        name: format!("p{index}"),
+        topic: Some("a".into()),
+        rate: rate.filter(|_| arrivals.is_none()),
+        arrivals,
+        acks: Some(Named(acks)),
+        client_version: client_version(random),
+        request_timeout_ms: has_short_timeouts.then(|| Millis(random.pick(&[2_000, 5_000]))),
+        ..Producer::default()
+    };
+    match random.between(0, 9) {
+        0 => producer.linger_ms = Some(Millis(300)),
+        1 => (producer.records, producer.batch_size) = (Some(5), Some(Bytes(300))),
+        2 => producer.records_per_request = Some(3),
+        3 => {
+            (producer.buffer_memory, producer.batch_size) = (Some(Bytes(1_000)), Some(Bytes(300)));
+            producer.max_block_ms = Some(Millis(3_000));
+        }
+        4 => producer.max_in_flight_requests_per_connection = Some(1),
+        5 => (producer.enable_idempotence, producer.retries) = (Some(false), Some(2)),
+        6 if acks == Acks::All => {
+            (producer.enable_idempotence, producer.retries) = (Some(true), Some(1_000_000));
+        }
+        _ => {}
+    }
+    producer
+}
+
+/// Adds a mirror or a share group if one of `kinds` needs it.
+fn add_readers(file: &mut ScenarioFile, profile: &Profile, kinds: &[FaultKind]) {
+    let interval = SimDuration::from_millis(500);
+    if kinds.iter().any(|kind| kind.needs_mirror()) {
+        let replicas = file.topics[0].replicas[0].iter().rev().copied().collect();
+        file.topics.push(topic("b", vec![replicas]));
+        file.mirrors.push(Mirror {
+            name: "m".into(),
+            source: "a".into(),
+            target: "b".into(),
+            poll_interval: Some(interval.into()),
+            ..Mirror::default()
+        });
+    }
+    if kinds.iter().any(|kind| kind.needs_share_group()) {
+        let draft = Named(Some(ShareRules::Draft2024));
+        file.share_groups.push(ShareGroup {
+            name: "s".into(),
+            topic: Some("a".into()),
+            fetch_interval: Some(interval.into()),
+            rules: profile.share.is_none().then_some(draft),
+            ..ShareGroup::default()
+        });
+    }
+}

@@ -1,0 +1,204 @@
+//! Draws single faults for a cluster.
+
+use isrlab_scenarios::file::*;
+use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::cluster::spec::REPLICAS_MAX;
+
+use super::Random;
+
+/// Returns how often a kind is drawn by default, relative to the others. Scripted steps, which
+/// cannot happen to a real cluster, have the weight 0.
+pub fn weight(kind: FaultKind) -> usize {
+    use FaultKind::*;
+    match kind {
+        Crash | Partition => 6,
+        Pause | Shutdown | Reassignment => 4,
+        LinkStall | ControllerFailover | MetadataDelay | DiskLoss => 2,
+        PowerLoss
+        | SlowDisk
+        | LinkDelay
+        | LinkLoss
+        | DeleteRecords
+        | OffloadRecords
+        | DeleteCheckpoints
+        | MirrorRestart
+        | MirrorCrash
+        | ShareWriteFails
+        | ShareWriteResponseLost
+        | ShareWriteLate => 1,
+        Election | EmptyIsrChange | MetadataRefresh | Fetch | LateFetch | LagTimeout
+        | IsrRemoval => 0,
+    }
+}
+
+/// The cluster that gets the faults, and their limits.
+pub struct Target<'a> {
+    pub spec: &'a ClusterSpec,
+    pub is_safe: bool,
+    pub length_max_ms: u64,
+}
+
+impl Target<'_> {
+    /// Draws a fault without name and time. Returns `None` if the cluster cannot have one of this
+    /// kind beside the `others`.
+    pub fn draw(&self, kind: FaultKind, others: &[Fault], random: &mut Random) -> Option<Fault> {
+        use FaultKind::*;
+        let spec = self.spec;
+        let topic = &spec.topics[random.between(0, spec.topics.len() - 1)];
+        // Most faults aim at the first partition, so that they meet.
+        let partition = random.between(0, topic.partitions.len() - 1) * random.between(0, 1);
+        let mut replicas = topic.partitions[partition].replicas.clone();
+        let is_about_partition = |fault: &&Fault| {
+            fault.topic.as_ref() == Some(&topic.name) && fault.partition == Some(partition)
+        };
+        let assigned = others.iter().filter(is_about_partition);
+        for id in assigned.flat_map(|fault| fault.replicas.iter().flatten()) {
+            replicas.extend((!replicas.contains(id)).then_some(id));
+        }
+        let id = random.pick(&replicas);
+        let broker = match random.one_in(3) {
+            true => BrokerRef::LeaderOf {
+                topic: topic.name.clone(),
+                partition,
+            },
+            false => BrokerRef::Id(id),
+        };
+        let length = Some(self.length(random));
+        let extra = Some(Duration::from_millis(random.magnitude(10, 2_500)));
+        let mut fault = Fault {
+            kind,
+            ..Fault::default()
+        };
+        match kind {
+            Pause | MetadataDelay => (fault.broker, fault.length) = (Some(broker), length),
+            Crash | Shutdown => (fault.broker, fault.restart_after) = (Some(broker), length),
+            DiskLoss | PowerLoss => {
+                (fault.broker, fault.restart_after) = (Some(BrokerRef::Id(id)), length);
+                if kind == PowerLoss {
+                    fault.unflushed = Some(Duration::from_millis(random.magnitude(100, 30_000)));
+                }
+            }
+            SlowDisk => (fault.broker, fault.length, fault.extra) = (Some(broker), length, extra),
+            ControllerFailover => {
+                (fault.length, fault.how) = (length, random.maybe(2, &[FailoverCause::Pause]));
+            }
+            Partition => {
+                (fault.from, fault.to) = self.sides(id, &replicas, random);
+                (fault.length, fault.both_ways) = (length, random.maybe(2, &[false]));
+            }
+            LinkStall | LinkDelay | LinkLoss => {
+                match (random.between(0, 3), self.client(random)) {
+                    (0, Some(producer)) => fault.client_producer = Some(producer),
+                    (1, _) => fault.broker = Some(BrokerRef::Id(id)),
+                    _ => fault.client_broker = Some(id),
+                }
+                (fault.length, fault.extra) = (length, extra.filter(|_| kind == LinkDelay));
+                fault.one_in = (kind == LinkLoss).then(|| random.pick(&[2, 3, 10]));
+            }
+            MirrorRestart | MirrorCrash => {
+                let mirror = *random
+                    .subset(&Vec::from_iter(&spec.lag.mirrors), 1)
+                    .first()?;
+                (fault.mirror, fault.restart_after) = (Some(mirror.name.clone()), length);
+            }
+            ShareWriteFails | ShareWriteResponseLost | ShareWriteLate => {
+                let group = *random
+                    .subset(&Vec::from_iter(&spec.lag.share_groups), 1)
+                    .first()?;
+                (fault.share_group, fault.length) = (Some(group.name.clone()), length);
+                fault.extra = extra.filter(|_| kind == ShareWriteLate);
+            }
+            Election | Reassignment | DeleteRecords | OffloadRecords | EmptyIsrChange => {
+                (fault.topic, fault.partition) = (Some(topic.name.clone()), Some(partition));
+                let first = &topic.partitions[partition].replicas;
+                fault.leader = (kind == Election).then(|| random.pick(first));
+                fault.replicas =
+                    (kind == Reassignment).then(|| self.assignment(first, &replicas, random));
+            }
+            DeleteCheckpoints | MetadataRefresh | IsrRemoval => fault.broker = Some(broker),
+            Fetch => (fault.broker, fault.response_lost) = (Some(broker), random.maybe(2, &[true])),
+            LateFetch | LagTimeout => {
+                (fault.broker, fault.follower) = (Some(broker), Some(random.pick(&replicas)));
+            }
+        }
+        (!self.is_safe || self.is_safe_beside(&fault, others)).then_some(fault)
+    }
+
+    /// Draws the length of a fault. Most last long enough for a timeout to pass.
+    pub fn length(&self, random: &mut Random) -> NonZeroDuration {
+        let shortest = random.pick(&[50, 1_000, 4_000]);
+        Duration::from_millis(random.magnitude(shortest, self.length_max_ms))
+    }
+
+    fn client(&self, random: &mut Random) -> Option<String> {
+        let producers = &self.spec.producers;
+        (!producers.is_empty()).then(|| {
+            producers[random.between(0, producers.len() - 1)]
+                .name
+                .clone()
+        })
+    }
+
+    /// Draws the sides of a network partition that affects broker `id`.
+    fn sides(&self, id: i32, replicas: &[i32], random: &mut Random) -> (Vec<Node>, Vec<Node>) {
+        let broker = vec![Node::Broker(id)];
+        let peers = replicas.iter().filter(|&&other| other != id);
+        let peers: Vec<Node> = peers.copied().map(Node::Broker).collect();
+        match random.between(0, 6) {
+            0 => (broker, vec![Node::Controller]),
+            1 => (vec![Node::Controller], broker),
+            2 => (vec![Node::Controller], vec![]),
+            3 => (broker, random.subset(&peers, 1)),
+            4 => (broker, peers),
+            5 => {
+                let client = self.client(random).map(Node::Client);
+                (broker.into_iter().chain(client).collect(), vec![])
+            }
+            _ => (broker, vec![]),
+        }
+    }
+
+    /// Draws the target of a reassignment. `first` is the partition's first assignment, and `ever`
+    /// has all brokers that other reassignments give it.
+    fn assignment(&self, first: &[i32], ever: &[i32], random: &mut Random) -> Vec<i32> {
+        let ids: Vec<i32> = self.spec.brokers.iter().map(|broker| broker.id).collect();
+        let mut candidates = ever.to_vec();
+        let new = random.pick(&ids);
+        if !ever.contains(&new) && ever.len() < REPLICAS_MAX {
+            candidates.push(new);
+        }
+        let fewest = match self.is_safe {
+            true => self.min_isrs().max().unwrap_or(1).min(first.len()),
+            false => 1,
+        };
+        let count = match random.one_in(3) {
+            true => random.between(fewest, candidates.len()),
+            false => first.len(),
+        };
+        random.subset(&candidates, count)
+    }
+
+    /// Returns the effective `min.insync.replicas` of each partition.
+    fn min_isrs(&self) -> impl Iterator<Item = usize> {
+        let partitions = self.spec.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.map(|partition| {
+            let setting = partition
+                .min_insync_replicas
+                .unwrap_or(self.spec.replication.min_insync_replicas);
+            partition.replicas.len().min(setting as usize)
+        })
+    }
+
+    /// Whether Kafka still promises to keep every record: fewer than `min.insync.replicas` brokers
+    /// lose data.
+    fn is_safe_beside(&self, fault: &Fault, others: &[Fault]) -> bool {
+        let mut damaged = Vec::new();
+        for fault in others.iter().chain([fault]) {
+            let loses_data = matches!(fault.kind, FaultKind::DiskLoss | FaultKind::PowerLoss);
+            if loses_data && !damaged.contains(&&fault.broker) {
+                damaged.push(&fault.broker);
+            }
+        }
+        self.min_isrs().all(|minimum| damaged.len() < minimum)
+    }
+}

@@ -1,0 +1,226 @@
+//! Draws scenarios, and mutates those of a corpus.
+
+mod cluster;
+mod fault;
+mod random;
+
+use fault::{Target, weight};
+use isrlab_scenarios::file::{
+    Duration, ExpectationScope, Fault, FaultKind, Fuzz, Named, ScenarioFile,
+};
+use isrlab_scenarios::{LoadError, Scenario};
+use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::engine::{SimDuration, SimTime, Streams};
+use isrlab_sim::protocol::Profile;
+use random::Random;
+
+use super::Corpus;
+
+const FAULTS_MAX: usize = 16;
+const LENGTH_MAX: SimDuration = SimDuration::from_secs(60);
+
+/// Time before the quiet phase, in which a broker can shut down and start.
+const RESTART_TIME: SimDuration = SimDuration::from_secs(10);
+
+/// Returns the scenario that `isrlab fuzz` uses without a file.
+pub fn random_cluster() -> Scenario {
+    let text = "title = \"Random clusters\"\nduration = \"300s\"\ncompare = \"kafka-4.4\"\nbrokers = 3\n\n\
+                [[topic]]\nname = \"a\"\nreplication.factor = 3\n\n[fuzz]\nrandom.cluster = true\n";
+    Scenario::parse(text, "random").expect("the text is a valid scenario")
+}
+
+/// Draws scenarios within the limits of a scenario's `[fuzz]` table.
+#[derive(Clone, Debug)]
+pub struct Generator {
+    base: Scenario,
+    /// The file of `base` without the tables that a random run cannot use.
+    template: ScenarioFile,
+    limits: Fuzz,
+    profile: Profile,
+}
+
+impl Generator {
+    /// The scenarios keep the expectations of `base` that do not depend on its own faults.
+    pub fn new(base: &Scenario, profile: &Profile) -> Self {
+        let mut template = base.file().clone();
+        let is_as_written = template.expectations_scope == Some(ExpectationScope::AsWritten);
+        template.expectations.retain_mut(|table| {
+            let under = std::mem::take(&mut table.under);
+            let is_for_every_run = match &table.cells[..] {
+                [] => !is_as_written,
+                cells => cells == ["every"],
+            };
+            is_for_every_run
+                && (under.is_empty() || under.iter().any(|named| named.0.name == profile.name))
+                && table.given_fault.is_empty()
+                && table.violates.is_none()
+                && table.share.is_none()
+        });
+        let limits = template.fuzz.take().unwrap_or_default();
+        template.faults.clear();
+        (template.summary, template.about, template.sweep) = (None, None, None);
+        template.compare = vec![Named(*profile)];
+        Generator {
+            base: base.clone(),
+            template,
+            limits,
+            profile: *profile,
+        }
+    }
+
+    /// Returns the kinds of fault that it can draw.
+    pub fn kinds(&self) -> Vec<FaultKind> {
+        if !self.limits.kinds.is_empty() {
+            return self.limits.kinds.clone();
+        }
+        let can_happen = |kind: &FaultKind| {
+            weight(*kind) > 0
+                && !(kind.needs_mirror() && self.template.mirrors.is_empty())
+                && !(kind.needs_share_group() && self.template.share_groups.is_empty())
+        };
+        FaultKind::all()
+            .iter()
+            .copied()
+            .filter(can_happen)
+            .collect()
+    }
+
+    /// Returns the scenario of a seed. It has one profile, and its own `seed` for the simulation.
+    ///
+    /// With an empty corpus the scenario depends only on `seed`. Otherwise most seeds mutate a
+    /// scenario of the corpus.
+    ///
+    /// # Errors
+    /// If the settings of the base scenario contradict the profile or the random settings.
+    pub fn scenario(&self, seed: u64, corpus: &Corpus) -> Result<Scenario, LoadError> {
+        let random = &mut Random(Streams::new(seed).stream("fuzz", "scenario"));
+        let kinds = self.swarm(random);
+        let parent = corpus.choose(&mut random.0).filter(|_| !random.one_in(5));
+        let mut file = parent.map_or(&self.template, |parent| parent.0).clone();
+        let mut faults = std::mem::take(&mut file.faults);
+        if parent.is_none() {
+            file.seed = Some(seed & i64::MAX as u64);
+            if self.has_random_cluster() {
+                cluster::draw(&mut file, &self.profile, self.is_safe(), &kinds, random);
+            }
+        }
+        let spec = self
+            .base
+            .with_file(file.clone())?
+            .cluster_spec(&self.profile)?;
+        let target = Target {
+            spec: &spec,
+            is_safe: self.is_safe(),
+            length_max_ms: self
+                .limits
+                .length_max
+                .map_or(LENGTH_MAX, Into::into)
+                .as_millis()
+                .max(1),
+        };
+        let faults_max = self.limits.faults_max.unwrap_or(FAULTS_MAX);
+        let (start_ms, count) = match parent {
+            Some((_, at)) => {
+                rewind(&mut faults, at, &target, random);
+                (at.as_millis() + 1, random.between(1, 4))
+            }
+            None => {
+                let first_ms = random.magnitude(1_000, 8_000);
+                let latest_ms = self.template.duration.0.as_millis() / 4;
+                (first_ms.min(latest_ms), random.between(1, faults_max))
+            }
+        };
+        let count = faults_max.min(faults.len() + count);
+        self.add_faults(&mut faults, count, start_ms, &kinds, &target, random);
+        file.duration = self.fit(&mut faults, &spec).into();
+        file.faults = faults;
+        self.base.with_file(file)
+    }
+
+    fn has_random_cluster(&self) -> bool {
+        self.limits.random_cluster.unwrap_or(false)
+    }
+
+    fn is_safe(&self) -> bool {
+        self.limits.safe.unwrap_or(true)
+    }
+
+    /// Draws the few kinds that one seed uses (Groce and others, "Swarm Testing", 2012).
+    fn swarm(&self, random: &mut Random) -> Vec<FaultKind> {
+        let weighted: Vec<FaultKind> = (self.kinds().into_iter())
+            .flat_map(|kind| std::iter::repeat_n(kind, weight(kind).max(1)))
+            .collect();
+        (0..random.between(1, 6))
+            .map(|_| random.pick(&weighted))
+            .collect()
+    }
+
+    /// Adds faults from `start_ms` on, until there are `count` or the time is over.
+    fn add_faults(
+        &self,
+        faults: &mut Vec<Fault>,
+        count: usize,
+        start_ms: u64,
+        kinds: &[FaultKind],
+        target: &Target<'_>,
+        random: &mut Random,
+    ) {
+        let window_ms = self.template.duration.0.as_millis();
+        let gap_max_ms = random.pick(&[2_000, 10_000, 30_000]).min(window_ms / 4 + 1);
+        let mut at_ms = start_ms;
+        for _ in faults.len()..count {
+            let shortest = random.pick(&[1, 500]);
+            at_ms += random.magnitude(shortest, gap_max_ms) - 1;
+            let kind = random.pick(kinds);
+            if let Some(fault) = target
+                .draw(kind, faults, random)
+                .filter(|_| at_ms < window_ms)
+            {
+                faults.push(Fault {
+                    name: format!("{}-{}", kind.name(), faults.len() + 1),
+                    at: Duration::from_millis(at_ms),
+                    ..fault
+                });
+            }
+        }
+    }
+
+    /// Makes the faults end within the scenario's `duration`. Returns the length of the run.
+    fn fit(&self, faults: &mut [Fault], spec: &ClusterSpec) -> SimDuration {
+        let window = self.template.duration.0;
+        let mut end = if self.has_random_cluster() {
+            SimDuration::ZERO
+        } else {
+            window
+        };
+        let mut quiet_time = spec.quiet_time();
+        for fault in faults {
+            let start = fault.at.0;
+            let length = length_of(fault).map_or(SimDuration::ZERO, |length| {
+                length.0 = length.0.min(window - start);
+                length.0
+            });
+            end = end.max(start + length);
+            quiet_time = quiet_time.max(fault.extra.map_or(quiet_time, |extra| extra.0 * 2));
+        }
+        SimDuration::from_secs((end + RESTART_TIME + quiet_time).as_secs())
+    }
+}
+
+fn length_of(fault: &mut Fault) -> Option<&mut Duration<false>> {
+    fault.length.as_mut().or(fault.restart_after.as_mut())
+}
+
+/// Drops the faults after `time`, and gives some of those that are active then another end.
+fn rewind(faults: &mut Vec<Fault>, time: SimTime, target: &Target<'_>, random: &mut Random) {
+    faults.retain(|fault| fault.at.time() <= time);
+    for fault in faults {
+        let elapsed = SimDuration::from_millis((time - fault.at.time()).as_millis());
+        if let Some(length) = length_of(fault).filter(|length| length.0 > elapsed)
+            && random.one_in(2)
+        {
+            let longest = SimDuration::from_millis(target.length_max_ms);
+            length.0 = (elapsed + target.length(random).0).min(longest);
+        }
+    }
+}

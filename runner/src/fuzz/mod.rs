@@ -1,0 +1,11 @@
+//! Searches for failures with random scenarios.
+//!
+//! A [`Generator`] draws a scenario for each seed. A [`Coverage`] observer lists the abstract
+//! protocol states that its run reaches. A [`Corpus`] remembers how each state was reached, so that
+//! later seeds can continue from there with other faults. No part of the search knows a defect.
+
+mod corpus;
+mod generate;
+
+pub use corpus::{Corpus, Coverage, Visit};
+pub use generate::{Generator, random_cluster};

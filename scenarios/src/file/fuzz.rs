@@ -1,0 +1,41 @@
+//! The `[fuzz]` table.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{FaultKind, NonZeroDuration};
+
+/// Limits for `isrlab fuzz`; other commands ignore them. Each run gets random faults in place of the
+/// `[[fault]]` tables. They end within `duration`, and a quiet phase follows to check recovery.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "[fuzz]")]
+pub struct Fuzz {
+    /// The kinds of fault to draw. Each seed uses a random subset. Default: all that can happen to
+    /// this cluster in production. Scripted steps such as `late-fetch` must be named.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1), extend("x-one-or-many" = true))]
+    pub kinds: Vec<FaultKind>,
+    /// Maximum number of faults in a run. Default: `16`.
+    #[serde(rename = "faults.max")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub faults_max: Option<usize>,
+    /// Maximum length of a fault, or of the time until a broker restarts. Default: `"60s"`.
+    #[serde(rename = "length.max")]
+    pub length_max: Option<NonZeroDuration>,
+    /// Whether faults can follow events, with the key `after`. Default: `true`.
+    pub triggers: Option<bool>,
+    /// Whether to stay where Kafka promises safety. Then fewer than `min.insync.replicas` brokers
+    /// lose data, nobody asks for an unclean election, and random clusters use `acks=all`. Default:
+    /// `true`.
+    pub safe: Option<bool>,
+    /// Whether to draw brokers, topics, clients and links too, in place of those in the file.
+    /// `[settings]` in the file take precedence over random ones. Default: `false`.
+    #[serde(rename = "random.cluster")]
+    pub random_cluster: Option<bool>,
+    /// Known findings, which do not fail the search: names of causes such as `KAFKA-1211`, names of
+    /// properties, or `PROPERTY:CAUSE`. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-one-or-many" = true))]
+    pub allow: Vec<String>,
+}

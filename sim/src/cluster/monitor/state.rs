@@ -1,0 +1,100 @@
+//! Reports the abstract states of replicas.
+
+use smallvec::SmallVec;
+
+use super::{Monitor, View};
+use crate::cluster::observer::{BrokerChangeKind, Observer};
+use crate::cluster::state::{AbstractState, Condition};
+use crate::engine::SimTime;
+use crate::protocol::controller::PartitionIndex;
+use crate::protocol::node::{Event, REPLICAS_MAX};
+
+impl Monitor {
+    /// Records the changes of abstract states that do not affect availability.
+    pub(super) fn record_state_change(&mut self, event: Event<'_>) {
+        match event {
+            Event::Truncated { replica, .. }
+            | Event::Deleted(replica, _)
+            | Event::IsrRefused(replica, _) => self.changed_states.push(replica.partition()),
+            Event::IsrChecked(replica) if replica.state().proposed_isr().is_some() => {
+                self.changed_states.push(replica.partition());
+            }
+            Event::FetchRead {
+                partition,
+                state,
+                was_in_isr: false,
+                ..
+            } if state.proposed_isr().is_some() => self.changed_states.push(partition),
+            Event::Process(
+                broker,
+                kind @ (BrokerChangeKind::Fenced | BrokerChangeKind::Unfenced),
+            ) => {
+                self.is_fenced[broker] = kind == BrokerChangeKind::Fenced;
+            }
+            _ => {}
+        }
+    }
+
+    /// Passes the state of each replica of a partition to the observer.
+    pub(super) fn report_states(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        let record = &self.partitions[partition];
+        let (leader_host, _) = self.latest_leader(view, partition);
+        let leader = view.replica_on(leader_host);
+        let is_leading = leader.state().is_leading();
+        let leaders_isr = leader.state().isr();
+        let proposal = leader.state().proposed_isr().unwrap_or(leaders_isr);
+        let hosts = view.config.partitions[partition].hosts.iter().enumerate();
+        let states = hosts.map(|(slot, &host)| {
+            let (replica, broker) = (view.replica_on(host), host.broker);
+            let (log, leader_end) = (replica.log(), leader.log().log_end_offset);
+            let is_up = view.brokers[broker.index()].is_serving();
+            let is_unreachable = view.machines[broker.index()].is_paused()
+                || broker != leader_host.broker
+                    && view.network.cannot_fetch(broker, leader_host.broker);
+            let has_diverged = log.log_end_offset > leader_end
+                || (view.history)
+                    .first_difference(replica.term(), leader.term(), log.log_end_offset)
+                    .is_some();
+            let is_assigned = record.replicas.contains(slot);
+            use Condition::*;
+            AbstractState::from_iter([
+                (Elected, record.leader == Some(slot)),
+                (InIsr, record.isr.contains(slot)),
+                (InElr, record.elr.contains(slot)),
+                (Unassigned, !is_assigned),
+                (Adding, record.adding.contains(slot)),
+                (Removing, record.removing.contains(slot)),
+                (Fenced, self.is_fenced[broker]),
+                (Down, !is_up),
+                (Unreachable, is_up && is_assigned && is_unreachable),
+                (Leading, replica.state().is_leading()),
+                (
+                    OldEpoch,
+                    is_up && is_assigned && replica.leader_epoch() < record.leader_epoch,
+                ),
+                (InLeadersIsr, is_leading && leaders_isr.contains(slot)),
+                (
+                    Proposed,
+                    is_leading && proposal.contains(slot) != leaders_isr.contains(slot),
+                ),
+                (LacksCommitted, log.log_end_offset < record.committed),
+                (HasUncommitted, log.log_end_offset > record.committed),
+                (
+                    OldHighWatermark,
+                    log.high_watermark < log.log_end_offset.min(record.committed),
+                ),
+                (Diverged, has_diverged),
+                (Offline, record.leader.is_none()),
+                (UnderMinIsr, record.status.is_under_min_isr),
+            ])
+        });
+        let states: SmallVec<[AbstractState; REPLICAS_MAX]> = states.collect();
+        observer.states_changed(now, partition.index(), &states);
+    }
+}

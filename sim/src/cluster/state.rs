@@ -1,0 +1,70 @@
+//! Abstract protocol states, which measure how much of the protocol a run has covered.
+//!
+//! An abstract state drops all offsets, epochs and times. It keeps only yes-or-no [`Condition`]s
+//! about each replica, in the terms of the replication models.
+
+/// Declares [`Condition`] from rows of `variant, name, description;`.
+macro_rules! conditions {
+    ($($variant:ident, $name:literal, $description:literal;)*) => {
+        /// A yes-or-no statement about one replica, or about its partition.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Condition {
+            $(#[doc = $description] $variant,)*
+        }
+
+        impl Condition {
+            pub const ALL: &[Condition] = &[$(Condition::$variant),*];
+
+            /// Returns its name in reports.
+            pub const fn name(self) -> &'static str {
+                match self { $(Condition::$variant => $name,)* }
+            }
+
+            /// Returns the statement, in lower case and without a full stop.
+            pub const fn description(self) -> &'static str {
+                match self { $(Condition::$variant => $description,)* }
+            }
+        }
+    };
+}
+
+conditions! {
+    Elected, "elected", "the controller has chosen a replica as the leader";
+    InIsr, "in-isr", "a replica is in the controller's ISR";
+    InElr, "in-elr", "a replica is an eligible leader replica";
+    Unassigned, "unassigned", "a broker of a reassignment has no replica of the partition";
+    Adding, "adding", "a reassignment is adding a replica";
+    Removing, "removing", "a reassignment is removing a replica";
+    Fenced, "fenced", "a broker is fenced, or its ZooKeeper session has ended";
+    Down, "down", "a broker is stopped or still starting";
+    Unreachable, "unreachable", "a replica is paused or cannot reach its leader";
+    Leading, "leading", "a replica acts as the leader";
+    OldEpoch, "old-epoch", "a running replica has not learnt of the latest leader epoch";
+    InLeadersIsr, "in-leaders-isr", "a replica is in the ISR that the leader knows";
+    Proposed, "proposed", "the leader has proposed to add or to remove a replica";
+    LacksCommitted, "lacks-committed", "a log lacks committed records";
+    HasUncommitted, "has-uncommitted", "a log has records that are not committed";
+    OldHighWatermark, "old-high-watermark", "a replica has committed records above its own high watermark";
+    Diverged, "diverged", "a log has records that the leader's log lacks";
+    Offline, "offline", "a partition has no leader";
+    UnderMinIsr, "under-min-isr", "an ISR is smaller than min.insync.replicas";
+}
+
+/// The abstract state of one replica: the set of conditions that hold.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct AbstractState(pub u32);
+
+impl AbstractState {
+    pub fn contains(self, condition: Condition) -> bool {
+        self.0 & 1 << condition as u32 != 0
+    }
+}
+
+impl FromIterator<(Condition, bool)> for AbstractState {
+    fn from_iter<I: IntoIterator<Item = (Condition, bool)>>(conditions: I) -> Self {
+        let bits = conditions
+            .into_iter()
+            .map(|(condition, holds)| u32::from(holds) << condition as u32);
+        AbstractState(bits.sum())
+    }
+}
