@@ -10,6 +10,8 @@ mod playback;
 #[cfg(target_family = "wasm")]
 mod wasm;
 
+use std::collections::BTreeMap;
+
 use edit::{Edit, Outline, SETTING_TABLES};
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Figure};
@@ -61,6 +63,9 @@ struct RunResponse {
     results: String,
     /// Names of faults without effect, such as the crash of a broker that is not running.
     ineffective_faults: Vec<String>,
+    /// When each fault that waits for an event or a message began under the first profile, by name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    fault_starts_ms: BTreeMap<String, f64>,
     timeline: Option<Figure>,
     /// One for each profile.
     playbacks: Vec<Playback>,
@@ -199,7 +204,15 @@ fn run_scenario(
             Ok(Playback::of(&spec, &recording, run))
         });
     let faults = report.cells.iter().flat_map(|cell| &cell.exercised.faults);
+    let spec = plan.scenario.cluster_spec(&plan.profiles[0])?;
+    let recorded = recording.runs.iter().take(1).flat_map(|run| &run.faults);
+    let fault_starts_ms = recorded
+        .zip(&spec.faults)
+        .filter(|(_, fault)| !fault.can_repeat())
+        .filter_map(|(fault, _)| Some((fault.name.clone(), ms(fault.windows.first()?.0))))
+        .collect();
     Ok(RunResponse {
+        fault_starts_ms,
         outline: Outline::of(text)?,
         ineffective_faults: faults
             .filter(|(_, count)| *count == 0)

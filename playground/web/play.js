@@ -501,9 +501,15 @@
       showFaultForm(selected, state.selectedFault);
   }
 
+  /** A fault that waits for an event or a message begins later than `at`. */
+  function faultStart({ name, at }) {
+    return state.run.fault_starts_ms?.[name] ?? at;
+  }
+
   function faultBar({ name, at, length }, index) {
+    const start = faultStart({ name, at });
     const label = state.run.ineffective_faults.includes(name) ? `no effect: ${name}` : name;
-    const timing = `starts at ${seconds(at)}${length ? `, lasts ${duration(length)}` : ""}`;
+    const timing = `starts at ${seconds(start)}${length ? `, lasts ${duration(length)}` : ""}`;
     const bar = button(
       label,
       `${name}: ${timing}. Drag it or its end, or select it to edit it`,
@@ -512,7 +518,7 @@
         showFaults();
       },
     );
-    bar.style.cssText = `${barStyle(at, at + (length ?? Infinity))};top:${3 + BAR_ROW_HEIGHT * (index % BAR_ROWS)}px`;
+    bar.style.cssText = `${barStyle(start, start + (length ?? Infinity))};top:${3 + BAR_ROW_HEIGHT * (index % BAR_ROWS)}px`;
     bar.setAttribute("aria-pressed", state.selectedFault === index);
     bar.addEventListener("pointerdown", (event) => dragFault(event, index));
     bar.addEventListener("keydown", (event) => {
@@ -544,7 +550,7 @@
       "End the fault, or restart the broker, at the current time",
       () => {
         // The form is not redrawn while it has the focus, so `at` may be outdated.
-        const elapsed = state.time - state.run.faults[index].at;
+        const elapsed = state.time - faultStart(state.run.faults[index]);
         if (elapsed <= 0)
           return showProblem("First move the slider to a time after the start of the fault.");
         endNow.blur();

@@ -418,6 +418,7 @@ fn actions(
             &format!("fault.{}", fault.name),
             &[
                 (".spread", !fault.spread.is_zero()),
+                (".after", fault.after.is_some()),
                 (
                     ": a fault of a controller with ZooKeeper",
                     affects_controller && spec.profile.controller.has_zookeeper(),

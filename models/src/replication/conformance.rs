@@ -316,6 +316,7 @@ fn cluster(profile: &str, size: Size, mut random: impl FnMut(u64) -> u64) -> Clu
         at,
         spread: SimDuration::ZERO,
         every: None,
+        after: None,
         until: None,
     };
     let mut faults: Vec<FaultSpec> = (elections.iter().enumerate())

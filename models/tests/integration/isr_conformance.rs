@@ -92,6 +92,7 @@ impl Shape {
             at: SimTime::from_millis(at),
             spread: Default::default(),
             every: None,
+            after: None,
             until: None,
         };
         let start = match setting.start {

@@ -365,6 +365,7 @@ impl TestRun {
                 at: SimTime::from_millis(*at),
                 spread: SimDuration::ZERO,
                 every: None,
+                after: None,
                 until: None,
             });
         ClusterSpec {

@@ -6,7 +6,7 @@
 use isrlab_reports::human::{count, duration, plural, time};
 use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording};
 use isrlab_runner::layout::Layout;
-use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, LinkEnd, Node};
+use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, LinkEnd, ManualElection, Node};
 use isrlab_sim::cluster::{ClusterSpec, Unavailability};
 use isrlab_sim::history::Loss;
 use isrlab_sim::protocol::controller::ControllerRules;
@@ -226,7 +226,24 @@ impl Causes<'_> {
             .iter()
             .find(|replica| replica.broker == to);
         let before = replica.and_then(|replica| replica.isr.iter().rfind(|(since, _)| *since < at));
+        let is_requested = self
+            .run
+            .faults
+            .iter()
+            .zip(&self.spec.faults)
+            .any(|(fault, spec)| {
+                matches!(
+                    spec.kind,
+                    FaultKind::ElectLeader {
+                        election: ManualElection::Unclean,
+                        ..
+                    }
+                ) && fault.windows.iter().any(|&(from, _)| from == at)
+            });
         let reason = match before {
+            Some((_, Some(false))) if is_requested => {
+                "was not in the ISR. An operator requested an unclean election"
+            }
             Some((_, Some(false))) if self.spec.replication.unclean_leader_election => {
                 "was not in the ISR. No member of the ISR was available, and unclean.leader.election.enable is true"
             }

@@ -3,15 +3,17 @@
 use std::collections::HashSet;
 
 use isrlab_sim::cluster::spec::{
-    self, FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, MirrorFault, ScriptedStep,
-    WriteFault,
+    self, FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, ManualElection, MirrorFault,
+    ScriptedStep, Trigger, WriteFault,
 };
 
 use super::mirror::client_names;
 use super::{Blueprint, check_replica, claim_name, find_or_only, or_millis};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{BrokerRef, Duration, FailoverCause, Fault, FaultKind, Node};
+use crate::file::{
+    BrokerRef, Duration, FailoverCause, Fault, FaultKind, FaultTrigger, MessageKind, Node,
+};
 
 pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<FaultSpec>, Problem> {
     let (mut faults, mut names) = (Vec::new(), HashSet::new());
@@ -29,6 +31,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<FaultSpec>, Problem> {
             spread: or_millis(table.spread, 0),
             every: table.every.map(Into::into),
             until: table.until.map(Duration::time),
+            after: builder.trigger()?,
         };
         builder.check_times(&fault)?;
         faults.push(fault);
@@ -50,6 +53,19 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<FaultSpec>, Problem> {
         }
     }
     Ok(faults)
+}
+
+/// Whether a fault needs the rules of a Kafka version. An ISR criterion alone does not define them.
+pub(super) fn needs_a_version(fault: &FaultSpec) -> bool {
+    fault.kind.stops_a_node()
+        || fault.after.is_some()
+        || matches!(
+            fault.kind,
+            Kind::CancelReassignment { .. }
+                | Kind::ElectLeader { .. }
+                | Kind::MinIsrChange { .. }
+                | Kind::Hold { .. }
+        )
 }
 
 struct FaultBuilder<'a> {
@@ -116,6 +132,13 @@ impl FaultBuilder<'_> {
                     fault,
                     length,
                 }
+            })
+        };
+        let elect = |election| {
+            partition().map(|(topic, partition)| Kind::ElectLeader {
+                topic,
+                partition,
+                election,
             })
         };
         Ok(match table.kind {
@@ -215,13 +238,47 @@ impl FaultBuilder<'_> {
                     replicas,
                 }
             }
+            FaultKind::CancelReassignment => partition()
+                .map(|(topic, partition)| Kind::CancelReassignment { topic, partition })?,
+            FaultKind::PreferredElection => elect(ManualElection::Preferred)?,
+            FaultKind::UncleanElection => elect(ManualElection::Unclean)?,
+            FaultKind::MinIsrChange => Kind::MinIsrChange {
+                topic: partition()?.0,
+                min_insync_replicas: table.min_insync_replicas.unwrap_or(0),
+            },
+            FaultKind::Hold => Kind::Hold {
+                message: table.message.map_or(spec::MessageKind::Fetch, Into::into),
+                broker: self.broker()?,
+                length,
+            },
         })
+    }
+
+    fn trigger(&self) -> Result<Option<Trigger>, Problem> {
+        let Fault { after, delay, .. } = *self.table;
+        if after.is_none() && delay.is_some() {
+            return self.at.refuse(
+                "delay",
+                "is given without `after`",
+                "`delay` together with `after`",
+            );
+        }
+        Ok(after.map(|event| Trigger {
+            event: event.into(),
+            delay: or_millis(delay, 0),
+        }))
     }
 
     fn broker(&self) -> Result<Option<spec::BrokerRef>, Problem> {
         let at = self.at.entry("broker");
         match self.table.broker {
             None => Ok(None),
+            Some(BrokerRef::Subject) if self.table.after.is_none() => self.at.refuse(
+                "broker",
+                "is \"subject\", but the fault follows no event",
+                "\"subject\" together with `after`",
+            ),
+            Some(BrokerRef::Subject) => Ok(Some(spec::BrokerRef::Subject)),
             Some(BrokerRef::Id(id)) => self
                 .blueprint
                 .check_brokers(&[id], at)
@@ -274,6 +331,7 @@ impl FaultBuilder<'_> {
             Some(BrokerRef::LeaderOf { .. }) => {
                 at.refuse("broker", "names a leader", "the id of a broker")
             }
+            Some(BrokerRef::Subject) => at.refuse("broker", "is \"subject\"", "the id of a broker"),
         }
     }
 
@@ -352,6 +410,13 @@ impl FaultBuilder<'_> {
                 accepted,
             );
         }
+        if fault.every.is_some() && !fault.can_repeat() {
+            return self.at.refuse(
+                "every",
+                "is given for a fault that waits for an event or a message",
+                "one [[fault]] for each occurrence",
+            );
+        }
         let (length, spread) = (fault.kind.length(), fault.spread);
         if let Some(every) = fault.every.filter(|every| *every <= length + spread) {
             let later = if spread.is_zero() {
@@ -365,5 +430,41 @@ impl FaultBuilder<'_> {
                 .refuse("every", message, "longer than `for` and `spread` together");
         }
         Ok(())
+    }
+}
+
+impl From<FaultTrigger> for spec::FaultTrigger {
+    fn from(value: FaultTrigger) -> Self {
+        match value {
+            FaultTrigger::IsrProposal => Self::IsrProposal,
+            FaultTrigger::IsrShrink => Self::IsrShrink,
+            FaultTrigger::IsrExpand => Self::IsrExpand,
+            FaultTrigger::Election => Self::Election,
+            FaultTrigger::BecomeLeader => Self::BecomeLeader,
+            FaultTrigger::Truncation => Self::Truncation,
+            FaultTrigger::Append => Self::Append,
+            FaultTrigger::BrokerFenced => Self::BrokerFenced,
+            FaultTrigger::BrokerUnfenced => Self::BrokerUnfenced,
+            FaultTrigger::BrokerRegistered => Self::BrokerRegistered,
+            FaultTrigger::ReassignmentCompleted => Self::ReassignmentCompleted,
+        }
+    }
+}
+
+impl From<MessageKind> for spec::MessageKind {
+    fn from(value: MessageKind) -> Self {
+        match value {
+            MessageKind::AlterPartition => Self::AlterPartition,
+            MessageKind::AlterPartitionResponse => Self::AlterPartitionResponse,
+            MessageKind::Fetch => Self::Fetch,
+            MessageKind::FetchResponse => Self::FetchResponse,
+            MessageKind::OffsetForLeaderEpoch => Self::OffsetForLeaderEpoch,
+            MessageKind::OffsetForLeaderEpochResponse => Self::OffsetForLeaderEpochResponse,
+            MessageKind::Metadata => Self::Metadata,
+            MessageKind::Heartbeat => Self::Heartbeat,
+            MessageKind::HeartbeatResponse => Self::HeartbeatResponse,
+            MessageKind::Produce => Self::Produce,
+            MessageKind::ProduceResponse => Self::ProduceResponse,
+        }
     }
 }

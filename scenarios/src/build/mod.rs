@@ -182,7 +182,7 @@ impl Blueprint {
         } else if timestamps::are_simulated(self) {
             vec![timestamps::default_profile(self)]
         } else if !self.file.share_groups.is_empty()
-            || self.faults.iter().any(|fault| fault.kind.stops_a_node())
+            || self.faults.iter().any(faults::needs_a_version)
         {
             Profile::VERSIONS.last().copied().into_iter().collect()
         } else {

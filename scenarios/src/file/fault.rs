@@ -21,16 +21,23 @@ pub struct Fault {
     pub kind: FaultKind,
     /// Time of the first occurrence; before the end of the run.
     pub at: Duration,
+    /// The fault follows the first such event from `at` to `until`, in any partition. Without such
+    /// an event it never happens. `broker = "subject"` names the broker that the event is about: the
+    /// follower that joins or leaves, the new or appending leader, the truncating, fenced or
+    /// registered broker, or an added (or else removed) replica. Default: no event.
+    pub after: Option<FaultTrigger>,
+    /// Time from the event in `after` to the fault. Default: `"0s"`.
+    pub delay: Option<Duration>,
     /// The fault begins up to this much later, at random; other seeds give other times. Default:
     /// `"0s"`.
     pub spread: Option<Duration>,
-    /// Repeat interval, counted from `at`; longer than `spread` and the fault together. Default:
-    /// once.
+    /// Repeat interval, counted from `at`; longer than `spread` and the fault together. Not with
+    /// `after` or `hold`. Default: once.
     pub every: Option<NonZeroDuration>,
     /// The fault does not happen at this time or later. Default: the end of the run.
     pub until: Option<NonZeroDuration>,
     /// The affected broker. The `link-` kinds affect only the links to this broker, and need an id.
-    /// Default: any broker, for the `link-` kinds.
+    /// Default: any broker, for the `link-` kinds and `hold`.
     pub broker: Option<BrokerRef>,
     /// Only links over which the fetchers of this broker send requests. Default: any client.
     #[serde(rename = "client.broker")]
@@ -66,6 +73,13 @@ pub struct Fault {
     /// The brokers that are to have a replica, the preferred leader first. Default: none.
     #[schemars(length(min = 1, max = REPLICAS_MAX))]
     pub replicas: Option<Vec<i32>>,
+    /// The new value for the topic. Default: none.
+    #[serde(rename = "min.insync.replicas")]
+    #[schemars(range(min = 1))]
+    pub min_insync_replicas: Option<u32>,
+    /// The kind of message that is held back. `fetch` is a follower's, and `metadata` goes from the
+    /// controller to a broker. Default: none.
+    pub message: Option<MessageKind>,
     /// How long the fault lasts. Default: none.
     #[serde(rename = "for")]
     pub length: Option<NonZeroDuration>,
@@ -200,6 +214,61 @@ pub enum FaultKind {
     /// ones leave when the new ones are in the ISR.
     #[schemars(extend("x-requires" = ["replicas"], "x-allows" = ["topic", "partition"]))]
     Reassignment,
+    /// An operator cancels the reassignment of a partition (Kafka 2.4 and later). The added replicas
+    /// are deleted. Nothing happens if no reassignment is in progress.
+    #[schemars(extend("x-allows" = ["topic", "partition"]))]
+    CancelReassignment,
+    /// An operator moves leadership to the first replica, as `kafka-leader-election` does. Nothing
+    /// happens if that replica leads already or is not in the ISR.
+    #[schemars(extend("x-allows" = ["topic", "partition"]))]
+    PreferredElection,
+    /// An operator gives a partition without a leader any live replica, as `kafka-leader-election`
+    /// does (Kafka 2.4 and later). This can lose records. Nothing happens if it has a leader.
+    #[schemars(extend("x-allows" = ["topic", "partition"]))]
+    UncleanElection,
+    /// An operator changes `min.insync.replicas` of a topic, as `kafka-configs` does. Brokers learn
+    /// the value with their metadata. The controller forgets the topic's eligible leader replicas.
+    #[schemars(extend("x-requires" = ["min.insync.replicas"], "x-allows" = ["topic"]))]
+    MinIsrChange,
+    /// The next such message that `broker` sends or receives arrives `for` later. Later messages on
+    /// its connection wait behind it; other connections are not affected. The fault begins when the
+    /// message was due, and never if none comes before `until`.
+    #[schemars(extend("x-requires" = ["message", "for"], "x-allows" = ["broker"]))]
+    Hold,
+}
+
+/// The event that a fault follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum FaultTrigger {
+    IsrProposal,
+    IsrShrink,
+    IsrExpand,
+    Election,
+    BecomeLeader,
+    Truncation,
+    Append,
+    BrokerFenced,
+    BrokerUnfenced,
+    BrokerRegistered,
+    ReassignmentCompleted,
+}
+
+/// The kind of message that a fault holds back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum MessageKind {
+    AlterPartition,
+    AlterPartitionResponse,
+    Fetch,
+    FetchResponse,
+    OffsetForLeaderEpoch,
+    OffsetForLeaderEpochResponse,
+    Metadata,
+    Heartbeat,
+    HeartbeatResponse,
+    Produce,
+    ProduceResponse,
 }
 
 impl FaultKind {

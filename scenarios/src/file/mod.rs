@@ -97,7 +97,8 @@ pub struct ScenarioFile {
     /// The profiles and ISR rules to run the scenario under, in this order. A profile such as
     /// `kafka-2.5` has the rules and the defaults of a Kafka version. An ISR rule such as
     /// `post-4485` runs with the defaults of Kafka 0.11. Default: "pre-4485", "post-4485" and
-    /// "equal-leo"; the newest version if a fault stops a broker or the controller, or if there is
+    /// "equal-leo"; the newest version if a fault stops a broker or the controller, waits for an event
+    /// or a message, cancels a reassignment, requests an election or changes a setting, or if there is
     /// a share group; with a key about timestamps or clocks, the newest version that has those keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]

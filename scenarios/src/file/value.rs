@@ -377,6 +377,8 @@ pub enum BrokerRef {
         topic: String,
         partition: usize,
     },
+    /// `"subject"`: the broker that the event in `after` is about.
+    Subject,
 }
 
 fn parse_id(id: i64) -> Result<i32, ValueError> {
@@ -387,6 +389,7 @@ scalar! {
     impl [] BrokerRef;
     read {
         Value::Integer(id) => parse_id(id).map(Self::Id),
+        Value::String(text) if text == "subject" => Ok(Self::Subject),
         Value::String(text) => text
             .strip_prefix("leader of ")
             .and_then(|partition| partition.rsplit_once('-'))
@@ -396,11 +399,12 @@ scalar! {
     write |broker| match broker {
         Self::Id(id) => (*id).into(),
         Self::LeaderOf { topic, partition } => format!("leader of {topic}-{partition}").into(),
+        Self::Subject => "subject".into(),
     };
     schema {
         "type": ["integer", "string"],
-        "pattern": "^leader of .+-[0-9]+$",
-        "x-accepts": "the id of a broker, or the leader of a partition such as \"leader of orders-0\"",
+        "pattern": "^(leader of .+-[0-9]+|subject)$",
+        "x-accepts": "the id of a broker, the leader of a partition such as \"leader of orders-0\", or \"subject\" with `after`",
     }
 }
 

@@ -127,6 +127,7 @@ proptest! {
             },
             at: SimTime::from_millis(at),
             spread: Default::default(), every: None,
+ after: None,
             until: None,
         }).collect();
         spec.duration = SimDuration::from_secs(120);

@@ -1,12 +1,15 @@
 //! Tests of the scenario format and the library.
 
+mod admin;
 mod cases;
 mod clusters;
 mod documentation;
 mod errors;
 mod expectations;
 mod failover;
+mod fault_runs;
 mod files;
+mod holds;
 mod lag;
 mod lag_scripts;
 mod library;
@@ -20,4 +23,5 @@ mod schema;
 mod share;
 mod sweep;
 mod timestamps;
+mod triggers;
 mod verdicts;

@@ -76,6 +76,19 @@ impl ProduceError {
     }
 }
 
+/// Returns the sequence number that is `records` after `first`. It wraps from `i32::MAX` to 0
+/// (`DefaultRecordBatch.incrementSequence`).
+#[inline]
+pub(crate) fn sequence_after(first: u32, records: u32) -> u32 {
+    first.wrapping_add(records) & i32::MAX.cast_unsigned()
+}
+
+/// Whether a sequence number comes before another one. They must be less than 2³⁰ records apart.
+#[inline]
+pub(crate) fn sequence_precedes(one: u32, other: u32) -> bool {
+    (one.wrapping_sub(other) << 1).cast_signed() < 0
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -214,10 +214,12 @@ impl Ramp {
         let count = self.count as f64;
         let arrivals_during_ramp = (self.from_per_s + self.to_per_s) / 2.0 * self.over_s;
         let seconds = if count >= arrivals_during_ramp {
-            self.over_s + (count - arrivals_during_ramp) / self.to_per_s
+            // With a final rate of 0 the quotient is infinite, or NaN for the ramp's last arrival.
+            self.over_s + ((count - arrivals_during_ramp) / self.to_per_s).max(0.0)
         } else {
             let slope = (self.to_per_s - self.from_per_s) / self.over_s;
-            let root = libm::sqrt(self.from_per_s * self.from_per_s + 2.0 * slope * count);
+            let root =
+                libm::sqrt((self.from_per_s * self.from_per_s + 2.0 * slope * count).max(0.0));
             2.0 * count / (self.from_per_s + root)
         };
         self.start + SimDuration::from_nanos((seconds * 1e9 + 0.5) as u64)
@@ -273,6 +275,19 @@ mod tests {
         assert_eq!(within(1000, 11_000), 200);
         assert_eq!((within(1000, 2000), within(10_000, 11_000)), (11, 29));
         assert_eq!((within(12_000, 13_000), within(30_000, 31_000)), (30, 30));
+    }
+
+    #[test]
+    fn a_ramp_to_a_rate_of_0_ends() {
+        let arrivals = Arrivals::Ramp {
+            start: SimTime::ZERO,
+            over: SimDuration::from_secs(10),
+            from_per_s: 10.0,
+            to_per_s: 0.0,
+            until: None,
+        };
+        let times = millis(&arrivals, 1000);
+        assert_eq!((times.len(), times.last()), (50, Some(&10_000)));
     }
 
     /// Real producers with 250 to 500 requests per second paused for more than 40 ms once or twice

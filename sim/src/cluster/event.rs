@@ -19,6 +19,8 @@ pub(crate) enum Event {
     IsrCheck(BrokerId),
     FaultStarts(u32),
     FaultEnds(u32),
+    /// The `hold` fault with this index begins to wait for its message.
+    AwaitMessage(u32),
     /// The last flush of the logs before the power-loss fault with this index.
     Flush(u32),
     /// The next step in the timer queue of this mirror is due.
@@ -76,6 +78,7 @@ event_kinds! {
     ConsumerStep "consumer-step",
     OffsetRequestArrives "question-arrives",
     OffsetResponseArrives "question-answered",
+    AwaitMessage "hold-waits",
 }
 
 impl EventKind {
@@ -151,6 +154,7 @@ impl EventKind {
             Event::IsrCheck(_) => Self::IsrCheck,
             Event::FaultStarts(_) => Self::FaultStarts,
             Event::FaultEnds(_) => Self::FaultEnds,
+            Event::AwaitMessage(_) => Self::AwaitMessage,
             Event::Flush(_) => Self::DisksFlushed,
             Event::MirrorStep(_) => Self::MirrorStep,
             Event::ShareStep(_) => Self::ShareStep,

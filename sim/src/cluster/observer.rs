@@ -70,6 +70,10 @@ pub trait Observer {
     /// A fault began (`started`) or ended; `fault` is its index in the specification.
     fn fault(&mut self, at: SimTime, fault: usize, started: bool) {}
 
+    /// A fault that names a broker, by id or by role, affects this one. The call comes immediately
+    /// before the fault begins.
+    fn fault_resolved(&mut self, fault: usize, broker: i32) {}
+
     /// The scheduler runs its next event. Events are numbered from 1.
     fn event_started(&mut self, at: SimTime, number: u64) {}
 
@@ -153,6 +157,7 @@ impl Observer for Tee<'_> {
         produce_failed(at: SimTime, partition: usize, latency_ns: u64);
         timestamps_checked(batch: &TimestampCheck<'_>);
         fault(at: SimTime, fault: usize, started: bool);
+        fault_resolved(fault: usize, broker: i32);
         event_started(at: SimTime, number: u64);
         traced(at: SimTime, event: &TraceEvent<'_>);
     }

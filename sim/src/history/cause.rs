@@ -99,7 +99,10 @@ pub enum Allowance {
     AcksOne,
     /// The election that dropped the record needed `unclean.leader.election.enable`.
     UncleanElection,
-    /// Faults destroyed the record on at least this many brokers, the effective `min.insync.replicas`.
+    /// An operator requested the unclean election that dropped the record.
+    RequestedUncleanElection,
+    /// Faults destroyed the record on at least this many brokers, the lowest effective
+    /// `min.insync.replicas` since it was written.
     DestroyedCopies(u32),
 }
 
@@ -110,6 +113,7 @@ impl std::fmt::Display for Allowance {
             Allowance::AcksZero => f.write_str("acks=0"),
             Allowance::AcksOne => f.write_str("acks=1"),
             Allowance::UncleanElection => f.write_str("unclean.leader.election.enable=true"),
+            Allowance::RequestedUncleanElection => f.write_str("--election-type=unclean"),
             Allowance::DestroyedCopies(copies) => write!(f, "min.insync.replicas={copies}"),
         }
     }

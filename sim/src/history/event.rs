@@ -129,6 +129,15 @@ pub enum HistoryEvent {
         replica: Replica,
         is_unclean: bool,
     },
+    /// The partition's latest election was unclean, and an operator had requested that.
+    UncleanElectionRequested {
+        partition: u32,
+    },
+    /// The lowest `min.insync.replicas` that the controller or any leader uses has changed.
+    MinIsrChanged {
+        partition: u32,
+        value: u32,
+    },
     StatusChanged {
         partition: u32,
         status: Status,

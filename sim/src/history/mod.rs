@@ -274,6 +274,16 @@ impl HistoryChecker {
                 self.replicas(replica)
                     .elect(now, replica.broker, is_unclean);
             }
+            HistoryEvent::UncleanElectionRequested { partition } => self.partitions
+                [partition as usize]
+                .replicas
+                .mark_election_as_requested(),
+            HistoryEvent::MinIsrChanged { partition, value } => {
+                let PartitionHistory {
+                    replicas, written, ..
+                } = &mut self.partitions[partition as usize];
+                replicas.set_min_insync_replicas(value, written.spans());
+            }
             HistoryEvent::StatusChanged { partition, status } => {
                 self.partitions[partition as usize]
                     .replicas

@@ -25,7 +25,7 @@ struct ReplicaLog {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TenureKind {
     Elected,
-    ElectedUncleanly,
+    ElectedUncleanly(Allowance),
     /// The elected broker began to lead.
     Led,
 }
@@ -48,6 +48,15 @@ struct Removed {
     span: Span,
     reason: Removal,
     /// The number of copies that Kafka guaranteed at that time.
+    copies: u32,
+}
+
+/// Records that existed when `min.insync.replicas` changed.
+#[derive(Clone, Copy, Debug)]
+struct Guarantee {
+    step: Step,
+    span: Span,
+    /// The lower of the old and the new value.
     copies: u32,
 }
 
@@ -92,6 +101,7 @@ pub(super) struct Explanation {
 pub(super) struct Replicas {
     logs: Vec<ReplicaLog>,
     min_insync_replicas: u32,
+    guarantees: Vec<Guarantee>,
     pub replication_factor: u32,
     step: Step,
     leader: Option<LatestLeader>,
@@ -240,7 +250,7 @@ impl Replicas {
 
     pub fn elect(&mut self, at: SimTime, broker: i32, is_unclean: bool) {
         let kind = if is_unclean {
-            TenureKind::ElectedUncleanly
+            TenureKind::ElectedUncleanly(Allowance::UncleanElection)
         } else {
             TenureKind::Elected
         };
@@ -251,6 +261,21 @@ impl Replicas {
             broker,
             kind,
         });
+    }
+
+    /// Records that an operator requested the latest election, which was unclean.
+    pub fn mark_election_as_requested(&mut self) {
+        if let Some(tenure) = self.tenures.last_mut() {
+            tenure.kind = TenureKind::ElectedUncleanly(Allowance::RequestedUncleanElection);
+        }
+    }
+
+    /// Changes the setting. A higher value adds no copies of the records that are already `written`.
+    pub fn set_min_insync_replicas(&mut self, value: u32, written: impl Iterator<Item = Span>) {
+        let (step, copies) = (self.step, self.min_insync_replicas.min(value));
+        self.guarantees
+            .extend(written.map(|span| Guarantee { step, span, copies }));
+        self.min_insync_replicas = value;
     }
 
     pub fn lead(&mut self, at: SimTime, broker: i32, epoch: i32) {
@@ -343,6 +368,7 @@ impl Replicas {
         let evidence = self.assumed_replicated.iter().chain(&self.kept_wrongly);
         let others = others
             .chain(held)
+            .chain(self.guarantees.iter().map(|guarantee| guarantee.span))
             .chain(evidence.map(|evidence| evidence.span));
         let mut bounds: Vec<Offset> = others
             .chain([span])
@@ -400,10 +426,22 @@ impl Replicas {
                 .any(|removed| removed.broker == replica.broker)
         };
         let copies = self.logs.iter().filter(was_destroyed).count() as u32;
-        let guaranteed_copies = destroyed.clone().map(|removed| removed.copies).min();
-        let unclean = elections
+        let earlier_guarantees = self
+            .guarantees
             .iter()
-            .find(|tenure| tenure.kind == TenureKind::ElectedUncleanly && survived(tenure.step));
+            .filter(|guarantee| guarantee.step < until && guarantee.span.intersect(span).is_some());
+        let guaranteed_copies = (destroyed.clone().map(|removed| removed.copies))
+            .chain(earlier_guarantees.map(|guarantee| guarantee.copies))
+            .min();
+        let (unclean, by_election) = elections
+            .iter()
+            .find_map(|tenure| match tenure.kind {
+                TenureKind::ElectedUncleanly(allowance) if survived(tenure.step) => {
+                    Some((tenure, allowance))
+                }
+                _ => None,
+            })
+            .unzip();
 
         let by_acks = match acks {
             Acks::None => Some((Cause::AcksZero, Allowance::AcksZero)),
@@ -460,11 +498,12 @@ impl Replicas {
                     .rfind(is_replaced)?
                     .cause()
             });
-        let allowed_by = (unclean.map(|_| Allowance::UncleanElection))
-            .or(by_acks.map(|(_, allowance)| allowance))
-            .or(guaranteed_copies
-                .filter(|&guaranteed_copies| copies >= guaranteed_copies)
-                .map(Allowance::DestroyedCopies));
+        let allowed_by =
+            by_election
+                .or(by_acks.map(|(_, allowance)| allowance))
+                .or(guaranteed_copies
+                    .filter(|&guaranteed_copies| copies >= guaranteed_copies)
+                    .map(Allowance::DestroyedCopies));
         let election = unclean
             .or(elections
                 .iter()

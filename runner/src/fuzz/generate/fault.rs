@@ -14,6 +14,7 @@ pub fn weight(kind: FaultKind) -> usize {
         Crash | Partition => 6,
         Pause | Shutdown | Reassignment => 4,
         LinkStall | ControllerFailover | MetadataDelay | DiskLoss => 2,
+        CancelReassignment | PreferredElection | UncleanElection | MinIsrChange | Hold => 0,
         PowerLoss
         | SlowDisk
         | LinkDelay
@@ -114,6 +115,9 @@ impl Target<'_> {
                 fault.leader = (kind == Election).then(|| random.pick(first));
                 fault.replicas =
                     (kind == Reassignment).then(|| self.assignment(first, &replicas, random));
+            }
+            CancelReassignment | PreferredElection | UncleanElection | MinIsrChange | Hold => {
+                return None;
             }
             DeleteCheckpoints | MetadataRefresh | IsrRemoval => fault.broker = Some(broker),
             Fetch => (fault.broker, fault.response_lost) = (Some(broker), random.maybe(2, &[true])),

@@ -6,6 +6,7 @@ use std::ops::{Index, IndexMut};
 
 use super::NONE;
 use crate::ProduceError;
+use crate::produce::sequence_precedes;
 use crate::time::SimTime;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,7 +177,7 @@ impl BatchQueue {
     pub fn insert_retry(&mut self, table: &mut BatchTable, id: BatchId) {
         let earlier = self
             .retries(table)
-            .take_while(|&other| table[other].sequence < table[id].sequence);
+            .take_while(|&other| sequence_precedes(table[other].sequence, table[id].sequence));
         let previous = earlier.last();
         self.insert_after(table, previous, id);
     }

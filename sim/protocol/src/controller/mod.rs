@@ -5,7 +5,8 @@ pub mod zookeeper;
 
 use kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, ControllerSettings,
-    HeartbeatResponse, IsrChange, ManualElection, MetadataRecord, PartitionState, TopicSettings,
+    HeartbeatResponse, IsrChange, ManualElection, MetadataRecord, PartitionState, TopicSetting,
+    TopicSettings,
 };
 
 use super::{Offset, TimeMs};
@@ -184,6 +185,32 @@ impl Controller {
         replicas: &[BrokerId],
     ) -> Result<(), ControllerError> {
         either!(self, controller => controller.reassign(partition, replicas))
+    }
+
+    /// Restores the replicas that a partition had before its reassignment.
+    pub fn cancel_reassignment(
+        &mut self,
+        partition: PartitionIndex,
+    ) -> Result<(), ControllerError> {
+        either!(self, controller => controller.cancel_reassignment(partition))
+    }
+
+    /// Runs an operator's election (ElectLeaders).
+    pub fn elect_leader(
+        &mut self,
+        partition: PartitionIndex,
+        election: ManualElection,
+    ) -> Result<(), ControllerError> {
+        either!(self, controller => controller.elect_leader(partition, election))
+    }
+
+    /// Sets `min.insync.replicas` of the topic that [`Self::create_partition`] made for a partition.
+    pub fn set_min_insync_replicas(&mut self, partition: PartitionIndex, value: u32) {
+        let (topic, setting) = (
+            Some(TopicIndex(partition.0)),
+            TopicSetting::MinInsyncReplicas(Some(value)),
+        );
+        either!(self, controller => controller.change_setting(topic, setting));
     }
 
     /// Whether a reassignment waits for an ISR change that the leader writes directly to ZooKeeper.

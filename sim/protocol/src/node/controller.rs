@@ -1,6 +1,6 @@
 //! The controller as a node. In older clusters it is also ZooKeeper, which never fails.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use smallvec::SmallVec;
 
@@ -11,7 +11,7 @@ use super::{
 use crate::client::{Leader, NONE};
 use crate::controller::kraft::{
     BrokerEpoch, ControllerError, IsrChange, IsrMember, LeaderRecovery, MetadataChange,
-    MetadataRecord,
+    MetadataRecord, TopicSetting,
 };
 use crate::controller::{BrokerId, Controller, PartitionIndex};
 use crate::profile::Defect;
@@ -59,6 +59,8 @@ pub struct ControllerNode {
     inbox: Inbox,
     /// The cause of the records that are written now.
     author: IsrAuthor,
+    /// The values of `min.insync.replicas` that operators have set, for snapshots.
+    min_isrs: BTreeMap<PartitionIndex, u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,6 +109,7 @@ impl ControllerNode {
             stale: None,
             inbox: Vec::new(),
             author: IsrAuthor::Leader,
+            min_isrs: BTreeMap::new(),
         }
     }
 
@@ -328,6 +331,19 @@ impl ControllerNode {
         result
     }
 
+    /// Like [`Self::administer`], and reports the changes as those of `author`.
+    pub fn administer_as(
+        &mut self,
+        author: IsrAuthor,
+        cx: &mut Context<'_>,
+        command: impl FnOnce(&mut Controller) -> bool,
+    ) -> bool {
+        if self.outage.is_none() {
+            self.author = author;
+        }
+        self.administer(cx, command)
+    }
+
     fn run_tasks(&mut self, cx: &mut Context<'_>) {
         if self.outage.is_some() {
             return;
@@ -478,6 +494,10 @@ impl ControllerNode {
                 }
                 _ => {}
             }
+            if let Some((partition, value)) = min_isr_change(&record) {
+                self.min_isrs.insert(partition, value);
+                cx.emit(Event::MinIsrChanged(partition, value));
+            }
             self.log.push_back(record);
         }
         for (partition, is_unclean) in changed {
@@ -556,6 +576,7 @@ impl ControllerNode {
             is_pushed,
             partitions: Vec::new(),
             brokers: Vec::new(),
+            min_isrs: Vec::new(),
         };
         if is_snapshot {
             let hosted = (0..config.partitions.len() as u32)
@@ -565,6 +586,11 @@ impl ControllerNode {
                 Some((offset, partition, self.state.partition(partition)?.clone()))
             });
             update.partitions.extend(states);
+            let min_isrs = self
+                .min_isrs
+                .iter()
+                .map(|(&partition, &value)| (offset, partition, value));
+            update.min_isrs.extend(min_isrs);
             let all = (0..config.brokers as u16).map(BrokerId);
             update
                 .brokers
@@ -597,7 +623,12 @@ impl ControllerNode {
                     | MetadataChange::BrokerUnregistered(other) => {
                         update.brokers.push((record.offset, other, None))
                     }
-                    _ => {}
+                    _ => {
+                        let change = min_isr_change(record);
+                        update.min_isrs.extend(
+                            change.map(|(partition, value)| (record.offset, partition, value)),
+                        );
+                    }
                 }
             }
         }
@@ -629,6 +660,17 @@ impl ControllerNode {
             .then(|| self.update_for(broker, true, config))?;
         self.subscribers[broker].offset = Some(self.last_offset_for(broker));
         Some(message)
+    }
+}
+
+/// Returns the partition and its new `min.insync.replicas`, if the record changes that. Each
+/// partition is its own topic.
+fn min_isr_change(record: &MetadataRecord) -> Option<(PartitionIndex, u32)> {
+    match record.change {
+        MetadataChange::SettingChanged(topic, TopicSetting::MinInsyncReplicas(value)) => {
+            Some((PartitionIndex(topic?.0), value?))
+        }
+        _ => None,
     }
 }
 

@@ -42,7 +42,8 @@ pub enum Event<'a> {
 
     BecameLeader(&'a Replica),
     Resigned(&'a Replica),
-    /// A follower has begun to follow in a new epoch, or a leader has applied a committed ISR.
+    /// A follower has begun to follow in a new epoch, or a leader has applied a committed ISR or a
+    /// new `min.insync.replicas`.
     RoleChanged(PartitionIndex),
     /// A leader has evaluated its high watermark, which was `from`.
     HighWatermark {
@@ -57,6 +58,8 @@ pub enum Event<'a> {
         late: ReplicaSet,
     },
     IsrChecked(&'a Replica),
+    /// A leader asks the controller or ZooKeeper to add or remove these followers.
+    IsrProposed(PartitionIndex, ReplicaSet),
     /// A leader up to Kafka 2.6 has changed its ISR.
     IsrWritten(&'a Replica),
     /// The controller or ZooKeeper has refused a leader's ISR change.
@@ -125,6 +128,8 @@ pub enum Event<'a> {
         state: &'a PartitionState,
         author: IsrAuthor,
     },
+    /// The controller has stored a new `min.insync.replicas`.
+    MinIsrChanged(PartitionIndex, u32),
 
     /// A consumer has read these records.
     Read {
@@ -177,8 +182,17 @@ pub enum Removal {
 pub enum IsrAuthor {
     /// The partition's leader.
     Leader,
-    /// The controller, in this operation: `fence`, `unfence`, `register`, `shutdown` or `reassign`.
+    /// The controller, in this operation: `fence`, `unfence`, `register`, `shutdown`, `reassign`,
+    /// `preferred-election` or `unclean-election`.
     Controller(&'static str),
+}
+
+impl IsrAuthor {
+    /// An operator starts or cancels a reassignment, or the controller completes it.
+    pub const REASSIGNMENT: Self = Self::Controller("reassign");
+    pub const PREFERRED_ELECTION: Self = Self::Controller("preferred-election");
+    /// An operator requests an unclean election.
+    pub const UNCLEAN_ELECTION: Self = Self::Controller("unclean-election");
 }
 
 named_enum! {

@@ -256,4 +256,6 @@ pub struct MetadataUpdate {
     pub partitions: Vec<(Offset, PartitionIndex, PartitionState)>,
     /// Brokers whose state changed, with their epoch if they may join ISRs now.
     pub brokers: Vec<(Offset, BrokerId, Option<BrokerEpoch>)>,
+    /// New values of `min.insync.replicas`, each with its offset.
+    pub min_isrs: Vec<(Offset, PartitionIndex, u32)>,
 }

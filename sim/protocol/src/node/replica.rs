@@ -34,6 +34,8 @@ pub struct Replica {
     pub(super) partition_epoch: i32,
     /// The size of all batches in a leader's log, or `BatchSize::MIXED` if they differ.
     pub(super) batches: BatchSize,
+    /// `min.insync.replicas` in the broker's metadata.
+    pub(super) min_insync_replicas: u32,
     /// The high watermark on the disk.
     pub(super) checkpoint: Offset,
     /// The log start offset after DeleteRecords.
@@ -135,6 +137,7 @@ impl Replica {
             leader_epoch: UNKNOWN_EPOCH,
             partition_epoch: UNKNOWN_EPOCH,
             batches: BatchSize::MIXED,
+            min_insync_replicas: config.partitions[partition].leader.min_insync_replicas,
             checkpoint: 0,
             deleted_below: 0,
             local_start_offset: 0,
@@ -207,8 +210,13 @@ impl Replica {
         self.leader_epoch != UNKNOWN_EPOCH
     }
 
-    pub(super) fn settings<'a>(&self, cx: &Context<'a>) -> &'a LeaderSettings {
-        &cx.config.partitions[self.partition].leader
+    /// Returns the settings with which it leads, including those from the broker's metadata.
+    #[inline]
+    pub fn settings(&self, config: &Config) -> LeaderSettings {
+        LeaderSettings {
+            min_insync_replicas: self.min_insync_replicas,
+            ..config.partitions[self.partition].leader
+        }
     }
 
     pub(super) fn epochs<'a>(&self, history: &'a History) -> LogView<'a> {

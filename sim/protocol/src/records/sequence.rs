@@ -6,6 +6,7 @@
 use smallvec::SmallVec;
 
 use super::Records;
+use crate::produce::{sequence_after, sequence_precedes};
 use crate::{Offset, TermId};
 
 /// A leader detects duplicates among this many batches of a producer
@@ -114,7 +115,7 @@ impl Records {
                 }
                 // Unlike in Kafka, sequence numbers continue across producer epochs. So a lower
                 // number marks a late copy from an older epoch, which is refused.
-                is_new_epoch &= sequence.wrapping_sub(header.to).cast_signed() >= 0;
+                is_new_epoch &= !sequence_precedes(sequence, header.to);
                 seen += 1;
             }
             if headers.has_older || seen == RETAINED {
@@ -151,7 +152,7 @@ impl Records {
         latest.drain(..obsolete);
         latest.push(Header {
             from,
-            to: from.wrapping_add(batch.records),
+            to: sequence_after(from, batch.records),
             end,
         });
     }

@@ -6,7 +6,7 @@ use crate::cluster::spec::FaultKind;
 use crate::engine::SimTime;
 use crate::history::{DELAY_THRESHOLD, HistoryEvent, Status};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
-use crate::protocol::node::{Host, ProduceBatch, clock_ms};
+use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
 
 /// A period in which a partition cannot be written.
 #[derive(Clone, Copy, Debug)]
@@ -102,10 +102,12 @@ impl Monitor {
         partition: PartitionIndex,
         now: SimTime,
     ) -> Option<(Unavailability, SimTime)> {
-        let (partition_state, settings) = (
-            &self.partitions[partition],
-            &view.config.partitions[partition].leader,
-        );
+        let partition_state = &self.partitions[partition];
+        let is_under_min_isr = |leader: &Replica| {
+            leader
+                .state()
+                .is_under_min_isr(&leader.settings(view.config))
+        };
         let is_slow = |host: Host| {
             partition_state
                 .slow_leader
@@ -113,9 +115,7 @@ impl Monitor {
         };
         let reason = match self.reachable_leader(view, partition) {
             Err(reason) => reason,
-            Ok(host) if view.replica_on(host).state().is_under_min_isr(settings) => {
-                Unavailability::UnderMinIsr
-            }
+            Ok(host) if is_under_min_isr(view.replica_on(host)) => Unavailability::UnderMinIsr,
             Ok(host) if is_slow(host) => Unavailability::LeaderSlow,
             Ok(host) => {
                 return self
@@ -209,6 +209,7 @@ impl Monitor {
                 });
                 partition_state.last_outage = last;
             }
+            self.emit_min_isr(view, partition, out);
             self.emit_status(partition, out);
         }
         if self.wants_states {

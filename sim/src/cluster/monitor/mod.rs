@@ -7,10 +7,12 @@
 
 mod availability;
 mod partition;
+mod signal;
 mod state;
 mod trace;
 
 use partition::{IsrUpdate, PartitionRecord};
+pub(super) use signal::Signal;
 
 use super::event::EventKind;
 use super::machine::Machine;
@@ -79,6 +81,10 @@ pub(super) struct Monitor {
     /// The result of [`Observer::wants_states`].
     wants_states: bool,
     checks_properties: bool,
+    /// Whether any fault has a trigger. If not, `signals` stays empty.
+    has_triggers: bool,
+    /// The signals that the faults have not received yet.
+    pub signals: Vec<Signal>,
     /// The `broker.id` of each broker, indexed by `BrokerId`.
     pub ids: Vec<i32>,
     /// The number of producers.
@@ -131,7 +137,9 @@ impl Monitor {
         let leaders = config.partitions.iter().map(|partition| {
             brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica)
         });
-        let mut partitions: Vec<_> = leaders.map(PartitionRecord::new).collect();
+        let mut partitions: Vec<_> = leaders
+            .map(|leader| PartitionRecord::new(leader, config))
+            .collect();
         let acks_all = spec
             .producers
             .iter()
@@ -141,6 +149,7 @@ impl Monitor {
         }
         Monitor {
             checks_properties: spec.checks_properties,
+            has_triggers: spec.faults.iter().any(|fault| fault.after.is_some()),
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             producers: spec.producers.len(),
             committed: vec![0; spec.producers.len()],
@@ -225,6 +234,9 @@ impl Monitor {
         }
         if self.wants_states {
             self.record_state_change(event);
+        }
+        if self.has_triggers {
+            self.collect_signals(event, broker, out.config);
         }
         let Reporter { config, now, .. } = *out;
         let (broker_id, stats) = (self.ids[broker], &mut self.stats);
@@ -443,6 +455,11 @@ impl Monitor {
             } => {
                 self.on_partition_changed(partition, state, author, out);
             }
+            Event::MinIsrChanged(partition, value) => {
+                self.count_isr_time(partition, out);
+                self.partitions[partition].min_isr = value;
+                self.changed_partitions.push(partition);
+            }
             Event::Process(broker, kind) => {
                 stats.brokers_fenced += u64::from(kind == BrokerChangeKind::Fenced);
                 out.observer.broker_changed(&BrokerChange {
@@ -498,8 +515,10 @@ impl Monitor {
                     cause,
                 });
             }
-            Event::ProduceQueued(_) | Event::ProduceResponseSkipped(_) | Event::Fetching { .. } => {
-            }
+            Event::IsrProposed(..)
+            | Event::ProduceQueued(_)
+            | Event::ProduceResponseSkipped(_)
+            | Event::Fetching { .. } => {}
         }
     }
 

@@ -37,7 +37,13 @@ pub(super) struct PartitionRecord {
     pub leader: Option<ReplicaSlot>,
     pub leader_epoch: i32,
     pub replicas: ReplicaSet,
+    /// The replicas before the current reassignment. Only updated in runs with triggers.
+    pub original_replicas: ReplicaSet,
     pub replication_factor: u32,
+    /// `min.insync.replicas` at the controller.
+    pub min_isr: u32,
+    /// The lowest `min.insync.replicas` of the controller and of the brokers that act as leader.
+    lowest_min_isr: u32,
     pub isr: ReplicaSet,
     /// The eligible leader replicas (KIP-966).
     pub elr: ReplicaSet,
@@ -52,6 +58,9 @@ pub(super) struct PartitionRecord {
     pub removed: ReplicaSet,
     /// It has had an unclean election, and no leader has changed its ISR since.
     is_recovering: bool,
+    /// A cancelled reassignment has replaced the ISR with a replica that was not eligible, and no
+    /// leader has been elected since. That needs `unclean.leader.election.enable`.
+    has_unclean_isr: bool,
     /// A producer with `acks=all` writes to it.
     pub has_acks_all: bool,
     /// The last status that was reported to the history.
@@ -73,13 +82,16 @@ pub(super) struct IsrUpdate {
 }
 
 impl PartitionRecord {
-    pub fn new(leader: &Replica) -> Self {
-        let state = leader.state();
+    pub fn new(leader: &Replica, config: &Config) -> Self {
+        let (state, min_isr) = (leader.state(), leader.settings(config).min_insync_replicas);
         let mut record = PartitionRecord {
             epochs: [-1; REPLICAS_MAX],
             leader: Some(0),
             leader_epoch: leader.leader_epoch(),
             replicas: state.replicas(),
+            original_replicas: state.replicas(),
+            min_isr,
+            lowest_min_isr: min_isr,
             replication_factor: state.replicas().len() as u32,
             isr: state.isr(),
             ..Self::default()
@@ -135,7 +147,7 @@ impl Monitor {
             [&state.isr, &state.elr, &state.replicas].map(|list| assignment.slots(list));
         let is_reassigning = replicas != record.replicas || !record.isr.is_subset_of(replicas);
         let by = if is_reassigning {
-            IsrAuthor::Controller("reassign")
+            IsrAuthor::REASSIGNMENT
         } else {
             author
         };
@@ -147,7 +159,11 @@ impl Monitor {
         let elected = leader.filter(|_| leader != old_leader);
         let is_recovering = state.recovery == LeaderRecovery::Recovering;
         let is_new = |slot| !record.is_recovering || !old_isr.union(record.elr).contains(slot);
-        let unclean = is_recovering && elected.is_some_and(is_new);
+        let mut unclean = is_recovering && elected.is_some_and(is_new);
+        record.has_unclean_isr |= author == IsrAuthor::REASSIGNMENT
+            && !isr.is_empty()
+            && isr.intersection(old_isr.union(record.elr)).is_empty();
+        unclean |= elected.is_some() && std::mem::take(&mut record.has_unclean_isr);
         (record.leader, record.leader_epoch, record.replicas) =
             (leader, state.leader_epoch, replicas);
         (record.elr, record.is_recovering) = (elr, is_recovering);
@@ -162,6 +178,11 @@ impl Monitor {
                 replica: self.id_of(config, partition, slot),
                 is_unclean,
             });
+            if unclean && author == IsrAuthor::UNCLEAN_ELECTION {
+                out.history(HistoryEvent::UncleanElectionRequested {
+                    partition: partition.0,
+                });
+            }
         }
         if leader != old_leader {
             self.stats.leader_changes += 1;
@@ -294,7 +315,32 @@ impl Monitor {
         } else {
             u32::MAX
         };
-        settings.min_insync_replicas.min(cap)
+        self.partitions[partition].min_isr.min(cap)
+    }
+
+    /// Reports a change of the lowest `min.insync.replicas` in use. A leader uses the old value
+    /// until it has the metadata.
+    pub(super) fn emit_min_isr(
+        &mut self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        out: &mut Reporter<'_>,
+    ) {
+        let (hosts, record) = (
+            &view.config.partitions[partition].hosts,
+            &mut self.partitions[partition],
+        );
+        let replicas = hosts.iter().map(|&host| view.replica_on(host));
+        let value = replicas
+            .filter(|replica| replica.state().is_leading())
+            .map(|leader| leader.settings(view.config).min_insync_replicas)
+            .fold(record.min_isr, u32::min);
+        if std::mem::replace(&mut record.lowest_min_isr, value) != value {
+            out.history(HistoryEvent::MinIsrChanged {
+                partition: partition.0,
+                value,
+            });
+        }
     }
 
     /// Adds the time since the last change to the totals for the current ISR size.

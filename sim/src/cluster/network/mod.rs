@@ -4,10 +4,13 @@
 //! `ConnectionId`. Successive connections on the same link have different `Generation`s.
 
 mod direction;
+mod hold;
 
 use std::collections::{BTreeMap, VecDeque};
 
 use direction::{Direction, Loss};
+use hold::Hold;
+pub(super) use hold::HoldOutcome;
 
 use super::sampler::Sampler;
 use super::spec::{
@@ -71,6 +74,7 @@ pub(super) struct Network {
     in_flight: Vec<Option<Envelope>>,
     free: Vec<MessageId>,
     faults: Vec<ActiveFault>,
+    holds: Vec<Hold>,
     spec: LinksSpec,
     brokers: Vec<BrokerSpec>,
     streams: Streams,
@@ -86,6 +90,7 @@ impl Network {
             in_flight: Vec::new(),
             free: Vec::new(),
             faults: Vec::new(),
+            holds: Vec::new(),
             spec: spec.links.clone(),
             brokers: spec.brokers.clone(),
             streams,

@@ -14,6 +14,7 @@ pub use validate::SpecError;
 use super::clock::{ClockSpec, TimestampUnit};
 use crate::engine::{Distribution, SimDuration, SimTime};
 use crate::protocol::client::ProducerSettings;
+pub use crate::protocol::controller::kraft::ManualElection;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 pub use crate::protocol::node::ReplicationSettings;
 use crate::protocol::profile::ClientProfile;
@@ -396,7 +397,7 @@ pub enum Arrivals {
         over: SimDuration,
         /// Requests per second at its start; above 0.
         from_per_s: f64,
-        /// Requests per second at its end; above 0.
+        /// Requests per second at its end; 0 or more.
         to_per_s: f64,
         /// Arrivals stop before this time.
         until: Option<SimTime>,
@@ -478,6 +479,68 @@ pub struct FaultSpec {
     pub every: Option<SimDuration>,
     /// Occurrences stop before this time.
     pub until: Option<SimTime>,
+    /// The fault waits for an event from `at` to `until`, and happens at most once.
+    pub after: Option<Trigger>,
+}
+
+impl FaultSpec {
+    /// Whether `every` applies. A fault that waits for an event or a message happens at most once.
+    pub fn can_repeat(&self) -> bool {
+        self.after.is_none() && !matches!(self.kind, FaultKind::Hold { .. })
+    }
+}
+
+/// The event that starts a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Trigger {
+    pub event: FaultTrigger,
+    /// The time from the event to the fault.
+    pub delay: SimDuration,
+}
+
+/// A kind of protocol event, in any partition. Each has a subject ([`BrokerRef::Subject`]). If an
+/// event concerns several replicas, the subject is the one with the lowest slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultTrigger {
+    /// A leader asks for another ISR. The subject is the follower that would join or leave.
+    IsrProposal,
+    /// The controller or ZooKeeper stores an ISR without the subject.
+    IsrShrink,
+    /// The controller or ZooKeeper stores an ISR that adds the subject.
+    IsrExpand,
+    /// The controller moves the leadership to the subject.
+    Election,
+    /// The subject begins to lead in a new epoch.
+    BecomeLeader,
+    /// The subject removes records to follow its leader.
+    Truncation,
+    /// The subject appends records as a leader.
+    Append,
+    BrokerFenced,
+    BrokerUnfenced,
+    BrokerRegistered,
+    /// A partition has other replicas than before its reassignment. The subject is an added
+    /// replica, or else a removed one.
+    ReassignmentCompleted,
+}
+
+/// A kind of message that a fault can hold back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageKind {
+    AlterPartition,
+    AlterPartitionResponse,
+    /// A follower's fetch.
+    Fetch,
+    FetchResponse,
+    OffsetForLeaderEpoch,
+    OffsetForLeaderEpochResponse,
+    /// LeaderAndIsr or metadata records, from the controller to a broker.
+    Metadata,
+    /// With ZooKeeper, the ping of a session.
+    Heartbeat,
+    HeartbeatResponse,
+    Produce,
+    ProduceResponse,
 }
 
 /// The broker that a fault affects.
@@ -490,6 +553,8 @@ pub enum BrokerRef {
         topic: usize,
         partition: usize,
     },
+    /// The subject of the event in [`FaultSpec::after`].
+    Subject,
 }
 
 impl From<i32> for BrokerRef {
@@ -608,6 +673,34 @@ pub enum FaultKind {
         partition: usize,
         replicas: Vec<i32>,
     },
+    /// An operator cancels the reassignment of a partition.
+    CancelReassignment {
+        /// Index into [`ClusterSpec::topics`].
+        topic: usize,
+        partition: usize,
+    },
+    /// An operator asks the controller for an election (ElectLeaders).
+    ElectLeader {
+        /// Index into [`ClusterSpec::topics`].
+        topic: usize,
+        partition: usize,
+        election: ManualElection,
+    },
+    /// An operator sets `min.insync.replicas` of a topic.
+    MinIsrChange {
+        /// Index into [`ClusterSpec::topics`].
+        topic: usize,
+        min_insync_replicas: u32,
+    },
+    /// The next such message arrives `length` later. Later messages on its connection wait behind
+    /// it. The fault starts when the message was due, and happens at most once.
+    Hold {
+        message: MessageKind,
+        /// The sender or the receiver; `None` for any. A role is resolved when the wait for the
+        /// message begins.
+        broker: Option<BrokerRef>,
+        length: SimDuration,
+    },
     /// The task of a mirror stops. It starts again after `length`, or when it has stopped.
     Mirror {
         /// Index into [`LagSpec::mirrors`].
@@ -669,6 +762,7 @@ impl FaultKind {
             | FaultKind::LinkDelay { length, .. }
             | FaultKind::LinkLoss { length, .. }
             | FaultKind::ControllerFailover { length, .. }
+            | FaultKind::Hold { length, .. }
             | FaultKind::Mirror { length, .. }
             | FaultKind::ShareWrites { length, .. } => *length,
             FaultKind::Crash { restart_after, .. }
@@ -677,6 +771,9 @@ impl FaultKind {
                 restart_after.unwrap_or(SimDuration::ZERO)
             }
             FaultKind::Election { .. }
+            | FaultKind::CancelReassignment { .. }
+            | FaultKind::ElectLeader { .. }
+            | FaultKind::MinIsrChange { .. }
             | FaultKind::DeleteRecords { .. }
             | FaultKind::Reassignment { .. }
             | FaultKind::OffloadRecords { .. }
@@ -703,7 +800,11 @@ impl FaultKind {
             FaultKind::LinkStall { link, .. }
             | FaultKind::LinkDelay { link, .. }
             | FaultKind::LinkLoss { link, .. } => link.broker.map(BrokerRef::Id),
+            FaultKind::Hold { broker, .. } => *broker,
             FaultKind::Partition { .. }
+            | FaultKind::CancelReassignment { .. }
+            | FaultKind::ElectLeader { .. }
+            | FaultKind::MinIsrChange { .. }
             | FaultKind::ControllerFailover { .. }
             | FaultKind::DeleteRecords { .. }
             | FaultKind::Reassignment { .. }

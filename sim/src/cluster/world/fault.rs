@@ -5,14 +5,17 @@ use std::collections::VecDeque;
 use super::{Cluster, view};
 use crate::cluster::event::Event;
 use crate::cluster::lag::Mirror;
+use crate::cluster::monitor::Signal;
 use crate::cluster::network::{Envelope, Peer};
-use crate::cluster::observer::{BrokerChangeKind, Observer};
-use crate::cluster::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef, ScriptedStep};
+use crate::cluster::observer::{BrokerChangeKind, IsrAuthor, Observer};
+use crate::cluster::spec::{
+    BrokerRef, FaultKind, FaultSpec, ManualElection, PartitionRef, ScriptedStep,
+};
 use crate::cluster::trace::TraceEvent;
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Stream, Streams};
 use crate::history::HistoryEvent;
 use crate::protocol::Offset;
-use crate::protocol::controller::BrokerId;
+use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, ConnectionId, Event as NodeEvent, Host};
 
@@ -31,6 +34,11 @@ pub(super) struct Fault {
     active: VecDeque<(BrokerId, SimTime)>,
     /// For a power loss: the flushed end offset of each log, by broker.
     flushed: Vec<Vec<Offset>>,
+    /// For a power loss with a trigger: the later end offsets of the logs, oldest first. Its time
+    /// is not known in advance, so `flushed` must follow the clock.
+    unflushed: VecDeque<(SimTime, Host, Offset)>,
+    /// The subject of its trigger, once that has fired. For a hold, the broker that it watches.
+    subject: Option<BrokerId>,
 }
 
 impl Fault {
@@ -43,6 +51,8 @@ impl Fault {
             applied: 0,
             active: VecDeque::new(),
             flushed: Vec::new(),
+            unflushed: VecDeque::new(),
+            subject: None,
         };
         fault.plan(Some(spec.at));
         fault
@@ -60,15 +70,57 @@ impl Fault {
         }
     }
 
-    /// Schedules the next occurrence, if there is one.
+    /// Schedules the next occurrence, if there is one and it needs no trigger.
     pub fn schedule(&self, index: u32, scheduler: &mut Scheduler<Event>) {
         let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else {
             return;
         };
         if let FaultKind::PowerLoss { unflushed, .. } = self.spec.kind {
-            scheduler.schedule((at - unflushed).max(scheduler.now()), Event::Flush(index));
+            let flush = if self.spec.after.is_some() {
+                SimTime::ZERO
+            } else {
+                at - unflushed
+            };
+            scheduler.schedule(flush.max(scheduler.now()), Event::Flush(index));
         }
-        scheduler.schedule(at, Event::FaultStarts(index));
+        if self.spec.after.is_none() {
+            scheduler.schedule(at, self.first_event(index));
+        }
+    }
+
+    fn first_event(&self, index: u32) -> Event {
+        match self.spec.kind {
+            FaultKind::Hold { .. } => Event::AwaitMessage(index),
+            _ => Event::FaultStarts(index),
+        }
+    }
+
+    /// Schedules the fault if the signal is the first one that triggers it.
+    fn on_signal(&mut self, index: u32, signal: Signal, scheduler: &mut Scheduler<Event>) {
+        let (Some(trigger), Some(from), now) = (self.spec.after, self.next, scheduler.now()) else {
+            return;
+        };
+        let is_waiting = self.subject.is_none()
+            && from <= now
+            && self.spec.until.is_none_or(|until| now < until);
+        match (signal, &self.spec.kind) {
+            (Signal::Trigger(event, subject), _) if is_waiting && event == trigger.event => {
+                self.subject = Some(subject);
+                scheduler.schedule(now + trigger.delay + self.delay, self.first_event(index));
+            }
+            (Signal::LogEnd(host, end), &FaultKind::PowerLoss { unflushed, .. }) => {
+                self.unflushed.push_back((now, host, end));
+                self.flush_before(now - unflushed);
+            }
+            _ => {}
+        }
+    }
+
+    /// Moves the end offsets from before `time` to `flushed`.
+    fn flush_before(&mut self, time: SimTime) {
+        while let Some((_, host, end)) = self.unflushed.pop_front_if(|(at, ..)| *at < time) {
+            self.flushed[host.broker][host.replica] = end;
+        }
     }
 
     /// Records the end of every log. This power loss drops all later appends.
@@ -85,28 +137,62 @@ impl Fault {
 }
 
 impl Cluster {
+    /// Passes the monitor's signals to the faults that wait for a trigger.
+    #[cold]
+    pub(super) fn pass_signals(&mut self) {
+        for signal in self.environment.monitor.signals.drain(..) {
+            for (index, fault) in (0..).zip(&mut self.faults) {
+                fault.on_signal(index, signal, &mut self.environment.scheduler);
+            }
+        }
+    }
+
+    /// Returns the broker that a fault names now.
+    fn resolve(&self, fault: &Fault) -> Option<BrokerId> {
+        match fault.spec.kind.broker()? {
+            BrokerRef::Id(id) => Some(self.spec.broker_index(id)),
+            BrokerRef::LeaderOf { topic, partition } => {
+                let partition = self.spec.partition_index((topic, partition));
+                Some(
+                    self.environment
+                        .monitor
+                        .latest_leader(view!(self), partition)
+                        .0
+                        .broker,
+                )
+            }
+            BrokerRef::Subject => fault.subject,
+        }
+    }
+
+    /// Lets a hold wait for its message.
+    pub(super) fn await_message(&mut self, index: u32) {
+        let broker = self.resolve(&self.faults[index as usize]);
+        let fault = &mut self.faults[index as usize];
+        if let FaultKind::Hold { message, .. } = fault.spec.kind {
+            fault.subject = broker.or(fault.subject);
+            self.environment
+                .network
+                .await_message(index, message, broker, fault.spec.until);
+        }
+    }
+
     pub(super) fn start_fault(&mut self, index: u32, observer: &mut dyn Observer) {
         let (now, fault) = (self.now(), &mut self.faults[index as usize]);
         fault.plan(
             fault
                 .next
-                .zip(fault.spec.every)
+                .zip(fault.spec.every.filter(|_| fault.spec.can_repeat()))
                 .map(|(at, every)| at + every),
         );
         fault.schedule(index, &mut self.environment.scheduler);
         let spec = fault.spec.clone();
-        let broker = match spec.kind.broker() {
-            Some(BrokerRef::Id(id)) => self.spec.broker_index(id),
-            Some(BrokerRef::LeaderOf { topic, partition }) => {
-                self.environment
-                    .monitor
-                    .latest_leader(view!(self), self.spec.partition_index((topic, partition)))
-                    .0
-                    .broker
-            }
-            // A placeholder: these faults name no broker.
-            None => BrokerId(0),
+        let named = match spec.kind {
+            FaultKind::Hold { broker, .. } => broker.and(fault.subject),
+            _ => self.resolve(&self.faults[index as usize]),
         };
+        // A placeholder for the faults that name no broker.
+        let broker = named.unwrap_or(BrokerId(0));
         let end = now + spec.kind.length();
         self.faults[index as usize].active.push_back((broker, end));
         observer.history(now, &HistoryEvent::FaultStarted);
@@ -120,6 +206,9 @@ impl Cluster {
                     broker: self.spec.brokers[broker].id,
                 },
             );
+        }
+        if let Some(broker) = named {
+            observer.fault_resolved(index as usize, self.spec.brokers[broker].id);
         }
         observer.fault(now, index as usize, true);
         if end > now {
@@ -163,8 +252,14 @@ impl Cluster {
                     broker.crash(Disk::Kept, restart_after, cx)
                 });
             }
-            FaultKind::PowerLoss { restart_after, .. } => {
-                let ends = self.faults[index as usize].flushed[id].clone();
+            FaultKind::PowerLoss {
+                restart_after,
+                unflushed,
+                ..
+            } => {
+                let (now, fault) = (self.now(), &mut self.faults[index as usize]);
+                fault.flush_before(now - unflushed);
+                let ends = fault.flushed[id].clone();
                 return self.broker(id, observer, |broker, cx| {
                     broker.crash(Disk::Flushed(&ends), restart_after, cx)
                 });
@@ -212,6 +307,41 @@ impl Cluster {
                     })
                 });
             }
+            FaultKind::CancelReassignment { topic, partition } => {
+                let partition = self.spec.partition_index((topic, partition));
+                return self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
+                    controller.cancel_reassignment(partition).is_ok()
+                });
+            }
+            FaultKind::ElectLeader {
+                topic,
+                partition,
+                election,
+            } => {
+                let partition = self.spec.partition_index((topic, partition));
+                let author = match election {
+                    ManualElection::Preferred => IsrAuthor::PREFERRED_ELECTION,
+                    ManualElection::Unclean => IsrAuthor::UNCLEAN_ELECTION,
+                };
+                return self.administer(author, observer, |controller| {
+                    controller.elect_leader(partition, election).is_ok()
+                });
+            }
+            FaultKind::MinIsrChange {
+                topic,
+                min_insync_replicas,
+            } => {
+                let partitions = self.spec.partitions_of(topic).map(PartitionIndex);
+                let change = |controller: &mut Controller| {
+                    partitions.for_each(|partition| {
+                        controller.set_min_insync_replicas(partition, min_insync_replicas)
+                    });
+                    true
+                };
+                return self.controller(observer, |node, cx| node.administer(cx, change));
+            }
+            // The network has already taken the message.
+            FaultKind::Hold { .. } => {}
             FaultKind::DeleteRecords { topic, partition } => {
                 let Some(leader) = self.reachable_leader((topic, partition)) else {
                     return false;
@@ -256,6 +386,11 @@ impl Cluster {
             FaultKind::Pause { .. } => self.resume(index, id, observer),
             FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay -= extra,
             FaultKind::MetadataDelay { .. } => self.release_metadata(index, id, observer),
+            FaultKind::Hold { .. } => {
+                for message in self.environment.network.release(index) {
+                    self.arrive(Event::Deliver(message), observer);
+                }
+            }
             FaultKind::Mirror { mirror, .. } => self.mirror(mirror, observer, Mirror::end_fault),
             FaultKind::ShareWrites { group, fault, .. } => {
                 self.lag.set_write_fault(group, fault, false)
@@ -277,6 +412,16 @@ impl Cluster {
             }
             _ => {}
         }
+    }
+
+    /// Runs an operator's command on the controller. Returns whether it succeeded.
+    fn administer(
+        &mut self,
+        author: IsrAuthor,
+        observer: &mut dyn Observer,
+        command: impl FnOnce(&mut Controller) -> bool,
+    ) -> bool {
+        self.controller(observer, |node, cx| node.administer_as(author, cx, command))
     }
 
     fn emit_process_event(

@@ -8,7 +8,7 @@ use self::fault::Fault;
 use crate::cluster::environment::{Environment, NodeEffects};
 use crate::cluster::event::{Event, EventKind, NodeId};
 use crate::cluster::lag::{LagActors, Mirror, MirrorClients, SourceLog};
-use crate::cluster::network::{Envelope, Peer};
+use crate::cluster::network::{Envelope, HoldOutcome, Peer};
 use crate::cluster::observer::Observer;
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::spec::ClusterSpec;
@@ -116,7 +116,7 @@ impl Cluster {
                 let (now, stats) = (self.now(), &mut self.environment.monitor.stats);
                 (stats.events, work) = (stats.events + 1, work + 1);
                 observer.event_started(now, stats.events);
-                self.dispatch(event, observer);
+                self.arrive(event, observer);
                 now
             } else if let Some(at) = next_sample.filter(|&at| at <= end && at != SimTime::MAX) {
                 self.environment.monitor.sample(view!(self), at, observer);
@@ -154,6 +154,21 @@ impl Cluster {
 
     fn now(&self) -> SimTime {
         self.environment.scheduler.now()
+    }
+
+    /// Handles an event that is due, unless it is a message that a fault holds back.
+    #[inline]
+    fn arrive(&mut self, event: Event, observer: &mut dyn Observer) {
+        let (now, network) = (self.now(), &mut self.environment.network);
+        let event = match event {
+            Event::Deliver(id) if network.has_holds() => match network.hold(id, now) {
+                HoldOutcome::Passes => event,
+                HoldOutcome::Taken(fault) => Event::FaultStarts(fault),
+                HoldOutcome::Queued => return,
+            },
+            _ => event,
+        };
+        self.dispatch(event, observer);
     }
 
     /// Handles an event, or defers it while its broker is paused.
@@ -209,6 +224,7 @@ impl Cluster {
             Event::IsrCheck(id) => self.broker(id, observer, Broker::check_isrs),
             Event::FaultStarts(fault) => self.start_fault(fault, observer),
             Event::FaultEnds(fault) => self.end_fault(fault, observer),
+            Event::AwaitMessage(fault) => self.await_message(fault),
             Event::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
             Event::MirrorStep(mirror) => self.step_mirror(mirror as usize, observer),
             Event::ShareStep(group) => {
@@ -251,6 +267,9 @@ impl Cluster {
         self.environment
             .monitor
             .flush(view!(self), self.now(), observer);
+        if !self.environment.monitor.signals.is_empty() {
+            self.pass_signals();
+        }
     }
 
     fn deliver(&mut self, envelope: Envelope, observer: &mut dyn Observer) {

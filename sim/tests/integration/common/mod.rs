@@ -44,6 +44,7 @@ pub fn named_fault(name: &str, at: u64, kind: FaultKind) -> FaultSpec {
         at: at_ms(at),
         spread: SimDuration::ZERO,
         every: None,
+        after: None,
         until: None,
     }
 }

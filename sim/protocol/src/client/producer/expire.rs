@@ -4,6 +4,7 @@ use super::{Producer, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, RequestKind};
+use crate::produce::{sequence_after, sequence_precedes};
 use crate::time::{SimDuration, SimTime};
 
 impl Producer {
@@ -110,13 +111,13 @@ impl Producer {
         if self.settings.enable_idempotence && batch.attempts > 0 {
             let (queue, end_sequence) = (
                 &mut self.queues[batch.partition],
-                batch.sequence + batch.records,
+                sequence_after(batch.sequence, batch.records),
             );
-            queue.unresolved_sequence = if queue.unresolved_sequence == NONE {
-                end_sequence
-            } else {
-                queue.unresolved_sequence.max(end_sequence)
-            };
+            if queue.unresolved_sequence == NONE
+                || sequence_precedes(queue.unresolved_sequence, end_sequence)
+            {
+                queue.unresolved_sequence = end_sequence;
+            }
         }
         self.fail(id, ProduceError::RequestTimedOut, effects);
     }

@@ -5,6 +5,7 @@ use super::{Producer, ProducerEffects, Timer};
 use crate::ProduceError;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, RequestKind};
+use crate::produce::{sequence_after, sequence_precedes};
 
 impl Producer {
     /// Handles the response to the oldest request in flight to a broker.
@@ -65,7 +66,10 @@ impl Producer {
         }
         let queue = &mut self.queues[partition];
         queue.in_flight -= 1;
-        queue.acked_sequence = queue.acked_sequence.max(batch.sequence + batch.records);
+        let end_sequence = sequence_after(batch.sequence, batch.records);
+        if sequence_precedes(queue.acked_sequence, end_sequence) {
+            queue.acked_sequence = end_sequence;
+        }
         self.batches.release(id);
         if queue.state == QueueState::Blocked && !self.needs_rebuild {
             self.resolve_sequences(partition);
@@ -100,7 +104,7 @@ impl Producer {
             settings.enable_idempotence && error == ProduceError::OutOfOrderSequenceNumber;
         if !(may_retry && (error.is_retriable() || is_out_of_order)) {
             if settings.enable_idempotence {
-                queue.unresolved_sequence = batch.sequence + batch.records;
+                queue.unresolved_sequence = sequence_after(batch.sequence, batch.records);
                 // A fatal error leaves a gap. A batch that ran out of time or retries may be in the log.
                 queue.needs_new_epoch |= may_retry;
             }
@@ -175,7 +179,7 @@ impl Producer {
         for (position, id) in retries.into_iter().enumerate() {
             let batch = &mut self.batches[id];
             (batch.sequence, batch.is_first_of_epoch) = (queue.next_sequence, position == 0);
-            queue.next_sequence += batch.records;
+            queue.next_sequence = sequence_after(queue.next_sequence, batch.records);
         }
     }
 }

@@ -6,6 +6,7 @@ use smallvec::{SmallVec, smallvec};
 
 use crate::client::NONE;
 use crate::client::batch::{BatchQueue, ProducerBatch};
+use crate::produce::sequence_after;
 use crate::time::SimTime;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +79,7 @@ impl PartitionQueue {
         if batch.attempts == 0 {
             batch.sequence = self.next_sequence;
             batch.is_first_of_epoch = std::mem::take(&mut self.begins_epoch);
-            self.next_sequence = self.next_sequence.wrapping_add(batch.records);
+            self.next_sequence = sequence_after(self.next_sequence, batch.records);
         }
         (batch.broker, batch.sent, batch.next_in_request) = (broker as u32, now, NONE);
         self.in_flight += 1;

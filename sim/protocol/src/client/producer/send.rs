@@ -6,6 +6,7 @@ use super::{Producer, ProducerEffects, Timer};
 use crate::Acks;
 use crate::client::NONE;
 use crate::client::batch::{BatchId, ProducerBatch, RequestKind};
+use crate::produce::sequence_precedes;
 
 impl Producer {
     /// Adds a partition to its leader's ready list if its first batch may be sent, and returns that
@@ -68,7 +69,7 @@ impl Producer {
     fn would_break_order(&self, batch: &ProducerBatch) -> bool {
         let queue = &self.queues[batch.partition];
         let is_earlier = |other: &ProducerBatch| {
-            other.partition == batch.partition && other.sequence < batch.sequence
+            other.partition == batch.partition && sequence_precedes(other.sequence, batch.sequence)
         };
         self.settings.enable_idempotence
             && (queue.needs_new_epoch

@@ -977,3 +977,19 @@ fn sequences_are_resolved_even_if_no_batch_is_waiting() {
         (100, sent(0, &[(0, 1, 3)]))
     );
 }
+
+#[test]
+fn sequence_numbers_wrap_and_retries_keep_their_order() {
+    const LAST: u32 = i32::MAX.cast_unsigned();
+    let mut test = Test::new(&[0], |_| {});
+    let queue = &mut test.producer.queues[0];
+    (queue.next_sequence, queue.acked_sequence) = (LAST, LAST);
+    let batches = [sent(0, &[(0, 2, LAST)]), sent(0, &[(0, 1, 1)])];
+    assert_eq!(test.append(0, 2).append(0, 1).actions(), batches);
+    test.respond(0, Some(NotEnoughReplicas))
+        .respond(0, Some(OutOfOrderSequenceNumber))
+        .actions();
+    let mut actions = test.until(1_000).respond(0, None).until(2_000).actions();
+    actions.retain(|action| matches!(action, Action::Sent { .. }));
+    assert_eq!(actions, batches);
+}

@@ -3,7 +3,9 @@
 use smallvec::smallvec;
 
 use super::{Controller, Partition};
-use crate::controller::kraft::{BrokerList, LeaderRecovery, MetadataChange};
+use crate::controller::kraft::{
+    BrokerList, ControllerError, LeaderRecovery, ManualElection, MetadataChange,
+};
 use crate::controller::{BrokerId, PartitionIndex};
 
 /// `leader.imbalance.per.broker.percentage`.
@@ -46,43 +48,79 @@ impl Controller {
     /// Elects leaders for all partitions without a live leader.
     pub(super) fn elect_offline(&mut self) {
         for partition in self.partition_indexes() {
-            let Partition {
-                state,
-                allows_unclean,
-                is_offline,
-                ..
-            } = &self.partitions[partition];
-            if !is_offline && state.leader.is_some_and(|leader| self.is_live(leader)) {
-                continue;
-            }
-            let is_live = |broker: &&BrokerId| self.is_live(**broker);
-            let isr: BrokerList = state.isr.iter().filter(is_live).copied().collect();
-            let clean = state
-                .replicas
-                .iter()
-                .find(|replica| isr.contains(replica))
-                .copied();
-            let unclean = state
-                .replicas
-                .iter()
-                .find(is_live)
-                .copied()
-                .filter(|_| *allows_unclean);
-            match (clean, unclean) {
-                (Some(leader), _) => {
-                    self.write(partition, Some(leader), isr, LeaderRecovery::Recovered)
-                }
-                (None, Some(leader)) => {
-                    self.write(
-                        partition,
-                        Some(leader),
-                        smallvec![leader],
-                        LeaderRecovery::Recovering,
-                    );
-                }
-                (None, None) => self.partitions[partition].is_offline = true,
+            if self.needs_leader(partition) {
+                self.elect(partition, self.partitions[partition].allows_unclean);
             }
         }
+    }
+
+    fn needs_leader(&self, partition: PartitionIndex) -> bool {
+        let Partition {
+            state, is_offline, ..
+        } = &self.partitions[partition];
+        *is_offline || !state.leader.is_some_and(|leader| self.is_live(leader))
+    }
+
+    /// Elects the first live member of the ISR, or else, if `allows_unclean`, the first live
+    /// replica. Returns whether there was one.
+    fn elect(&mut self, partition: PartitionIndex, allows_unclean: bool) -> bool {
+        let state = &self.partitions[partition].state;
+        let is_live = |broker: &&BrokerId| self.is_live(**broker);
+        let isr: BrokerList = state.isr.iter().filter(is_live).copied().collect();
+        let clean = state
+            .replicas
+            .iter()
+            .find(|replica| isr.contains(replica))
+            .copied();
+        let unclean = state
+            .replicas
+            .iter()
+            .find(is_live)
+            .copied()
+            .filter(|_| allows_unclean);
+        match (clean, unclean) {
+            (Some(leader), _) => {
+                self.write(partition, Some(leader), isr, LeaderRecovery::Recovered)
+            }
+            (None, Some(leader)) => self.write(
+                partition,
+                Some(leader),
+                smallvec![leader],
+                LeaderRecovery::Recovering,
+            ),
+            (None, None) => self.partitions[partition].is_offline = true,
+        }
+        clean.or(unclean).is_some()
+    }
+
+    /// Runs an operator's election (`KafkaController.processReplicaLeaderElection`).
+    ///
+    /// # Errors
+    /// If the partition needs no election or has no candidate, or for an unclean election before 2.4.
+    pub fn elect_leader(
+        &mut self,
+        partition: PartitionIndex,
+        election: ManualElection,
+    ) -> Result<(), ControllerError> {
+        self.finish_removals();
+        let state = &self.partitions[partition].state;
+        let (is_elected, failure) = match election {
+            ManualElection::Preferred if !state.has_preferred_leader() => {
+                let preferred = state.replicas[0];
+                let is_elected = self.active_epoch(preferred).is_some()
+                    && self.prefer_leader(partition, preferred);
+                (is_elected, ControllerError::PreferredLeaderNotAvailable)
+            }
+            ManualElection::Unclean if !self.rules.elects_uncleanly_on_request => {
+                (false, ControllerError::InvalidRequest)
+            }
+            ManualElection::Unclean if self.needs_leader(partition) => (
+                self.elect(partition, true),
+                ControllerError::EligibleLeadersNotAvailable,
+            ),
+            _ => (false, ControllerError::ElectionNotNeeded),
+        };
+        if is_elected { Ok(()) } else { Err(failure) }
     }
 
     /// Removes a dead broker from all ISRs. Partitions that it still led become leaderless.

@@ -23,9 +23,9 @@ pub use rules::ControllerRules;
 use super::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerList, BrokerRegistration, ControllerError,
     ControllerSettings, HeartbeatResponse, IsrChange, MetadataChange, MetadataRecord,
-    PartitionState,
+    PartitionState, TopicSetting,
 };
-use super::{BrokerId, PartitionIndex};
+use super::{BrokerId, PartitionIndex, TopicIndex};
 use crate::property::Property;
 use crate::{Offset, TimeMs};
 
@@ -138,6 +138,11 @@ impl Controller {
     /// Drains the changes made since the last call.
     pub fn take_records(&mut self) -> std::vec::Drain<'_, MetadataRecord> {
         self.records.drain(..)
+    }
+
+    /// Announces a setting to the brokers. This controller does not use `min.insync.replicas`.
+    pub(super) fn change_setting(&mut self, topic: Option<TopicIndex>, setting: TopicSetting) {
+        self.log(MetadataChange::SettingChanged(topic, setting));
     }
 
     /// Whether the controller sends requests to the broker.

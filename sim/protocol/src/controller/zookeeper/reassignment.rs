@@ -54,6 +54,41 @@ impl Controller {
         Ok(())
     }
 
+    /// Restores the original replicas. The added ones leave the ISR and the assignment immediately
+    /// (`KafkaController.updateCurrentReassignment`).
+    ///
+    /// Unlike KRaft, this controller does not check whether they lead or are the last ISR members.
+    /// It elects another leader only when all original replicas are in the ISR.
+    ///
+    /// # Errors
+    /// Before 2.4, or if no reassignment is in progress.
+    pub fn cancel_reassignment(
+        &mut self,
+        partition: PartitionIndex,
+    ) -> Result<(), ControllerError> {
+        if !self.rules.replaces_reassignments {
+            return Err(ControllerError::InvalidRequest);
+        }
+        self.finish_removals();
+        let state = &mut self.partitions[partition].state;
+        if !state.is_reassigning() {
+            return Err(ControllerError::NoReassignmentInProgress);
+        }
+        let added = std::mem::take(&mut state.adding);
+        state.replicas = without(&state.replicas, &added);
+        state.removing.clear();
+        let mut isr = without(&state.isr, &added);
+        if isr.is_empty() {
+            isr.extend(state.isr.last().copied());
+        }
+        let (leader, recovery) = (
+            state.leader.filter(|leader| !added.contains(leader)),
+            state.recovery,
+        );
+        self.write(partition, leader, isr, recovery);
+        Ok(())
+    }
+
     /// Completes all pending removals of replicas immediately. Kafka's controller has one thread,
     /// so it finishes them before it handles the next request.
     pub(super) fn finish_removals(&mut self) {

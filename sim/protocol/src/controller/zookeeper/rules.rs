@@ -23,8 +23,11 @@ pub struct ControllerRules {
     /// A restarted broker waits until its old session has expired. From 0.9 on it exits instead,
     /// and must be started again.
     pub waits_for_old_session: bool,
-    /// A reassignment can replace one that has not ended (KIP-455, 2.4 on). Before, it is refused.
+    /// A reassignment can replace one that has not ended, and can be cancelled (KIP-455, 2.4 on).
+    /// Before, it is refused.
     pub replaces_reassignments: bool,
+    /// An operator can request an unclean election (KIP-460, 2.4 on).
+    pub elects_uncleanly_on_request: bool,
     /// The automatic preferred election skips a replica that is not in the controller's cached ISR
     /// (2.6 on). From 2.7 on the controller writes the ISRs itself, so its cache is current.
     pub balances_by_cached_isr: bool,
@@ -50,6 +53,7 @@ impl ControllerRules {
             shutdown_in_isr_order: version < 10,
             waits_for_old_session: version < 9,
             replaces_reassignments: version >= 204,
+            elects_uncleanly_on_request: version >= 204,
             balances_by_cached_isr: version >= 206,
         }
     }

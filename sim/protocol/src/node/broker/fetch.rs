@@ -355,7 +355,7 @@ impl Broker {
         }
         let replica = &mut self.replicas[index];
         let (settings, isr, before) = (
-            replica.settings(cx),
+            &replica.settings(cx.config),
             replica.state.isr(),
             *replica.state.follower(slot),
         );
@@ -369,6 +369,12 @@ impl Broker {
                 to: epoch_start,
                 known_cause: KnownCause::JoinedEarly,
             });
+        }
+        if effect.joined {
+            cx.emit(Event::IsrProposed(
+                replica.partition,
+                replica.state.isr().without(isr),
+            ));
         }
         let has_joined = effect.joined && replica.write_isr(replica.state.isr(), cx);
         if effect.joined && !has_joined {

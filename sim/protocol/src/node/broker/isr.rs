@@ -144,7 +144,7 @@ impl Broker {
         };
         replica
             .state
-            .out_of_sync(replica.settings(cx), cx.clock())
+            .out_of_sync(&replica.settings(cx.config), cx.clock())
             .iter()
             .filter(|slot| !has_caught_up_pending_fetch(slot))
             .collect()
@@ -153,7 +153,7 @@ impl Broker {
     fn shrink_isr(&mut self, index: ReplicaIndex, late: ReplicaSet, cx: &mut Context<'_>) {
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
-        let (settings, from) = (replica.settings(cx), replica.state.high_watermark());
+        let (settings, from) = (&replica.settings(cx.config), replica.state.high_watermark());
         let applies_now = if settings.uses_alter_partition {
             let proposes = replica.state.propose_shrink(late);
             if proposes {
@@ -169,6 +169,7 @@ impl Broker {
             self.set_timer(until, BrokerTimer::Unlock, cx);
             false
         } else {
+            cx.emit(Event::IsrProposed(replica.partition, late));
             replica.write_isr(replica.state.isr().without(late), cx)
         };
         if applies_now {
@@ -215,7 +216,7 @@ impl Broker {
         let from = replica.state.high_watermark();
         if replica
             .state
-            .commit_isr(replica.settings(cx), isr, cx.clock())
+            .commit_isr(&replica.settings(cx.config), isr, cx.clock())
         {
             self.on_high_watermark(index, from, cx);
         }
@@ -247,6 +248,12 @@ impl Broker {
         replica.leadership.joining = replica
             .proposed_member()
             .and_then(|slot| replica.leadership.registrations[slot]);
+        let isr = replica.state.isr();
+        let proposed = replica.state.proposed_isr().unwrap_or(isr);
+        cx.emit(Event::IsrProposed(
+            replica.partition,
+            proposed.without(isr).union(isr.without(proposed)),
+        ));
         self.process.proposals.unsent.push(index);
         self.send_proposals(cx);
     }

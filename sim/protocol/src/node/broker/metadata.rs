@@ -84,20 +84,37 @@ impl Broker {
             .partitions
             .into_iter()
             .filter(|(offset, ..)| *offset > last_seen);
+        let min_isrs = update
+            .min_isrs
+            .into_iter()
+            .filter(|(offset, ..)| *offset > last_seen);
         if had_roles {
             // Eligibility is based on the brokers' state after the whole update.
             self.indices()
                 .filter(|_| have_brokers_changed)
                 .for_each(|index| self.update_eligible(index, cx));
             changes.for_each(|(_, partition, state)| self.apply_partition(partition, &state, cx));
+            // `BrokerMetadataPublisher` applies the settings after the partitions.
+            min_isrs.for_each(|(_, partition, value)| self.set_min_isr(partition, value, cx));
         } else {
-            metadata
+            min_isrs.for_each(|(_, partition, value)| self.set_min_isr(partition, value, cx));
+            self.process
+                .metadata
                 .pending
                 .extend(changes.map(|(_, partition, state)| (partition, state)));
             self.apply_metadata(cx);
         }
         if !update.is_pushed {
             self.fetch_metadata(cx);
+        }
+    }
+
+    /// Stores a new `min.insync.replicas`. As in Kafka, that alone does not move the high watermark.
+    fn set_min_isr(&mut self, partition: PartitionIndex, value: u32, cx: &mut Context<'_>) {
+        if let Some(index) = cx.config.partitions[partition].replica_on(self.id) {
+            self.activate_readers(index, cx);
+            self.replicas[index].min_insync_replicas = value;
+            cx.emit(Event::RoleChanged(partition));
         }
     }
 
@@ -237,7 +254,7 @@ impl Broker {
         let from = replica.state.high_watermark();
         replica
             .state
-            .become_leader(replica.settings(cx), isr, cx.clock());
+            .become_leader(&replica.settings(cx.config), isr, cx.clock());
         (
             replica.leadership.previous.members,
             replica.leadership.forgotten,
@@ -279,6 +296,7 @@ impl Broker {
         *replica = Replica {
             readers,
             deleted_below,
+            min_insync_replicas: replica.min_insync_replicas,
             ..Replica::new(replica.partition, replica.slot(), cx.config, cx.clock())
         };
         cx.emit(Event::Deleted(replica, Removal::Reassignment));

@@ -21,6 +21,9 @@ use crate::records::{BatchSequence, BatchSize, SequenceCheck};
 use crate::time::SimTime;
 use crate::{Acks, Offset, ProduceError};
 
+/// The number of closed connections of a link on which a late request can still arrive.
+const CLOSED_KEPT: usize = 8;
+
 #[derive(Clone, Debug, Default)]
 struct Connection {
     generation: Generation,
@@ -64,15 +67,15 @@ impl Connections {
         });
     }
 
-    /// Drops the link's older idle connections. Messages on a link arrive in order, so no further
-    /// request can arrive on them.
+    /// Drops the link's older idle connections, except for the last [`CLOSED_KEPT`].
     fn drop_older(&mut self, socket: Socket) {
         let Some(all) = self.links.get_mut(socket.connection) else {
             return;
         };
         if let Some(older @ 1..) = all
             .iter()
-            .position(|other| other.generation == socket.generation)
+            .rposition(|other| other.generation == socket.generation)
+            .and_then(|index| index.checked_sub(CLOSED_KEPT))
         {
             all.extract_if(..older, |old| old.current.is_none() && old.queue.is_empty())
                 .for_each(drop);
@@ -267,7 +270,7 @@ impl Broker {
         let replica = &self.replicas[index];
         replica
             .state
-            .check_append(replica.settings(cx), batch.acks)?;
+            .check_append(&replica.settings(cx.config), batch.acks)?;
         let base = replica.state.log_end_offset();
         let sequence = batch.sequence.map(|first| BatchSequence {
             producer: batch.producer,
@@ -324,7 +327,7 @@ impl Broker {
         let from = replica.state.high_watermark();
         if replica
             .state
-            .append(replica.settings(cx), 0, Acks::All, cx.clock())
+            .append(&replica.settings(cx.config), 0, Acks::All, cx.clock())
             == Ok(true)
         {
             self.on_high_watermark(index, from, cx);
@@ -340,10 +343,12 @@ impl Broker {
         self.activate_readers(index, cx);
         let replica = &mut self.replicas[index];
         let (before, records) = (replica.log(), Offset::from(size.records));
-        let has_risen = replica
-            .state
-            .append(replica.settings(cx), records, batch.acks, cx.clock())
-            == Ok(true);
+        let has_risen = replica.state.append(
+            &replica.settings(cx.config),
+            records,
+            batch.acks,
+            cx.clock(),
+        ) == Ok(true);
         // Up to Kafka 0.10.2 a fetch can end between any two records.
         let fetches_whole_batches =
             cx.config.profile.fetch_size_rule == FetchSizeRule::WholeBatches;
@@ -406,7 +411,9 @@ impl Broker {
             .pop_front_if(|waiter| waiter.end <= high_watermark)
         {
             let replica = &mut self.replicas[index];
-            let is_under_min_isr = replica.state.is_maximal_isr_under_min(replica.settings(cx));
+            let is_under_min_isr = replica
+                .state
+                .is_maximal_isr_under_min(&replica.settings(cx.config));
             if !is_under_min_isr {
                 replica.leadership.previous.acknowledge(waiter.end);
             }

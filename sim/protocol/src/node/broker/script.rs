@@ -51,7 +51,7 @@ impl Broker {
     pub fn propose_same_isr(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) -> bool {
         let replica = &mut self.replicas[index];
         let proposes =
-            replica.settings(cx).uses_alter_partition && replica.state.propose_same_isr();
+            replica.settings(cx.config).uses_alter_partition && replica.state.propose_same_isr();
         if proposes {
             self.propose(index, cx);
         }
@@ -98,7 +98,7 @@ impl Broker {
         for (index, slot) in self.followed_by(follower, cx) {
             let replica = &mut self.replicas[index];
             let (settings, offset) = (
-                replica.settings(cx),
+                &replica.settings(cx.config),
                 replica.state.follower(slot).log_end_offset,
             );
             if settings.uses_alter_partition

@@ -1,0 +1,145 @@
+//! Cancelled reassignments, requested elections and changes of `min.insync.replicas`.
+
+use isrlab_sim::history::{Allowance, Recovery};
+
+use crate::fault_runs::{Run, run};
+
+fn allowances(run: &Run) -> Vec<Option<Allowance>> {
+    let mut all: Vec<_> = run
+        .summary
+        .history
+        .losses
+        .iter()
+        .map(|loss| loss.allowed_by)
+        .collect();
+    all.dedup();
+    all
+}
+
+#[test]
+fn a_cancelled_reassignment_keeps_the_old_replicas() {
+    let faults = [
+        "kind = 'link-stall', client.broker = 4, at = '1s', for = '20s'",
+        "kind = 'reassignment', replicas = [4, 2, 3], at = '5s'",
+        "kind = 'cancel-reassignment', at = '10s'",
+        "kind = 'cancel-reassignment', at = '60s'",
+    ];
+    for (version, leaders) in [
+        ("2.3", &[Some(4)][..]),
+        ("2.4", &[]),
+        ("2.8", &[]),
+        ("4.4", &[]),
+    ] {
+        let run = run(version, &faults);
+        assert_eq!(run.leaders, leaders, "{version}");
+        assert_eq!(
+            [2, 3].map(|fault| run.had_effect(fault)),
+            [leaders.is_empty(), false],
+            "{version}"
+        );
+        assert_eq!(
+            run.summary.history.health.recovery,
+            Recovery::Held,
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn a_preferred_election_needs_the_first_replica_in_the_isr() {
+    let [before, meanwhile, after] =
+        [5, 35, 80].map(|at| format!("kind = 'preferred-election', at = '{at}s'"));
+    let crash = "kind = 'crash', broker = 1, at = '10s', restart.after = '40s'";
+    for version in ["2.1", "4.4"] {
+        let run = run(version, &[&before, &meanwhile, &after, crash]);
+        assert_eq!(
+            [0, 1, 2].map(|fault| run.had_effect(fault)),
+            [false, false, true],
+            "{version}"
+        );
+        assert_eq!(run.leaders, [Some(2), Some(1)], "{version}");
+    }
+}
+
+#[test]
+fn a_requested_unclean_election_may_lose_records() {
+    let faults = [
+        "kind = 'shutdown', broker = 3, at = '5s', restart.after = '40s'",
+        "kind = 'crash', broker = 1, at = '20s'",
+        "kind = 'crash', broker = 2, at = '20s'",
+        "kind = 'unclean-election', at = '70s'",
+    ];
+    assert!(!run("2.3", &faults).had_effect(3));
+    for version in ["2.4", "3.3", "4.4"] {
+        let run = run(version, &faults);
+        assert_eq!(run.leaders.last(), Some(&Some(3)), "{version}");
+        assert_eq!(
+            allowances(&run),
+            [Some(Allowance::RequestedUncleanElection)],
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn a_leader_uses_a_new_min_isr_when_it_has_the_metadata() {
+    let stop = "kind = 'shutdown', broker = 3, at = '5s'";
+    let raise = "kind = 'min-isr-change', min.insync.replicas = 3, at = '100s'";
+    let delay = "kind = 'metadata-delay', broker = 1, at = '99s', for = '21s'";
+    for version in ["2.5", "4.4"] {
+        let seconds = |faults| {
+            let summary = run(version, faults).summary;
+            [summary.under_min_isr_ns, summary.unavailable_max_ns]
+                .map(|ns| (ns as f64 / 1e9).round())
+        };
+        let (prompt, delayed) = ([stop, raise], [stop, raise, delay]);
+        assert_eq!(
+            [seconds(&prompt[..]), seconds(&delayed[..])],
+            [[50.0, 50.0], [50.0, 30.0]],
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn a_restarted_broker_reads_the_new_min_isr() {
+    let run = run(
+        "4.4",
+        &[
+            "kind = 'min-isr-change', min.insync.replicas = 1, at = '1s'",
+            "kind = 'shutdown', broker = 3, at = '5s', restart.after = '5s'",
+            "kind = 'shutdown', broker = 1, at = '40s'",
+            "kind = 'shutdown', broker = 2, at = '45s'",
+        ],
+    );
+    assert_eq!(run.leaders.last(), Some(&Some(3)));
+    assert!(run.summary.unavailable_max_ns < 1_000_000_000);
+}
+
+#[test]
+fn a_new_min_isr_clears_the_eligible_leader_replicas() {
+    // Broker 2 leaves an ISR of two, so it stays eligible. It returns after the leader has died.
+    let faults = [
+        "kind = 'shutdown', broker = 3, at = '5s'",
+        "kind = 'shutdown', broker = 2, at = '10s', restart.after = '40s'",
+        "kind = 'crash', broker = 1, at = '30s'",
+        "kind = 'min-isr-change', min.insync.replicas = 3, at = '20s'",
+    ];
+    assert_eq!(run("4.4", &faults[..3]).leaders, [None, Some(2)]);
+    assert_eq!(run("4.4", &faults).leaders, [None]);
+}
+
+#[test]
+fn a_higher_min_isr_does_not_protect_older_records() {
+    let run = run(
+        "3.9",
+        &[
+            "kind = 'min-isr-change', min.insync.replicas = 1, at = '1s'",
+            "kind = 'shutdown', broker = 2, at = '5s'",
+            "kind = 'shutdown', broker = 3, at = '5s'",
+            "kind = 'min-isr-change', min.insync.replicas = 2, at = '20s'",
+            "kind = 'disk-loss', broker = 1, at = '30s', restart.after = '20s'",
+        ],
+    );
+    assert_eq!(allowances(&run), [Some(Allowance::DestroyedCopies(1))]);
+}

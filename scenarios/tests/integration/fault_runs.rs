@@ -1,0 +1,87 @@
+//! Runs a small cluster with faults, and records when they began.
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{LeaderChange, Observer, RunOptions, RunSummary};
+use isrlab_sim::engine::SimTime;
+
+/// Three of four brokers have a replica. Its producer sends with `acks=all`.
+const CLUSTER: &str = r#"title = "T"
+duration = "150s"
+brokers = 4
+settings = { "min.insync.replicas" = 2, "auto.leader.rebalance.enable" = false }
+topic = [{ name = "a", replicas = [1, 2, 3] }]
+producer = [{ name = "app", rate = "5/s", acks = "all" }]
+"#;
+
+#[derive(Default)]
+pub struct Run {
+    pub summary: RunSummary,
+    /// By fault: when it began, and the broker that it named.
+    pub starts: Vec<Option<SimTime>>,
+    pub brokers: Vec<Option<i32>>,
+    pub leaders: Vec<Option<i32>>,
+}
+
+impl Observer for Run {
+    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
+        if started {
+            assert_eq!(
+                self.starts[fault].replace(at),
+                None,
+                "fault {fault} began twice"
+            );
+        }
+    }
+
+    fn fault_resolved(&mut self, fault: usize, broker: i32) {
+        self.brokers[fault] = Some(broker);
+    }
+
+    fn leader_changed(&mut self, change: &LeaderChange) {
+        self.leaders.push(change.to);
+    }
+}
+
+impl Run {
+    pub fn had_effect(&self, fault: usize) -> bool {
+        self.summary.exercised.faults[fault].1 > 0
+    }
+}
+
+/// Each fault is the content of an inline table, without a name.
+fn text(faults: &[&str]) -> String {
+    let tables: Vec<_> = (0..)
+        .zip(faults)
+        .map(|(number, keys)| format!("{{ name = 'f{number}', {keys} }}"))
+        .collect();
+    format!("{CLUSTER}fault = [{}]", tables.join(", "))
+}
+
+pub fn refusal(fault: &str) -> String {
+    Scenario::parse(&text(&[fault]), "s.toml")
+        .map(drop)
+        .unwrap_err()
+        .to_string()
+}
+
+pub fn run(version: &str, faults: &[&str]) -> Run {
+    let scenario =
+        Scenario::parse(&text(faults), "s.toml").unwrap_or_else(|error| panic!("{error}"));
+    let spec = scenario
+        .cluster_spec(&format!("kafka-{version}").parse().unwrap())
+        .unwrap();
+    let mut run = Run {
+        starts: vec![None; faults.len()],
+        brokers: vec![None; faults.len()],
+        ..Run::default()
+    };
+    let result =
+        Simulation::new(&spec, 1)
+            .unwrap()
+            .run(&RunOptions::default(), &mut run, &mut |_| true);
+    run.summary = result
+        .unwrap_or_else(|failure| panic!("{failure}: {version} {faults:?}"))
+        .1;
+    run
+}
