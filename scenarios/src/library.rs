@@ -38,6 +38,8 @@ const LIBRARY: &[LibraryEntry] = entries![
     "slow-leader",
     "acks-one-loses",
     "kip-966-last-replica",
+    "removed-replica-elected",
+    "forgotten-proposal",
     "kafka-19996",
     "kafka-15021",
     "kafka-13141",

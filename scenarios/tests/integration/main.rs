@@ -17,6 +17,7 @@ mod mirror;
 mod mutations;
 mod outcome;
 mod overrides;
+mod proposed_fixes;
 mod random_scenarios;
 mod replays;
 mod schema;

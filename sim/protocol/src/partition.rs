@@ -102,13 +102,13 @@ pub enum RoleChange {
     /// The replica already has newer metadata.
     Stale,
     /// The update is ignored. With ZooKeeper a replica only acts on a new leader epoch; within an
-    /// epoch, the leader learns of ISR changes only from its own writes.
+    /// epoch, the leader learns of ISR changes only from its own writes. Without the defect
+    /// `forgotten-proposal`, a leader also ignores a partition epoch that a response has brought.
     Ignore,
     /// A reassignment has removed it.
     Delete,
     BecomeLeader,
-    /// The leader applies the ISR and drops its proposal, even if a response already brought this
-    /// partition epoch.
+    /// The leader applies the ISR and drops its proposal.
     UpdateLeader,
     BecomeFollower,
     /// It follows the same leader as before.
@@ -124,6 +124,11 @@ impl RoleChange {
             (Assignment::Leader, true) => RoleChange::BecomeLeader,
             (Assignment::Follower, true) => RoleChange::BecomeFollower,
             _ if profile.controller.has_zookeeper() => RoleChange::Ignore,
+            (Assignment::Leader, false)
+                if new == current && !profile.defects.contains(Defect::ForgottenProposal) =>
+            {
+                RoleChange::Ignore
+            }
             (Assignment::Leader, false) => RoleChange::UpdateLeader,
             (Assignment::Follower, false) => RoleChange::UpdateFollower,
         }

@@ -13,23 +13,19 @@ pub enum Cause {
     PowerLoss,
     DiskLoss,
     JoinedEarly,
-    ForgottenProposal,
-    RemovedReplicaElected,
     Defect(Defect),
     Unknown,
 }
 
 impl Cause {
     /// The causes that are not a [`Defect`].
-    pub const GENERAL: [Cause; 9] = [
+    pub const GENERAL: [Cause; 7] = [
         Cause::AcksZero,
         Cause::AcksOne,
         Cause::UncleanElection,
         Cause::PowerLoss,
         Cause::DiskLoss,
         Cause::JoinedEarly,
-        Cause::ForgottenProposal,
-        Cause::RemovedReplicaElected,
         Cause::Unknown,
     ];
 
@@ -72,16 +68,6 @@ impl Cause {
                 "KAFKA-7128",
                 "A follower joined the ISR of a new leader before it had the records that the former leader committed \
                  (up to 2.0.0).",
-            ),
-            Cause::ForgottenProposal => (
-                "forgotten-proposal",
-                "A leader read metadata that it already knew, and stopped waiting for a follower that it had proposed \
-                 for the ISR. The controller then added that follower.",
-            ),
-            Cause::RemovedReplicaElected => (
-                "removed-replica-elected",
-                "A reassignment removed a replica, which deleted its log but stayed eligible. It was added again and \
-                 elected without the records (4.3 and 4.4).",
             ),
             Cause::Defect(defect) => (defect.name(), defect.description()),
             Cause::Unknown => (

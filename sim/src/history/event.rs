@@ -138,6 +138,11 @@ pub enum HistoryEvent {
         partition: u32,
         value: u32,
     },
+    /// Only this defect made the replica eligible. Follows its `Elected`.
+    ElectedByDefect {
+        replica: Replica,
+        defect: Defect,
+    },
     StatusChanged {
         partition: u32,
         status: Status,

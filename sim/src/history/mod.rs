@@ -284,6 +284,9 @@ impl HistoryChecker {
                 } = &mut self.partitions[partition as usize];
                 replicas.set_min_insync_replicas(value, written.spans());
             }
+            HistoryEvent::ElectedByDefect { replica, defect } => {
+                self.replicas(replica).blame_election(defect)
+            }
             HistoryEvent::StatusChanged { partition, status } => {
                 self.partitions[partition as usize]
                     .replicas

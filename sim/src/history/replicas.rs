@@ -37,6 +37,8 @@ struct Tenure {
     at: SimTime,
     broker: i32,
     kind: TenureKind,
+    /// The defect without which the broker could not have been elected.
+    eligible_by: Option<Defect>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -260,6 +262,7 @@ impl Replicas {
             at,
             broker,
             kind,
+            eligible_by: None,
         });
     }
 
@@ -276,6 +279,13 @@ impl Replicas {
         self.guarantees
             .extend(written.map(|span| Guarantee { step, span, copies }));
         self.min_insync_replicas = value;
+    }
+
+    /// Attributes the latest election to a defect.
+    pub fn blame_election(&mut self, defect: Defect) {
+        if let Some(election) = self.tenures.last_mut() {
+            election.eligible_by = Some(defect);
+        }
     }
 
     pub fn lead(&mut self, at: SimTime, broker: i32, epoch: i32) {
@@ -301,6 +311,7 @@ impl Replicas {
                 at,
                 broker,
                 kind: TenureKind::Led,
+                eligible_by: None,
             });
         }
     }
@@ -459,6 +470,12 @@ impl Replicas {
             .filter(|evidence| span.term <= evidence.span.term);
         let cause = (unclean.map(|_| Cause::UncleanElection))
             .or_else(|| {
+                elections
+                    .iter()
+                    .find_map(|tenure| tenure.eligible_by)
+                    .map(Cause::Defect)
+            })
+            .or_else(|| {
                 removals
                     .clone()
                     .rfind(|removed| Some(removed.broker) == leader)?
@@ -593,7 +610,7 @@ impl Removed {
     fn cause(&self) -> Option<Cause> {
         match self.reason {
             Removal::Truncation(defect) => defect.map(Cause::Defect),
-            Removal::Reassignment => Some(Cause::RemovedReplicaElected),
+            Removal::Reassignment => None,
             Removal::PowerLoss => Some(Cause::PowerLoss),
             Removal::DiskLoss => Some(Cause::DiskLoss),
         }

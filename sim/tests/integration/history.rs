@@ -461,8 +461,12 @@ fn a_loss_is_allowed_only_by_the_three_rules() {
                 script.remove(1, Removal::DiskLoss);
                 script.remove(2, Removal::Reassignment);
                 script.elect(2, false);
+                script.event(HistoryEvent::ElectedByDefect {
+                    replica: replica(2),
+                    defect: Defect::RemovedReplicaElected,
+                });
             },
-            lost(Cause::RemovedReplicaElected, None),
+            lost(Cause::Defect(Defect::RemovedReplicaElected), None),
         ),
     ];
     for (number, (steps, expected)) in cases.into_iter().enumerate() {

@@ -480,6 +480,9 @@ impl ControllerNode {
                         state,
                         author: self.author,
                     });
+                    if state.is_blocked_by_removed_replicas() {
+                        cx.emit(Event::Stalled(partition, Defect::RemovedReplicaElected));
+                    }
                     changed.push((partition, state.recovery == LeaderRecovery::Recovering));
                 }
                 MetadataChange::BrokerFenced(broker) => {

@@ -162,8 +162,6 @@ pub enum KnownCause {
     Defect(Defect),
     /// A follower joined the ISR below the start of the leader's epoch.
     JoinedEarly,
-    /// A repeated metadata record cleared the leader's pending proposal to add a follower.
-    ForgottenProposal,
 }
 
 /// Why a log lost records.

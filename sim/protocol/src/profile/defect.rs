@@ -7,7 +7,7 @@ use crate::criterion::HighWatermarkRule;
 macro_rules! defects {
     ($($variant:ident, $name:literal, $description:literal;)*) => {
         named_enum! {
-            /// A defect that the simulator reproduces. Its name is that of its ticket, such as `KAFKA-15021`.
+            /// A defect that the simulator reproduces. Its name is that of its ticket, such as `KAFKA-15021`, if it has one.
             pub enum Defect: "defect" {
                 $(#[doc = $description] $variant = $name,)*
             }
@@ -105,6 +105,13 @@ defects! {
         "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
          next record or fetch ends the wait, so a request with acks=all can time out. Without this defect \
          the high watermark waits only for the ISR, as before KAFKA-4485.";
+    // Found with isrlab. docs/findings has a page for each, with the fix that the switch applies.
+    ForgottenProposal, "forgotten-proposal",
+        "A leader reads metadata that it already knows, and stops waiting for a follower that it has proposed \
+         for the ISR. The controller then adds that follower, and can elect it without the latest records (KRaft).";
+    RemovedReplicaElected, "removed-replica-elected",
+        "A reassignment removes a replica, which deletes its log but stays an eligible leader replica. If it is \
+         added again, the controller can elect it without the records.";
     // Unsafe variants for the model checks.
     Kip320FirstTry, "kip-320-first-try",
         "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
@@ -159,6 +166,8 @@ impl Defect {
             }
             Defect::Kafka13173
             | Defect::Kafka19522
+            | Defect::ForgottenProposal
+            | Defect::RemovedReplicaElected
             | Defect::NoMinIsrGuard
             | Defect::NoUncleanCheck
             | Defect::NoHighWatermarkCheck

@@ -214,6 +214,8 @@ impl Profile {
                 };
                 rules.alter_partition_version = alter_partition_version;
                 rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);
+                rules.removed_replicas_stay_eligible =
+                    defects.contains(Defect::RemovedReplicaElected);
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
                 if defects.contains(Defect::NoUncleanCheck) {
                     rules.restart = RestartRule::KeepsMembership;
@@ -386,7 +388,13 @@ mod tests {
         let profile: Profile = "kafka-3.5".parse().unwrap();
         assert_eq!(
             has(profile),
-            ["KAFKA-8733", "KAFKA-15021", "KAFKA-15221", "produce-stall"]
+            [
+                "KAFKA-8733",
+                "KAFKA-15021",
+                "KAFKA-15221",
+                "produce-stall",
+                "forgotten-proposal"
+            ]
         );
         let changed = profile.with_defects(
             &[Defect::Kafka13141],
@@ -394,7 +402,13 @@ mod tests {
         );
         assert_eq!(
             has(changed),
-            ["KAFKA-8733", "KAFKA-13141", "KAFKA-15221", "produce-stall"]
+            [
+                "KAFKA-8733",
+                "KAFKA-13141",
+                "KAFKA-15221",
+                "produce-stall",
+                "forgotten-proposal"
+            ]
         );
         let ControllerRules::Kraft(rules) = changed.controller else {
             panic!("3.5 runs with KRaft")

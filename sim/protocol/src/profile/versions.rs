@@ -175,7 +175,7 @@ impl Profile {
                           (KIP-841).", {
                 controller = kraft(3, 3);
                 new_leader_reset = NewLeaderReset::IsrNowOthersNever;
-                defects = profile.defects.with(&[Kafka14139, Kafka15021]);
+                defects = profile.defects.with(&[Kafka14139, Kafka15021, ForgottenProposal]);
             }
             "kafka-3.4", "A follower truncates before it takes over the high watermark (KAFKA-14704, since \
                           3.4.1).", {
@@ -211,7 +211,7 @@ impl Profile {
             "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \
                           ZooKeeper.", {
                 controller = kraft(3, 9);
-                defects = profile.defects.with(&[Kafka19522]);
+                defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected]);
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
                           controlled shutdown. Eligible leader replicas (KIP-966) exist, but are off by default. \
@@ -263,12 +263,16 @@ impl Profile {
         let mut profiles = [OLDEST; 7];
         let mut index = 0;
         while index < names.len() {
+            let with_kraft = Profile::VERSIONS[first + index];
             profiles[index] = Profile {
                 name: names[index],
                 changes: "With ZooKeeper instead of KRaft.",
                 controller: zookeeper(3, 3 + index as u8),
                 opens_ports_when_unfenced: false,
-                ..Profile::VERSIONS[first + index]
+                defects: with_kraft
+                    .defects
+                    .without(&[ForgottenProposal, RemovedReplicaElected]),
+                ..with_kraft
             };
             index += 1;
         }

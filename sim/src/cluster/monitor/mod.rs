@@ -115,7 +115,6 @@ impl From<KnownCause> for Cause {
         match known_cause {
             KnownCause::Defect(defect) => Cause::Defect(defect),
             KnownCause::JoinedEarly => Cause::JoinedEarly,
-            KnownCause::ForgottenProposal => Cause::ForgottenProposal,
         }
     }
 }

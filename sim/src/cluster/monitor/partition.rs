@@ -16,6 +16,7 @@ use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{Config, Host, REPLICAS_MAX, clock_ms};
+use crate::protocol::profile::Defect;
 use crate::protocol::{FollowerLog, FollowerState, Offset, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// A high watermark has stalled if it stays below the log end offset for longer than this.
@@ -47,6 +48,8 @@ pub(super) struct PartitionRecord {
     pub isr: ReplicaSet,
     /// The eligible leader replicas (KIP-966).
     pub elr: ReplicaSet,
+    /// The members of `elr` that a reassignment has removed. They may be replicas again.
+    removed_elr: ReplicaSet,
     /// The replicas that a reassignment adds and removes.
     pub adding: ReplicaSet,
     pub removing: ReplicaSet,
@@ -166,6 +169,11 @@ impl Monitor {
         unclean |= elected.is_some() && std::mem::take(&mut record.has_unclean_isr);
         (record.leader, record.leader_epoch, record.replicas) =
             (leader, state.leader_epoch, replicas);
+        let was_removed = elected.is_some_and(|slot| record.removed_elr.contains(slot));
+        record.removed_elr = record
+            .removed_elr
+            .intersection(elr)
+            .union(elr.without(replicas));
         (record.elr, record.is_recovering) = (elr, is_recovering);
         [record.adding, record.removing] =
             [&state.adding, &state.removing].map(|list| assignment.slots(list));
@@ -174,14 +182,19 @@ impl Monitor {
             // Without an eligible replica, the controller elects the last known leader even if
             // unclean elections are disabled.
             let is_unclean = unclean && config.settings.unclean_leader_election;
+            let replica = self.id_of(config, partition, slot);
             out.history(HistoryEvent::Elected {
-                replica: self.id_of(config, partition, slot),
+                replica,
                 is_unclean,
             });
             if unclean && author == IsrAuthor::UNCLEAN_ELECTION {
                 out.history(HistoryEvent::UncleanElectionRequested {
                     partition: partition.0,
                 });
+            }
+            if was_removed {
+                let defect = Defect::RemovedReplicaElected;
+                out.history(HistoryEvent::ElectedByDefect { replica, defect });
             }
         }
         if leader != old_leader {

@@ -86,7 +86,7 @@ impl PartitionChangeBuilder<'_> {
         let PartitionChangeBuilder { rules, old, .. } = *self;
         new.end_reassignment(rules.reassignment);
         let wanted_isr_shrinks = !contains_all(&new.isr, &old.isr);
-        new.elr = self.target_elr(&new.isr);
+        new.elr = self.target_elr(&new);
 
         let (leader, unclean) = self.elect(&new, may_lead);
         let mut raises_leader_epoch = leader != old.leader;
@@ -127,15 +127,23 @@ impl PartitionChangeBuilder<'_> {
 
     /// Members that leave an ISR below `min.insync.replicas` stay eligible until it has that
     /// size again.
-    fn target_elr(&self, isr: &[BrokerId]) -> BrokerList {
+    fn target_elr(&self, new: &PartitionState) -> BrokerList {
+        let isr = &new.isr;
         if !self.rules.eligible_leader_replicas || isr.len() >= self.min_isr {
             return BrokerList::new();
         }
         let mut elr: BrokerList = (self.old.elr.iter().chain(&self.old.isr).copied())
             .filter(|member| !isr.contains(member) && Some(*member) != self.restarted)
+            .filter(|member| self.stays_eligible(new, *member))
             .collect();
         elr.sort_unstable();
         elr
+    }
+
+    /// Whether the assignment allows `broker` to be elected from outside the ISR. A broker that is
+    /// no longer a replica deletes its log.
+    fn stays_eligible(&self, new: &PartitionState, broker: BrokerId) -> bool {
+        self.rules.removed_replicas_stay_eligible || new.replicas.contains(&broker)
     }
 
     /// Returns the leader, and whether the election is unclean: the leader may lack committed
@@ -166,7 +174,9 @@ impl PartitionChangeBuilder<'_> {
         if self.rules.eligible_leader_replicas && new.isr.is_empty() && new.elr.is_empty() {
             let elects_dead = self.rules.elects_dead_last_known_leader;
             match self.old.last_known_leader {
-                LastKnownLeader::Broker(last) if elects_dead || may_lead(last) => {
+                LastKnownLeader::Broker(last)
+                    if self.stays_eligible(new, last) && (elects_dead || may_lead(last)) =>
+                {
                     return (Some(last), true);
                 }
                 LastKnownLeader::Nobody if elects_dead => return (None, true),
@@ -209,6 +219,17 @@ impl PartitionState {
 
     pub fn has_preferred_leader(&self) -> bool {
         self.leader.as_ref() == self.replicas.first()
+    }
+
+    /// Whether the partition has no leader because its ELR has only brokers that are not replicas.
+    /// They cannot be elected, and they keep the last known leader from being elected.
+    pub fn is_blocked_by_removed_replicas(&self) -> bool {
+        self.isr.is_empty()
+            && !self.elr.is_empty()
+            && self
+                .elr
+                .iter()
+                .all(|member| !self.replicas.contains(member))
     }
 
     /// Completes the reassignment if the ISR has the replicas that `rule` requires.

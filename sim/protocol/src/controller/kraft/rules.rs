@@ -60,6 +60,9 @@ pub struct ControllerRules {
     /// new one. Earlier versions stored it when the ISR became empty, and could overwrite it with
     /// −1.
     pub keeps_last_known_leader: bool,
+    /// A replica that a reassignment removes can stay in the ELR, or be elected as the last known
+    /// leader (the defect `removed-replica-elected`).
+    pub removed_replicas_stay_eligible: bool,
     /// A change of `min.insync.replicas` empties the ELRs that it concerns.
     pub min_isr_change_clears_elr: bool,
     pub shrink: ShrinkRule,
@@ -102,6 +105,7 @@ const V3_3: ControllerRules = ControllerRules {
     restart: RestartRule::KeepsMembership,
     elects_dead_last_known_leader: false,
     keeps_last_known_leader: false,
+    removed_replicas_stay_eligible: false,
     min_isr_change_clears_elr: false,
     shrink: ShrinkRule::RaisesEpochIfWanted,
     reassignment: ReassignmentRule::Added,
@@ -130,6 +134,7 @@ const V3_8: ControllerRules = ControllerRules {
 const V3_9: ControllerRules = ControllerRules {
     unclean_election_setting: true,
     elects_dead_last_known_leader: true,
+    removed_replicas_stay_eligible: true,
     ..V3_8
 };
 const V4_0: ControllerRules = ControllerRules {

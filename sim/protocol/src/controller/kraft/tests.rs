@@ -588,3 +588,47 @@ fn from_4_1_on_an_unclean_election_ignores_an_unknown_last_leader() {
         );
     }
 }
+
+#[test]
+fn a_cancelled_reassignment_leaves_the_added_replica_in_the_elr_unless_that_is_fixed() {
+    for (stays_eligible, elr) in [(true, &[BrokerId(3)][..]), (false, &[])] {
+        let mut cluster = Cluster::new(ControllerRules {
+            removed_replicas_stay_eligible: stays_eligible,
+            ..ControllerRules::of(4, 2).unwrap()
+        });
+        // Brokers 1 and 2 are out of sync, so the reassignment does not complete when broker 3 joins.
+        let alter = |isr| Op::AlterPartition { partition: 0, isr };
+        for op in [
+            alter(0b1),
+            Op::Reassign(0, vec![0, 1, 3]),
+            alter(0b1001),
+            Op::Cancel(0),
+        ] {
+            cluster.apply(&op);
+        }
+        let state = cluster.controller.partition(PartitionIndex(0)).unwrap();
+        assert_eq!(state.replicas[..], [0, 1, 2].map(BrokerId));
+        assert_eq!(state.elr[..], *elr);
+    }
+}
+
+#[test]
+fn a_removed_replica_is_elected_as_the_last_known_leader_unless_that_is_fixed() {
+    for (stays_eligible, leader) in [(true, Some(BrokerId(1))), (false, Some(BrokerId(0)))] {
+        let rules = ControllerRules {
+            removed_replicas_stay_eligible: stays_eligible,
+            ..ControllerRules::of(4, 4).unwrap()
+        };
+        let mut controller = restored(rules, None, &[], &[]);
+        let state = &mut controller.partitions[0].state;
+        state.last_known_leader = LastKnownLeader::Broker(BrokerId(1));
+        state.replicas.retain(|replica| *replica != BrokerId(1));
+        controller
+            .elect_leader(PartitionIndex(0), ManualElection::Unclean)
+            .unwrap();
+        assert_eq!(
+            controller.partition(PartitionIndex(0)).unwrap().leader,
+            leader
+        );
+    }
+}

@@ -44,7 +44,7 @@ impl Replica {
             let joined = self.state.maximal_isr().without(members);
             let was_forgotten = !joined.intersection(self.leadership.forgotten).is_empty();
             let is_explained = was_forgotten && property == Property::HighWatermarkWithinIsr;
-            let known_cause = is_explained.then_some(KnownCause::ForgottenProposal);
+            let known_cause = is_explained.then_some(KnownCause::Defect(Defect::ForgottenProposal));
             cx.emit(Event::Violated {
                 partition: self.partition,
                 property,

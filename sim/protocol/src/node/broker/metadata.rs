@@ -179,7 +179,7 @@ impl Broker {
                     replica.leadership.forgotten.insert(slot);
                     let (from, known_cause) = (
                         replica.state.high_watermark(),
-                        KnownCause::ForgottenProposal,
+                        KnownCause::Defect(Defect::ForgottenProposal),
                     );
                     cx.emit(Event::AssumedReplicated {
                         replica,
