@@ -26,7 +26,7 @@ pub struct Fault {
     /// follower that joins or leaves, the new or appending leader, the truncating, fenced or
     /// registered broker, or an added (or else removed) replica. Default: no event.
     pub after: Option<FaultTrigger>,
-    /// Time from the event in `after` to the fault. Default: `"0s"`.
+    /// Time from the event in `after` to the fault. Default: no delay.
     pub delay: Option<Duration>,
     /// The fault begins up to this much later, at random; other seeds give other times. Default:
     /// `"0s"`.

@@ -982,7 +982,7 @@ fn sequences_are_resolved_even_if_no_batch_is_waiting() {
 fn sequence_numbers_wrap_and_retries_keep_their_order() {
     const LAST: u32 = i32::MAX.cast_unsigned();
     let mut test = Test::new(&[0], |_| {});
-    let queue = &mut test.producer.queues[0];
+    let queue = &mut test.producer.queues[FIRST];
     (queue.next_sequence, queue.acked_sequence) = (LAST, LAST);
     let batches = [sent(0, &[(0, 2, LAST)]), sent(0, &[(0, 1, 1)])];
     assert_eq!(test.append(0, 2).append(0, 1).actions(), batches);
