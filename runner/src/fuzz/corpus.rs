@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 pub struct Visit {
     /// The bits of an [`AbstractState`].
     pub state: u32,
-    /// The number of faults that had begun.
+    /// The number of faults up to the last one that had begun.
     pub faults: u32,
     /// The virtual time, in nanoseconds.
     pub at_ns: u64,
@@ -46,8 +46,8 @@ impl Observer for Coverage {
         true
     }
 
-    fn fault(&mut self, _: SimTime, _: usize, started: bool) {
-        self.faults += u32::from(started);
+    fn fault(&mut self, _: SimTime, fault: usize, _: bool) {
+        self.faults = self.faults.max(fault as u32 + 1);
     }
 
     fn states_changed(&mut self, at: SimTime, _: usize, replicas: &[AbstractState]) {

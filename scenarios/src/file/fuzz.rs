@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::{FaultKind, NonZeroDuration};
 
 /// Limits for `isrlab fuzz`; other commands ignore them. Each run gets random faults in place of the
-/// `[[fault]]` tables. They end within `duration`, and a quiet phase follows to check recovery.
+/// `[[fault]]` tables. Their times `at` are within `duration`. The run goes on after the last fault,
+/// until recovery can be checked.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[fuzz]")]
@@ -25,9 +26,9 @@ pub struct Fuzz {
     pub length_max: Option<NonZeroDuration>,
     /// Whether faults can follow events, with the key `after`. Default: `true`.
     pub triggers: Option<bool>,
-    /// Whether to stay where Kafka promises safety. Then fewer than `min.insync.replicas` brokers
-    /// lose data, nobody asks for an unclean election, and random clusters use `acks=all`. Default:
-    /// `true`.
+    /// Whether to stay where Kafka promises safety. Then nobody asks for an unclean election, and
+    /// random clusters use `acks=all`. If a broker loses data, fewer than `min.insync.replicas`
+    /// brokers crash in that run. Default: `true`.
     pub safe: Option<bool>,
     /// Whether to draw brokers, topics, clients and links too, in place of those in the file.
     /// `[settings]` in the file take precedence over random ones. Default: `false`.

@@ -4,6 +4,8 @@ use isrlab_scenarios::file::*;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
 
+use isrlab_sim::engine::SimDuration;
+
 use super::Random;
 
 /// Returns how often a kind is drawn by default, relative to the others. Scripted steps, which
@@ -12,9 +14,9 @@ pub fn weight(kind: FaultKind) -> usize {
     use FaultKind::*;
     match kind {
         Crash | Partition => 6,
-        Pause | Shutdown | Reassignment => 4,
+        Pause | Shutdown | Reassignment | Hold => 4,
         LinkStall | ControllerFailover | MetadataDelay | DiskLoss => 2,
-        CancelReassignment | PreferredElection | UncleanElection | MinIsrChange | Hold => 0,
+        CancelReassignment | PreferredElection | UncleanElection | MinIsrChange => 1,
         PowerLoss
         | SlowDisk
         | LinkDelay
@@ -32,17 +34,60 @@ pub fn weight(kind: FaultKind) -> usize {
     }
 }
 
+const MESSAGES: [MessageKind; 11] = {
+    use MessageKind::*;
+    [
+        AlterPartition,
+        AlterPartitionResponse,
+        Fetch,
+        FetchResponse,
+        OffsetForLeaderEpoch,
+        OffsetForLeaderEpochResponse,
+        Metadata,
+        Heartbeat,
+        HeartbeatResponse,
+        Produce,
+        ProduceResponse,
+    ]
+};
+
+const TRIGGERS: [FaultTrigger; 11] = {
+    use FaultTrigger::*;
+    [
+        IsrProposal,
+        IsrShrink,
+        IsrExpand,
+        Election,
+        BecomeLeader,
+        Truncation,
+        Append,
+        BrokerFenced,
+        BrokerUnfenced,
+        BrokerRegistered,
+        ReassignmentCompleted,
+    ]
+};
+
 /// The cluster that gets the faults, and their limits.
 pub struct Target<'a> {
     pub spec: &'a ClusterSpec,
     pub is_safe: bool,
+    /// The version protects against a lost disk by default, but the settings switch that off.
+    pub has_elr_disabled: bool,
     pub length_max_ms: u64,
+    pub has_triggers: bool,
 }
 
 impl Target<'_> {
-    /// Draws a fault without name and time. Returns `None` if the cluster cannot have one of this
+    /// Draws a fault without a name. Returns `None` if the cluster cannot have one of this
     /// kind beside the `others`.
-    pub fn draw(&self, kind: FaultKind, others: &[Fault], random: &mut Random) -> Option<Fault> {
+    pub fn draw(
+        &self,
+        kind: FaultKind,
+        at_ms: u64,
+        others: &[Fault],
+        random: &mut Random,
+    ) -> Option<Fault> {
         use FaultKind::*;
         let spec = self.spec;
         let topic = &spec.topics[random.between(0, spec.topics.len() - 1)];
@@ -68,6 +113,7 @@ impl Target<'_> {
         let extra = Some(Duration::from_millis(random.magnitude(10, 2_500)));
         let mut fault = Fault {
             kind,
+            at: Duration::from_millis(at_ms),
             ..Fault::default()
         };
         match kind {
@@ -109,15 +155,22 @@ impl Target<'_> {
                 (fault.share_group, fault.length) = (Some(group.name.clone()), length);
                 fault.extra = extra.filter(|_| kind == ShareWriteLate);
             }
-            Election | Reassignment | DeleteRecords | OffloadRecords | EmptyIsrChange => {
+            Election | PreferredElection | UncleanElection | Reassignment | CancelReassignment
+            | DeleteRecords | OffloadRecords | EmptyIsrChange => {
                 (fault.topic, fault.partition) = (Some(topic.name.clone()), Some(partition));
                 let first = &topic.partitions[partition].replicas;
                 fault.leader = (kind == Election).then(|| random.pick(first));
                 fault.replicas =
                     (kind == Reassignment).then(|| self.assignment(first, &replicas, random));
             }
-            CancelReassignment | PreferredElection | UncleanElection | MinIsrChange | Hold => {
-                return None;
+            MinIsrChange => {
+                let highest = topic.partitions[partition].replicas.len().min(3);
+                fault.topic = Some(topic.name.clone());
+                fault.min_insync_replicas = Some(random.between(1, highest) as u32);
+            }
+            Hold => {
+                (fault.message, fault.length) = (Some(random.pick(&MESSAGES)), length);
+                fault.broker = random.maybe(2, &[broker]);
             }
             DeleteCheckpoints | MetadataRefresh | IsrRemoval => fault.broker = Some(broker),
             Fetch => (fault.broker, fault.response_lost) = (Some(broker), random.maybe(2, &[true])),
@@ -125,7 +178,30 @@ impl Target<'_> {
                 (fault.broker, fault.follower) = (Some(broker), Some(random.pick(&replicas)));
             }
         }
+        self.draw_timing(&mut fault, random);
         (!self.is_safe || self.is_safe_beside(&fault, others)).then_some(fault)
+    }
+
+    /// Makes some faults follow an event, and a few others repeat.
+    fn draw_timing(&self, fault: &mut Fault, random: &mut Random) {
+        use FaultKind::*;
+        let until = fault.at.0 + SimDuration::from_millis(random.magnitude(8_000, 40_000));
+        if self.has_triggers && random.one_in(4) {
+            fault.after = Some(random.pick(&TRIGGERS));
+            fault.delay = random
+                .one_in(2)
+                .then(|| Duration::from_millis(random.magnitude(1, 500)));
+            let takes_role = !matches!(fault.kind, LinkStall | LinkDelay | LinkLoss);
+            if takes_role && fault.broker.is_some() && random.one_in(2) {
+                fault.broker = Some(BrokerRef::Subject);
+            }
+        } else if fault.kind != Hold && random.one_in(20) {
+            let length = fault.length.or(fault.restart_after).map(SimDuration::from);
+            let pause = SimDuration::from_millis(random.magnitude(2_000, 16_000));
+            fault.every = Some((length.unwrap_or_default() + pause).into());
+        }
+        let is_open = fault.after.is_some() || fault.every.is_some() || fault.kind == Hold;
+        fault.until = is_open.then_some(until.into());
     }
 
     /// Draws the length of a fault. Most last long enough for a timeout to pass.
@@ -193,16 +269,28 @@ impl Target<'_> {
         })
     }
 
-    /// Whether Kafka still promises to keep every record: fewer than `min.insync.replicas` brokers
-    /// lose data.
+    /// Whether Kafka still promises to keep every record. If a broker loses data, fewer than
+    /// `min.insync.replicas` brokers may stop uncleanly, because the controller cannot tell which
+    /// of them is complete (KIP-966).
     fn is_safe_beside(&self, fault: &Fault, others: &[Fault]) -> bool {
-        let mut damaged = Vec::new();
-        for fault in others.iter().chain([fault]) {
-            let loses_data = matches!(fault.kind, FaultKind::DiskLoss | FaultKind::PowerLoss);
-            if loses_data && !damaged.contains(&&fault.broker) {
-                damaged.push(&fault.broker);
+        use FaultKind::*;
+        let faults = || others.iter().chain([fault]);
+        if fault.kind == UncleanElection {
+            return false;
+        }
+        if !faults().any(|fault| matches!(fault.kind, DiskLoss | PowerLoss)) {
+            return true;
+        }
+        let mut stopped = Vec::new();
+        for fault in faults().filter(|fault| matches!(fault.kind, Crash | DiskLoss | PowerLoss)) {
+            // A role can stand for another broker each time.
+            if !matches!(fault.broker, Some(BrokerRef::Id(_))) || !stopped.contains(&&fault.broker)
+            {
+                stopped.push(&fault.broker);
             }
         }
-        self.min_isrs().all(|minimum| damaged.len() < minimum)
+        let changed = faults().filter_map(|fault| Some(fault.min_insync_replicas? as usize));
+        let mut minimums = self.min_isrs().chain(changed);
+        !self.has_elr_disabled && minimums.all(|minimum| stopped.len() < minimum)
     }
 }

@@ -6,12 +6,13 @@ mod random;
 
 use fault::{Target, weight};
 use isrlab_scenarios::file::{
-    Duration, ExpectationScope, Fault, FaultKind, Fuzz, Named, ScenarioFile,
+    ExpectationScope, Fault, FaultKind, Fuzz, Named, NonZeroDuration, ScenarioFile,
 };
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::controller::ControllerRules;
 use random::Random;
 
 use super::Corpus;
@@ -75,6 +76,7 @@ impl Generator {
         }
         let can_happen = |kind: &FaultKind| {
             weight(*kind) > 0
+                && !(*kind == FaultKind::UncleanElection && self.is_safe())
                 && !(kind.needs_mirror() && self.template.mirrors.is_empty())
                 && !(kind.needs_share_group() && self.template.share_groups.is_empty())
         };
@@ -111,6 +113,8 @@ impl Generator {
         let target = Target {
             spec: &spec,
             is_safe: self.is_safe(),
+            has_triggers: self.limits.triggers.unwrap_or(true),
+            has_elr_disabled: has_elr(&self.profile) && !has_elr(&spec.profile),
             length_max_ms: self
                 .limits
                 .length_max
@@ -132,7 +136,10 @@ impl Generator {
         };
         let count = faults_max.min(faults.len() + count);
         self.add_faults(&mut faults, count, start_ms, &kinds, &target, random);
-        file.duration = self.fit(&mut faults, &spec).into();
+        for (number, fault) in (1..).zip(&mut faults) {
+            fault.name = format!("{}-{number}", fault.kind.name());
+        }
+        file.duration = self.duration(&faults, &spec).into();
         file.faults = faults;
         self.base.with_file(file)
     }
@@ -173,50 +180,42 @@ impl Generator {
             at_ms += random.magnitude(shortest, gap_max_ms) - 1;
             let kind = random.pick(kinds);
             if let Some(fault) = target
-                .draw(kind, faults, random)
+                .draw(kind, at_ms, faults, random)
                 .filter(|_| at_ms < window_ms)
             {
-                faults.push(Fault {
-                    name: format!("{}-{}", kind.name(), faults.len() + 1),
-                    at: Duration::from_millis(at_ms),
-                    ..fault
-                });
+                faults.push(fault);
             }
         }
     }
 
-    /// Makes the faults end within the scenario's `duration`. Returns the length of the run.
-    fn fit(&self, faults: &mut [Fault], spec: &ClusterSpec) -> SimDuration {
-        let window = self.template.duration.0;
-        let mut end = if self.has_random_cluster() {
-            SimDuration::ZERO
-        } else {
-            window
-        };
-        let mut quiet_time = spec.quiet_time();
-        for fault in faults {
-            let start = fault.at.0;
-            let length = length_of(fault).map_or(SimDuration::ZERO, |length| {
-                length.0 = length.0.min(window - start);
-                length.0
-            });
-            end = end.max(start + length);
-            quiet_time = quiet_time.max(fault.extra.map_or(quiet_time, |extra| extra.0 * 2));
-        }
-        SimDuration::from_secs((end + RESTART_TIME + quiet_time).as_secs())
+    /// Returns the length of a run, with the quiet phase after its faults.
+    fn duration(&self, faults: &[Fault], spec: &ClusterSpec) -> SimDuration {
+        let or_zero = |value: Option<NonZeroDuration>| value.map_or(SimDuration::ZERO, Into::into);
+        let ends = faults.iter().map(|fault| {
+            let start = fault.at.0.max(or_zero(fault.until)) + fault.delay.unwrap_or_default().0;
+            start + or_zero(fault.length.or(fault.restart_after)) + or_zero(fault.extra) * 2
+        });
+        let written = (!self.has_random_cluster()).then_some(self.template.duration.0);
+        let end = ends.chain(written).max().unwrap_or_default();
+        SimDuration::from_secs((end + RESTART_TIME + spec.quiet_time()).as_secs())
     }
 }
 
-fn length_of(fault: &mut Fault) -> Option<&mut Duration<false>> {
-    fault.length.as_mut().or(fault.restart_after.as_mut())
+fn has_elr(profile: &Profile) -> bool {
+    matches!(profile.controller, ControllerRules::Kraft(rules) if rules.eligible_leader_replicas)
 }
 
 /// Drops the faults after `time`, and gives some of those that are active then another end.
 fn rewind(faults: &mut Vec<Fault>, time: SimTime, target: &Target<'_>, random: &mut Random) {
     faults.retain(|fault| fault.at.time() <= time);
-    for fault in faults {
+    // If the state does not need this fault, the corpus gets a shorter scenario for it.
+    if !faults.is_empty() && random.one_in(3) {
+        faults.remove(random.between(0, faults.len() - 1));
+    }
+    for fault in faults.iter_mut().filter(|fault| fault.every.is_none()) {
+        let length = fault.length.as_mut().or(fault.restart_after.as_mut());
         let elapsed = SimDuration::from_millis((time - fault.at.time()).as_millis());
-        if let Some(length) = length_of(fault).filter(|length| length.0 > elapsed)
+        if let Some(length) = length.filter(|length| length.0 > elapsed)
             && random.one_in(2)
         {
             let longest = SimDuration::from_millis(target.length_max_ms);
