@@ -10,6 +10,7 @@ use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
 use crate::replay::ReplayArgs;
 use crate::report::ReportArgs;
+use crate::shrink::ShrinkArgs;
 use crate::snapshot::SnapshotArgs;
 use crate::sweep::{MergeArgs, SweepArgs};
 use crate::trace_args::TraceArgs;
@@ -58,7 +59,9 @@ pub struct Cli {
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Replay and plot",
-        &["replay", "sweep", "trace", "play", "report", "merge"],
+        &[
+            "replay", "sweep", "shrink", "trace", "play", "report", "merge",
+        ],
     ),
     ("Check with stateright", &["check", "explore"]),
     (
@@ -108,6 +111,9 @@ pub enum Command {
     /// Show every event in a time window of one run, as text, JSON Lines or for a viewer
     #[command(after_help = EXIT_CODES)]
     Trace(Box<TraceArgs>),
+    /// Make a failing scenario small and plain, and explain how it fails
+    #[command(after_help = crate::shrink::EXIT_CODES)]
+    Shrink(ShrinkArgs),
     /// Read the logs of real brokers: which ISRs flapped, and why
     #[command(after_help = LOGS_EXIT_CODES)]
     Logs(LogsArgs),

@@ -17,6 +17,7 @@ mod remote;
 mod replay;
 mod report;
 mod scenario;
+mod shrink;
 mod snapshot;
 mod sweep;
 mod trace;
@@ -39,6 +40,7 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
         Command::Report(args) => report::report(&args)?,
         Command::Sweep(args) => sweep::sweep(&args)?,
         Command::Merge(args) => sweep::merge(&args)?,
+        Command::Shrink(args) => shrink::shrink(&args)?,
         Command::Trace(args) => trace::trace(&args),
         Command::Logs(args) => logs::logs(&args)?,
         Command::Snapshot(args) => snapshot::snapshot(&args)?,

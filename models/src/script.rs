@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use isrlab_checker::trace::{PathStep, Trace};
 use isrlab_checker::{Compact, StopReason};
+use isrlab_runner::shrink::{findings, remove_faults};
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, BrokerRef, Bytes, Duration, Expect, ExpectationScope, Fault,
     FaultKind, Millis, Named, Node, Producer, ScenarioFile, Settings, Topic, TopicStart,
@@ -247,7 +248,7 @@ impl Script {
         self.notes += &format!("\nStep {}: {difference}", self.step);
     }
 
-    /// Returns the scenario as TOML.
+    /// Returns the scenario as TOML, without the faults that its result does not need.
     ///
     /// # Errors
     /// If its replay does not end with the violation and with these log end offsets.
@@ -278,7 +279,6 @@ impl Script {
             .map(|profile| expect("holds", profile, "nothing"));
         let mut file = ScenarioFile {
             title: format!("{}: {property} is violated", trace.model),
-            about: Some(self.about(trace)),
             duration: Duration::from_millis(end),
             producers: (1..)
                 .zip(&self.writes)
@@ -289,13 +289,15 @@ impl Script {
             ..setup.scenario()
         };
         file.expectations.extend(replay(&file.to_toml())?);
+        file.faults = needed_faults(&file)?;
+        file.about = Some(self.about(trace, file.faults.len()));
         let mut document = file.to_document();
         let comment = "Only the faults below make a follower fetch or leave the ISR. A fetch returns one record.";
         document.comment("settings/replica.lag.time.max.ms", comment);
         Ok(document.to_string())
     }
 
-    fn about(&self, trace: &Trace) -> String {
+    fn about(&self, trace: &Trace, faults_kept: usize) -> String {
         let steps = trace.steps[1..]
             .iter()
             .map(|step| format!("{:>2}. {}\n", step.number, step.action));
@@ -307,10 +309,17 @@ impl Script {
                     .map(|sentence| format!("{sentence}\n")),
             )
             .collect();
+        let relation = match self.faults.len() {
+            all if all == faults_kept => format!("takes these steps.{}", self.notes),
+            all => format!(
+                "reaches the same violation and log end offsets.\nThe steps make {all} faults, which were \
+                 shrunk to {faults_kept}. So the cluster may skip or reorder some steps."
+            ),
+        };
         format!(
             "Property: {}.\n\nThe counterexample:\n{text}\n\
-             Here a simulated cluster takes these steps. Each fault is named after its step.{}\n",
-            trace.violated.statement, self.notes
+             Each fault is named after its step. Here a simulated cluster {relation}\n",
+            trace.violated.statement
         )
     }
 
@@ -452,6 +461,27 @@ pub(crate) fn in_some_order<M: Compact>(
     let mut moves = (0..order.len()).flat_map(|from| (0..path.len() - 1).map(move |to| (from, to)));
     let steps = run_in_order(order.clone()).ok_or(ReplayError::InvalidTrace)?;
     save(&steps).or_else(|error| moves.find_map(moved).ok_or(error))
+}
+
+/// Shrinks the faults of a scenario. Its findings stay the same under each profile, both with and
+/// without its defect switch. So its expectations still hold, and the switch is still the reason.
+fn needed_faults(file: &ScenarioFile) -> Result<Vec<Fault>, ReplayError> {
+    let all_findings = |scenario: &Scenario| {
+        let profiles = scenario.variants().iter();
+        Vec::from_iter(profiles.map(|profile| findings(scenario, profile).ok()))
+    };
+    let without_switch = |scenario: &Scenario| {
+        let mut file = scenario.file().clone();
+        file.defects.pop()?;
+        Some(all_findings(&scenario.with_file(file).ok()?))
+    };
+    let original =
+        Scenario::from_values(file.clone(), "counterexample").map_err(ReplayError::simulation)?;
+    let (with, without) = (all_findings(&original), without_switch(&original));
+    let shrunk = remove_faults(original, |candidate| {
+        all_findings(candidate) == with && without_switch(candidate) == without
+    });
+    Ok(shrunk.file().faults.clone())
 }
 
 /// Runs a scenario under each of its profiles, and fails at the first unmet expectation. Returns an

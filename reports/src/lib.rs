@@ -14,6 +14,7 @@
 //! | [`document`] | results as text, HTML and JSON |
 //! | [`ci`] | results as JUnit XML and GitHub annotations |
 //! | [`human`] | numbers and lists formatted for people |
+//! | [`story`] | how a shrunk scenario fails, as sentences and as a sequence diagram |
 //! | [`trace`] | every event in a part of one run |
 //!
 //! The same scenario, seed and version give the same bytes on every machine and with any number of
@@ -31,6 +32,7 @@ pub mod output;
 pub mod recording;
 pub mod results;
 pub mod stats;
+pub mod story;
 pub mod sweep_report;
 pub mod table;
 pub mod trace;

@@ -23,6 +23,7 @@ mod plan;
 mod record;
 pub mod remote;
 mod share;
+pub mod shrink;
 mod simulate;
 mod sweep;
 

@@ -31,7 +31,7 @@ from typing import Any
 import tomli_w
 from tqdm import tqdm
 
-__all__ = ["Diagnostic", "Failure", "Result", "check", "logs", "replay", "sweep"]
+__all__ = ["Diagnostic", "Failure", "Result", "check", "logs", "replay", "shrink", "sweep"]
 
 _Path = str | os.PathLike[str]
 
@@ -142,6 +142,14 @@ def sweep(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Re
             for key, values in vary.items()
         }
     return _run("sweep", scenario, out, {**options, "vary": vary})
+
+
+def shrink(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Result:
+    """Makes a failing scenario small and plain.
+
+    `data["story"]` explains the failure. `data["toml"]` is the new scenario, which `replay` accepts.
+    """
+    return _run("shrink", scenario, out, options)
 
 
 def check(model: str, *, out: _Path | None = None, **options: Any) -> Result:
@@ -266,7 +274,7 @@ def _run_in(
     if process.stdout.startswith("{"):
         return Result(json.loads(process.stdout), folder)
     diagnostics: tuple[Diagnostic, ...] = ()
-    if subcommand in ("replay", "sweep") and process.returncode == 2:
+    if subcommand in ("replay", "shrink", "sweep") and process.returncode == 2:
         validation = subprocess.run(
             [program, "validate", "--format", "json", *sources],
             capture_output=True,

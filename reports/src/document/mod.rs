@@ -12,6 +12,7 @@ mod log_finding;
 mod logs;
 mod replay;
 mod sections;
+mod shrink;
 mod skipped;
 mod snapshot;
 mod sweep;
@@ -25,6 +26,7 @@ use isrlab_runner::VerdictKind;
 pub use logs::{Trial, logs, logs_files};
 pub use replay::{replay, replay_page, replay_with_summary};
 use serde_json::Value;
+pub use shrink::shrink;
 pub use snapshot::snapshot;
 pub use sweep::{sweep, sweep_page};
 use table::{Action, Cell, Table, TableBuilder};
@@ -33,7 +35,7 @@ use crate::figure::Figure;
 
 /// The results of one command, independent of the output format.
 pub struct Document {
-    /// The command: `replay`, `sweep`, `check`, `logs` or `snapshot`.
+    /// The command: `replay`, `sweep`, `shrink`, `check`, `logs` or `snapshot`.
     kind: &'static str,
     pub name: String,
     /// The scenario's title; may be empty.

@@ -4,6 +4,7 @@
 mod dataset;
 mod observer;
 mod replay;
+mod shrunk;
 mod spool;
 mod sweep;
 
@@ -11,6 +12,7 @@ pub use dataset::check_dataset;
 use isrlab_runner::RunError;
 use isrlab_runner::folder::{FileEntry, Folder};
 pub use replay::{folder_page, record, replay};
+pub use shrunk::{ShrunkFiles, write_shrunk};
 pub use sweep::SweepFiles;
 
 /// Writes each figure as SVG and, with the feature `png`, as PNG.

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
+use isrlab_sim::engine::SimDuration;
 use schemars::JsonSchema;
 use serde::de::value::{Error, U32Deserializer};
 use serde::{Deserialize, Serialize};
@@ -101,6 +102,30 @@ pub struct Fault {
     /// Whether the connection breaks before the response arrives. Default: `false`.
     #[serde(rename = "response.lost")]
     pub response_lost: Option<bool>,
+}
+
+impl Fault {
+    /// Returns `at` plus `for` or `restart.after`; `None` if the fault has neither.
+    pub fn end(&self) -> Option<SimDuration> {
+        Some(self.at.0 + self.length.or(self.restart_after)?.0)
+    }
+
+    /// Replaces `for` or `restart.after`, whichever the fault has.
+    pub fn set_length(&mut self, length: SimDuration) {
+        for key in self.length.iter_mut().chain(&mut self.restart_after) {
+            key.0 = length;
+        }
+    }
+
+    /// Moves its start, its end and `until`. `map` takes and returns a time since the start of the run.
+    pub fn map_times(&mut self, map: impl Fn(SimDuration) -> SimDuration) {
+        let end = self.end().map(&map);
+        self.at.0 = map(self.at.0);
+        self.until = self.until.map(|until| map(until.0).into());
+        if let Some(end) = end {
+            self.set_length(end - self.at.0);
+        }
+    }
 }
 
 /// The type of a fault.

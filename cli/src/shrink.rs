@@ -1,0 +1,155 @@
+//! `isrlab shrink`.
+
+use std::path::{Path, PathBuf};
+
+use clap::builder::NonEmptyStringValueParser;
+use isrlab_reports::document;
+use isrlab_reports::human::listed;
+use isrlab_reports::output::{ShrunkFiles, write_shrunk};
+use isrlab_runner::evaluate::ViolationKind;
+use isrlab_runner::shrink::{outcome, shrink_with};
+use isrlab_runner::{EXPECTATION, ExitCode, Finding, RunError};
+use isrlab_scenarios::{Scenario, Selection};
+use isrlab_sim::protocol::Profile;
+
+use crate::args::Format;
+use crate::output::{self, Error};
+use crate::progress::with_progress;
+use crate::scenario::{Changes, default_folder, load_for};
+
+/// Shown below the help of `shrink`.
+pub const EXIT_CODES: &str = "\
+Exit codes:
+  0  the shrunk scenario was written
+  2  invalid options or input, or the scenario does not fail
+  3  interrupted (the best scenario so far was written), or a file could not be written";
+
+#[derive(Debug, clap::Args)]
+pub struct ShrinkArgs {
+    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
+    #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
+    scenario: String,
+    /// Kafka version or ISR rule, such as kafka-3.9 [default: the first of the scenario's that fails]
+    #[arg(long, value_name = "NAME")]
+    profile: Option<Profile>,
+    /// The seed with which the scenario fails [default: the scenario's]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    #[command(flatten)]
+    changes: Changes,
+    /// The failure to keep: a property, a cause, or PROPERTY:CAUSE [default: the most serious]
+    #[arg(long, value_name = "NAME")]
+    finding: Option<String>,
+    /// A file that ends in .toml, or a folder [default: isrlab-out/SCENARIO-shrunk.toml]
+    #[arg(long, value_name = "FILE-or-DIR")]
+    out: Option<PathBuf>,
+    /// Make the result expect its violations, so that its replay exits with 0
+    #[arg(long)]
+    expect: bool,
+    /// Output format
+    #[arg(long, value_enum, default_value = "text")]
+    format: Format,
+    /// Hide progress
+    #[arg(long, short)]
+    quiet: bool,
+}
+
+pub fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
+    let selection = Selection::Given(Vec::from_iter(args.profile));
+    let mut scenario = load_for(&args.scenario, &args.changes, selection)?;
+    if let Some(seed) = args.seed {
+        scenario = scenario.with_overrides(&[("seed".to_owned(), seed.to_string())])?;
+    }
+    for note in scenario.notes(&[], scenario.selected()) {
+        output::note(&format!("note: {note}"));
+    }
+    let path = output_path(args, &scenario)?;
+    let (profile, finding) = choose_finding(&scenario, args.finding.as_deref())?;
+    let shrunk = with_progress(!args.quiet, |control| {
+        shrink_with(&scenario, &profile, &finding, control)
+    })?;
+    let files = write_shrunk(&shrunk, &path, args.expect)?;
+    let code = match shrunk.other_seeds {
+        Some(_) => ExitCode::Held,
+        None => ExitCode::Inconclusive,
+    };
+    let document = document::shrink(&shrunk, &files, code);
+    Ok(output::result(&args.format.render(&document), code))
+}
+
+/// Returns the path of the shrunk scenario. Neither it nor its page may be the input.
+fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunError> {
+    let mut default = default_folder(scenario).into_os_string();
+    default.push("-shrunk.toml");
+    let default = PathBuf::from(default);
+    let path = match &args.out {
+        Some(file) if file.extension() == Some("toml".as_ref()) && !file.is_dir() => file.clone(),
+        Some(file) if file.is_file() => {
+            return Err(RunError::refused(format!(
+                "--out: {} is a file; give a folder, or a file that ends in .toml",
+                file.display()
+            )));
+        }
+        Some(folder) => folder.join(default.file_name().unwrap_or_default()),
+        None => default,
+    };
+    // A folder in the path may not exist yet, and `new/../input.toml` then resolves only later.
+    let folder = path.parent().unwrap_or(&path);
+    if folder.components().any(|part| part.as_os_str() == "..") {
+        std::fs::create_dir_all(folder)
+            .map_err(|source| RunError::results("create folder", folder, source))?;
+    }
+    let input = Path::new(&args.scenario).canonicalize().ok();
+    let is_input = |file: &Path| input.is_some() && file.canonicalize().ok() == input;
+    if is_input(&path) || is_input(&ShrunkFiles::page_of(&path)) {
+        return Err(RunError::refused(format!(
+            "the result would replace the input {}; choose another file with --out",
+            args.scenario
+        )));
+    }
+    Ok(path)
+}
+
+/// Returns the finding to keep. Those that fail a replay come first, then expected violations, then
+/// allowed losses.
+fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, Finding), RunError> {
+    let mut found = Vec::new();
+    for profile in scenario.selected() {
+        let outcome = outcome(scenario, profile)?;
+        for finding in Finding::all_in(scenario, &outcome) {
+            let is_expected = outcome.violations().iter().any(|violation| {
+                violation.expected
+                    && (&violation.property, &violation.cause)
+                        == (&finding.property, &finding.cause)
+            });
+            let rank = (
+                finding.kind == ViolationKind::AllowedLoss,
+                is_expected,
+                finding.kind,
+                finding.property == EXPECTATION,
+            );
+            found.push((rank, *profile, finding));
+        }
+    }
+    found.sort_by_key(|(rank, ..)| *rank);
+    let is_wanted = |finding: &Finding| name.is_none_or(|name| finding.is_named(name));
+    if let Some((_, profile, finding)) = found.iter().find(|(.., finding)| is_wanted(finding)) {
+        return Ok((*profile, finding.clone()));
+    }
+    let mut names = Vec::from_iter(found.iter().map(|(.., finding)| finding.to_string()));
+    names.sort();
+    names.dedup();
+    Err(RunError::refused(match name {
+        Some(name) if !names.is_empty() => format!(
+            "--finding: the scenario has no finding \"{name}\"; it has {}",
+            listed(names)
+        ),
+        _ => format!(
+            "{} does not fail under {} with seed {}, so there is nothing to shrink; try another \
+             --profile or --seed, or search for a failure with `isrlab fuzz`",
+            scenario.name(),
+            listed(scenario.selected().iter().map(|profile| profile.name)),
+            scenario.seed()
+        ),
+    }))
+}

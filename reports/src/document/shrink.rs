@@ -1,0 +1,91 @@
+//! The result of `isrlab shrink`.
+
+use isrlab_runner::shrink::{SeedCount, Shrunk, Size};
+use isrlab_runner::{ExitCode, quoted};
+use itertools::Itertools;
+use serde_json::json;
+
+use super::{Block, Document, Section, Status, Verdict};
+use crate::human::{count, counted, duration};
+use crate::output::ShrunkFiles;
+
+/// Shows what failed, the sizes, the story and the files.
+pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document {
+    let ShrunkFiles { story, .. } = files;
+    let (scenario, page) = (files.scenario.display(), files.page.display());
+    let seeds = shrunk.other_seeds.map(|SeedCount { failed, tried }| {
+        let warning = match 2 * failed <= tried {
+            true => " The failure needs lucky timing.",
+            false => "",
+        };
+        format!("It also fails with {failed} of {tried} other seeds.{warning}")
+    });
+    let cut = (!shrunk.is_complete)
+        .then(|| "The search ended early. Shrink the result again to continue.".to_owned());
+    let findings = [Some(sizes(shrunk.before, shrunk.after)), seeds, cut];
+    let file_blocks = [
+        Block::definitions([
+            ("scenario", scenario.to_string()),
+            ("story and sequence diagram", page.to_string()),
+        ]),
+        Block::Command {
+            label: "Replay it:",
+            command: format!("isrlab replay {}", quoted(&scenario.to_string())),
+        },
+    ];
+    Document {
+        kind: "shrink",
+        name: shrunk.scenario.name().to_owned(),
+        title: shrunk.scenario.title().to_owned(),
+        scope: format!(
+            "shrunk under {} in {}",
+            shrunk.profile.name,
+            counted(shrunk.runs, "run")
+        ),
+        verdict: Verdict {
+            status: Status::Failed,
+            headline: story.headline.clone(),
+            findings: findings.into_iter().flatten().collect(),
+        },
+        sections: vec![
+            Section::new("story", "Story", story.paragraphs.iter().map(Block::text)),
+            Section::new("files", "Files", file_blocks),
+        ],
+        data: json!({
+            "scenario": shrunk.scenario.name(),
+            "profile": shrunk.profile.name,
+            "finding": shrunk.finding,
+            "runs": shrunk.runs,
+            "complete": shrunk.is_complete,
+            "before": shrunk.before,
+            "after": shrunk.after,
+            "other_seeds": shrunk.other_seeds,
+            "story": story.paragraphs,
+            "diagram": story.diagram,
+            "toml": files.toml,
+            "files": [scenario.to_string(), page.to_string()],
+            "exit_code": code as u8,
+        }),
+    }
+}
+
+/// Formats the sizes as `Faults 10 → 5, brokers 3, …`.
+fn sizes(before: Size, after: Size) -> String {
+    let [before, after] = [before, after].map(|size| {
+        [
+            ("Faults", count(size.faults)),
+            ("brokers", count(size.brokers)),
+            ("partitions", count(size.partitions)),
+            ("clients", count(size.clients)),
+            ("settings", count(size.settings)),
+            ("records", count(size.records)),
+            ("duration", duration(size.duration_ms as f64)),
+        ]
+    });
+    let change =
+        |((name, before), (_, after)): ((&str, String), (&str, String))| match before == after {
+            true => format!("{name} {before}"),
+            false => format!("{name} {before} → {after}"),
+        };
+    before.into_iter().zip(after).map(change).join(", ") + "."
+}

@@ -1,0 +1,88 @@
+//! Writes a shrunk scenario and its story.
+
+use std::path::{Component, Path, PathBuf};
+
+use isrlab_runner::RunError;
+use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::shrink::Shrunk;
+use isrlab_scenarios::Scenario;
+
+use crate::story::Story;
+
+/// The files of a shrunk scenario.
+#[derive(Clone, Debug)]
+pub struct ShrunkFiles {
+    /// The scenario, with the story in `about`.
+    pub scenario: PathBuf,
+    /// Markdown with the story, the sequence diagram and the scenario.
+    pub page: PathBuf,
+    pub story: Story,
+    /// The content of `scenario`.
+    pub toml: String,
+}
+
+impl ShrunkFiles {
+    /// Returns the path of the page that belongs to a scenario: `NAME.story.md` for `NAME.toml`.
+    pub fn page_of(scenario: &Path) -> PathBuf {
+        scenario.with_extension("story.md")
+    }
+}
+
+/// Writes the scenario to `path`, which should end in `.toml`, and its page beside it. With
+/// `expects_violations` the scenario expects them, so that its replay exits with 0.
+///
+/// # Errors
+/// If the folder cannot be created, or a file cannot be written.
+pub fn write_shrunk(
+    shrunk: &Shrunk,
+    path: &Path,
+    expects_violations: bool,
+) -> Result<ShrunkFiles, RunError> {
+    let story = Story::of(shrunk)?;
+    let mut file = match expects_violations {
+        true => shrunk.file_expecting_violations(),
+        false => shrunk.scenario.file().clone(),
+    };
+    let page = format!(
+        "# {}\n\n{}\n```mermaid\n{}```\n\n```toml\n{}```\n",
+        story.headline,
+        story.text(),
+        story.diagram,
+        file.to_toml()
+    );
+    file.about = Some(story.text());
+    let files = ShrunkFiles {
+        scenario: path.to_owned(),
+        page: ShrunkFiles::page_of(path),
+        story,
+        toml: file.to_toml(),
+    };
+    write(&files.scenario, &files.toml)?;
+    write(&files.page, &page)?;
+    copy_recordings(&shrunk.scenario, path)?;
+    Ok(files)
+}
+
+/// Puts the recorded files that the scenario still reads beside it. It never replaces a file, and
+/// never writes outside the folder.
+fn copy_recordings(scenario: &Scenario, path: &Path) -> Result<(), RunError> {
+    let arrivals = (scenario.file().producers.iter()).flat_map(|producer| &producer.arrivals);
+    let names: Vec<&String> = arrivals.flat_map(|arrivals| &arrivals.file).collect();
+    for input in scenario.inputs() {
+        let mut components = Path::new(&input.name).components();
+        let is_inside =
+            components.all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        let target = path.with_file_name(&input.name);
+        if names.contains(&&input.name) && is_inside && !target.exists() {
+            write(&target, &input.text)?;
+        }
+    }
+    Ok(())
+}
+
+fn write(path: &Path, text: &str) -> Result<(), RunError> {
+    let folder = path.parent().unwrap_or(path);
+    std::fs::create_dir_all(folder)
+        .map_err(|source| RunError::results("create folder", folder, source))?;
+    AtomicFile::write(path, text.as_bytes())
+}

@@ -1,0 +1,75 @@
+//! Describes a fault in words.
+
+use isrlab_runner::layout::PartitionName;
+use isrlab_scenarios::file::{FailoverCause, Fault, FaultKind, Node, NonZeroDuration};
+use itertools::Itertools;
+
+use crate::human::{self, listed};
+
+/// Returns a clause in lower case. `broker` is the broker that the fault affected, and `followed`
+/// the partition of the story.
+pub fn describe_fault(fault: &Fault, broker: Option<i32>, followed: &PartitionName) -> String {
+    use FaultKind::*;
+    let subject = broker.map_or("a broker".to_owned(), |id| format!("broker {id}"));
+    let topic = fault.topic.as_ref().unwrap_or(&followed.topic);
+    let partition = format!("{topic}-{}", fault.partition.unwrap_or(0));
+    let action = match fault.kind {
+        Pause => format!("{subject} pauses"),
+        Crash => format!("{subject} crashes"),
+        PowerLoss => format!("{subject} loses power"),
+        DiskLoss => format!("{subject} loses its disk"),
+        Shutdown => format!("{subject} shuts down"),
+        SlowDisk => format!("the disk of {subject} is slow"),
+        MetadataDelay => format!("{subject} gets no metadata"),
+        ControllerFailover if fault.how == Some(FailoverCause::Pause) => {
+            "the controller pauses".to_owned()
+        }
+        ControllerFailover => "the controller is down".to_owned(),
+        Partition => {
+            let (from, to) = (nodes(&fault.from), nodes(&fault.to));
+            match fault.both_ways {
+                Some(false) => format!("messages from {from} to {to} are held back"),
+                _ => format!("the network separates {from} from {to}"),
+            }
+        }
+        Hold => {
+            let kind = serde_json::json!(fault.message);
+            let kind = kind.as_str().unwrap_or_default();
+            format!("one {kind} message of {subject} is held back")
+        }
+        Reassignment => {
+            let ids = fault.replicas.iter().flatten().join(", ");
+            format!("an operator reassigns {partition} to [{ids}]")
+        }
+        CancelReassignment => format!("an operator cancels the reassignment of {partition}"),
+        PreferredElection => format!("an operator asks for the preferred leader of {partition}"),
+        UncleanElection => format!("an operator asks for an unclean election in {partition}"),
+        DeleteRecords => format!("an operator deletes the records of {partition}"),
+        MinIsrChange => {
+            let value = fault.min_insync_replicas.unwrap_or_default();
+            format!("an operator sets min.insync.replicas of {topic} to {value}")
+        }
+        _ => match broker.or(fault.client_broker) {
+            Some(id) => format!("the fault {} affects broker {id}", fault.name),
+            None => format!("the fault {} happens", fault.name),
+        },
+    };
+    let length = |length: NonZeroDuration| human::duration(human::ms(length.0.as_nanos()));
+    match (fault.length, fault.restart_after) {
+        (Some(lasts), _) => format!("{action} for {}", length(lasts)),
+        (_, Some(down)) => format!("{action} and stays down for {}", length(down)),
+        _ => action,
+    }
+}
+
+/// Names one side of a network partition.
+fn nodes(side: &[Node]) -> String {
+    if side.is_empty() {
+        return "all other nodes".to_owned();
+    }
+    listed(side.iter().map(|node| match node {
+        Node::Broker(id) => format!("broker {id}"),
+        Node::Client(name) => format!("client {name}"),
+        Node::Controller => "the controller".to_owned(),
+    }))
+}

@@ -1,0 +1,246 @@
+//! Explains how a shrunk scenario fails, in sentences and as a sequence diagram.
+//!
+//! The story follows the partition of the violation. It lists the faults, and between them the
+//! changes of leader and ISR and the truncations.
+
+mod fault;
+mod recorder;
+
+use fault::describe_fault;
+use isrlab_runner::evaluate::RunViolation;
+use isrlab_runner::shrink::Shrunk;
+use isrlab_runner::{ClusterSimulator, RunError, Simulator};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use itertools::Itertools;
+use recorder::Recorder;
+
+use crate::human::{self, capitalized, counted, listed};
+
+/// Of the sentences between two faults, only the last ones are kept.
+const EFFECTS_MAX: usize = 4;
+
+/// Only the last paragraphs are kept.
+const PARAGRAPHS_MAX: usize = 20;
+
+/// Steps that are closer together share a sentence.
+const MOMENT: SimDuration = SimDuration::from_millis(100);
+
+/// How a shrunk scenario fails.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Story {
+    /// One sentence that says what failed.
+    pub headline: String,
+    /// One paragraph for each fault, with the events that followed. The last one gives the cause.
+    pub paragraphs: Vec<String>,
+    /// A sequence diagram in the syntax of Mermaid.
+    pub diagram: String,
+}
+
+/// A column of the diagram.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Actor {
+    Controller,
+    Broker(i32),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StepKind {
+    Fault,
+    Isr,
+    Truncation,
+    Other,
+    /// Only the diagram shows it.
+    Detail,
+}
+
+struct Step {
+    at: SimTime,
+    kind: StepKind,
+    /// The diagram has an arrow between two actors, and otherwise a note over one or over all.
+    actors: Vec<Actor>,
+    /// A clause in lower case.
+    text: String,
+}
+
+impl Story {
+    /// Runs the scenario once.
+    ///
+    /// # Errors
+    /// If the scenario is invalid under its profile, which shrinking rules out.
+    pub fn of(shrunk: &Shrunk) -> Result<Story, RunError> {
+        let Shrunk {
+            scenario, finding, ..
+        } = shrunk;
+        let spec = (scenario.cluster_spec(&shrunk.profile))
+            .map_err(|error| RunError::refused(error.to_string()))?;
+        let violation = shrunk.outcome.violations().iter().find(|violation| {
+            (violation.kind, &violation.property, &violation.cause)
+                == (finding.kind, &finding.property, &finding.cause)
+        });
+        let partition = violation.map(|violation| violation.partition.as_str());
+        let mut recorder = Recorder::new(scenario.file(), &spec, partition);
+        ClusterSimulator.run(&spec, scenario.seed(), None, &mut recorder, &mut |_| true);
+        let (opening, mut steps) = (recorder.opening(), recorder.steps);
+        let (headline, ending) = match violation {
+            Some(violation) => {
+                drop_aftermath(&mut steps, violation);
+                describe_violation(violation)
+            }
+            None => describe_expectation(shrunk),
+        };
+        let mut paragraphs = vec![opening];
+        paragraphs.extend(paragraphs_of(&steps));
+        paragraphs.push(ending);
+        let brokers = spec.brokers.iter().map(|broker| Actor::Broker(broker.id));
+        Ok(Story {
+            diagram: diagram(&steps, brokers, &headline),
+            headline,
+            paragraphs,
+        })
+    }
+
+    /// Returns the paragraphs in lines of at most 100 characters.
+    pub fn text(&self) -> String {
+        let mut wrapped = (self.paragraphs.iter()).map(|paragraph| {
+            let options = textwrap::Options::new(100);
+            textwrap::fill(
+                paragraph,
+                options.word_splitter(textwrap::WordSplitter::NoHyphenation),
+            )
+        });
+        wrapped.join("\n\n") + "\n"
+    }
+}
+
+/// Drops the steps that follow the violation and the last fault. Truncations stay, because they
+/// complete a loss. A partition that does not recover has no aftermath.
+fn drop_aftermath(steps: &mut Vec<Step>, violation: &RunViolation) {
+    if violation.property == isrlab_sim::properties::Property::Recovers.name() {
+        return;
+    }
+    let faults = steps.iter().filter(|step| step.kind == StepKind::Fault);
+    let end = (faults.map(|step| step.at)).fold(SimTime::from_nanos(violation.at_ns), Ord::max);
+    steps.retain(|step| {
+        step.at <= end + MOMENT || matches!(step.kind, StepKind::Truncation | StepKind::Detail)
+    });
+}
+
+/// Returns the headline and the last paragraph.
+fn describe_violation(violation: &RunViolation) -> (String, String) {
+    let RunViolation {
+        property,
+        cause,
+        partition,
+        ..
+    } = violation;
+    let records = match violation.records {
+        0 => String::new(),
+        records => format!(" for {}", counted(records, "record")),
+    };
+    let allowance = (violation.allowed_by.as_ref())
+        .map_or(String::new(), |setting| format!(" {setting} allows this."));
+    (
+        format!("{property} is violated{records} (cause: {cause})"),
+        format!(
+            "At {}, {partition} violates the property \"{}\"{records}. {}{allowance}",
+            time(SimTime::from_nanos(violation.at_ns)),
+            violation.sentence(),
+            violation.explanation()
+        ),
+    )
+}
+
+fn describe_expectation(shrunk: &Shrunk) -> (String, String) {
+    let mut results = (shrunk.outcome.verdicts().iter()).map(|verdict| {
+        format!(
+            "It expects {}; the run has {}.",
+            verdict.wanted, verdict.got
+        )
+    });
+    let headline = format!("The expectation \"{}\" fails", shrunk.finding.cause);
+    let ending = format!("{headline}. {}", results.join(" "));
+    (headline, ending)
+}
+
+/// Splits the steps before each fault, and keeps the last parts. Also returns whether it dropped any.
+fn parts(steps: &[Step]) -> (Vec<&[Step]>, bool) {
+    let mut parts = (steps.chunk_by(|_, next| next.kind != StepKind::Fault)).collect_vec();
+    let dropped = parts.len().saturating_sub(PARAGRAPHS_MAX);
+    (parts.split_off(dropped), dropped > 0)
+}
+
+fn paragraphs_of(steps: &[Step]) -> Vec<String> {
+    let paragraph = |steps: &[Step]| {
+        let shown = steps.iter().filter(|step| step.kind != StepKind::Detail);
+        let shown = shown.collect_vec();
+        let moments = shown.chunk_by(|one, next| next.at - one.at < MOMENT);
+        let mut sentences = moments.map(sentence).collect_vec();
+        if sentences.len() > EFFECTS_MAX + 2 {
+            let omitted = 1..sentences.len() - EFFECTS_MAX;
+            let note = format!("({} more changes follow.)", omitted.len());
+            sentences.splice(omitted, [note]);
+        }
+        sentences.join(" ")
+    };
+    let (parts, is_cut) = parts(steps);
+    let note = is_cut.then(|| "(Earlier faults are left out.)".to_owned());
+    let paragraphs = parts.into_iter().map(paragraph);
+    (note.into_iter().chain(paragraphs))
+        .filter(|text| !text.is_empty())
+        .collect()
+}
+
+/// Describes the steps of one moment. A fault gets its own sentence.
+fn sentence(steps: &[&Step]) -> String {
+    let at = time(steps[0].at);
+    let clauses = |steps: &[&Step]| listed(steps.iter().map(|step| &step.text));
+    match steps {
+        [fault, effects @ ..] if fault.kind == StepKind::Fault && !effects.is_empty() => {
+            format!(
+                "At {at}, {}. {}.",
+                fault.text,
+                capitalized(&clauses(effects))
+            )
+        }
+        _ => format!("At {at}, {}.", clauses(steps)),
+    }
+}
+
+fn diagram(steps: &[Step], brokers: impl Iterator<Item = Actor>, headline: &str) -> String {
+    let id = |actor: &Actor| match actor {
+        Actor::Controller => "C".to_owned(),
+        Actor::Broker(id) => format!("B{id}"),
+    };
+    // Mermaid ends a statement at a semicolon, and begins an entity at a number sign.
+    let escaped = |text: &str| text.replace([';', '#', '\n'], " ");
+    let actors = [Actor::Controller].into_iter().chain(brokers).collect_vec();
+    let all = format!("C,{}", id(&actors[actors.len() - 1]));
+    let mut lines = vec!["sequenceDiagram".to_owned()];
+    lines.extend(actors.iter().map(|actor| match actor {
+        Actor::Controller => "participant C as controller".to_owned(),
+        Actor::Broker(id) => format!("participant B{id} as broker {id}"),
+    }));
+    for step in parts(steps).0.into_iter().flatten() {
+        let text = escaped(&format!("{}: {}", time(step.at), step.text));
+        let narrow = textwrap::wrap(&text, 32).join("<br/>");
+        let line = match &step.actors[..] {
+            [from, to] => format!("{}->>{}: {narrow}", id(from), id(to)),
+            [one] => format!("Note over {}: {narrow}", id(one)),
+            _ => format!(
+                "Note over {all}: {}",
+                textwrap::wrap(&text, 64).join("<br/>")
+            ),
+        };
+        lines.push(match step.kind {
+            StepKind::Fault => format!("rect rgba(213, 94, 0, 0.2)\n        {line}\n    end"),
+            _ => line,
+        });
+    }
+    let headline = textwrap::wrap(&escaped(headline), 64).join("<br/>");
+    lines.push(format!("Note over {all}: ✗ {headline}"));
+    lines.join("\n    ") + "\n"
+}
+
+fn time(at: SimTime) -> String {
+    format!("{} s", human::trimmed(human::ms(at.as_nanos()) / 1e3, 3))
+}

@@ -1,0 +1,176 @@
+//! Passes that remove records, partitions and brokers.
+
+use isrlab_scenarios::file::{BrokerRef, Fault, Node, Rate, ScenarioFile};
+use isrlab_sim::cluster::NoObserver;
+
+use super::{Margin, Search};
+use crate::layout::Layout;
+
+/// Records per second.
+const RATES: [f64; 5] = [1.0, 10.0, 100.0, 1_000.0, 10_000.0];
+
+/// The most partitions that are tried alone, and the most brokers that are tried in pairs.
+const CHOICES_MAX: usize = 8;
+
+/// Gives each producer the lowest round rate, and constant arrivals if possible.
+pub fn reduce_load(search: &mut Search<'_>) {
+    for index in 0..search.file().producers.len() {
+        let producer = &search.file().producers[index];
+        let in_arrivals = producer.arrivals.as_ref().and_then(|table| table.rate);
+        let current = in_arrivals.or(producer.rate).map_or(1.0, |rate| rate.0);
+        let lower = RATES.into_iter().filter(|&rate| rate < current);
+        lower.chain([current]).map(Rate).any(|rate| {
+            search.attempt(Margin::Majority, |file| {
+                let producer = &mut file.producers[index];
+                (producer.rate, producer.arrivals) = (Some(rate), None);
+            }) || search.attempt(Margin::Majority, |file| {
+                if let Some(arrivals) = &mut file.producers[index].arrivals {
+                    arrivals.rate = arrivals.rate.and(Some(rate));
+                }
+            })
+        });
+    }
+}
+
+/// Keeps a single partition. Those with a violation are tried first.
+pub fn isolate_partition(search: &mut Search<'_>) {
+    let spec = search.spec();
+    let names = Layout::of(&spec).partitions;
+    if names.len() == 1 {
+        return;
+    }
+    let partitions = Vec::from_iter(spec.topics.iter().flat_map(|topic| &topic.partitions));
+    let violations = (search.observe(&mut NoObserver).into_iter())
+        .flat_map(|summary| summary.history.violations);
+    let indexes = violations.map(|violation| violation.partition);
+    indexes
+        .chain(0..names.len())
+        .take(CHOICES_MAX)
+        .any(|index| {
+            let (name, replicas) = (&names[index], &partitions[index].replicas);
+            search.attempt_with_any_seed(|file| {
+                keep_partition(file, &name.topic, name.number, replicas)
+            })
+        });
+}
+
+fn keep_partition(file: &mut ScenarioFile, name: &str, number: usize, replicas: &[i32]) {
+    let is_kept = |topic: &Option<String>| topic.as_ref().is_none_or(|topic| topic == name);
+    file.topics.retain(|topic| topic.name == name);
+    let topic = &mut file.topics[0];
+    (topic.partitions, topic.replication_factor) = (None, None);
+    topic.replicas = vec![replicas.to_vec()];
+    file.mirrors.clear();
+    file.share_groups.retain(|group| is_kept(&group.topic));
+    file.producers.retain_mut(|producer| {
+        producer.partition = None;
+        is_kept(&producer.topic)
+    });
+    file.consumers.retain_mut(|consumer| {
+        consumer.partition = None;
+        is_kept(&consumer.topic)
+    });
+    file.faults.retain_mut(|fault| {
+        if let Some(BrokerRef::LeaderOf { topic, partition }) = &mut fault.broker {
+            return topic == name && std::mem::take(partition) == number;
+        }
+        is_kept(&fault.topic)
+            && fault.partition.take().is_none_or(|other| other == number)
+            && !fault.kind.needs_mirror()
+    });
+}
+
+/// Removes each broker with its replicas and faults, or gives them to another broker.
+pub fn remove_brokers(search: &mut Search<'_>) {
+    for index in (0..search.spec().brokers.len()).rev() {
+        if search.is_exhausted() {
+            return;
+        }
+        let mut rest = Vec::from_iter(search.spec().brokers.iter().map(|broker| broker.id));
+        let removed = rest.remove(index);
+        let heirs = rest.iter().copied().filter(|_| rest.len() < CHOICES_MAX);
+        let mut heirs = [None].into_iter().chain(heirs.map(Some));
+        heirs.any(|heir| {
+            let new_id = |id| number_in(&rest, if id == removed { heir? } else { id });
+            let edit = |file: &mut ScenarioFile| map_brokers(file, rest.len(), &new_id);
+            match heir {
+                None => search.attempt_with_any_seed(edit),
+                Some(_) => search.attempt(Margin::Majority, edit),
+            }
+        });
+    }
+}
+
+/// Numbers the brokers from 1, in the order in which they get a replica.
+pub fn renumber(search: &mut Search<'_>) {
+    let spec = search.spec();
+    let replicas = (Layout::of(&spec).partitions.into_iter()).flat_map(|name| name.brokers);
+    let mut order = Vec::new();
+    for id in replicas.chain(spec.brokers.iter().map(|broker| broker.id)) {
+        order.extend((!order.contains(&id)).then_some(id));
+    }
+    search
+        .attempt_with_any_seed(|file| map_brokers(file, order.len(), &|id| number_in(&order, id)));
+}
+
+fn number_in(order: &[i32], id: i32) -> Option<i32> {
+    let index = order.iter().position(|&other| other == id)?;
+    Some(index as i32 + 1)
+}
+
+/// The new id of a broker; `None` removes it.
+type NewId<'a> = &'a dyn Fn(i32) -> Option<i32>;
+
+/// Gives the file `count` brokers with new ids, and drops the tables about removed ones.
+fn map_brokers(file: &mut ScenarioFile, count: usize, new_id: NewId<'_>) {
+    file.broker_count = Some(count as i32);
+    file.brokers
+        .retain_mut(|broker| map_id(&mut broker.id, new_id));
+    for topic in &mut file.topics {
+        for ids in topic.replicas.iter_mut().chain(&mut topic.earlier_isr) {
+            ids.retain_mut(|id| map_id(id, new_id));
+        }
+    }
+    file.links.retain(|_, link| {
+        let mut ids = link.broker.iter_mut().chain(&mut link.client_broker);
+        ids.all(|id| map_id(id, new_id))
+    });
+    file.faults.retain_mut(|fault| map_fault(fault, new_id));
+    for table in &mut file.expectations {
+        let leaders = table.leaders.iter_mut().flatten();
+        let ids = (table.isr.iter_mut().flatten())
+            .chain(&mut table.broker)
+            .chain(leaders.flat_map(|leader| &mut leader.0));
+        // An id that does not exist makes the file invalid, so an expectation keeps its brokers.
+        ids.for_each(|id| *id = new_id(*id).unwrap_or(i32::MAX));
+    }
+}
+
+/// Returns whether the broker stays.
+fn map_id(id: &mut i32, new_id: NewId<'_>) -> bool {
+    new_id(*id).map(|new| *id = new).is_some()
+}
+
+/// Returns whether the fault still has its brokers.
+fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
+    if let Some(ids) = &mut fault.replicas {
+        ids.retain_mut(|id| map_id(id, new_id));
+    }
+    let has_sides = [&mut fault.from, &mut fault.to].into_iter().all(|side| {
+        let was_empty = side.is_empty();
+        side.retain_mut(|node| match node {
+            Node::Broker(id) => map_id(id, new_id),
+            _ => true,
+        });
+        was_empty || !side.is_empty()
+    });
+    let broker = match &mut fault.broker {
+        Some(BrokerRef::Id(id)) => Some(id),
+        _ => None,
+    };
+    let mut ids = (broker.into_iter())
+        .chain(&mut fault.client_broker)
+        .chain(&mut fault.leader)
+        .chain(&mut fault.follower);
+    has_sides && ids.all(|id| map_id(id, new_id))
+}

@@ -1,0 +1,258 @@
+//! Makes a failing scenario as small and plain as possible.
+//!
+//! Each pass in `PASSES` proposes changes to the file. A `Search` keeps a change if the scenario
+//! still has the same [`Finding`], and repeats the passes until none succeeds. The result depends
+//! only on the input. See docs/guides/shrinking.md.
+
+mod cluster;
+mod faults;
+mod keys;
+mod oracle;
+mod search;
+mod times;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::atomic::AtomicBool;
+
+use isrlab_scenarios::file::{Expect, Named, ScenarioFile};
+use isrlab_scenarios::{LoadError, Scenario};
+use isrlab_sim::protocol::Profile;
+use oracle::Oracle;
+pub use oracle::outcome;
+use search::{Margin, Search};
+use serde::Serialize;
+
+use crate::{Control, EXPECTATION, Finding, RunError, RunOutcome};
+
+/// The search ends after this many runs. The last steps add a few more.
+pub const RUNS_MAX: usize = 4_000;
+
+/// The search prefers scenarios that fail with these seeds too.
+const SEARCH_SEEDS: Range<u64> = 2..8;
+
+/// The seeds for [`Shrunk::other_seeds`]. The search does not use them, so the count is unbiased.
+const TEST_SEEDS: Range<u64> = 11..21;
+
+type Pass = fn(&mut Search<'_>);
+
+/// Passes that make runs cheaper come first.
+const PASSES: [Pass; 14] = [
+    cluster::reduce_load,
+    faults::pin,
+    faults::remove,
+    cluster::isolate_partition,
+    faults::make_plain,
+    keys::remove,
+    keys::reduce_counts,
+    cluster::remove_brokers,
+    faults::merge,
+    faults::remove_pairs,
+    times::end_earlier,
+    times::round_steps,
+    times::round_delays,
+    times::widen,
+];
+
+/// The result of [`shrink`].
+#[derive(Clone, Debug)]
+pub struct Shrunk {
+    /// It compares only `profile`, and has `finding` with its own seed.
+    pub scenario: Scenario,
+    pub profile: Profile,
+    pub finding: Finding,
+    /// The result of running `scenario`.
+    pub outcome: RunOutcome,
+    /// The number of simulations that shrinking took.
+    pub runs: usize,
+    pub before: Size,
+    pub after: Size,
+    /// `None` after an interrupt.
+    pub other_seeds: Option<SeedCount>,
+    /// False if an interrupt or [`RUNS_MAX`] ended the search.
+    pub is_complete: bool,
+}
+
+/// How many seeds give the same finding. A low count means that the failure needs lucky timing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct SeedCount {
+    pub failed: usize,
+    pub tried: usize,
+}
+
+/// The size of a scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Size {
+    /// `[[fault]]` tables. A fault that repeats counts once.
+    pub faults: usize,
+    pub brokers: usize,
+    pub partitions: usize,
+    /// Producers, consumers, mirrors and share groups.
+    pub clients: usize,
+    /// Keys in `[settings]`.
+    pub settings: usize,
+    /// Records that applications passed to producers.
+    pub records: u64,
+    pub duration_ms: u64,
+}
+
+impl Shrunk {
+    /// Returns the file with an `[[expect]]` table for each violation, so that its replay exits with 0.
+    pub fn file_expecting_violations(&self) -> ScenarioFile {
+        let mut file = self.scenario.file().clone();
+        let mut findings = Finding::all_in(&self.scenario, &self.outcome);
+        findings.retain(|finding| finding.property != EXPECTATION);
+        let tables = findings.into_iter().map(|finding| Expect {
+            that: format!("the run violates {} ({})", finding.property, finding.cause),
+            violates: Some(finding.property),
+            cause: Some(finding.cause),
+            ..Expect::default()
+        });
+        file.expectations.extend(tables);
+        file
+    }
+}
+
+/// Runs a scenario with its own seed, and returns its findings, the most serious first.
+///
+/// # Errors
+/// As for [`outcome`].
+pub fn findings(scenario: &Scenario, profile: &Profile) -> Result<Vec<Finding>, RunError> {
+    Ok(Finding::all_in(scenario, &outcome(scenario, profile)?))
+}
+
+/// Returns the smallest scenario found that has `finding` under `profile`. Once `stop` is set, it
+/// returns the best so far.
+///
+/// # Errors
+/// If the scenario cannot be run, or does not have the finding.
+pub fn shrink(
+    scenario: &Scenario,
+    profile: &Profile,
+    finding: &Finding,
+    stop: &AtomicBool,
+) -> Result<Shrunk, RunError> {
+    let progress = &|_: &_| {};
+    shrink_with(scenario, profile, finding, Control { stop, progress })
+}
+
+/// Like [`shrink`], and reports its progress towards [`RUNS_MAX`].
+///
+/// # Errors
+/// As for [`shrink`].
+pub fn shrink_with(
+    scenario: &Scenario,
+    profile: &Profile,
+    finding: &Finding,
+    control: Control<'_>,
+) -> Result<Shrunk, RunError> {
+    let start = prepare(scenario, profile, finding)?;
+    let oracle = Oracle::new(&start, profile, finding, control)?;
+    let fails = |candidate: &Scenario, seed| oracle.fails(candidate, seed);
+    let mut search = Search::new(start, &fails, SEARCH_SEEDS, control.stop);
+    search.keeps_promises = oracle.has_unknown_cause();
+    if finding.property != EXPECTATION {
+        times::add_slack(&mut search);
+    }
+    search.repeat(&PASSES);
+    let is_complete = !search.is_exhausted();
+    search.extend_budget();
+    for pass in [cluster::renumber, name_faults, times::cut, lower_seed] {
+        pass(&mut search);
+    }
+    let scenario = search.best;
+    let failed = TEST_SEEDS.filter(|&seed| fails(&scenario, seed)).count();
+    let other_seeds = (!oracle.is_stopped()).then_some(SeedCount {
+        failed,
+        tried: TEST_SEEDS.count(),
+    });
+    let (outcome, after) = oracle::measure(&scenario, profile)?;
+    Ok(Shrunk {
+        scenario,
+        profile: *profile,
+        finding: finding.clone(),
+        outcome,
+        runs: oracle.runs(),
+        before: oracle.size,
+        after,
+        other_seeds,
+        is_complete: is_complete && other_seeds.is_some(),
+    })
+}
+
+/// Removes and merges faults while `is_kept` accepts the scenario. Everything else stays as it is.
+pub fn remove_faults(scenario: Scenario, is_kept: impl Fn(&Scenario) -> bool) -> Scenario {
+    let (fails, stop) = (
+        |candidate: &Scenario, _| is_kept(candidate),
+        AtomicBool::new(false),
+    );
+    let mut search = Search::new(scenario, &fails, 0..0, &stop);
+    search.repeat(&[faults::remove, faults::merge, faults::remove_pairs]);
+    search.best
+}
+
+/// Drops the texts, profiles and expectations that are not about the finding.
+fn prepare(
+    scenario: &Scenario,
+    profile: &Profile,
+    finding: &Finding,
+) -> Result<Scenario, RunError> {
+    let mut file = scenario.file().clone();
+    let applying = scenario.expectations().iter().filter(|expectation| {
+        finding.property == EXPECTATION
+            && expectation.that() == finding.cause
+            && expectation.applies_to(profile)
+    });
+    let tables = applying.map(|expectation| Expect {
+        under: Vec::new(),
+        given_fault: Vec::new(),
+        cells: Vec::new(),
+        share: None,
+        confidence: None,
+        ..file.expectations[expectation.index()].clone()
+    });
+    file.expectations = tables.collect();
+    let expects_violation = |table: &Expect| table.violates.is_some() && table.when.is_none();
+    if file.expectations.iter().any(expects_violation) {
+        return Err(RunError::refused(format!(
+            "\"{}\" expects a violation that does not happen, so there is no failure to shrink",
+            finding.cause
+        )));
+    }
+    file.title = match finding.property.as_str() {
+        EXPECTATION => format!("An expectation fails: {}", finding.cause),
+        property => format!("{property} is violated (cause: {})", finding.cause),
+    };
+    file.compare = vec![Named(*profile)];
+    (file.summary, file.about, file.expectations_scope) = (None, None, None);
+    (file.sweep, file.fuzz) = (None, None);
+    scenario.with_file(file).map_err(refused)
+}
+
+fn refused(error: LoadError) -> RunError {
+    RunError::refused(error.to_string())
+}
+
+/// Sorts the faults by time, and numbers those of each kind: `crash-1`, `crash-2`.
+fn name_faults(search: &mut Search<'_>) {
+    search.attempt_with_any_seed(|file| {
+        file.faults.sort_by_key(|fault| fault.at);
+        let mut counts = BTreeMap::new();
+        for fault in &mut file.faults {
+            let count = counts.entry(fault.kind.name()).or_insert(0);
+            *count += 1;
+            fault.name = format!("{}-{count}", fault.kind.name());
+        }
+    });
+}
+
+/// Drops the seed, or replaces it with a short one.
+fn lower_seed(search: &mut Search<'_>) {
+    let current = search.file().seed;
+    let seeds = [None].into_iter().chain(SEARCH_SEEDS.map(Some));
+    for seed in seeds.take_while(|&seed| seed < current) {
+        if search.attempt(Margin::Majority, |file| file.seed = seed) {
+            return;
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! Runs a candidate, and decides whether it fails in the same way as the original.
+
+use std::cell::Cell as Counter;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use isrlab_scenarios::{ExpectationObserver, Scenario};
+use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::history::Cause;
+use isrlab_sim::protocol::Profile;
+
+use super::{RUNS_MAX, Size, refused};
+use crate::evaluate::{ViolationKind, verdicts, violations};
+use crate::layout::Layout;
+use crate::{
+    Cell, ClusterSimulator, Control, EXPECTATION, Finding, Progress, RunError, RunOutcome, RunStop,
+    Simulator,
+};
+
+pub struct Oracle<'a> {
+    profile: &'a Profile,
+    finding: &'a Finding,
+    control: Control<'a>,
+    /// The size of the original.
+    pub size: Size,
+    /// All findings of the original.
+    findings: Vec<Finding>,
+    guard: Guard,
+    runs: Counter<usize>,
+    virtual_ns: Counter<u64>,
+}
+
+/// An extra condition for a finding that is too vague to identify a failure.
+enum Guard {
+    None,
+    /// The cause is unknown. No other cause may appear, and no assignment may get fewer replicas than this.
+    UnknownCause {
+        replicas_min: usize,
+    },
+    /// An expectation holds without the faults. That must stay so.
+    HoldsWithoutFaults,
+    /// An expectation fails without the faults too. The run must give the same values.
+    SameValues(Vec<String>),
+}
+
+impl<'a> Oracle<'a> {
+    pub fn new(
+        original: &Scenario,
+        profile: &'a Profile,
+        finding: &'a Finding,
+        control: Control<'a>,
+    ) -> Result<Self, RunError> {
+        let (outcome, size) = measure(original, profile)?;
+        let findings = Finding::all_in(original, &outcome);
+        if !findings.contains(finding) {
+            return Err(RunError::refused(format!(
+                "{} does not have the finding {finding} under {}",
+                original.name(),
+                profile.name
+            )));
+        }
+        let mut oracle = Oracle {
+            profile,
+            finding,
+            control,
+            size,
+            findings,
+            guard: Guard::None,
+            runs: Counter::new(1),
+            virtual_ns: Counter::new(0),
+        };
+        if finding.property == EXPECTATION {
+            oracle.guard = match oracle.holds_without_faults(original, original.seed()) {
+                true => Guard::HoldsWithoutFaults,
+                false => Guard::SameValues(values(&outcome)),
+            };
+        } else if finding.cause == Cause::Unknown.name() {
+            let file = original.file();
+            let settings = file.settings.iter().map(|all| all.min_insync_replicas);
+            let topics = file.topics.iter().map(|topic| topic.min_insync_replicas);
+            let min_isr = settings.chain(topics).flatten().fold(2, u32::max);
+            let replicas_min = fewest_replicas(original).min(min_isr as usize);
+            oracle.guard = Guard::UnknownCause { replicas_min };
+        }
+        Ok(oracle)
+    }
+
+    pub fn has_unknown_cause(&self) -> bool {
+        matches!(self.guard, Guard::UnknownCause { .. })
+    }
+
+    pub fn runs(&self) -> usize {
+        self.runs.get()
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.control.stop.load(Ordering::Relaxed)
+    }
+
+    /// A candidate that cannot be run, or that panics, does not fail in the same way.
+    pub fn fails(&self, candidate: &Scenario, seed: u64) -> bool {
+        let Some(outcome) = self.run(candidate, seed) else {
+            return false;
+        };
+        let findings = Finding::all_in(candidate, &outcome);
+        let mut new = findings.iter().filter(|one| !self.findings.contains(one));
+        findings.contains(self.finding)
+            && new.clone().all(|one| one.kind != ViolationKind::SelfCheck)
+            && match &self.guard {
+                Guard::None => true,
+                Guard::UnknownCause { replicas_min } => {
+                    new.all(|one| self.findings.iter().any(|old| old.cause == one.cause))
+                        && fewest_replicas(candidate) >= *replicas_min
+                }
+                Guard::HoldsWithoutFaults => self.holds_without_faults(candidate, seed),
+                Guard::SameValues(original) => values(&outcome) == *original,
+            }
+    }
+
+    fn holds_without_faults(&self, scenario: &Scenario, seed: u64) -> bool {
+        let mut file = scenario.file().clone();
+        file.faults.clear();
+        scenario.with_file(file).is_ok_and(|healthy| {
+            self.run(&healthy, seed)
+                .is_some_and(|outcome| !Finding::all_in(&healthy, &outcome).contains(self.finding))
+        })
+    }
+
+    fn run(&self, scenario: &Scenario, seed: u64) -> Option<RunOutcome> {
+        if self.is_stopped() {
+            return None;
+        }
+        let runs = self.runs() + 1;
+        let virtual_ns = (self.virtual_ns.get()).saturating_add(scenario.duration().as_nanos());
+        self.runs.set(runs);
+        self.virtual_ns.set(virtual_ns);
+        (self.control.progress)(&Progress {
+            runs: RUNS_MAX.max(runs),
+            runs_done: runs,
+            virtual_ns: (virtual_ns / runs as u64).saturating_mul(RUNS_MAX as u64),
+            virtual_ns_done: virtual_ns,
+        });
+        let (outcome, _) = run(scenario, self.profile, seed, self.control.stop).ok()?;
+        Some(outcome)
+    }
+}
+
+/// Returns the values that the expectations observed.
+fn values(outcome: &RunOutcome) -> Vec<String> {
+    let verdicts = outcome.verdicts().iter();
+    verdicts.map(|verdict| verdict.got.clone()).collect()
+}
+
+/// Returns the length of the shortest assignment, including the targets of reassignments.
+fn fewest_replicas(scenario: &Scenario) -> usize {
+    let file = scenario.file();
+    let listed = file.topics.iter().flat_map(|topic| &topic.replicas);
+    let targets = file.faults.iter().flat_map(|fault| &fault.replicas);
+    let factors = file
+        .topics
+        .iter()
+        .flat_map(|topic| topic.replication_factor);
+    let lengths = listed.chain(targets).map(Vec::len).chain(factors);
+    lengths.min().unwrap_or(0)
+}
+
+/// Runs a scenario with its own seed.
+///
+/// # Errors
+/// If the scenario is invalid under the profile, if it overloads the simulator, or if the simulator panics.
+pub fn outcome(scenario: &Scenario, profile: &Profile) -> Result<RunOutcome, RunError> {
+    Ok(measure(scenario, profile)?.0)
+}
+
+/// Like [`outcome`], with the size of the scenario.
+pub fn measure(scenario: &Scenario, profile: &Profile) -> Result<(RunOutcome, Size), RunError> {
+    let (outcome, summary) = run(scenario, profile, scenario.seed(), &AtomicBool::new(false))?;
+    let (file, spec) = (
+        scenario.file(),
+        scenario.cluster_spec(profile).map_err(refused)?,
+    );
+    let settings = toml::Table::try_from(file.settings.clone().unwrap_or_default());
+    let size = Size {
+        faults: file.faults.len(),
+        brokers: spec.brokers.len(),
+        partitions: spec.topics.iter().map(|topic| topic.partitions.len()).sum(),
+        clients: (file.producers.iter().map(|table| table.count.unwrap_or(1))).sum::<usize>()
+            + file.consumers.len()
+            + file.mirrors.len()
+            + file.share_groups.len(),
+        settings: settings.expect("settings are a table").len(),
+        records: summary.history.records.offered,
+        duration_ms: scenario.duration().as_millis(),
+    };
+    Ok((outcome, size))
+}
+
+fn run(
+    scenario: &Scenario,
+    profile: &Profile,
+    seed: u64,
+    stop: &AtomicBool,
+) -> Result<(RunOutcome, RunSummary), RunError> {
+    let spec = scenario.cluster_spec(profile).map_err(refused)?;
+    let cell = Cell {
+        number: 0,
+        layout: Arc::new(Layout::of(&spec)),
+        scenario: scenario.clone(),
+        spec,
+    };
+    let mut observer = ExpectationObserver::new(scenario, profile);
+    let is_sampled = (scenario.expectations().iter())
+        .any(|expectation| expectation.applies_to(profile) && expectation.needs_samples());
+    let sample_every = is_sampled.then(|| scenario.sample_every());
+    let simulate = AssertUnwindSafe(|| {
+        let mut keep_going = |_| !stop.load(Ordering::Relaxed);
+        ClusterSimulator.run(
+            &cell.spec,
+            seed,
+            sample_every,
+            &mut observer,
+            &mut keep_going,
+        )
+    });
+    let reason = match catch_unwind(simulate) {
+        Ok(RunStop::Finished(summary)) => {
+            let verdicts = verdicts(&cell, &observer, &summary);
+            let violations = violations(&cell, &summary.history);
+            return Ok((
+                RunOutcome::finished(&summary, verdicts, violations),
+                summary,
+            ));
+        }
+        Ok(RunStop::Interrupted(_)) => return Err(RunError::Interrupted),
+        Ok(RunStop::Refused(reason)) => reason,
+        Err(_) => "the simulator panicked; this is a bug in isrlab".to_owned(),
+    };
+    Err(RunError::refused(format!(
+        "the scenario under {} cannot be run: {reason}",
+        profile.name
+    )))
+}

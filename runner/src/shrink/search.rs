@@ -1,0 +1,188 @@
+//! Holds the best scenario so far, and decides whether a candidate replaces it.
+
+use std::collections::HashSet;
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::ScenarioFile;
+use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
+
+use super::{Pass, RUNS_MAX};
+use crate::folder::digest;
+use crate::{ClusterSimulator, RunStop, Simulator};
+
+/// The budget of the steps that follow the search.
+const LAST_RUNS_MAX: usize = 300;
+
+/// With how many of the other seeds a candidate must fail.
+#[derive(Clone, Copy)]
+pub enum Margin {
+    /// With most, if the best scenario does. A smaller scenario is worth a few seeds.
+    Majority,
+    /// With as many as the best scenario. This keeps times away from the edge of a race.
+    Same,
+    /// With more than the best scenario.
+    Wider,
+}
+
+pub struct Search<'a> {
+    pub best: Scenario,
+    /// Whether the settings that decide what Kafka promises must stay.
+    pub keeps_promises: bool,
+    /// Whether a scenario fails in the wanted way with a seed.
+    fails: &'a dyn Fn(&Scenario, u64) -> bool,
+    other_seeds: Range<u64>,
+    /// The number of `other_seeds` with which `best` fails.
+    score: usize,
+    /// Digests of all candidates. None is tried twice, so passes cannot undo each other forever.
+    tried: HashSet<String>,
+    accepted: usize,
+    /// The runs that are left. An invalid candidate counts as one.
+    budget: usize,
+    stop: &'a AtomicBool,
+}
+
+impl<'a> Search<'a> {
+    /// `start` must fail with its own seed.
+    pub fn new(
+        start: Scenario,
+        fails: &'a dyn Fn(&Scenario, u64) -> bool,
+        other_seeds: Range<u64>,
+        stop: &'a AtomicBool,
+    ) -> Self {
+        let failing = other_seeds.clone().filter(|&seed| fails(&start, seed));
+        Search {
+            score: failing.count(),
+            best: start,
+            keeps_promises: false,
+            fails,
+            other_seeds,
+            tried: HashSet::new(),
+            accepted: 0,
+            budget: RUNS_MAX,
+            stop,
+        }
+    }
+
+    pub fn file(&self) -> &ScenarioFile {
+        self.best.file()
+    }
+
+    pub fn spec(&self) -> ClusterSpec {
+        let spec = self.best.cluster_spec(&self.best.variants()[0]);
+        spec.expect("a scenario is valid under its own profiles")
+    }
+
+    /// Runs the best scenario again. Returns `None` after an interrupt.
+    pub fn observe(&self, observer: &mut dyn Observer) -> Option<RunSummary> {
+        let mut keep_going = |_| !self.is_exhausted();
+        let (spec, seed) = (self.spec(), self.best.seed());
+        match ClusterSimulator.run(&spec, seed, None, observer, &mut keep_going) {
+            RunStop::Finished(summary) => Some(summary),
+            _ => None,
+        }
+    }
+
+    pub fn is_exhausted(&self) -> bool {
+        self.budget == 0 || self.stop.load(Ordering::Relaxed)
+    }
+
+    pub fn extend_budget(&mut self) {
+        self.budget += LAST_RUNS_MAX;
+    }
+
+    /// Runs the passes until none of them changes the scenario.
+    pub fn repeat(&mut self, passes: &[Pass]) {
+        let mut accepted_before = None;
+        while accepted_before.replace(self.accepted) != Some(self.accepted) {
+            passes.iter().for_each(|pass| pass(self));
+        }
+    }
+
+    /// Applies `edit` to the best file, and keeps the result if it is valid and still fails.
+    pub fn attempt(&mut self, margin: Margin, edit: impl FnOnce(&mut ScenarioFile)) -> bool {
+        if self.is_exhausted() {
+            return false;
+        }
+        let mut file = self.file().clone();
+        edit(&mut file);
+        if file == *self.file() || !self.tried.insert(digest(file.to_toml().as_bytes())) {
+            return false;
+        }
+        self.budget -= 1;
+        let Ok(candidate) = self.best.with_file(file) else {
+            return false;
+        };
+        let Some(score) = self.score_of(&candidate, margin) else {
+            return false;
+        };
+        (self.best, self.score) = (candidate, score);
+        self.accepted += 1;
+        true
+    }
+
+    /// Like [`Search::attempt`], for an edit that changes the random numbers. Their streams depend on
+    /// ids and names.
+    pub fn attempt_with_any_seed(&mut self, edit: impl Fn(&mut ScenarioFile)) -> bool {
+        let mut edited = self.file().clone();
+        edit(&mut edited);
+        // With a full score the seed does not matter, so others are not worth trying.
+        let is_lucky = self.score < self.other_seeds.clone().count();
+        let others = self.other_seeds.clone().filter(|_| is_lucky).map(Some);
+        let mut seeds = [edited.seed].into_iter().chain(others);
+        edited != *self.file()
+            && seeds.any(|seed| {
+                self.attempt(Margin::Majority, |file| {
+                    file.clone_from(&edited);
+                    file.seed = seed;
+                })
+            })
+    }
+
+    /// Removes elements of a list of `length`, in ever shorter ranges (Zeller and Hildebrandt,
+    /// "Simplifying and Isolating Failure-Inducing Input", 2002). Returns the new length.
+    pub fn remove_ranges(
+        &mut self,
+        mut length: usize,
+        remove: impl Fn(&mut ScenarioFile, Range<usize>),
+    ) -> usize {
+        let mut size = length.next_power_of_two();
+        while size > 0 {
+            // Later elements go first, because earlier ones seldom depend on them.
+            let mut end = length;
+            while end > 0 {
+                let range = end.saturating_sub(size)..end;
+                end = range.start;
+                if self.attempt(Margin::Majority, |file| remove(file, range.clone())) {
+                    length -= range.len();
+                }
+            }
+            size /= 2;
+        }
+        length
+    }
+
+    /// Returns the score of a candidate; `None` if it does not fail, or misses the margin.
+    fn score_of(&mut self, candidate: &Scenario, margin: Margin) -> Option<usize> {
+        let mut score = self.other_seeds.clone().count();
+        let majority = score / 2 + 1;
+        let required = match margin {
+            Margin::Majority if self.score >= majority => majority,
+            Margin::Majority => 0,
+            Margin::Same => self.score,
+            Margin::Wider => self.score + 1,
+        };
+        if score < required || !(self.fails)(candidate, candidate.seed()) {
+            return None;
+        }
+        for seed in self.other_seeds.clone() {
+            self.budget = self.budget.saturating_sub(1);
+            score -= usize::from(!(self.fails)(candidate, seed));
+            if score < required {
+                return None;
+            }
+        }
+        Some(score)
+    }
+}
