@@ -4,7 +4,7 @@ use crate::cluster::{
     Cluster, ClusterSpec, Observer, RunEnd, RunOptions, RunSummary, SpecError, Tee,
 };
 use crate::engine::SimTime;
-use crate::history::{HistoryChecker, Violation};
+use crate::history::{CheckerConfig, HistoryChecker, Violation};
 
 /// One run of a cluster. A clone produces the same future events as the original.
 #[derive(Clone)]
@@ -32,6 +32,11 @@ impl Simulation {
         let mut checker = HistoryChecker::new(cluster.checker_config());
         cluster.emit_initial_state(&mut checker);
         Ok(Simulation { cluster, checker })
+    }
+
+    /// Returns the settings of this run's history checker. They also fit a real cluster with the same scenario.
+    pub fn checker_config(&self) -> CheckerConfig {
+        self.cluster.checker_config()
     }
 
     /// Runs to the end of the duration, including the events at that time.

@@ -1,40 +1,44 @@
+import java.io.BufferedReader;
 import java.io.FileReader;
 import java.io.IOException;
+import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
-import java.util.stream.IntStream;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
+import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.*;
 
 /**
- * Writes to the partitions of a topic in turn, and reads them. Works with clients from Kafka 0.10 on.
- * Prints `ready` when each partition has acknowledged a record. The scenario starts with the first byte on standard
- * input, and ends with the input. Prints each record as `ack`, `failed` or `read`, followed by `PARTITION NUMBER MS`.
- * `first` marks the first record after the warm-up, and `kept` each record that a new consumer finds at the end.
- * `copy` marks each record in a mirror's target. Lines about consumed records end with the record's timestamp.
+ * Runs all producers and consumers of a scenario. Works with clients from Kafka 0.10 on.
+ * Prints `ready` when each producer has an acknowledgement from each of its partitions. The scenario starts with the
+ * line `start` on standard input, and ends with the input.
  *
- * The argument is the folder with `load.properties`, `producer.properties` and `consumer.properties`.
+ * Prints each record as `sent`, `ack`, `failed` or `read`, followed by `PARTITION KEY MS`. Partitions are numbered across
+ * all topics. `ack` ends with the offset, `failed` with the error, and `read` with the consumer's index and the offset.
+ * A key is the producer's index times 2^40, plus the number of the record. Keys of the warm-up are negative.
+ * `first 0 COUNT MS` gives the number of records with which the first producer warmed up.
+ *
+ * The argument is the folder with `load.properties`, and a file for each client, such as `producer-0.properties`.
  */
 public class Clients {
     static final PrintStream OUT = System.out;
-    /** The warm-up has single records, and no longer pause than this. */
-    static final long WARM_UP_GAP_NS = 100_000_000;
     static final CountDownLatch started = new CountDownLatch(1);
-    static volatile boolean startRequested, stopRequested;
-    /** The number of the scenario's first record. Earlier ones warm up the brokers. */
-    static volatile long firstNumber = Long.MAX_VALUE;
+    static volatile boolean stopRequested;
+    static volatile long startNs;
     static String folder;
     static Properties load;
 
     public static void main(String[] args) throws Exception {
         configure(args[0]);
-        run(new CountDownLatch(0));
+        run(new CountDownLatch(0), command -> {});
+        exit();
     }
 
     static void configure(String path) throws IOException {
@@ -42,95 +46,144 @@ public class Clients {
         load = settings("load");
     }
 
-    static void run(CountDownLatch othersReady) throws Exception {
-        CountDownLatch acknowledged = new CountDownLatch((int) number("partitions"));
-        Thread reader = thread(() -> read("read", "topic"));
-        thread(() -> {
-            acknowledged.await();
-            othersReady.await();
-            OUT.println("ready");
-            while (System.in.read() >= 0) {
-                startRequested = true;
-            }
-            return stopRequested = true;
-        });
-        thread(() -> write(acknowledged)).join();
-        reader.join();
-        // A record that was read can still be lost afterwards.
-        read("kept", "topic");
-        if (load.containsKey("target")) {
-            read("copy", "target");
+    /** Returns when standard input ends. Passes the words of each line after `start` to `commands`. */
+    static void run(CountDownLatch othersReady, java.util.function.Consumer<String[]> commands) throws Exception {
+        for (int index = 0; index < number("consumers"); index++) {
+            int consumer = index;
+            thread(() -> read(consumer));
         }
+        List<Writer> writers = new ArrayList<>();
+        for (int index = 0; index < number("producers"); index++) {
+            Writer writer = new Writer(index);
+            writers.add(writer);
+            thread(writer);
+        }
+        for (Writer writer : writers) {
+            writer.ready.await();
+        }
+        othersReady.await();
+        OUT.println("ready");
+        var input = new BufferedReader(new InputStreamReader(System.in));
+        input.readLine();
+        startNs = System.nanoTime();
+        started.countDown();
+        input.lines().forEach(line -> commands.accept(line.split(" ")));
+        stopRequested = true;
+    }
+
+    /** Ends the program. Records without an outcome stay pending, as in a simulation. */
+    static void exit() {
         OUT.println("done");
-        System.exit(0);
+        Runtime.getRuntime().halt(0);
     }
 
-    static Void write(CountDownLatch acknowledged) throws IOException {
-        byte[] padding = new byte[(int) number("record.bytes")];
-        Set<Integer> acknowledgedPartitions = Collections.synchronizedSet(new HashSet<>());
-        try (var producer = new KafkaProducer<>(settings("producer"), new LongSerializer(), new ByteArraySerializer())) {
-            long next = System.nanoTime(), start = 0;
-            Random random = new Random();
-            for (long number = 0; !stopRequested; number++) {
-                if (startRequested && number < firstNumber) {
-                    firstNumber = number;
-                    print("first", 0, number, "");
-                    start = next;
-                    random.setSeed(Long.parseUnsignedLong(load.getProperty("seed")));
-                    next += number("first.ns");
-                    started.countDown();
+    /** A client's file. It has Kafka's settings, and ours, whose names start with `isrlab.`. */
+    static class Client {
+        final Properties kafka, own = new Properties();
+        final String topic;
+        /** The numbers of its partitions within the topic. */
+        final List<Integer> partitions;
+
+        Client(String name) throws IOException {
+            kafka = settings(name);
+            for (String key : kafka.stringPropertyNames()) {
+                if (key.startsWith("isrlab.")) {
+                    own.put(key.substring("isrlab.".length()), kafka.remove(key));
                 }
-                sleepUntil(next);
-                long timestamp = System.currentTimeMillis();
-                if (number >= firstNumber) {
-                    if (next - start >= number("until.ns")) {
-                        break;
-                    }
-                    long gainedNs = (next - start) / 1_000_000 * number("clock.drift.ppm");
-                    timestamp += Math.floorDiv(number("clock.offset.ns") + gainedNs, 1_000_000);
+            }
+            topic = own.getProperty("topic");
+            partitions = Arrays.stream(own.getProperty("partitions").split(" ")).map(Integer::valueOf).toList();
+        }
+
+        long value(String name) {
+            return Long.parseLong(own.getProperty(name));
+        }
+
+        void report(String event, int partition, long key, String rest) {
+            print(event, (int) value("first.partition") + partition, key, rest);
+        }
+    }
+
+    static class Writer extends Client implements Callable<Void> {
+        final long firstKey;
+        final CountDownLatch ready = new CountDownLatch(partitions.size());
+        final Set<Integer> acknowledged = Collections.synchronizedSet(new HashSet<>());
+        final byte[] padding = new byte[(int) value("record.bytes")];
+        final KafkaProducer<Long, byte[]> producer = new KafkaProducer<>(kafka, new LongSerializer(), new ByteArraySerializer());
+
+        Writer(int index) throws IOException {
+            super("producer-" + index);
+            firstKey = (long) index << 40;
+        }
+
+        @Override
+        public Void call() throws InterruptedException {
+            warmUp();
+            long key = firstKey;
+            // Each arrival is a time in nanoseconds, a partition and a number of records.
+            for (var words = new StringTokenizer(own.getProperty("arrivals")); words.hasMoreTokens() && !stopRequested; ) {
+                long atNs = Long.parseLong(words.nextToken());
+                int partition = Integer.parseInt(words.nextToken()), records = Integer.parseInt(words.nextToken());
+                sleepUntil(startNs + atNs);
+                long skewNs = value("clock.offset.ns") + atNs / 1_000_000 * value("clock.drift.ppm");
+                for (int record = 0; record < records; record++) {
+                    send(partition, key++, Math.floorDiv(skewNs, 1_000_000));
                 }
-                int partition = (int) (number % number("partitions"));
-                long id = number;
-                var record = new ProducerRecord<>(load.getProperty("topic"), partition, timestamp, id, padding);
-                producer.send(record, (metadata, error) -> {
-                    print(error == null ? "ack" : "failed", partition, id, error == null ? "" : " " + error);
-                    if (error == null && acknowledgedPartitions.add(partition)) {
-                        acknowledged.countDown();
-                    }
-                });
-                if (number < firstNumber || (number - firstNumber + 1) % number("records") == 0) {
-                    if (Boolean.parseBoolean(load.getProperty("flush"))) {
-                        producer.flush();
-                    }
-                    next += Math.min(gapNs(random), number < firstNumber ? WARM_UP_GAP_NS : Long.MAX_VALUE);
+                endArrival();
+            }
+            return null;
+        }
+
+        void warmUp() throws InterruptedException {
+            int count = 0;
+            do {
+                send(partitions.get(count % partitions.size()), -(firstKey + ++count), 0);
+                endArrival();
+            } while (!started.await(value("warm.up.gap.ns"), TimeUnit.NANOSECONDS));
+            if (firstKey == 0) {
+                print("first", 0, count, "");
+            }
+        }
+
+        void endArrival() {
+            if (Boolean.parseBoolean(own.getProperty("flush"))) {
+                producer.flush();
+            }
+        }
+
+        void send(int partition, long key, long skewMs) {
+            Callback callback = (metadata, error) -> {
+                report(error == null ? "ack" : "failed", partition, key, " " + (error == null ? metadata.offset() : error));
+                if (error == null && acknowledged.add(partition)) {
+                    ready.countDown();
                 }
+            };
+            report("sent", partition, key, "");
+            try {
+                producer.send(new ProducerRecord<>(topic, partition, System.currentTimeMillis() + skewMs, key, padding), callback);
+            } catch (KafkaException error) {
+                callback.onCompletion(null, error);
+            }
+        }
+    }
+
+    static Void read(int index) throws Exception {
+        Client client = new Client("consumer-" + index);
+        var consumer = consumer(client.kafka, client.topic, client.partitions);
+        while (!stopRequested) {
+            for (var record : poll(consumer)) {
+                client.report("read", record.partition(), (Long) record.key(), " " + index + " " + record.offset());
             }
         }
         return null;
     }
 
-    /** The time until the next arrival: constant, or exponentially distributed for Poisson arrivals. */
-    static long gapNs(Random random) {
-        double factor = Boolean.parseBoolean(load.getProperty("poisson")) ? random.nextExponential() : 1;
-        return Math.round(factor * number("interval.ns"));
-    }
-
-    /** Reads the topic that the property `topicKey` names. */
-    static Void read(String event, String topicKey) throws Exception {
-        try (var consumer = new KafkaConsumer<>(settings("consumer"), new LongDeserializer(), new ByteArrayDeserializer())) {
-            var partitions = IntStream.range(0, (int) number("partitions"));
-            consumer.assign(partitions.mapToObj(id -> new TopicPartition(load.getProperty(topicKey), id)).toList());
-            consumer.seekToBeginning(consumer.assignment());
-            long quietSince = System.currentTimeMillis();
-            // Stop once the producer has stopped and no record has arrived for 3 s.
-            while (!stopRequested || System.currentTimeMillis() - quietSince < 3_000) {
-                for (var record : poll(consumer)) {
-                    print(event, record.partition(), (Long) record.key(), " " + record.timestamp());
-                    quietSince = System.currentTimeMillis();
-                }
-            }
-        }
-        return null;
+    /** Returns a consumer that reads these partitions from offset 0. */
+    static KafkaConsumer<Long, byte[]> consumer(Properties settings, String topic, List<Integer> partitions) {
+        var consumer = new KafkaConsumer<>(settings, new LongDeserializer(), new ByteArrayDeserializer());
+        consumer.assign(partitions.stream().map(number -> new TopicPartition(topic, number)).toList());
+        consumer.assignment().forEach(partition -> consumer.seek(partition, 0));
+        return consumer;
     }
 
     /** Kafka 2.0 added `poll(Duration)`, and 4.0 removed `poll(long)`. */

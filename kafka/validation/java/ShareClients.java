@@ -21,7 +21,8 @@ public class ShareClients extends Clients {
             thread(() -> work(firstReceived));
         }
         thread(() -> describe(firstReceived));
-        run(firstReceived);
+        run(firstReceived, command -> {});
+        exit();
     }
 
     static Void work(CountDownLatch firstReceived) throws IOException {
@@ -36,7 +37,7 @@ public class ShareClients extends Clients {
                 var records = member.poll(Duration.ofMinutes(1));
                 for (var record : records) {
                     firstReceived.countDown();
-                    isAfterWarmUp |= record.key() >= firstNumber;
+                    isAfterWarmUp |= record.key() >= 0;
                     member.acknowledge(record, outcome(record));
                 }
                 if (isAfterWarmUp) {
@@ -59,7 +60,7 @@ public class ShareClients extends Clients {
     }
 
     static boolean isNth(String every, ConsumerRecord<Long, ?> record) {
-        return number(every) > 0 && record.key() >= firstNumber && (record.key() - firstNumber + 1) % number(every) == 0;
+        return number(every) > 0 && record.key() >= 0 && (record.key() + 1) % number(every) == 0;
     }
 
     static Void describe(CountDownLatch firstReceived) throws InterruptedException {

@@ -1,6 +1,5 @@
 //! Runs Kafka's own producer and consumers, through the programs in the `java` folder.
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
@@ -8,23 +7,52 @@ use std::process::{Child, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
+use crate::faults::is_admin_action;
 use crate::{Cluster, Error, Result, write};
 
 /// One line of the clients' output.
 pub(crate) struct ClientEvent<'a> {
     /// For example `ack` or `lag`. The programs in the `java` folder describe the kinds that they print.
     pub kind: &'a str,
+    /// Counted across all topics.
     pub partition: usize,
-    /// The sequence number of a record, an offset, or a number of records.
+    /// The key of a record, an offset, or a number of records.
     pub number: i64,
     /// Milliseconds since 1970.
     pub at: i64,
-    /// The error message of a `failed` event, or the timestamp of a consumed record; otherwise empty.
+    /// The rest of the line, such as an offset or an error message.
     pub detail: &'a str,
 }
 
+impl ClientEvent<'_> {
+    /// Returns the index of the record's producer, or `None` for a record of the warm-up.
+    pub fn producer(&self) -> Option<usize> {
+        usize::try_from(self.number >> 40).ok()
+    }
+}
+
+/// The lines that the clients printed.
+pub(crate) struct ClientOutput(pub Vec<String>);
+
+impl ClientOutput {
+    pub fn events(&self, kind: &'static str) -> impl Iterator<Item = ClientEvent<'_>> {
+        let lines = self.0.iter().filter(move |line| line.starts_with(kind));
+        let events = lines.filter_map(|line| {
+            let mut fields = line.splitn(5, ' ');
+            Some(ClientEvent {
+                kind: fields.next()?,
+                partition: fields.next()?.parse().ok()?,
+                number: fields.next()?.parse().ok()?,
+                at: fields.next()?.parse().ok()?,
+                detail: fields.next().unwrap_or_default(),
+            })
+        });
+        events.filter(move |event| event.kind == kind)
+    }
+}
+
 /// The Java process with the clients. Dropping this kills it.
-pub struct Clients {
+pub(crate) struct Clients {
     process: Child,
     stdout: Receiver<String>,
     stderr_path: PathBuf,
@@ -38,16 +66,28 @@ impl Clients {
     /// # Errors
     /// If the clients cannot be started, exit, or are not ready within 90 s.
     pub fn start(cluster: &Cluster<'_>) -> Result<Clients> {
-        for (name, settings) in &cluster.plan.client_properties {
-            let text = format!("bootstrap.servers={}\n{settings}", cluster.servers());
+        let (plan, servers) = (cluster.plan, cluster.servers());
+        for (name, settings) in &plan.client_properties {
+            let mut text = format!("bootstrap.servers={servers}\n{settings}");
+            if name == "load" {
+                // The operator bypasses the controller's proxy.
+                text += &format!("controller.port={}\n", cluster.port(plan.controller));
+            }
             write(&cluster.folder.join(format!("{name}.properties")), &text)?;
         }
-        let class = if cluster.plan.mirror.is_some() {
+        let class = if plan.mirror.is_some() {
             "MirrorClients"
-        } else if cluster.plan.spec.lag.share_groups.is_empty() {
-            "Clients"
-        } else {
+        } else if !plan.spec.lag.share_groups.is_empty() {
             "ShareClients"
+        } else if plan
+            .spec
+            .faults
+            .iter()
+            .any(|fault| is_admin_action(&fault.kind))
+        {
+            "OperatorClients"
+        } else {
+            "Clients"
         };
         let stderr_path = cluster.folder.join("clients.err");
         let stderr = File::create(&stderr_path).map_err(Error::file(&stderr_path))?;
@@ -75,45 +115,21 @@ impl Clients {
         Ok(clients)
     }
 
-    /// Ends the warm-up.
-    pub(crate) fn begin_scenario(&mut self) -> Result<()> {
+    /// Sends a line to the clients. The first one ends the warm-up.
+    pub fn command(&mut self, line: &str) -> Result<()> {
         let stdin = self.process.stdin.as_mut().expect("stdin is piped");
-        stdin.write_all(b"\n").map_err(|_| self.failure())
+        let result = stdin.write_all(format!("{line}\n").as_bytes());
+        result.map_err(|_| self.failure())
     }
 
-    /// Stops the load, and waits until the consumers have read all records.
+    /// Stops the clients, and returns their output.
     ///
     /// # Errors
     /// If the clients exit early, or need more than 150 s.
-    pub fn finish(&mut self) -> Result<()> {
+    pub fn finish(&mut self) -> Result<ClientOutput> {
         drop(self.process.stdin.take());
-        self.wait_for("done", Duration::from_secs(150))
-    }
-
-    /// Counts the acknowledged records that a new consumer did not find at the end.
-    pub fn lost(&self) -> usize {
-        self.records("ack")
-            .difference(&self.records("kept"))
-            .count()
-    }
-
-    /// Returns the sequence numbers in the events of one kind.
-    pub(crate) fn records(&self, kind: &str) -> BTreeSet<i64> {
-        self.events(kind).map(|event| event.number).collect()
-    }
-
-    pub(crate) fn events(&self, kind: &str) -> impl Iterator<Item = ClientEvent<'_>> {
-        let events = self.lines.iter().filter_map(|line| {
-            let mut fields = line.splitn(5, ' ');
-            Some(ClientEvent {
-                kind: fields.next()?,
-                partition: fields.next()?.parse().ok()?,
-                number: fields.next()?.parse().ok()?,
-                at: fields.next()?.parse().ok()?,
-                detail: fields.next().unwrap_or_default(),
-            })
-        });
-        events.filter(move |event| event.kind == kind)
+        self.wait_for("done", Duration::from_secs(150))?;
+        Ok(ClientOutput(std::mem::take(&mut self.lines)))
     }
 
     /// Collects the output up to the line `expected`.

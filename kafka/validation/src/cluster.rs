@@ -12,10 +12,15 @@ use isrlab_sim::cluster::spec::TopicSpec;
 
 use crate::kafka::{Kafka, run_tool};
 use crate::proxy::{Gate, Proxy};
+use crate::segments::FinalLog;
 use crate::{Action, Error, Plan, Result, read, write};
 
 /// The longest wait for a line in a node's log.
 const LOG_TIMEOUT: Duration = Duration::from_secs(120);
+const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
+/// The ports of nodes. The system takes those of outgoing connections from a higher range, so the port of a
+/// stopped node stays free.
+const PORTS: std::ops::Range<u16> = 21_000..32_000;
 
 /// One controller or ZooKeeper server, and the scenario's brokers. Their processes are killed when it is dropped.
 pub struct Cluster<'a> {
@@ -25,6 +30,8 @@ pub struct Cluster<'a> {
     pub(crate) plan: &'a Plan,
     pub folder: PathBuf,
     ports: BTreeMap<i32, u16>,
+    /// One socket for each node, on the port after the node's. It keeps other clusters from choosing that pair.
+    port_locks: Vec<TcpListener>,
     proxies: BTreeMap<i32, Proxy>,
     processes: BTreeMap<i32, Child>,
 }
@@ -37,11 +44,11 @@ impl<'a> Cluster<'a> {
     /// # Errors
     /// If the files cannot be deleted, a port cannot be opened, or MirrorMaker 2 cannot be downloaded.
     pub fn new(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Cluster<'a>> {
-        let folder = kafka.folder.join("runs").join(format!("{}.run", plan.name));
+        let folder = kafka.run_folder(&plan.name);
         if folder.exists() {
             std::fs::remove_dir_all(&folder).map_err(Error::file(&folder))?;
         }
-        let (ports, proxies, processes) = Default::default();
+        let (ports, port_locks, proxies, processes) = Default::default();
         let mut cluster = Cluster {
             kafka,
             mirror_maker: plan
@@ -51,6 +58,7 @@ impl<'a> Cluster<'a> {
             plan,
             folder,
             ports,
+            port_locks,
             proxies,
             processes,
         };
@@ -59,12 +67,15 @@ impl<'a> Cluster<'a> {
     }
 
     fn choose_ports(&mut self, gate: Option<Gate>) -> std::io::Result<()> {
-        // The sockets stay open until the end, so that all ports differ.
-        let mut sockets = Vec::new();
+        let bind = |port: u16| TcpListener::bind(("127.0.0.1", port)).ok();
+        let mut free = PORTS.step_by(2).filter_map(|port| {
+            let lock = bind(port + 1)?;
+            bind(port).map(|_| (port, lock))
+        });
         for id in self.plan.nodes() {
-            let socket = TcpListener::bind("127.0.0.1:0")?;
-            self.ports.insert(id, socket.local_addr()?.port());
-            sockets.push(socket);
+            let (port, lock) = free.next().ok_or(std::io::ErrorKind::AddrInUse)?;
+            self.ports.insert(id, port);
+            self.port_locks.push(lock);
             if let Some(gate) = gate.clone().filter(|_| !self.is_zookeeper(id)) {
                 self.proxies
                     .insert(id, Proxy::start(id, self.ports[&id], gate)?);
@@ -80,13 +91,7 @@ impl<'a> Cluster<'a> {
     pub fn start(&mut self, overrides: impl Fn(i32) -> String) -> Result<()> {
         for id in self.plan.nodes() {
             write(&self.properties(id), &(self.settings(id) + &overrides(id)))?;
-            if !self.plan.has_zookeeper() {
-                let mut format = self.tool("kafka.tools.StorageTool");
-                format
-                    .args(["format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c"])
-                    .arg(self.properties(id));
-                run_tool("kafka-storage", &mut format)?;
-            }
+            self.format(id)?;
         }
         self.plan.nodes().try_for_each(|id| self.launch(id))?;
         self.plan
@@ -99,6 +104,28 @@ impl<'a> Cluster<'a> {
             .iter()
             .zip(&self.plan.topic_properties);
         topics.try_for_each(|(topic, settings)| self.create_topic(topic, settings))
+    }
+
+    /// Prepares the empty log directory of a KRaft node. Only the controller needs Kafka's tool.
+    fn format(&self, id: i32) -> Result<()> {
+        if self.plan.has_zookeeper() {
+            return Ok(());
+        }
+        if id != self.plan.controller {
+            let text = format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={id}\n");
+            return write(&self.data(id).join("meta.properties"), &text);
+        }
+        let mut format = self.tool("kafka.tools.StorageTool");
+        format
+            .args(["format", "-t", CLUSTER_ID, "-c"])
+            .arg(self.properties(id))
+            .args(
+                self.plan
+                    .feature
+                    .iter()
+                    .flat_map(|feature| ["--feature", feature]),
+            );
+        run_tool("kafka-storage", &mut format)
     }
 
     /// Starts the plan's mirror, if it has one, and waits until its task runs. The task's flush timer starts then.
@@ -154,8 +181,7 @@ impl<'a> Cluster<'a> {
     pub fn wait_for(&mut self, id: i32, text: &str) -> Result<()> {
         let start = Instant::now();
         while !read(&self.log(id)).is_ok_and(|log| log.contains(text)) {
-            let has_exited = !matches!(self.process(id).try_wait(), Ok(None));
-            if has_exited || start.elapsed() > LOG_TIMEOUT {
+            if self.has_exited(id) || start.elapsed() > LOG_TIMEOUT {
                 return Err(Error::MissingLogLine {
                     node: id,
                     text: text.to_owned(),
@@ -195,6 +221,40 @@ impl<'a> Cluster<'a> {
         self.folder.join(format!("{id}.log"))
     }
 
+    /// Returns the controller and each broker with the text of its log.
+    pub(crate) fn read_logs(&self) -> Result<Vec<(i32, String)>> {
+        let logs = self.plan.nodes().map(|id| Ok((id, read(&self.log(id))?)));
+        logs.collect()
+    }
+
+    /// Reads the log of a partition on each broker that had a replica at some time.
+    pub(crate) fn final_logs(&self, partition: usize) -> Result<BTreeMap<i32, FinalLog>> {
+        let (topic, number) = self.plan.partitions[partition];
+        let topic = &self.plan.spec.topics[topic].name;
+        let brokers = self.plan.checker.partitions[partition].brokers.iter();
+        brokers
+            .map(|&id| Ok((id, FinalLog::read(&self.data(id), topic, number)?)))
+            .collect()
+    }
+
+    fn data(&self, id: i32) -> PathBuf {
+        self.folder.join(format!("{id}.data"))
+    }
+
+    pub(crate) fn has_exited(&mut self, id: i32) -> bool {
+        !matches!(self.process(id).try_wait(), Ok(None))
+    }
+
+    /// Kills all processes at the same time, and waits for their end.
+    pub(crate) fn kill_all(&mut self) {
+        for process in self.processes.values_mut() {
+            let _ = process.kill();
+        }
+        for process in self.processes.values_mut() {
+            let _ = process.wait();
+        }
+    }
+
     pub(crate) fn client_log(&self) -> PathBuf {
         self.folder.join("clients.log")
     }
@@ -214,7 +274,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn settings(&self, id: i32) -> String {
-        let (port, data) = (self.ports[&id], self.folder.join(format!("{id}.data")));
+        let (port, data) = (self.ports[&id], self.data(id));
         let (data, controller) = (data.display(), self.plan.controller);
         if self.is_zookeeper(id) {
             return format!(
@@ -269,7 +329,7 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
-    /// Sends a signal to a node's process, or starts the process again.
+    /// Sends a signal to a node's process, starts the process again, or replaces its disk.
     ///
     /// # Errors
     /// If the process has exited unexpectedly, or cannot be started.
@@ -283,6 +343,11 @@ impl<'a> Cluster<'a> {
             Action::Start => {
                 process.wait().map_err(Error::spawn("java"))?;
                 return self.launch(id);
+            }
+            Action::LoseDisk => {
+                process.wait().map_err(Error::spawn("java"))?;
+                std::fs::remove_dir_all(self.data(id)).map_err(Error::file(&self.data(id)))?;
+                return self.format(id);
             }
         };
         let sent = Command::new("kill")
@@ -310,9 +375,6 @@ fn replica_assignment(topic: &TopicSpec) -> String {
 
 impl Drop for Cluster<'_> {
     fn drop(&mut self) {
-        for process in self.processes.values_mut() {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
+        self.kill_all();
     }
 }

@@ -18,6 +18,20 @@ pub enum Error {
     #[error("{feature} cannot be applied to a real cluster")]
     Unsupported { feature: String },
     #[error(
+        "fault.{name}: the kind {kind:?} cannot be applied to a real cluster; accepted are {accepted}"
+    )]
+    UnsupportedFault {
+        name: String,
+        kind: String,
+        accepted: String,
+    },
+    #[error("two scenarios are called {name}; their recordings need different names")]
+    DuplicateName { name: String },
+    #[error("the recording has a fault {name}, and its scenario has none; record it again")]
+    UnknownFault { name: String },
+    #[error("{path} is not a recording of this scenario; record it again")]
+    StaleRecording { path: PathBuf },
+    #[error(
         "failed to run `{program}` ({source}); real clusters need Maven and a Java Development Kit 17 or later"
     )]
     Spawn { program: String, source: io::Error },

@@ -1,13 +1,52 @@
 //! Queries about the faults of a scenario.
 
-use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, FaultSpec};
-use isrlab_sim::engine::SimTime;
+use isrlab_scenarios::file;
+use isrlab_sim::cluster::spec::{BrokerRef, ClusterSpec, FaultKind, FaultSpec};
+use isrlab_sim::engine::{SimDuration, SimTime};
 
-/// Returns whether the proxies apply this fault. Other faults are signals to a process.
+use crate::recording::FaultStart;
+use crate::{Error, Result};
+
+/// The kinds of faults that the harness can apply to a KRaft cluster.
+pub const FAULT_KINDS: &[file::FaultKind] = {
+    use file::FaultKind::*;
+    &[
+        Pause,
+        Crash,
+        DiskLoss,
+        Shutdown,
+        ControllerFailover,
+        Partition,
+        LinkStall,
+        LinkDelay,
+        Election,
+        Reassignment,
+        CancelReassignment,
+        PreferredElection,
+        UncleanElection,
+        MinIsrChange,
+        MirrorRestart,
+        MirrorCrash,
+    ]
+};
+
+/// Returns whether the proxies apply this fault.
 pub fn is_network_fault(fault: &FaultKind) -> bool {
     matches!(
         fault,
         FaultKind::LinkDelay { .. } | FaultKind::LinkStall { .. } | FaultKind::Partition { .. }
+    )
+}
+
+/// Returns whether an operator applies this fault, with a request to the controller.
+pub fn is_admin_action(fault: &FaultKind) -> bool {
+    matches!(
+        fault,
+        FaultKind::Election { .. }
+            | FaultKind::Reassignment { .. }
+            | FaultKind::CancelReassignment { .. }
+            | FaultKind::ElectLeader { .. }
+            | FaultKind::MinIsrChange { .. }
     )
 }
 
@@ -16,4 +55,33 @@ pub fn start_times(fault: &FaultSpec, spec: &ClusterSpec) -> impl Iterator<Item 
     let end = SimTime::ZERO + spec.duration;
     let all = std::iter::successors(Some(fault.at), |at| fault.every.map(|every| *at + every));
     all.take_while(move |at| *at < fault.until.unwrap_or(end).min(end))
+}
+
+/// Returns one fault for each of the `starts`. It happens once, at that time.
+pub fn at_fixed_times(faults: &[FaultSpec], starts: &[FaultStart]) -> Result<Vec<FaultSpec>> {
+    let fix = |(index, start): (usize, &FaultStart)| {
+        let fault = faults.iter().find(|fault| fault.name == start.name);
+        let fault = fault.ok_or_else(|| Error::UnknownFault {
+            name: start.name.clone(),
+        })?;
+        let mut kind = fault.kind.clone();
+        if let Some(id) = start.subject
+            && let FaultKind::Pause { broker, .. }
+            | FaultKind::Crash { broker, .. }
+            | FaultKind::DiskLoss { broker, .. }
+            | FaultKind::Shutdown { broker, .. } = &mut kind
+        {
+            *broker = BrokerRef::Id(id);
+        }
+        Ok(FaultSpec {
+            name: format!("{}-{index}", fault.name),
+            kind,
+            at: SimTime::from_millis(start.at_ms),
+            spread: SimDuration::ZERO,
+            every: None,
+            until: None,
+            after: None,
+        })
+    };
+    starts.iter().enumerate().map(fix).collect()
 }

@@ -1,5 +1,6 @@
 //! The released jars of a Kafka version.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -49,13 +50,27 @@ impl Version {
 
 /// The jars of one Kafka release, and the clients compiled against them.
 pub struct Kafka {
-    classpath: String,
+    /// A class path.
+    jars: String,
+    /// Whether `setpriv` can end a child process together with this one. It is part of Linux.
+    has_setpriv: bool,
     pub(crate) folder: PathBuf,
     pub(crate) version: Version,
 }
 
 /// This crate's folder, which holds `java/` and `log4j2.xml`.
 const SOURCES: &str = env!("CARGO_MANIFEST_DIR");
+
+const CLASS_ARCHIVE: &str = "classes.jsa";
+const KILL_WITH_PARENT: [&str; 2] = ["--pdeathsig", "KILL"];
+/// These options save memory and processor time.
+const JAVA_OPTIONS: [&str; 5] = [
+    "-Xmx256m",
+    "-XX:+UseSerialGC",
+    "-XX:TieredStopAtLevel=1",
+    "-XX:-UsePerfData",
+    "-Dlog4j2.disableJmx=true",
+];
 
 impl Kafka {
     /// Downloads the jars of a release with Maven, unless `folder` lists them already, and compiles the clients.
@@ -103,10 +118,13 @@ impl Kafka {
                 "-Dmdep.outputFile=classpath",
             ]);
             run_tool("Maven", maven.current_dir(&folder))?;
+            // An archive belongs to one class path. It may not exist.
+            let _ = std::fs::remove_file(folder.join(CLASS_ARCHIVE));
         }
-        let classpath = format!("{}:{}", read(&file)?, folder.join("classes").display());
+        let mut setpriv = Command::new("setpriv");
         Ok(Kafka {
-            classpath,
+            jars: read(&file)?,
+            has_setpriv: run_tool("setpriv", setpriv.args(KILL_WITH_PARENT).arg("true")).is_ok(),
             folder,
             version: release.clone(),
         })
@@ -118,7 +136,7 @@ impl Kafka {
             "-J-XX:TieredStopAtLevel=1",
             "-proc:none",
             "-cp",
-            &self.classpath,
+            &self.jars,
             "-d",
         ]);
         javac
@@ -132,24 +150,71 @@ impl Kafka {
         );
         javac.args(
             self.version
+                .is_at_least(3, 3)
+                .then_some("OperatorClients.java"),
+        );
+        javac.args(
+            self.version
                 .is_at_least(4, 2)
                 .then_some("ShareClients.java"),
         );
         run_tool("javac", &mut javac)
     }
 
+    /// Returns the folder with the data and the logs of a scenario's last run.
+    pub(crate) fn run_folder(&self, scenario: &str) -> PathBuf {
+        self.folder.join("runs").join(format!("{scenario}.run"))
+    }
+
+    pub(crate) fn class_archive(&self) -> PathBuf {
+        self.folder.join(CLASS_ARCHIVE)
+    }
+
+    /// Writes an archive of the classes that the processes of a run have loaded.
+    pub(crate) fn archive_classes(&self, run: &Path) -> Result<()> {
+        let (mut seen, mut all) = (HashSet::new(), String::new());
+        for entry in std::fs::read_dir(run).map_err(Error::file(run))?.flatten() {
+            if entry.path().extension().is_none_or(|end| end != "classes") {
+                continue;
+            }
+            // A killed process can leave an incomplete line. The ids are valid only within one list.
+            let text = read(&entry.path())?;
+            let complete = text.rsplit_once('\n').unwrap_or_default().0;
+            for line in complete.lines().filter(|line| !line.contains(" source: ")) {
+                let class = line.split(" id: ").next().unwrap_or(line);
+                if seen.insert(class.to_owned()) {
+                    all.extend([class, "\n"]);
+                }
+            }
+        }
+        let (list, archive) = (run.join("all.classlist"), run.join(CLASS_ARCHIVE));
+        write(&list, &all)?;
+        let mut java = Command::new("java");
+        java.args(["-Xshare:dump", "-XX:+UseSerialGC", "-cp", &self.jars])
+            .arg(format!("-XX:SharedClassListFile={}", list.display()))
+            .arg(format!("-XX:SharedArchiveFile={}", archive.display()));
+        run_tool("java -Xshare:dump", &mut java)?;
+        std::fs::rename(&archive, self.class_archive()).map_err(Error::file(&archive))
+    }
+
     /// Returns a command that runs the Java main class `class` and logs to the file `log`.
     pub(crate) fn java(&self, class: &str, log: &Path) -> Command {
-        let mut java = Command::new("java");
-        java.args([
-            "-Xmx256m",
-            "-XX:+UseSerialGC",
-            "-XX:TieredStopAtLevel=1",
-            "-Duser.timezone=UTC",
-        ])
-        .arg(format!("-Dlog4j2.configurationFile={SOURCES}/log4j2.xml"))
-        .arg(format!("-Disrlab.log={}", log.display()))
-        .args(["-cp", &self.classpath, class]);
+        let mut java = Command::new(if self.has_setpriv { "setpriv" } else { "java" });
+        if self.has_setpriv {
+            java.args(KILL_WITH_PARENT).arg("java");
+        }
+        let sharing = if self.class_archive().exists() {
+            format!("-XX:SharedArchiveFile={}", self.class_archive().display())
+        } else {
+            let list = log.with_extension(format!("{class}.classes"));
+            format!("-XX:DumpLoadedClassList={}", list.display())
+        };
+        let classpath = format!("{}:{}", self.jars, self.folder.join("classes").display());
+        java.args(JAVA_OPTIONS)
+            .args([&sharing, "-Duser.timezone=UTC"])
+            .arg(format!("-Dlog4j2.configurationFile={SOURCES}/log4j2.xml"))
+            .arg(format!("-Disrlab.log={}", log.display()))
+            .args(["-cp", &classpath, class]);
         java
     }
 }

@@ -1,32 +1,45 @@
 //! A test harness that runs scenarios on real Kafka clusters, and compares them with the simulator.
 //!
-//! [`Plan`] translates a scenario into Kafka's settings and a schedule of signals. [`record`] runs the plan on a local
-//! [`Cluster`] and returns a [`Recording`](recording::Recording). [`compare::Comparison`] simulates the same scenario and
-//! lists the differences. Only recording needs Java.
+//! [`Plan`] translates a scenario into Kafka's settings, a load and a schedule of faults. [`record`] runs the plan on a
+//! local [`Cluster`], and passes what happened to the simulator's history checker. It returns two recordings.
+//! [`compare::Comparison`] compares the events in a [`Recording`](recording::Recording) with a simulation.
+//! [`compare::outcome`] compares an [`OutcomeRecording`](outcome::OutcomeRecording) with several. Only recording needs Java.
 
 mod clients;
 mod cluster;
 pub mod compare;
+mod disturbance;
+mod driver;
 mod error;
 mod faults;
+mod history;
 mod kafka;
+mod load;
+mod metadata;
 mod network;
+pub mod outcome;
 mod plan;
 pub mod proxy;
+mod recorder;
 pub mod recording;
 mod run;
+mod segments;
 
 use std::path::Path;
 
-pub use clients::Clients;
 pub use cluster::Cluster;
 pub use error::{Error, Result};
+pub use faults::FAULT_KINDS;
 pub use kafka::{Kafka, Version};
 pub use plan::Plan;
 pub use recording::Action;
-pub use run::record;
+pub use run::{Run, prepare, record};
 
-fn read(path: &Path) -> Result<String> {
+/// Reads a text file.
+///
+/// # Errors
+/// [`Error::File`] if it cannot be read.
+pub fn read(path: &Path) -> Result<String> {
     std::fs::read_to_string(path).map_err(Error::file(path))
 }
 
@@ -39,4 +52,13 @@ pub fn write(path: &Path, text: &str) -> Result<()> {
     std::fs::create_dir_all(folder)
         .and_then(|()| std::fs::write(path, text))
         .map_err(Error::file(path))
+}
+
+/// Returns the number that follows the first `prefix` in a log line.
+fn number_after(line: &str, prefix: &str) -> Option<i64> {
+    let rest = line.split(prefix).nth(1)?;
+    rest.split(|c: char| !c.is_ascii_digit() && c != '-')
+        .next()?
+        .parse()
+        .ok()
 }

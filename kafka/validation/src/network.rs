@@ -1,10 +1,10 @@
 //! Applies a scenario's link latencies and network faults as delays in the proxies.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSelector, LinkSpec, Node};
-use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
+use isrlab_sim::engine::{SimDuration, SimTime, Stream, Streams};
 
 use crate::faults::{is_network_fault, start_times};
 use crate::proxy::{Gate, Message};
@@ -40,6 +40,9 @@ pub fn gate(spec: ClusterSpec, controller: i32, start: Arc<OnceLock<Instant>>) -
     {
         return None;
     }
+    // The final logs are read from the disks, so no message may pass before the brokers are killed.
+    let released = SimTime::ZERO + spec.duration + SimDuration::from_secs(2);
+    let random = Mutex::new(Streams::new(0).stream("proxies", "latency"));
     Some(Arc::new(move |message: &Message| {
         let Some(&start) = start.get() else { return };
         let (broker, server) = if message.server == controller {
@@ -50,23 +53,36 @@ pub fn gate(spec: ClusterSpec, controller: i32, start: Arc<OnceLock<Instant>>) -
         let client = broker.map_or_else(|| Node::Client(message.client.clone()), Node::Broker);
         let sent =
             SimTime::from_nanos(message.sent.saturating_duration_since(start).as_nanos() as u64);
-        let arrives = arrival(&spec, [&client, &server], message.is_response, sent);
-        let arrives = Duration::from_nanos(arrives.as_nanos().min(spec.duration.as_nanos()));
+        let arrives = {
+            let mut random = random.lock().expect("no thread panics with the lock");
+            arrival(
+                &spec,
+                [&client, &server],
+                message.is_response,
+                sent,
+                &mut random,
+            )
+        };
+        let arrives = Duration::from_nanos(arrives.min(released).as_nanos());
         std::thread::sleep(arrives.saturating_sub(start.elapsed()));
     }))
 }
 
 /// Returns the time at which a message arrives. `ends` are the client and the server of its connection.
-fn arrival(spec: &ClusterSpec, ends: [&Node; 2], is_response: bool, sent: SimTime) -> SimTime {
+fn arrival(
+    spec: &ClusterSpec,
+    ends: [&Node; 2],
+    is_response: bool,
+    sent: SimTime,
+    random: &mut Stream,
+) -> SimTime {
     let link = link_between(spec, ends);
     let (latency, [sender, receiver]) = if is_response {
         (link.response_latency, [ends[1], ends[0]])
     } else {
         (link.request_latency, ends)
     };
-    let Distribution::Constant(mut latency) = latency else {
-        unreachable!("the plan rejects other latencies")
-    };
+    let mut latency = latency.sample(random);
     let mut held_until = sent;
     for fault in &spec.faults {
         let last_start = start_times(fault, spec).take_while(|at| *at <= sent).last();
@@ -138,6 +154,7 @@ mod tests {
                 [&Node::Broker(follower), &Node::Broker(1)],
                 is_response,
                 SimTime::from_millis(ms),
+                &mut Streams::new(0).stream("test", "latency"),
             )
             .as_millis()
         };

@@ -1,24 +1,28 @@
 //! Translates a scenario for a real cluster, and rejects the features that cannot be applied there.
 
+use std::collections::BTreeMap;
+
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::Mirror;
+use isrlab_sim::Simulation;
 use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FirstReading, MirrorFault, Node,
-    PartitionStart, Partitioner, TopicSpec,
+    BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FirstReading, Node, PartitionRef,
+    PartitionStart, TopicSpec,
 };
-use isrlab_sim::engine::{Distribution, SimTime};
+use isrlab_sim::cluster::{Observer, RunOptions};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::{CheckerConfig, HistoryEvent};
+use isrlab_sim::protocol::timestamp::Compression;
 
-use crate::faults::{is_network_fault, start_times};
+use crate::faults::{FAULT_KINDS, at_fixed_times, is_admin_action};
+use crate::load::{Arrival, Load};
 use crate::network::custom_links;
-use crate::{Action, Error, Result, Version};
+use crate::recording::FaultStart;
+use crate::{Error, Result, Version};
 
-pub(crate) struct ScheduledAction {
-    /// Milliseconds since the start of the scenario.
-    pub at_ms: u64,
-    pub action: Action,
-    pub node: i32,
-}
+/// This key of `[settings]` is a feature level, which Kafka takes when the controller is formatted.
+const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 
 /// The settings of a real cluster and its clients, and the schedule of its faults.
 pub struct Plan {
@@ -28,9 +32,15 @@ pub struct Plan {
     pub controller: i32,
     /// The node id of the Connect worker that runs the mirror.
     pub(crate) mirror: Option<i32>,
+    /// Each of its faults happens once, at a fixed time. They are sorted by time.
     pub(crate) spec: ClusterSpec,
-    /// Sorted by time.
-    pub(crate) actions: Vec<ScheduledAction>,
+    /// The name in the scenario and the time of each fault in `spec`.
+    pub(crate) fault_starts: Vec<FaultStart>,
+    /// The partitions of all topics. Elsewhere a partition is an index into this list.
+    pub(crate) partitions: Vec<PartitionRef>,
+    pub(crate) checker: CheckerConfig,
+    /// The argument for `kafka-storage format --feature`.
+    pub(crate) feature: Option<String>,
     /// The scenario's broker settings, as `key=value` lines.
     pub(crate) server_properties: String,
     /// The settings of each topic, as `key=value` lines.
@@ -38,75 +48,143 @@ pub struct Plan {
     /// The scenario's settings for MirrorMaker 2, as `key=value` lines.
     pub(crate) mirror_properties: String,
     /// The name and content of each properties file that `Clients.java` reads.
-    pub(crate) client_properties: [(&'static str, String); 4],
+    pub(crate) client_properties: Vec<(String, String)>,
+}
+
+/// The arrivals and the faults of a simulated run.
+#[derive(Default)]
+struct Schedule {
+    arrivals: Vec<Arrival>,
+    /// The index and the time of each fault that started.
+    faults: Vec<(usize, SimTime)>,
+    /// The broker that each fault last affected, by the index of the fault.
+    brokers: BTreeMap<usize, i32>,
+}
+
+impl Observer for Schedule {
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        if let HistoryEvent::Sent { stream, records } | HistoryEvent::Blocked { stream, records } =
+            *event
+        {
+            self.arrivals.push(Arrival {
+                at,
+                producer: stream.producer as usize,
+                partition: stream.partition as usize,
+                records,
+            });
+        }
+    }
+
+    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
+        self.faults.extend(started.then_some((fault, at)));
+    }
+
+    fn fault_resolved(&mut self, fault: usize, broker: i32) {
+        self.brokers.insert(fault, broker);
+    }
+
+    fn wants_idle_steps(&self) -> bool {
+        false
+    }
 }
 
 impl Plan {
     /// Translates `scenario` for a real cluster of this Kafka version.
     ///
+    /// A simulation with the scenario's seed decides when records are sent, and when faults with `spread` or `after`
+    /// start, and which broker is the `subject` of such an event.
+    ///
     /// # Errors
     /// [`Error::Unsupported`] names the first feature that cannot be applied to a real cluster.
     pub fn new(scenario: &Scenario, version: &Version) -> Result<Plan> {
         let mut spec = scenario.cluster_spec(&version.profile)?;
+        check_faults(scenario, &spec)?;
+        let mut simulation = Simulation::new(&spec, scenario.seed())?;
         // MirrorMaker 2 has its own clients. They are the last ones.
         if let Some(mirror) = spec.lag.mirrors.first() {
             spec.producers.truncate(mirror.producer as usize);
             spec.consumers.truncate(mirror.consumer as usize);
         }
         check_cluster(&spec, version)?;
+        check_clients(scenario, &spec)?;
         check_links(&spec)?;
-        let mut server_properties = scenario.server_properties();
-        if let Some(other) = server_properties
-            .lines()
-            .find_map(|line| line.strip_prefix("# "))
-        {
-            return unsupported(format!("{other}, and"));
-        }
+        let (server_properties, feature) = server_settings(scenario, version)?;
         let (share_load, share_settings) = share_group(scenario, &spec, version)?;
-        server_properties += &share_settings;
-        let client = |table, name: &str| {
-            format!("client.id={name}\n{}", scenario.properties_of(table, name))
-        };
-        let consumer = client(
-            "consumer",
-            spec.consumers
-                .first()
-                .map_or("consumer", |consumer| &consumer.name),
-        );
-        // A request has one batch per partition. A batch of size 0 takes one record, and a large one waits for a flush.
-        let producer = &spec.producers[0];
-        let batching = match producer.records_per_arrival {
-            _ if !producer.settings.arrival_is_request => "",
-            1 => "batch.size=0\n",
-            _ => "batch.size=1048576\nlinger.ms=10000\n",
-        };
-        let mut free_ids = (1..).filter(|id| spec.brokers.iter().all(|broker| broker.id != *id));
-        let controller = free_ids.next().expect("a free id");
-        let mirror = free_ids.next().filter(|_| !spec.lag.mirrors.is_empty());
         let (mirror_load, mirror_properties) = mirror_task(scenario, &spec, version)?;
+
+        let (checker, mut schedule) = (simulation.checker_config(), Schedule::default());
+        let result = simulation.run(&RunOptions::default(), &mut schedule, &mut |_| true);
+        result.map_err(Error::SelfCheck)?;
+        let fault_starts = Vec::from_iter(schedule.faults.iter().map(|&(index, at)| {
+            FaultStart {
+                name: spec.faults[index].name.clone(),
+                at_ms: at.as_millis(),
+                subject: (spec.faults[index].kind.broker() == Some(BrokerRef::Subject))
+                    .then(|| schedule.brokers[&index]),
+                effect: String::new(),
+            }
+        }));
+        spec.faults = at_fixed_times(&spec.faults, &fault_starts)?;
+
+        let topics = spec.topics.iter().enumerate();
+        let partitions = topics.flat_map(|(index, topic)| {
+            (0..topic.partitions.len()).map(move |number| (index, number))
+        });
+        let partitions = Vec::from_iter(partitions);
+        let load = Load {
+            scenario,
+            spec: &spec,
+            checker: &checker,
+            partitions: &partitions,
+            arrivals: &schedule.arrivals,
+        };
+        let mut client_properties = load.files();
+        let common = format!(
+            "producers={}\nconsumers={}\ntopic={}\n{share_load}{mirror_load}",
+            spec.producers.len(),
+            spec.consumers.len(),
+            spec.topics[0].name
+        );
+        client_properties.extend([
+            ("load".to_owned(), common),
+            ("member".to_owned(), share_settings.clone()),
+            (
+                "observer".to_owned(),
+                "enable.auto.commit=false\n".to_owned(),
+            ),
+        ]);
+
+        let mut free_ids = (1..).filter(|id| spec.brokers.iter().all(|broker| broker.id != *id));
         Ok(Plan {
             name: scenario.name().to_owned(),
-            controller,
-            mirror,
-            actions: actions(&spec, controller, mirror)?,
-            server_properties,
+            controller: free_ids.next().expect("a free id"),
+            mirror: free_ids.next().filter(|_| !spec.lag.mirrors.is_empty()),
+            fault_starts,
+            partitions,
+            checker,
+            feature,
+            server_properties: server_properties + &share_settings,
             topic_properties: Vec::from_iter(
                 spec.topics
                     .iter()
                     .map(|topic| scenario.properties_of("topic", &topic.name)),
             ),
             mirror_properties,
-            client_properties: [
-                (
-                    "load",
-                    load_properties(&spec, scenario.seed())? + &share_load + &mirror_load,
-                ),
-                ("producer", client("producer", &producer.name) + batching),
-                ("consumer", format!("enable.auto.commit=false\n{consumer}")),
-                ("member", share_settings),
-            ],
+            client_properties,
             spec,
         })
+    }
+
+    /// Returns a name such as `orders-0`.
+    pub(crate) fn partition_name(&self, partition: usize) -> String {
+        let (topic, number) = self.partitions[partition];
+        format!("{}-{number}", self.spec.topics[topic].name)
+    }
+
+    /// Returns the replicas with which a partition is created, the leader first.
+    pub(crate) fn replicas(&self, partition: usize) -> &[i32] {
+        let (topic, number) = self.partitions[partition];
+        &self.spec.topics[topic].partitions[number].replicas
     }
 
     pub(crate) fn brokers(&self) -> impl Iterator<Item = i32> {
@@ -122,7 +200,7 @@ impl Plan {
         self.spec.profile.controller.has_zookeeper()
     }
 
-    /// Returns the topic of the producer and the consumers.
+    /// Returns the first topic. A [`Recording`](crate::recording::Recording) has the events of no other.
     pub(crate) fn topic(&self) -> &TopicSpec {
         &self.spec.topics[0]
     }
@@ -145,14 +223,9 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
         "",
         &[
             (
-                "a second [[topic]] that is not a mirror's target",
-                spec.topics.len() > 1 + spec.lag.mirrors.len(),
+                "a [[share-group]] or a [[mirror]] with more or fewer than one [[producer]]",
+                has_share_group_or_mirror(spec) && spec.producers.len() != 1,
             ),
-            (
-                "more or fewer than one [[producer]]",
-                spec.producers.len() != 1,
-            ),
-            ("more than one [[consumer]]", spec.consumers.len() > 1),
             (
                 "more than one [[share-group]]",
                 spec.lag.share_groups.len() > 1,
@@ -174,45 +247,141 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
             broker.id
         ));
     }
-    for consumer in &spec.consumers {
+    spec.topics.iter().try_for_each(|topic| {
+        let mut partitions = topic.partitions.iter();
+        let timestamps = topic.timestamps.as_ref();
+        reject(
+            &format!("topic.{}.", topic.name),
+            &[
+                (
+                    "start",
+                    partitions.any(|partition| partition.start != PartitionStart::Established),
+                ),
+                (
+                    "timestamp.rules of another version",
+                    timestamps.is_some_and(|policy| {
+                        Some(policy.rules) != version.profile.timestamp_rules
+                    }),
+                ),
+            ],
+        )
+    })
+}
+
+fn has_share_group_or_mirror(spec: &ClusterSpec) -> bool {
+    !spec.lag.share_groups.is_empty() || !spec.lag.mirrors.is_empty()
+}
+
+fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
+    let file = scenario.file();
+    for table in &file.consumers {
         let keys = [
-            ("rate", !consumer.record_time.is_zero()),
-            ("partition", consumer.partition.is_some()),
+            ("rate", table.rate.is_some()),
+            ("client.version", table.client_version.is_some()),
         ];
-        reject(&format!("consumer.{}.", consumer.name), &keys)?;
+        reject(&format!("consumer.{}.", table.name), &keys)?;
     }
-    let topic = &spec.topics[0];
-    reject(
-        &format!("topic.{}.", topic.name),
-        &[
-            (
-                "start",
-                topic
-                    .partitions
-                    .iter()
-                    .any(|partition| partition.start != PartitionStart::Established),
-            ),
-            (
-                "timestamp.rules of another version",
-                topic
-                    .timestamps
-                    .is_some_and(|policy| Some(policy.rules) != version.profile.timestamp_rules),
-            ),
-        ],
-    )
+    for table in &file.producers {
+        let keys = [("client.version", table.client_version.is_some())];
+        reject(&format!("producer.{}.", table.name), &keys)?;
+    }
+    for table in &file.topics {
+        let settings = scenario.properties_of("topic", &table.name);
+        let keys = [("compression.type", settings.contains("compression.type="))];
+        reject(&format!("topic.{}.", table.name), &keys)?;
+    }
+    spec.producers.iter().try_for_each(|producer| {
+        let has_several_partitions = spec.topics[producer.topic].partitions.len() > 1;
+        reject(
+            &format!("producer.{}.", producer.name),
+            &[
+                (
+                    "records.per.request with several partitions",
+                    producer.settings.arrival_is_request && has_several_partitions,
+                ),
+                // The application would have to wait for each request.
+                (
+                    "records.per.request above 1 with faults",
+                    producer.settings.arrival_is_request
+                        && producer.records_per_arrival > 1
+                        && !spec.faults.is_empty(),
+                ),
+                (
+                    "timestamp.unit",
+                    producer.timestamps.unit != TimestampUnit::Milliseconds,
+                ),
+                (
+                    "compression.type",
+                    producer.timestamps.compression != Compression::None,
+                ),
+            ],
+        )
+    })
+}
+
+fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
+    let mut tables = scenario.file().faults.iter();
+    if let Some(table) = tables.find(|table| !FAULT_KINDS.contains(&table.kind)) {
+        return Err(Error::UnsupportedFault {
+            name: table.name.clone(),
+            kind: table.kind.name(),
+            accepted: Vec::from_iter(FAULT_KINDS.iter().map(|kind| kind.name())).join(", "),
+        });
+    }
+    let has_zookeeper = spec.profile.controller.has_zookeeper();
+    spec.faults.iter().try_for_each(|fault| {
+        let affects_controller = match &fault.kind {
+            FaultKind::Partition { from, to, .. } => {
+                from.iter().chain(to).any(|node| *node == Node::Controller)
+            }
+            kind => matches!(kind, FaultKind::ControllerFailover { .. }),
+        };
+        let has_role = matches!(fault.kind.broker(), Some(BrokerRef::LeaderOf { .. }));
+        let is_admin = is_admin_action(&fault.kind);
+        reject(
+            &format!("fault.{}", fault.name),
+            &[
+                (
+                    ": a fault of a controller with ZooKeeper",
+                    affects_controller && has_zookeeper,
+                ),
+                (".broker: a role with ZooKeeper", has_role && has_zookeeper),
+                (
+                    ": an admin action with ZooKeeper",
+                    is_admin && has_zookeeper,
+                ),
+                (
+                    ": an admin action beside a [[share-group]] or a [[mirror]]",
+                    is_admin && has_share_group_or_mirror(spec),
+                ),
+            ],
+        )
+    })
+}
+
+/// Returns the lines for `server.properties`, and the feature level that the scenario sets.
+fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Option<String>)> {
+    let settings = scenario.file().settings.as_ref();
+    let level = settings.and_then(|settings| settings.eligible_leader_replicas_version);
+    let feature = level
+        .filter(|_| version.is_at_least(4, 0))
+        .map(|level| format!("{ELR_FEATURE}={level}"));
+    let properties = scenario.server_properties();
+    let mut others = properties
+        .lines()
+        .filter_map(|line| line.strip_prefix("# "));
+    match others.find(|other| feature.is_none() || !other.starts_with(ELR_FEATURE)) {
+        Some(other) => unsupported(format!("{other}, and")),
+        None => Ok((properties, feature)),
+    }
 }
 
 fn check_links(spec: &ClusterSpec) -> Result<()> {
     custom_links(spec).into_iter().try_for_each(|(name, link)| {
-        let is_random = |latency| !matches!(latency, Distribution::Constant(_));
         reject(
             &format!("link.{name}"),
             &[
                 (".bandwidth", link.bandwidth.is_some()),
-                (
-                    ": a random latency",
-                    is_random(link.request_latency) || is_random(link.response_latency),
-                ),
                 (
                     " with ZooKeeper",
                     name == "controller" && spec.profile.controller.has_zookeeper(),
@@ -220,57 +389,6 @@ fn check_links(spec: &ClusterSpec) -> Result<()> {
             ],
         )
     })
-}
-
-/// Returns the content of `load.properties`.
-fn load_properties(spec: &ClusterSpec, seed: u64) -> Result<String> {
-    let (topic, producer) = (&spec.topics[0], &spec.producers[0]);
-    let (first, interval, until, is_poisson) = match producer.arrivals {
-        Arrivals::Constant {
-            first,
-            interval,
-            until,
-        } => (first, interval, until, false),
-        Arrivals::Poisson { start, mean, until } => (start, mean, until, true),
-        _ => {
-            return unsupported(format!(
-                "producer.{}.arrivals other than constant and poisson",
-                producer.name
-            ));
-        }
-    };
-    reject(
-        &format!("producer.{}.", producer.name),
-        &[
-            ("partition", producer.partitioner != Partitioner::RoundRobin),
-            (
-                "records.per.request with several partitions",
-                producer.settings.arrival_is_request && topic.partitions.len() > 1,
-            ),
-            (
-                "records with several partitions",
-                producer.records_per_arrival > 1 && topic.partitions.len() > 1,
-            ),
-            (
-                "timestamp.unit",
-                producer.timestamps.unit != TimestampUnit::Milliseconds,
-            ),
-        ],
-    )?;
-    Ok(format!(
-        "topic={}\npartitions={}\nrecord.bytes={}\nfirst.ns={}\ninterval.ns={}\nuntil.ns={}\n\
-         clock.offset.ns={}\nclock.drift.ppm={}\npoisson={is_poisson}\nseed={seed}\nrecords={}\nflush={}\n",
-        topic.name,
-        topic.partitions.len(),
-        producer.record_bytes,
-        first.as_nanos(),
-        interval.as_nanos(),
-        until.map_or(i64::MAX as u64, SimTime::as_nanos),
-        producer.timestamps.clock.offset_ns,
-        producer.timestamps.clock.drift_ppm,
-        producer.records_per_arrival,
-        producer.settings.arrival_is_request && producer.records_per_arrival > 1,
-    ))
 }
 
 /// Returns the properties for `ShareClients.java`, and the settings for both the brokers and the members.
@@ -300,6 +418,10 @@ fn share_group(
             (
                 " on a topic with several partitions",
                 spec.topics[0].partitions.len() > 1,
+            ),
+            (
+                " on a topic other than the first",
+                group.partition.0 != 0 || spec.producers[0].topic != 0,
             ),
             (".rules", table.rules.is_some()),
             (".defect", table.defect.is_some()),
@@ -399,87 +521,4 @@ fn mirror_task(
             .map(|interval| format!("offset.flush.interval.ms={}\n", interval.0)),
     );
     Ok((format!("target={target}\n"), settings))
-}
-
-fn actions(
-    spec: &ClusterSpec,
-    controller: i32,
-    mirror: Option<i32>,
-) -> Result<Vec<ScheduledAction>> {
-    let mut actions = Vec::new();
-    for fault in &spec.faults {
-        let affects_controller = match &fault.kind {
-            FaultKind::Partition { from, to, .. } => {
-                from.iter().chain(to).any(|node| *node == Node::Controller)
-            }
-            kind => matches!(kind, FaultKind::ControllerFailover { .. }),
-        };
-        reject(
-            &format!("fault.{}", fault.name),
-            &[
-                (".spread", !fault.spread.is_zero()),
-                (".after", fault.after.is_some()),
-                (
-                    ": a fault of a controller with ZooKeeper",
-                    affects_controller && spec.profile.controller.has_zookeeper(),
-                ),
-            ],
-        )?;
-        let (begin, end, after) = match fault.kind {
-            FaultKind::Pause { length, .. }
-            | FaultKind::ControllerFailover {
-                pauses: true,
-                length,
-            } => (Action::Pause, Action::Resume, Some(length)),
-            FaultKind::ControllerFailover { length, .. } => {
-                (Action::Kill, Action::Start, Some(length))
-            }
-            FaultKind::Crash { restart_after, .. } => (Action::Kill, Action::Start, restart_after),
-            FaultKind::Shutdown { restart_after, .. } => {
-                (Action::Terminate, Action::Start, restart_after)
-            }
-            FaultKind::Mirror {
-                fault: MirrorFault::Restart,
-                length,
-                ..
-            } => (Action::Terminate, Action::Start, Some(length)),
-            FaultKind::Mirror {
-                fault: MirrorFault::Crash,
-                length,
-                ..
-            } => (Action::Kill, Action::Start, Some(length)),
-            _ if is_network_fault(&fault.kind) => continue,
-            _ => {
-                return unsupported(format!(
-                    "fault.{}: a kind other than pause, crash, shutdown, controller-failover, partition, link-delay, \
-                     link-stall, mirror-restart and mirror-crash",
-                    fault.name
-                ));
-            }
-        };
-        let other = mirror
-            .filter(|_| matches!(fault.kind, FaultKind::Mirror { .. }))
-            .unwrap_or(controller);
-        let BrokerRef::Id(node) = fault.kind.broker().unwrap_or(other.into()) else {
-            return unsupported(format!(
-                "fault.{}.broker: a role instead of an id",
-                fault.name
-            ));
-        };
-        for at in start_times(fault, spec) {
-            actions.push(ScheduledAction {
-                at_ms: at.as_millis(),
-                action: begin,
-                node,
-            });
-            actions.extend(after.map(|after| ScheduledAction {
-                at_ms: (at + after).as_millis(),
-                action: end,
-                node,
-            }));
-        }
-    }
-    actions.sort_by_key(|action| action.at_ms);
-    actions.retain(|action| action.at_ms < spec.duration.as_millis());
-    Ok(actions)
 }

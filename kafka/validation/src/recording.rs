@@ -81,9 +81,27 @@ pub enum Action {
     Terminate,
     /// Starts the process again after it has exited.
     Start,
+    /// Deletes all files of a killed broker, and formats its log directory again.
+    #[serde(rename = "lose-disk")]
+    LoseDisk,
 }
 
-#[derive(Serialize, Deserialize)]
+/// One occurrence of a fault.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FaultStart {
+    /// The name of the fault in the scenario.
+    pub name: String,
+    pub at_ms: u64,
+    /// The broker that takes the role `subject`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<i32>,
+    /// The broker whose process it affected, or the errors with which the controller responded.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub effect: String,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RecordedAction {
     pub at_ms: i64,
@@ -171,8 +189,9 @@ pub struct ClientStats {
 pub struct RecordCounts {
     pub acknowledged: usize,
     pub failed: usize,
+    /// Records that a consumer skipped.
     pub acknowledged_but_not_consumed: usize,
-    /// Acknowledged records that a new consumer did not find after the run.
+    /// Acknowledged records that are not in the final log.
     #[serde(default)]
     pub missing_at_end: usize,
     pub consumed_twice: usize,

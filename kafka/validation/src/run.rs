@@ -1,383 +1,187 @@
 //! Runs a plan on a real cluster, and records what happened.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use isrlab_kafka::logs::{Author, Change, Logs, parse_time};
+use isrlab_kafka::logs::Logs;
+use isrlab_scenarios::Scenario;
 
-use crate::clients::ClientEvent;
-use crate::faults::is_network_fault;
-use crate::recording::{
-    ClientStats, Event, EventKind, MirrorStats, RecordCounts, RecordedAction, Recording,
-    ShareStats, TimestampStats,
-};
-use crate::{Clients, Cluster, Kafka, Plan, Result, network, read};
+use crate::clients::Clients;
+use crate::driver::{Applied, apply_faults};
+use crate::history::{self, Observations};
+use crate::metadata::PartitionMetadata;
+use crate::outcome::{Outcome, OutcomeRecording, PartitionOutcome};
+use crate::proxy::Gate;
+use crate::recorder::Recorder;
+use crate::recording::Recording;
+use crate::{Cluster, Kafka, Plan, Result, disturbance, network, read};
 
 /// The time from the first acknowledgements to the start of the scenario. A JVM is slow at first.
 const WARM_UP: Duration = Duration::from_secs(8);
 
-/// Starts a cluster and its clients, applies the plan in real time, and returns the recording.
+/// A short run that loads the classes that most runs need.
+const TRAINING: &str = "\
+title = 'Loads classes'
+duration = '2s'
+brokers = 2
+topic = [{ name = 't', replicas = [1, 2] }]
+producer = [{ name = 'producer', acks = 'all', rate = '10/s' }]
+consumer = [{ name = 'consumer' }]
+fault = [{ name = 'shutdown', kind = 'shutdown', broker = 1, at = '100ms' }]
+";
+
+/// Makes Java start faster, with an archive of loaded classes (AppCDS). The first call for a release runs a small
+/// cluster to list them.
 ///
 /// # Errors
-/// If a process cannot be started, exits unexpectedly or times out, or its log cannot be read.
-pub fn record(kafka: &Kafka, plan: &Plan, repetition: u32) -> Result<Recording> {
-    let started = Arc::new(OnceLock::new());
-    let mut cluster = Cluster::new(
-        kafka,
-        plan,
-        network::gate(plan.spec.clone(), plan.controller, started.clone()),
-    )?;
-    cluster.start(|_| String::new())?;
-    let mut clients = Clients::start(&cluster)?;
-    sleep(WARM_UP);
-    cluster.start_mirror()?;
-    clients.begin_scenario()?;
-    let (start, started) = (unix_ms(), started.get_or_init(Instant::now));
-    let sleep_until = |at_ms| sleep(Duration::from_millis(at_ms).saturating_sub(started.elapsed()));
-    let mut recording = Recording {
-        name: plan.name.clone(),
-        kafka: Some(kafka.version.name.clone()),
-        repetition,
-        ..Recording::default()
-    };
-    for scheduled in &plan.actions {
-        sleep_until(scheduled.at_ms);
-        let (action, node) = (scheduled.action, scheduled.node);
-        let target = if node == plan.controller {
-            "controller".to_owned()
-        } else if Some(node) == plan.mirror {
-            "mirror".to_owned()
-        } else {
-            format!("broker {node}")
-        };
-        recording.actions.push(RecordedAction {
-            at_ms: unix_ms() - start,
-            action,
-            target,
-        });
-        cluster.act(action, node)?;
+/// Those of [`record`], and if Java cannot write the archive.
+pub fn prepare(kafka: &Kafka) -> Result<()> {
+    if kafka.class_archive().exists() {
+        return Ok(());
     }
-    sleep_until(plan.spec.duration.as_millis());
-    let mut recorder = Recorder {
-        plan,
-        window: start..unix_ms(),
-        recording,
-    };
-    clients.finish()?;
-    let (paths, client_log) = (
-        Vec::from_iter(plan.nodes().map(|id| cluster.log(id))),
-        cluster.client_log(),
-    );
-    drop(cluster);
+    eprintln!("Preparing Kafka {} for a faster start", kafka.version.name);
+    let plan = Plan::new(&Scenario::parse(TRAINING, "class-archive")?, &kafka.version)?;
+    record(kafka, &plan)?;
+    kafka.archive_classes(&kafka.run_folder(&plan.name))
+}
 
-    recorder.add_partition_changes(&Logs::read(&paths, Default::default())?);
-    for (node, path) in plan.nodes().zip(&paths) {
-        recorder.add_node_log(node, &read(path)?);
+/// Starts a cluster and its clients, applies the plan in real time, and returns the recordings of its events and of
+/// its outcome.
+///
+/// # Errors
+/// If a process cannot be started or times out, or its log cannot be read.
+pub fn record(kafka: &Kafka, plan: &Plan) -> Result<(Recording, OutcomeRecording)> {
+    let started = Arc::new(OnceLock::new());
+    let gate = network::gate(plan.spec.clone(), plan.controller, started.clone());
+    let mut run = Run::start(kafka, plan, gate)?;
+    let started = *started.get_or_init(|| run.started);
+    run.applied = apply_faults(&mut run.cluster, &mut run.clients, started)?;
+    run.finish()
+}
+
+/// A cluster whose clients have begun the scenario's load. Only [`record`] also applies the faults.
+pub struct Run<'a> {
+    pub cluster: Cluster<'a>,
+    clients: Clients,
+    started: Instant,
+    /// The same time in milliseconds since 1970.
+    start_ms: i64,
+    applied: Applied,
+}
+
+impl<'a> Run<'a> {
+    /// Starts the nodes and the clients, and warms them up. All Kafka traffic passes through `gate`, if there is one.
+    ///
+    /// # Errors
+    /// If a process cannot be started, or times out.
+    pub fn start(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Run<'a>> {
+        // Starting takes most of a run's processor time, so clusters take turns.
+        static TURN: Mutex<()> = Mutex::new(());
+        let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cluster = Cluster::new(kafka, plan, gate)?;
+        cluster.start(|_| String::new())?;
+        let mut clients = Clients::start(&cluster)?;
+        drop(turn);
+        sleep(WARM_UP);
+        cluster.start_mirror()?;
+        let (started, start_ms) = (Instant::now(), unix_ms());
+        clients.command("start")?;
+        Ok(Run {
+            cluster,
+            clients,
+            started,
+            start_ms,
+            applied: Applied::default(),
+        })
     }
-    recorder.add_client_events(&clients);
-    recorder.add_retried_errors(&read(&client_log)?);
-    recorder.recording.events.sort_by_key(|event| event.at_ms);
-    Ok(recorder.recording)
+
+    /// Ends all processes, checks the history, and returns the recordings of the events and of the outcome.
+    ///
+    /// # Errors
+    /// If the clients have failed, or a log cannot be read.
+    pub fn finish(mut self) -> Result<(Recording, OutcomeRecording)> {
+        let window = self.start_ms..unix_ms();
+        let clients = self.clients.finish()?;
+        self.cluster.kill_all();
+        let (cluster, plan) = (&self.cluster, self.cluster.plan);
+        let paths = Vec::from_iter(plan.nodes().map(|id| cluster.log(id)));
+        let (logs, texts) = (
+            Logs::read(&paths, Default::default())?,
+            cluster.read_logs()?,
+        );
+        let partitions = 0..plan.partitions.len();
+        let metadata = Vec::from_iter(partitions.clone().map(|partition| {
+            if plan.has_zookeeper() {
+                PartitionMetadata::from_zookeeper(plan, partition, &logs, window.end)
+            } else {
+                PartitionMetadata::from_kraft(plan, partition, &texts, window.end)
+            }
+        }));
+        let final_logs = partitions.map(|partition| cluster.final_logs(partition));
+        let observations = Observations {
+            window: window.clone(),
+            clients: &clients,
+            actions: &self.applied.actions,
+            metadata: &metadata,
+            final_logs: &final_logs.collect::<Result<Vec<_>>>()?,
+        };
+        let findings = history::check(plan, &observations);
+
+        let mut recorder = Recorder::new(plan, &cluster.kafka.version, window, &self.applied);
+        recorder.add_partition_changes(&logs);
+        for (node, text) in &texts {
+            recorder.add_node_log(*node, text);
+        }
+        recorder.add_client_events(&clients, &findings);
+        recorder.add_retried_errors(&read(&cluster.client_log())?);
+        let responses = recorder.add_admin_responses(&clients);
+        let (recording, mut small) = recorder.finish();
+
+        let partitions = partition_outcomes(plan, &metadata);
+        small.outcome = Outcome::new(&findings, self.applied.exited.clone(), partitions);
+        small.disturbances =
+            disturbance::find(plan, &self.applied, &responses, (&recording, &small));
+        let changed_early = |partition: &PartitionMetadata| {
+            partition
+                .states
+                .get(1)
+                .is_some_and(|state| state.at < self.start_ms)
+        };
+        if !plan.has_zookeeper() && metadata.iter().any(changed_early) {
+            small
+                .disturbances
+                .push("a partition changed during the warm-up".to_owned());
+        }
+        Ok((recording, small))
+    }
+}
+
+fn partition_outcomes(
+    plan: &Plan,
+    metadata: &[PartitionMetadata],
+) -> BTreeMap<String, PartitionOutcome> {
+    let outcomes = metadata.iter().enumerate().map(|(index, partition)| {
+        let mut leaders = Vec::from_iter(
+            partition
+                .states
+                .iter()
+                .map(|state| state.leader.unwrap_or(-1)),
+        );
+        leaders.dedup();
+        let outcome = PartitionOutcome {
+            leaders,
+            replicas: partition.state().replicas.iter().copied().collect(),
+            isr: partition.state().isr.iter().copied().collect(),
+        };
+        (plan.partition_name(index), outcome)
+    });
+    outcomes.collect()
 }
 
 fn unix_ms() -> i64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .map_or(0, |time| time.as_millis() as i64)
-}
-
-/// Fills a recording from the logs and the clients' output.
-struct Recorder<'a> {
-    plan: &'a Plan,
-    /// The start and end of the scenario, in milliseconds since 1970.
-    window: Range<i64>,
-    recording: Recording,
-}
-
-/// Parses a line in which the controller logs a change of a broker's registration.
-fn broker_event(line: &str) -> Option<EventKind> {
-    let broker = number_after(line, "broker ")? as i32;
-    let patterns = [
-        (", fenced=1,", EventKind::Fenced { broker }),
-        (", fenced=-1,", EventKind::Unfenced { broker }),
-        (
-            ", inControlledShutdown=1,",
-            EventKind::ControlledShutdown { broker },
-        ),
-        (
-            "Replayed RegisterBrokerRecord ",
-            EventKind::Registered { broker },
-        ),
-        (
-            "returned error DUPLICATE_BROKER_REGISTRATION",
-            EventKind::RegistrationRefused { broker },
-        ),
-    ];
-    patterns
-        .into_iter()
-        .find(|(pattern, _)| line.contains(pattern))
-        .map(|(_, event)| event)
-}
-
-impl Recorder<'_> {
-    /// Adds an event, unless it is outside the scenario. `at` is in milliseconds since 1970.
-    fn add_event(&mut self, at: i64, kind: EventKind) {
-        if self.window.contains(&at) {
-            self.recording.events.push(Event {
-                at_ms: at - self.window.start,
-                kind,
-            });
-        }
-    }
-
-    /// Adds the changes of ISRs and leaders. Equal changes in several partitions become one event.
-    fn add_partition_changes(&mut self, logs: &Logs) {
-        let (history, topic) = (&logs.history, &self.plan.topic().name);
-        let number = |partition: usize| history.partitions[partition].number as usize;
-        let is_scenario_topic = |partition: usize| history.partitions[partition].topic == *topic;
-        let mut isrs: BTreeMap<_, BTreeSet<usize>> = BTreeMap::new();
-        for change in history
-            .changes
-            .iter()
-            .filter(|change| is_scenario_topic(change.partition))
-        {
-            let by = match change.by {
-                Author::Leader(leader) => format!("leader {leader}"),
-                Author::Controller | Author::Unknown => "controller".to_owned(),
-            };
-            isrs.entry((decided_at(logs, change), &change.new_isr, by))
-                .or_default()
-                .insert(number(change.partition));
-        }
-        for ((at, isr, by), partitions) in isrs {
-            self.add_event(
-                at,
-                EventKind::Isr {
-                    partitions,
-                    to: isr.iter().copied().collect(),
-                    by,
-                },
-            );
-        }
-        let mut leaders: BTreeMap<_, BTreeSet<usize>> = BTreeMap::new();
-        for election in history
-            .elections
-            .iter()
-            .filter(|election| is_scenario_topic(election.partition))
-        {
-            let key = (election.at, election.to.unwrap_or(-1), election.epoch);
-            leaders
-                .entry(key)
-                .or_default()
-                .insert(number(election.partition));
-        }
-        for ((at, to, leader_epoch), partitions) in leaders {
-            self.add_event(
-                at,
-                EventKind::Leader {
-                    partitions,
-                    to,
-                    leader_epoch,
-                },
-            );
-        }
-        let entries = logs
-            .entries
-            .all
-            .iter()
-            .filter(|entry| entry.at < self.window.end);
-        self.recording.log = entries.map(|entry| entry.text.to_string()).collect();
-    }
-
-    /// Adds the broker events and timer phases in the log of one node.
-    fn add_node_log(&mut self, node: i32, log: &str) {
-        let actions = self
-            .recording
-            .actions
-            .iter()
-            .filter(|action| action.broker().is_none_or(|id| id == node));
-        let network_faults = self
-            .plan
-            .spec
-            .faults
-            .iter()
-            .filter(|fault| is_network_fault(&fault.kind));
-        let fault_times = actions
-            .map(|action| action.at_ms)
-            .chain(network_faults.map(|fault| fault.at.as_millis() as i64));
-        let first_fault_ms = fault_times
-            .min()
-            .unwrap_or(self.window.end - self.window.start);
-        // A restarted controller replays its whole log before it becomes active.
-        let mut is_replaying = false;
-        for line in log.lines() {
-            let Some(at) = parse_time(line, 0) else {
-                continue;
-            };
-            let at_ms = at - self.window.start;
-            if line.contains("Creating new QuorumController") {
-                is_replaying = true;
-            } else if line.contains("Becoming the active controller") {
-                is_replaying = false;
-                self.add_event(at, EventKind::ControllerLeader);
-            }
-            if !is_replaying && let Some(event) = broker_event(line) {
-                self.add_event(at, event);
-            }
-            if line.contains("Scheduling task isr-expiration ")
-                && at_ms < 0
-                && let Some(period) = number_after(line, "period ")
-            {
-                self.recording
-                    .isr_checks_ms
-                    .insert(node, at_ms.rem_euclid(period));
-            }
-            if line.contains("Sending broker heartbeat ") && at_ms < first_fault_ms {
-                self.recording.last_heartbeats_ms.insert(node, at_ms);
-            }
-        }
-    }
-
-    fn add_client_events(&mut self, clients: &Clients) {
-        let (window, recording) = (&self.window, &mut self.recording);
-        let first = clients
-            .events("first")
-            .next()
-            .map_or(0, |event| event.number);
-        for partition in 0..self.plan.topic().partitions.len() {
-            let is_measured = |event: &ClientEvent| {
-                event.partition == partition && event.number >= first && event.at < window.end
-            };
-            let times = |kind| {
-                clients
-                    .events(kind)
-                    .filter(is_measured)
-                    .map(|event| event.at)
-            };
-            let stats = ClientStats {
-                longest_gap_ms: longest_gap(times("ack").collect()),
-                consumer_longest_gap_ms: longest_gap(
-                    [window.start].into_iter().chain(times("read")).collect(),
-                ),
-                ..ClientStats::default()
-            };
-            recording.produce.insert(partition, stats);
-        }
-        let (acknowledged, consumed) = (clients.records("ack"), clients.records("read"));
-        recording.check = RecordCounts {
-            acknowledged: acknowledged.len(),
-            failed: clients.events("failed").count(),
-            acknowledged_but_not_consumed: acknowledged.difference(&consumed).count(),
-            missing_at_end: clients.lost(),
-            consumed_twice: clients.events("read").count() - consumed.len(),
-        };
-        let in_window = |kind| {
-            clients
-                .events(kind)
-                .filter(|event| window.contains(&event.at))
-        };
-        let lags =
-            |kind| Vec::from_iter(in_window(kind).map(|lag| (lag.at - window.start, lag.number)));
-        recording.share_lag = lags("lag");
-        if !self.plan.spec.lag.share_groups.is_empty() {
-            // The topic has one partition, so the number of a record is its offset.
-            let mut start_offsets =
-                Vec::from_iter(in_window("start").map(|start| start.number - first));
-            start_offsets.dedup();
-            recording.share = Some(ShareStats {
-                deliveries: in_window("delivery").map(|poll| poll.number).collect(),
-                start_offsets,
-            });
-        }
-        if self.plan.mirror.is_some() {
-            let [originals, copies] = ["kept", "copy"].map(|kind| {
-                let records = clients.events(kind).filter(|record| record.number >= first);
-                Vec::from_iter(records.map(|record| (record.number, record.detail)))
-            });
-            let originals = BTreeSet::from_iter(originals);
-            let distinct = BTreeSet::from_iter(copies.iter().map(|(number, _)| number));
-            recording.mirror = Some(MirrorStats {
-                copied: copies.len() as i64,
-                duplicated: (copies.len() - distinct.len()) as i64,
-                timestamps_kept: copies
-                    .iter()
-                    .filter(|copy| originals.contains(copy))
-                    .count() as i64,
-                flushed_lags: lags("flushed"),
-            });
-        }
-        if self.plan.topic().timestamps.is_some() {
-            let mut stats = TimestampStats {
-                accepted: in_window("ack").filter(|ack| ack.number >= first).count() as i64,
-                ..TimestampStats::default()
-            };
-            // Kafka's error message gives the timestamp, and the allowed range by the broker's clock.
-            for ClientEvent { detail, .. } in in_window("failed") {
-                if let [Some(timestamp), Some(from), Some(to)] =
-                    ["Timestamp ", "within [", ", "].map(|prefix| number_after(detail, prefix))
-                {
-                    stats.record_rejection(timestamp, from, to);
-                }
-            }
-            recording.timestamps = Some(stats);
-        }
-    }
-
-    fn add_retried_errors(&mut self, client_log: &str) {
-        for line in client_log
-            .lines()
-            .filter(|line| line.contains("Got error produce response"))
-        {
-            let partition = line
-                .split(" on topic-partition ")
-                .nth(1)
-                .and_then(|rest| rest.split(',').next());
-            let partition = partition.and_then(|name| name.rsplit('-').next()?.parse().ok());
-            let error = line
-                .split("Error: ")
-                .nth(1)
-                .and_then(|rest| rest.split(['.', ' ']).next());
-            if let (Some(partition), Some(error), Some(at)) =
-                (partition, error, parse_time(line, 0))
-                && self.window.contains(&at)
-            {
-                let stats = self.recording.produce.entry(partition).or_default();
-                *stats.retried_errors.entry(error.to_owned()).or_default() += 1;
-            }
-        }
-    }
-}
-
-fn longest_gap(times: Vec<i64>) -> i64 {
-    times
-        .windows(2)
-        .map(|pair| pair[1] - pair[0])
-        .max()
-        .unwrap_or(0)
-}
-
-/// Returns the time at which an ISR change took effect.
-///
-/// A leader logs a shrink when it sends the request. The controller may accept it much later.
-fn decided_at(logs: &Logs, change: &Change) -> i64 {
-    let pattern = format!(
-        " has altered ISR for {}.",
-        logs.history.partitions[change.partition]
-    );
-    let entries = &logs.entries.all[change.entry..];
-    let accepted = entries.iter().find(|entry| entry.text.contains(&pattern));
-    accepted
-        .filter(|_| entries[0].text.contains("Shrinking ISR"))
-        .map_or(change.at, |entry| entry.at)
-}
-
-fn number_after(line: &str, prefix: &str) -> Option<i64> {
-    let rest = line.split(prefix).nth(1)?;
-    rest.split(|c: char| !c.is_ascii_digit() && c != '-')
-        .next()?
-        .parse()
-        .ok()
 }

@@ -1,6 +1,7 @@
 //! Repeats a recorded run in the simulator, and compares the two.
 
 pub mod calibrate;
+pub mod outcome;
 mod report;
 pub mod simulate;
 pub mod spread;

@@ -45,12 +45,10 @@ struct TimelineBuilder {
 pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
     let profile = scenario.variants()[0];
     let spec = scenario.cluster_spec(&profile)?;
-    let replicas: Vec<Vec<i32>> = spec
-        .topics
-        .iter()
-        .flat_map(|topic| &topic.partitions)
-        .map(|partition| partition.replicas.clone())
-        .collect();
+    let topics = spec.topics.iter().enumerate();
+    let partitions = topics
+        .flat_map(|(index, topic)| (0..topic.partitions.len()).map(move |number| (index, number)));
+    let replicas = Vec::from_iter(partitions.map(|partition| spec.replicas_ever(partition)));
     let mut builder = TimelineBuilder {
         timeline: Timeline {
             partitions: vec![PartitionTimeline::default(); replicas.len()],

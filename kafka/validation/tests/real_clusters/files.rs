@@ -29,7 +29,7 @@ pub fn external(key: &str) -> Vec<Value> {
     found
 }
 
-fn in_folder(folder: &Path) -> Vec<Value> {
+pub fn in_folder(folder: &Path) -> Vec<Value> {
     let entries =
         std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     let mut paths: Vec<_> = entries

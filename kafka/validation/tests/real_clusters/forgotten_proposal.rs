@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use isrlab_scenarios::Scenario;
 use isrlab_validation::proxy::{FETCH, Message};
-use isrlab_validation::{Clients, Cluster, Kafka, Plan, Result, Version};
+use isrlab_validation::{Kafka, Plan, Result, Run, Version};
 
 const ALTER_PARTITION: i16 = 56;
 const HEARTBEAT: i16 = 63;
@@ -62,7 +62,7 @@ impl Network {
 }
 
 /// Returns how many acknowledged records are missing at the end.
-fn lost_records(replicas: usize, old_metadata_arrives: bool) -> Result<usize> {
+fn lost_records(replicas: usize, old_metadata_arrives: bool) -> Result<u64> {
     let version: Version = std::env::var("ISRLAB_KAFKA")
         .as_deref()
         .unwrap_or("4.4.0")
@@ -80,15 +80,13 @@ fn lost_records(replicas: usize, old_metadata_arrives: bool) -> Result<usize> {
     let kafka = Kafka::install(&version, env!("CARGO_TARGET_TMPDIR").as_ref())?;
     let network = Arc::new(Network::default());
     let gate = network.clone();
-    let mut cluster = Cluster::new(
+    let mut run = Run::start(
         &kafka,
         &plan,
         Some(Arc::new(move |message| gate.pass(message))),
     )?;
-    cluster.start(|_| String::new())?;
-    let mut clients = Clients::start(&cluster)?;
+    let cluster = &mut run.cluster;
     let wait = |ms| std::thread::sleep(Duration::from_millis(ms));
-    wait(3_000);
 
     // The leader removes the follower, and learns from the controller's response that this is accepted.
     network.hold(&[FollowerFetch, IsrRequest]);
@@ -120,14 +118,13 @@ fn lost_records(replicas: usize, old_metadata_arrives: bool) -> Result<usize> {
     network.hold(&[]);
     wait(3_000);
 
-    clients.finish()?;
+    let folder = cluster.folder.display().to_string();
+    let lost = run.finish()?.1.outcome.lost;
     println!(
-        "Kafka {}: {} acknowledged records are lost; logs: {}",
-        version.name,
-        clients.lost(),
-        cluster.folder.display()
+        "Kafka {}: {lost} acknowledged records are lost; logs: {folder}",
+        version.name
     );
-    Ok(clients.lost())
+    Ok(lost)
 }
 
 #[test]

@@ -8,7 +8,7 @@ fn agrees(name: &str, release: &str) {
     let version: Version = release.parse().unwrap();
     let plan = Plan::new(&crate::harness_scenario(name), &version).unwrap();
     let kafka = Kafka::install(&version, env!("CARGO_TARGET_TMPDIR").as_ref()).unwrap();
-    let run = crate::compare(record(&kafka, &plan, 1).unwrap());
+    let run = crate::compare(record(&kafka, &plan).unwrap().0);
     println!("{name} on Kafka {release}\n\n{run}");
     assert!(run.differences.is_empty(), "{:#?}", run.differences);
 }

@@ -7,6 +7,7 @@ mod files;
 mod forgotten_proposal;
 mod kraft;
 mod live;
+mod outcomes;
 mod page;
 mod plans;
 mod zookeeper;
@@ -176,6 +177,7 @@ fn each_recording_is_repeated() {
     );
     if std::env::var_os("RECORDED_CLUSTERS").is_none() {
         let page = page::harness_section(harness)
+            + &outcomes::section()
             + &page::kraft_section(&kraft)
             + &zookeeper::table(&zookeeper);
         assert_data_eq!(page, file!["../../../../docs/findings/validation.md"].raw());

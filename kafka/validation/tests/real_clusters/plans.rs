@@ -33,8 +33,8 @@ fn unsupported_features_are_named() {
         (
             "link-delayed",
             "4.4.0",
-            ("fault.delay.spread", "1s"),
-            "fault.delay.spread",
+            ("producer.producer.client.version", "\"2.1\""),
+            "producer.producer.client.version",
         ),
         (
             "share-lag",
@@ -70,6 +70,20 @@ fn unsupported_features_are_named() {
         let problem = Plan::new(&changed, &version).err().expect(key).to_string();
         assert!(problem.contains(wanted), "{key}: {problem}");
     }
+}
+
+#[test]
+fn a_fault_of_another_kind_is_refused_by_name() {
+    let text = crate::harness_scenario("leader-killed")
+        .source_text()
+        .replace("\"crash\"", "\"power-loss\"");
+    let scenario = Scenario::parse(&text, "power").unwrap();
+    let problem = Plan::new(&scenario, &"4.4.0".parse().unwrap())
+        .err()
+        .unwrap()
+        .to_string();
+    let wanted = "the kind \"power-loss\" cannot be applied to a real cluster; accepted are pause, crash, disk-loss";
+    assert!(problem.contains(wanted), "{problem}");
 }
 
 #[test]

@@ -1,0 +1,300 @@
+//! Applies the faults of a plan in real time, except those of the network. Times are milliseconds since the start.
+//!
+//! Faults can overlap. As in the simulator, a fault has no effect on a broker without a process, and an operator's
+//! request has none while the controller is down.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use isrlab_sim::cluster::spec::{
+    BrokerRef, FaultKind, FaultSpec, ManualElection, MirrorFault, PartitionRef,
+};
+
+use crate::clients::Clients;
+use crate::faults::is_admin_action;
+use crate::metadata::PartitionMetadata;
+use crate::recording::RecordedAction;
+use crate::{Action, Cluster, Result};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// The process of a killed controller starts this long before its outage should end.
+const CONTROLLER_STARTUP_MS: u64 = 3_000;
+
+/// The record of what the driver did.
+#[derive(Default)]
+pub(crate) struct Applied {
+    pub actions: Vec<RecordedAction>,
+    /// The broker that each fault affected, by the index of the fault.
+    pub brokers: BTreeMap<usize, i32>,
+    /// The nodes whose process ended without a fault.
+    pub exited: BTreeSet<i32>,
+    /// The longest time between two polls. It bounds the delay of every action.
+    pub longest_gap_ms: u64,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Phase {
+    #[default]
+    Running,
+    /// It has received SIGTERM. `restart_after` counts from its exit.
+    Stopping {
+        restart_after: Option<u64>,
+    },
+    Stopped,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Node {
+    phase: Phase,
+    paused_until: Option<u64>,
+    starts_at: Option<u64>,
+}
+
+struct Driver<'a, 'b> {
+    cluster: &'a mut Cluster<'b>,
+    clients: &'a mut Clients,
+    started: Instant,
+    nodes: BTreeMap<i32, Node>,
+    applied: Applied,
+}
+
+/// Returns when the scenario ends.
+pub(crate) fn apply_faults(
+    cluster: &mut Cluster<'_>,
+    clients: &mut Clients,
+    started: Instant,
+) -> Result<Applied> {
+    let plan = cluster.plan;
+    let ids = Vec::from_iter(plan.nodes().chain(plan.mirror));
+    let mut driver = Driver {
+        cluster,
+        clients,
+        started,
+        nodes: ids.iter().map(|&id| (id, Node::default())).collect(),
+        applied: Applied::default(),
+    };
+    let mut faults = plan.spec.faults.iter().enumerate().peekable();
+    let mut now = 0;
+    while now < plan.spec.duration.as_millis() {
+        ids.iter().try_for_each(|&id| driver.poll(id, now))?;
+        while let Some((index, fault)) = faults.next_if(|(_, fault)| fault.at.as_millis() <= now) {
+            driver.apply(index, fault)?;
+        }
+        sleep(POLL_INTERVAL);
+        let before = std::mem::replace(&mut now, driver.now());
+        driver.applied.longest_gap_ms = driver.applied.longest_gap_ms.max(now - before);
+    }
+    Ok(driver.applied)
+}
+
+impl Driver<'_, '_> {
+    fn now(&self) -> u64 {
+        self.started.elapsed().as_millis() as u64
+    }
+
+    fn node(&mut self, id: i32) -> &mut Node {
+        self.nodes
+            .get_mut(&id)
+            .expect("a plan names nodes that exist")
+    }
+
+    fn act(&mut self, action: Action, id: i32) -> Result<()> {
+        let plan = self.cluster.plan;
+        let target = if id == plan.controller {
+            "controller".to_owned()
+        } else if Some(id) == plan.mirror {
+            "mirror".to_owned()
+        } else {
+            format!("broker {id}")
+        };
+        self.applied.actions.push(RecordedAction {
+            at_ms: self.now() as i64,
+            action,
+            target,
+        });
+        self.cluster.act(action, id)
+    }
+
+    /// Notices the exit of a node, and ends its pause or starts it if that is due.
+    fn poll(&mut self, id: i32, now: u64) -> Result<()> {
+        let mut node = self.nodes[&id];
+        if node.phase != Phase::Stopped && self.cluster.has_exited(id) {
+            if let Phase::Stopping { restart_after } = node.phase {
+                node.starts_at = node.starts_at.or(restart_after.map(|after| now + after));
+            } else {
+                self.applied.exited.insert(id);
+            }
+            node.phase = Phase::Stopped;
+        }
+        let is_stopped = node.phase == Phase::Stopped;
+        if node.paused_until.take_if(|end| *end <= now).is_some() && !is_stopped {
+            self.act(Action::Resume, id)?;
+        }
+        let may_start = is_stopped && node.paused_until.is_none();
+        if node
+            .starts_at
+            .take_if(|at| may_start && *at <= now)
+            .is_some()
+        {
+            node.phase = Phase::Running;
+            self.act(Action::Start, id)?;
+        }
+        *self.node(id) = node;
+        Ok(())
+    }
+
+    fn apply(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
+        let (plan, at) = (self.cluster.plan, fault.at.as_millis());
+        let end = at + fault.kind.length().as_millis();
+        match fault.kind {
+            _ if is_admin_action(&fault.kind) => self.administer(index, &fault.kind),
+            FaultKind::ControllerFailover { pauses, .. } => {
+                let (id, starts_at) = (plan.controller, end.saturating_sub(CONTROLLER_STARTUP_MS));
+                if self.node(id).phase == Phase::Stopped {
+                    self.node(id).starts_at = self.node(id).starts_at.max(Some(starts_at));
+                    Ok(())
+                } else if pauses {
+                    self.pause(id, end)
+                } else {
+                    self.kill(id, Some(starts_at))
+                }
+            }
+            FaultKind::Mirror { fault, .. } => {
+                let id = plan.mirror.expect("the scenario has a mirror");
+                match fault {
+                    _ if self.node(id).phase == Phase::Stopped => Ok(()),
+                    MirrorFault::Crash => self.kill(id, Some(end)),
+                    MirrorFault::Restart => {
+                        self.node(id).starts_at = Some(end);
+                        self.terminate(id, None)
+                    }
+                }
+            }
+            FaultKind::Pause { broker, .. }
+            | FaultKind::Crash { broker, .. }
+            | FaultKind::DiskLoss { broker, .. }
+            | FaultKind::Shutdown { broker, .. } => self.apply_to_broker(index, fault, broker),
+            // The proxies apply the others.
+            _ => Ok(()),
+        }
+    }
+
+    fn apply_to_broker(
+        &mut self,
+        index: usize,
+        fault: &FaultSpec,
+        broker: BrokerRef,
+    ) -> Result<()> {
+        let id = match broker {
+            BrokerRef::Id(id) => id,
+            BrokerRef::LeaderOf { topic, partition } => {
+                self.metadata((topic, partition))?.latest_leader().broker
+            }
+            BrokerRef::Subject => unreachable!("the plan replaces this role"),
+        };
+        let phase = self.node(id).phase;
+        if phase == Phase::Stopped {
+            return Ok(());
+        }
+        self.applied.brokers.insert(index, id);
+        let end = (fault.at + fault.kind.length()).as_millis();
+        match fault.kind {
+            FaultKind::Pause { .. } => self.pause(id, end),
+            FaultKind::Crash { restart_after, .. } => self.kill(id, restart_after.map(|_| end)),
+            FaultKind::DiskLoss { restart_after, .. } => {
+                self.kill(id, restart_after.map(|_| end))?;
+                self.act(Action::LoseDisk, id)
+            }
+            FaultKind::Shutdown { restart_after, .. } if phase == Phase::Running => {
+                self.terminate(id, restart_after.map(|after| after.as_millis()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn pause(&mut self, id: i32, end: u64) -> Result<()> {
+        let earlier = self.node(id).paused_until;
+        self.node(id).paused_until = earlier.max(Some(end));
+        match earlier {
+            Some(_) => Ok(()),
+            None => self.act(Action::Pause, id),
+        }
+    }
+
+    fn kill(&mut self, id: i32, starts_at: Option<u64>) -> Result<()> {
+        let node = self.node(id);
+        (node.phase, node.starts_at) = (Phase::Stopped, starts_at);
+        self.act(Action::Kill, id)
+    }
+
+    fn terminate(&mut self, id: i32, restart_after: Option<u64>) -> Result<()> {
+        self.node(id).phase = Phase::Stopping { restart_after };
+        self.act(Action::Terminate, id)
+    }
+
+    fn metadata(&self, target: PartitionRef) -> Result<PartitionMetadata> {
+        let (plan, logs) = (self.cluster.plan, self.cluster.read_logs()?);
+        let partition = plan.partitions.iter().position(|other| *other == target);
+        let partition = partition.expect("a fault names a partition that exists");
+        Ok(PartitionMetadata::from_kraft(
+            plan,
+            partition,
+            &logs,
+            i64::MAX,
+        ))
+    }
+
+    /// Sends the commands of an admin action to `OperatorClients.java`.
+    fn administer(&mut self, index: usize, kind: &FaultKind) -> Result<()> {
+        let plan = self.cluster.plan;
+        let controller = self.nodes[&plan.controller];
+        if controller.phase == Phase::Stopped || controller.paused_until.is_some() {
+            return Ok(());
+        }
+        let command = |action: &str, topic: usize, partition: usize, numbers: &[i32]| {
+            let numbers = String::from_iter(numbers.iter().map(|number| format!(" {number}")));
+            let topic = &plan.spec.topics[topic].name;
+            format!("{index} {action} {topic} {partition}{numbers}")
+        };
+        let line = match *kind {
+            FaultKind::Reassignment {
+                topic,
+                partition,
+                ref replicas,
+            } => command("reassign", topic, partition, replicas),
+            FaultKind::CancelReassignment { topic, partition } => {
+                command("cancel", topic, partition, &[])
+            }
+            FaultKind::ElectLeader {
+                topic,
+                partition,
+                election,
+            } => match election {
+                ManualElection::Preferred => command("elect-preferred", topic, partition, &[]),
+                ManualElection::Unclean => command("elect-unclean", topic, partition, &[]),
+            },
+            FaultKind::MinIsrChange {
+                topic,
+                min_insync_replicas,
+            } => command("set-min-isr", topic, 0, &[min_insync_replicas as i32]),
+            // Kafka elects only the preferred replica, so the operator first changes the order.
+            FaultKind::Election {
+                topic,
+                partition,
+                leader,
+            } => {
+                let mut state = self.metadata((topic, partition))?.state().clone();
+                if state.removing.contains(&leader) {
+                    return Ok(());
+                }
+                state.replicas.sort_by_key(|replica| *replica != leader);
+                self.clients
+                    .command(&command("reassign", topic, partition, &state.replicas))?;
+                command("elect-preferred", topic, partition, &[])
+            }
+            _ => unreachable!("only admin actions are passed"),
+        };
+        self.clients.command(&line)
+    }
+}

@@ -1,0 +1,571 @@
+//! Passes a real run to the simulator's history checker.
+//!
+//! The clients report each record that they sent, its outcome, and each read. The brokers' disks hold the final logs.
+//! These observations alone decide which records are lost, duplicated or out of order.
+//!
+//! A *copy* is a record at an offset. To decide whether the settings allow a loss, the checker also needs to know who
+//! had a lost copy. That is not observed, so we assume what Kafka promises: the leader had it, and so had the ISR if
+//! the copy was committed. A broker keeps it until it loses its disk or its replica, follows a leader without it, or
+//! begins to lead from a lower offset.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use isrlab_sim::cluster::spec::{FaultKind, ManualElection};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::{
+    Batch, Findings, HistoryChecker, HistoryEvent, Removal, Replica, Span, Status, Stream,
+};
+use isrlab_sim::protocol::log::History;
+use isrlab_sim::protocol::{Acks, Offset, TermId};
+
+use crate::clients::{ClientEvent, ClientOutput};
+use crate::metadata::{LeaderStart, PartitionMetadata, PartitionState};
+use crate::recording::RecordedAction;
+use crate::segments::FinalLog;
+use crate::{Action, Plan};
+
+/// Identifies a record; see `Clients.java`.
+type Key = i64;
+
+/// Fills the offsets of a log whose records are unknown.
+const UNKNOWN: Key = Key::MIN;
+/// A record with acks=0 that was sent this shortly before the end may still be on its way.
+const TRANSIT_MS: i64 = 1_000;
+/// An election is attributed to an operator's request for this long.
+const ELECTION_MS: i64 = 2_000;
+const TRUNCATION: Removal = Removal::Truncation(None);
+
+/// Everything that was observed in a real run. Times are milliseconds since 1970.
+pub(crate) struct Observations<'a> {
+    /// The start and the end of the scenario.
+    pub window: Range<i64>,
+    pub clients: &'a ClientOutput,
+    pub actions: &'a [RecordedAction],
+    /// By partition.
+    pub metadata: &'a [PartitionMetadata],
+    /// By partition and broker.
+    pub final_logs: &'a [BTreeMap<i32, FinalLog>],
+}
+
+pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
+    let Range { start, end } = run.window;
+    let mut events = fault_events(plan, run);
+    for partition in 0..run.metadata.len() {
+        events.extend(PartitionHistory::new(plan, run, partition).into_events());
+    }
+    events.retain(|(at, _)| *at <= end);
+    events.sort_by_key(|(at, _)| *at);
+    let time = |at: i64| SimTime::from_millis((at - start).max(0) as u64);
+    let mut checker = HistoryChecker::new(plan.checker.clone());
+    for (at, event) in &events {
+        checker.record(time(*at), event);
+    }
+    checker.finish(time(end))
+}
+
+/// Returns the events that decide whether recovery is tested, and how many copies Kafka guarantees.
+fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, HistoryEvent)> {
+    let mut events = Vec::new();
+    for fault in &plan.spec.faults {
+        let at = run.window.start + fault.at.as_millis() as i64;
+        let end = at + fault.kind.length().as_millis() as i64;
+        events.extend([
+            (at, HistoryEvent::FaultStarted),
+            (end, HistoryEvent::FaultEnded),
+        ]);
+    }
+    for accepted in run
+        .clients
+        .events("admin")
+        .filter(|response| response.detail.is_empty())
+    {
+        if let FaultKind::MinIsrChange {
+            topic,
+            min_insync_replicas: value,
+        } = plan.spec.faults[accepted.number as usize].kind
+        {
+            let partitions = (0..)
+                .zip(&plan.partitions)
+                .filter(|(_, (other, _))| *other == topic);
+            events.extend(partitions.map(|(partition, _)| {
+                (
+                    accepted.at,
+                    HistoryEvent::MinIsrChanged { partition, value },
+                )
+            }));
+        }
+    }
+    for recorded in run.actions {
+        let event = match (recorded.action, recorded.broker()) {
+            (Action::Kill | Action::Terminate, Some(broker)) => {
+                HistoryEvent::BrokerStopped { broker }
+            }
+            (Action::Start, Some(broker)) => HistoryEvent::BrokerRestarted { broker },
+            _ => continue,
+        };
+        events.push((run.window.start + recorded.at_ms, event));
+    }
+    events
+}
+
+/// A record of the scenario. Those of the warm-up have none, and are not counted.
+#[derive(Clone, Copy)]
+struct Record {
+    batch: Batch,
+    acks: Acks,
+    sent_at: i64,
+    /// It was sent with acks=0, and no copy has been appended yet.
+    is_in_transit: bool,
+}
+
+/// A client saw a copy.
+#[derive(Clone, Copy)]
+struct Sighting {
+    at: i64,
+    offset: Offset,
+    key: Key,
+    is_committed: bool,
+}
+
+/// A cause for which the logs change during a run.
+enum Step<'a> {
+    /// The states before and after.
+    Changed(&'a PartitionState, &'a PartitionState),
+    Led(LeaderStart),
+    DiskLost(i32),
+    Written(Sighting),
+}
+
+/// Builds the events of one partition.
+struct PartitionHistory<'a> {
+    plan: &'a Plan,
+    run: &'a Observations<'a>,
+    metadata: &'a PartitionMetadata,
+    partition: u32,
+    now: i64,
+    events: Vec<(i64, HistoryEvent)>,
+    records: BTreeMap<Key, Record>,
+    /// Each broker's keys by offset, as the checker has them now.
+    logs: BTreeMap<i32, Vec<Key>>,
+    /// The copies that the checker has as appended by a leader.
+    appended: BTreeSet<(Offset, Key)>,
+    /// The checker identifies a copy by its offset and a term. The n-th key seen at an offset gets the n-th term.
+    keys_by_offset: BTreeMap<Offset, Vec<Key>>,
+    terms: Vec<TermId>,
+    term_table: History,
+}
+
+impl<'a> PartitionHistory<'a> {
+    fn new(plan: &'a Plan, run: &'a Observations<'a>, partition: usize) -> Self {
+        let brokers = &plan.checker.partitions[partition].brokers;
+        PartitionHistory {
+            plan,
+            run,
+            metadata: &run.metadata[partition],
+            partition: partition as u32,
+            now: 0,
+            events: Vec::new(),
+            records: BTreeMap::new(),
+            logs: brokers.iter().map(|&broker| (broker, Vec::new())).collect(),
+            appended: BTreeSet::new(),
+            keys_by_offset: BTreeMap::new(),
+            terms: Vec::new(),
+            term_table: History::default(),
+        }
+    }
+
+    fn into_events(mut self) -> Vec<(i64, HistoryEvent)> {
+        let final_logs = &self.run.final_logs[self.partition as usize];
+        let final_keys = BTreeMap::from_iter(final_logs.iter().map(|(&id, log)| (id, keys(log))));
+        let leader_log = self.last_leader_log(&final_keys);
+
+        self.add_sends();
+        let mut sightings = self.add_outcomes();
+        sightings.extend(self.add_reads());
+        sightings.retain(|copy| leader_log.get(copy.offset as usize) != Some(&copy.key));
+        self.replay(&sightings);
+
+        self.now = self.run.window.end;
+        let replica = self.replica(self.metadata.latest_leader().broker);
+        self.set_log(replica.broker, &leader_log, TRUNCATION);
+        self.emit(HistoryEvent::Resigned { replica });
+        for (&broker, keys) in &final_keys {
+            self.set_log(broker, keys, TRUNCATION);
+            self.emit(HistoryEvent::HighWatermark {
+                replica: self.replica(broker),
+                offset: final_logs[&broker].high_watermark.min(keys.len() as Offset),
+            });
+        }
+        for record in std::mem::take(&mut self.records).into_values() {
+            if record.is_in_transit && record.sent_at + TRANSIT_MS < self.now {
+                self.emit(HistoryEvent::Discarded {
+                    batch: record.batch,
+                });
+            }
+        }
+        self.events
+    }
+
+    /// Returns the log of the last broker that led. If that log has been deleted, the longest one takes its place.
+    fn last_leader_log(&self, final_keys: &BTreeMap<i32, Vec<Key>>) -> Vec<Key> {
+        let LeaderStart { at, broker, .. } = self.metadata.latest_leader();
+        let is_deleted = self
+            .disk_losses()
+            .any(|(lost_at, id)| id == broker && lost_at > at)
+            || !self.metadata.state().replicas.contains(&broker);
+        let longest = final_keys.values().max_by_key(|keys| keys.len());
+        let log = if is_deleted {
+            longest
+        } else {
+            final_keys.get(&broker)
+        };
+        log.cloned().unwrap_or_default()
+    }
+
+    /// Returns pairs of a time and a broker.
+    fn disk_losses(&self) -> impl Iterator<Item = (i64, i32)> + use<'a> {
+        let (actions, start) = (self.run.actions, self.run.window.start);
+        let losses = actions.iter().filter(|one| one.action == Action::LoseDisk);
+        losses.filter_map(move |loss| Some((start + loss.at_ms, loss.broker()?)))
+    }
+
+    fn client_events(&self, kind: &'static str) -> Vec<ClientEvent<'a>> {
+        let (clients, partition) = (self.run.clients, self.partition as usize);
+        let events = clients.events(kind);
+        events
+            .filter(|event| event.partition == partition && event.at < self.run.window.end)
+            .collect()
+    }
+
+    fn add_sends(&mut self) {
+        let mut counts = vec![0; self.plan.checker.producers.len()];
+        for event in self.client_events("sent") {
+            let Some(producer) = event.producer() else {
+                continue;
+            };
+            let stream = Stream {
+                producer: producer as u32,
+                partition: self.partition,
+            };
+            let record = Record {
+                batch: Batch {
+                    stream,
+                    first: counts[producer],
+                    records: 1,
+                },
+                acks: self.plan.checker.producers[producer].acks,
+                sent_at: event.at,
+                is_in_transit: false,
+            };
+            counts[producer] += 1;
+            self.records.insert(event.number, record);
+            self.events
+                .push((event.at, HistoryEvent::Sent { stream, records: 1 }));
+        }
+    }
+
+    /// Returns the copies that the acknowledgements name.
+    fn add_outcomes(&mut self) -> Vec<Sighting> {
+        for event in self.client_events("failed") {
+            if let Some(&Record { batch, acks, .. }) = self.records.get(&event.number) {
+                let is_uncertain = acks != Acks::None;
+                self.events.push((
+                    event.at,
+                    HistoryEvent::Failed {
+                        batch,
+                        is_uncertain,
+                    },
+                ));
+            }
+        }
+        let mut sightings = Vec::new();
+        for event in self.client_events("ack") {
+            let Some(record) = self.records.get_mut(&event.number) else {
+                continue;
+            };
+            // With acks=0, a consumer can read a record before the producer's callback runs.
+            record.is_in_transit = record.acks == Acks::None;
+            let at = if record.is_in_transit {
+                record.sent_at
+            } else {
+                event.at
+            };
+            self.events.push((
+                at,
+                HistoryEvent::Acknowledged {
+                    batch: record.batch,
+                },
+            ));
+            // There is no offset with acks=0, nor for some retries of an idempotent producer.
+            let offset = event.detail.parse().ok().filter(|offset| *offset >= 0);
+            sightings.extend(offset.map(|offset| Sighting {
+                at,
+                offset,
+                key: event.number,
+                is_committed: record.acks == Acks::All,
+            }));
+        }
+        sightings
+    }
+
+    /// Returns the copies that were read.
+    fn add_reads(&mut self) -> Vec<Sighting> {
+        let mut sightings = Vec::new();
+        for event in self.client_events("read") {
+            let (consumer, offset) = event.detail.split_once(' ').unwrap_or_default();
+            let (Ok(consumer), Ok(offset)) = (consumer.parse(), offset.parse()) else {
+                continue;
+            };
+            let read = HistoryEvent::Read {
+                consumer,
+                partition: self.partition,
+                span: self.span(offset, event.number),
+            };
+            self.events.push((event.at, read));
+            sightings.push(Sighting {
+                at: event.at,
+                offset,
+                key: event.number,
+                is_committed: true,
+            });
+        }
+        sightings
+    }
+
+    /// Follows the copies that the partition has dropped through the changes of leaders and ISRs.
+    fn replay(&mut self, dropped: &[Sighting]) {
+        let PartitionMetadata {
+            states,
+            leader_starts,
+        } = self.metadata;
+        let changes = states.iter().zip(&states[1..]);
+        let mut steps = Vec::from_iter(changes.map(|(old, new)| (new.at, Step::Changed(old, new))));
+        steps.extend(
+            leader_starts
+                .iter()
+                .map(|start| (start.at, Step::Led(*start))),
+        );
+        steps.extend(
+            self.disk_losses()
+                .map(|(at, broker)| (at, Step::DiskLost(broker))),
+        );
+        steps.extend(
+            dropped
+                .iter()
+                .map(|copy| (self.held_at(copy), Step::Written(*copy))),
+        );
+        steps.sort_by_key(|(at, _)| *at);
+
+        let (mut state, mut leader) = (&states[0], leader_starts[0]);
+        self.elect(leader.broker, false);
+        self.report_status(state);
+        for (at, step) in steps {
+            self.now = at;
+            match step {
+                Step::Changed(old, new) => {
+                    self.change(old, new);
+                    state = new;
+                }
+                Step::Led(start) => {
+                    self.truncate(start.broker, start.offset as usize, TRUNCATION);
+                    self.emit(HistoryEvent::BecameLeader {
+                        replica: self.replica(start.broker),
+                        epoch: start.epoch,
+                    });
+                    leader = std::cmp::max_by_key(leader, start, |start| start.epoch);
+                }
+                Step::DiskLost(broker) => self.truncate(broker, 0, Removal::DiskLoss),
+                Step::Written(copy) => {
+                    let followers = state.isr.iter().filter(|_| copy.is_committed);
+                    for &broker in [&leader.broker].into_iter().chain(followers) {
+                        self.insert(broker, copy);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns a time at which the leader had a dropped copy. Usually that is when a client saw it. But a response can
+    /// arrive after the last leader change that could drop the copy, and then it came from the leader before.
+    fn held_at(&self, copy: &Sighting) -> i64 {
+        let sent_at = self
+            .records
+            .get(&copy.key)
+            .map_or(0, |record| record.sent_at);
+        let mut changes = self.metadata.leader_starts.windows(2);
+        match changes.rfind(|pair| pair[1].offset <= copy.offset) {
+            Some([before, after]) if (sent_at..=copy.at).contains(&after.at) => {
+                before.at.max(sent_at)
+            }
+            _ => copy.at,
+        }
+    }
+
+    fn change(&mut self, old: &PartitionState, new: &PartitionState) {
+        // A replica that a leader adds to the ISR has that leader's log. The same change can end a reassignment.
+        let keeps_or_retires = |id: &i32| new.leader == Some(*id) || !new.replicas.contains(id);
+        if let Some(leader) = old.leader.filter(keeps_or_retires) {
+            let log = self.logs[&leader].clone();
+            for &joined in new.isr.iter().filter(|id| !old.isr.contains(id)) {
+                self.set_log(joined, &log, TRUNCATION);
+            }
+        }
+        for &removed in old.replicas.iter().filter(|id| !new.replicas.contains(id)) {
+            self.truncate(removed, 0, Removal::Reassignment);
+        }
+        if let Some(leader) = new.leader.filter(|_| new.leader != old.leader) {
+            // The ISR of a reassignment's last change includes the replica that has just joined.
+            let is_handover = old.leader.is_some_and(|id| !new.replicas.contains(&id))
+                && old.adding.contains(&leader);
+            let is_clean = old.isr.contains(&leader) || old.elr.contains(&leader) || is_handover;
+            // Without the setting or a request, the controller may still elect the last known leader. That allows no loss.
+            self.elect(
+                leader,
+                !is_clean && self.plan.spec.replication.unclean_leader_election,
+            );
+            if !is_clean && self.is_unclean_election_requested() {
+                self.emit(HistoryEvent::UncleanElectionRequested {
+                    partition: self.partition,
+                });
+            }
+        }
+        self.report_status(new);
+    }
+
+    fn is_unclean_election_requested(&self) -> bool {
+        let (topic, partition) = self.plan.partitions[self.partition as usize];
+        let request = FaultKind::ElectLeader {
+            topic,
+            partition,
+            election: ManualElection::Unclean,
+        };
+        self.plan.spec.faults.iter().any(|fault| {
+            let age_ms = self.now - self.run.window.start - fault.at.as_millis() as i64;
+            fault.kind == request && (0..ELECTION_MS).contains(&age_ms)
+        })
+    }
+
+    fn elect(&mut self, broker: i32, is_unclean: bool) {
+        let replica = self.replica(broker);
+        self.emit(HistoryEvent::Elected {
+            replica,
+            is_unclean,
+        });
+    }
+
+    fn report_status(&mut self, state: &PartitionState) {
+        let replication_factor = state.replicas.len() - state.adding.len();
+        let status = Status {
+            replication_factor: replication_factor as u8,
+            missing_replicas: replication_factor.saturating_sub(state.isr.len()) as u8,
+            is_offline: state.leader.is_none(),
+            ..Status::default()
+        };
+        let partition = self.partition;
+        self.emit(HistoryEvent::StatusChanged { partition, status });
+    }
+
+    /// Puts a copy into a broker's log. If it replaces another known record, the later ones are dropped too.
+    fn insert(&mut self, broker: i32, Sighting { offset, key, .. }: Sighting) {
+        let (mut log, index) = (self.logs[&broker].clone(), offset as usize);
+        if log
+            .get(index)
+            .is_none_or(|old| ![UNKNOWN, key].contains(old))
+        {
+            log.resize(index + 1, UNKNOWN);
+        }
+        log[index] = key;
+        // The producer may have sent the record again. This makes the checker look for its other copies.
+        if let Some(&Record { batch, acks, .. }) = self.records.get(&key) {
+            let is_uncertain = acks != Acks::None;
+            self.emit(HistoryEvent::AttemptFailed {
+                batch,
+                is_uncertain,
+            });
+        }
+        self.set_log(broker, &log, TRUNCATION);
+    }
+
+    fn set_log(&mut self, broker: i32, keys: &[Key], reason: Removal) {
+        let pairs = self.logs[&broker].iter().zip(keys);
+        let common = pairs.take_while(|(old, new)| old == new).count();
+        self.truncate(broker, common, reason);
+        for (offset, &key) in (common as Offset..).zip(&keys[common..]) {
+            let (replica, span) = (self.replica(broker), self.span(offset, key));
+            let event = match self.first_append(offset, key) {
+                Some(batch) => HistoryEvent::Appended {
+                    replica,
+                    span,
+                    batch,
+                },
+                None => HistoryEvent::Replicated { replica, span },
+            };
+            self.emit(event);
+        }
+        self.logs.insert(broker, keys.to_vec());
+    }
+
+    /// Returns the batch of a copy if this is the first log that gets it. The checker accepts only one copy of a
+    /// record with acks=0.
+    fn first_append(&mut self, offset: Offset, key: Key) -> Option<Batch> {
+        let record = self.records.get_mut(&key)?;
+        let is_counted = record.acks != Acks::None || std::mem::take(&mut record.is_in_transit);
+        (is_counted && self.appended.insert((offset, key))).then_some(record.batch)
+    }
+
+    /// Does nothing if the broker never has a replica.
+    fn truncate(&mut self, broker: i32, length: usize, reason: Removal) {
+        if let Some(log) = self.logs.get_mut(&broker).filter(|log| log.len() > length) {
+            log.truncate(length);
+            self.emit(HistoryEvent::Truncated {
+                replica: self.replica(broker),
+                to: length as Offset,
+                reason,
+            });
+        }
+    }
+
+    fn span(&mut self, offset: Offset, key: Key) -> Span {
+        let keys = self.keys_by_offset.entry(offset).or_default();
+        let index = keys
+            .iter()
+            .position(|seen| *seen == key)
+            .unwrap_or_else(|| {
+                keys.push(key);
+                keys.len() - 1
+            });
+        if index == self.terms.len() {
+            self.terms.push(self.term_table.begin(TermId::EMPTY, 0, 0));
+        }
+        Span {
+            term: self.terms[index],
+            start: offset,
+            end: offset + 1,
+        }
+    }
+
+    fn replica(&self, broker: i32) -> Replica {
+        Replica {
+            partition: self.partition,
+            broker,
+        }
+    }
+
+    fn emit(&mut self, event: HistoryEvent) {
+        self.events.push((self.now, event));
+    }
+}
+
+/// Returns the keys of a log by offset.
+fn keys(log: &FinalLog) -> Vec<Key> {
+    let mut keys = Vec::new();
+    for &(offset, key) in &log.records {
+        keys.resize(offset as usize, UNKNOWN);
+        keys.push(key);
+    }
+    keys
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,234 @@
+//! Hand-written observations of two brokers. Times are seconds, and broker 1 leads first.
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::history::{Allowance, Cause};
+use isrlab_sim::properties::Property;
+
+use super::*;
+
+/// The first second of the year 2000.
+const START_MS: i64 = 946_684_800_000;
+const FAILOVER: &str = "isr: [1, 2] -> [2], leader: 1 -> 2, leaderEpoch: 0 -> 1";
+const SHRINK: &str = "isr: [1, 2] -> [1]";
+const UNCLEAN: &str = "isr: [1] -> [2], leader: 1 -> 2, leaderEpoch: 0 -> 1";
+
+#[derive(Default)]
+struct Case<'a> {
+    settings: &'a str,
+    acks: &'a str,
+    /// The kind, the key, the time and the rest of each line.
+    clients: &'a [(&'a str, Key, i64, &'a str)],
+    changes: &'a [(i64, &'a str)],
+    /// The time and the offset at which broker 2 begins to lead.
+    second_leader: Option<(i64, Offset)>,
+    disk_losses: &'a [(i64, i32)],
+    logs: [&'a [Key]; 2],
+}
+
+impl Case<'_> {
+    fn check(&self) -> Findings {
+        let Case { settings, acks, .. } = self;
+        let text = format!(
+            "title = 't'\nduration = '50s'\nbrokers = 2\nsettings = {{ {settings} }}\nconsumer = [{{ name = 'c' }}]\n\
+             topic = [{{ name = 't', replicas = [1, 2] }}]\nproducer = [{{ name = 'p', rate = '1/s', acks = '{acks}' }}]"
+        );
+        let scenario = Scenario::parse(&text, "t").unwrap();
+        let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
+        let time = |second: i64| format!("[2000-01-01 00:00:{second:02},000]");
+        let mut metadata = PartitionMetadata::new(&[1, 2]);
+        let log = String::from_iter((1..).zip(self.changes).map(|(epoch, (at, change))| {
+            let epochs = format!("partitionEpoch: {} -> {epoch}", epoch - 1);
+            format!(
+                "{} DEBUG partition change for t-0 with topic ID x: {change}, {epochs}\n",
+                time(*at)
+            )
+        }));
+        // The second half is the replay of a restarted controller.
+        metadata.add_controller_log("t-0", &log.repeat(2));
+        assert_eq!(metadata.states.len(), 1 + self.changes.len());
+        if let Some((at, offset)) = self.second_leader {
+            let line = format!(
+                "{} INFO [Broker id=2] Leader t-0 starts at leader epoch 1 from offset {offset} with",
+                time(at)
+            );
+            metadata.add_broker_log("t-0", 2, &line);
+        }
+        let lines = self.clients.iter().map(|(kind, key, at, rest)| {
+            format!("{kind} 0 {key} {} {rest}", START_MS + at * 1_000)
+        });
+        let actions = self.disk_losses.iter().map(|(at, broker)| RecordedAction {
+            at_ms: at * 1_000,
+            action: Action::LoseDisk,
+            target: format!("broker {broker}"),
+        });
+        let final_log = |keys: &[Key]| FinalLog {
+            records: (0..).zip(keys.iter().copied()).collect(),
+            high_watermark: keys.len() as Offset,
+        };
+        let observations = Observations {
+            window: START_MS..START_MS + 50_000,
+            clients: &ClientOutput(lines.collect()),
+            actions: &Vec::from_iter(actions),
+            metadata: &[metadata],
+            final_logs: &[(1..).zip(self.logs.map(final_log)).collect()],
+        };
+        let findings = check(&plan, &observations);
+        assert_eq!(findings.self_check_failure(), None);
+        findings
+    }
+
+    fn losses(&self) -> Vec<(u64, Cause, Option<Allowance>)> {
+        let losses = self.check().losses.into_iter();
+        losses
+            .map(|loss| (loss.records, loss.cause, loss.allowed_by))
+            .collect()
+    }
+
+    fn violated(&self) -> BTreeSet<Property> {
+        self.check()
+            .forbidden()
+            .map(|violation| violation.property)
+            .collect()
+    }
+}
+
+/// After a record of the warm-up, the new leader has the first of two acknowledged records.
+fn second_record_lost() -> Case<'static> {
+    Case {
+        acks: "all",
+        clients: &[
+            ("sent", 0, 1, ""),
+            ("ack", 0, 1, "1"),
+            ("sent", 1, 5, ""),
+            ("ack", 1, 5, "2"),
+        ],
+        changes: &[(10, FAILOVER)],
+        second_leader: Some((10, 2)),
+        logs: [&[-1, 0], &[-1, 0]],
+        ..Case::default()
+    }
+}
+
+#[test]
+fn a_loss_is_allowed_only_by_a_setting() {
+    assert_eq!(second_record_lost().losses(), [(1, Cause::Unknown, None)]);
+    let acks_one = Case {
+        acks: "1",
+        ..second_record_lost()
+    };
+    assert_eq!(
+        acks_one.losses(),
+        [(1, Cause::AcksOne, Some(Allowance::AcksOne))]
+    );
+
+    let last_known_leader = Case {
+        changes: &[(3, SHRINK), (10, UNCLEAN)],
+        ..second_record_lost()
+    };
+    assert_eq!(last_known_leader.losses(), [(1, Cause::Unknown, None)]);
+    let unclean = Case {
+        settings: "'unclean.leader.election.enable' = true",
+        ..last_known_leader
+    };
+    let allowed = [(1, Cause::UncleanElection, Some(Allowance::UncleanElection))];
+    assert_eq!(unclean.losses(), allowed);
+    let late_response = Case {
+        clients: &[("sent", 1, 5, ""), ("ack", 1, 20, "2")],
+        ..unclean
+    };
+    assert_eq!(late_response.losses(), allowed);
+}
+
+#[test]
+fn lost_disks_allow_a_loss_from_min_isr_on() {
+    let one_disk = Case {
+        settings: "'min.insync.replicas' = 2",
+        disk_losses: &[(7, 2)],
+        second_leader: Some((10, 0)),
+        logs: [&[], &[]],
+        ..second_record_lost()
+    };
+    assert_eq!(one_disk.losses(), [(2, Cause::DiskLoss, None)]);
+    let both_disks = Case {
+        disk_losses: &[(7, 2), (8, 1)],
+        ..one_disk
+    };
+    assert_eq!(
+        both_disks.losses(),
+        [(2, Cause::DiskLoss, Some(Allowance::DestroyedCopies(2)))]
+    );
+}
+
+#[test]
+fn a_follower_keeps_the_records_while_no_broker_leads() {
+    let offline = Case {
+        changes: &[],
+        second_leader: None,
+        disk_losses: &[(7, 1)],
+        logs: [&[], &[-1, 0, 1]],
+        ..second_record_lost()
+    };
+    assert_eq!(offline.check().records.kept, 2);
+}
+
+#[test]
+fn a_record_that_moved_is_kept_but_its_read_is_lost() {
+    let moved = Case {
+        clients: &[
+            ("sent", 0, 1, ""),
+            ("read", 0, 2, "0 0"),
+            ("ack", 0, 3, "0"),
+        ],
+        second_leader: Some((10, 0)),
+        logs: [&[-1, 0], &[-1, 0]],
+        ..second_record_lost()
+    };
+    assert_eq!(moved.violated(), [Property::ReadIsKept].into());
+}
+
+#[test]
+fn the_final_logs_show_duplicates_reordering_and_divergence() {
+    let with = |logs| {
+        Case {
+            logs,
+            second_leader: Some((10, 3)),
+            ..second_record_lost()
+        }
+        .violated()
+    };
+    assert_eq!(with([&[-1, 0, 1], &[-1, 0, 1]]), [].into());
+    assert_eq!(
+        with([&[-1, 0, 1], &[-1, 0, 1, 1]]),
+        [Property::NoDuplicates].into()
+    );
+    assert_eq!(
+        with([&[-1, 1, 0], &[-1, 1, 0]]),
+        [Property::NoReordering].into()
+    );
+    assert_eq!(
+        with([&[-2, 0, 1], &[-1, 0, 1]]),
+        [Property::LogsAgree].into()
+    );
+}
+
+#[test]
+fn each_record_with_acks_0_has_one_outcome() {
+    let case = Case {
+        acks: "0",
+        clients: &[
+            ("sent", 0, 1, ""),
+            ("ack", 0, 1, "-1"),
+            ("sent", 1, 2, ""),
+            ("ack", 1, 2, "-1"),
+            ("sent", 2, 3, ""),
+            ("failed", 2, 4, "timeout"),
+            ("sent", 3, 49, ""),
+        ],
+        ..second_record_lost()
+    };
+    let counts = case.check().records;
+    assert_eq!(
+        [counts.kept, counts.lost, counts.failed, counts.pending],
+        [1; 4]
+    );
+}

@@ -1,0 +1,102 @@
+//! The files from which `Clients.java` builds the producers and consumers of a scenario.
+
+use std::fmt::Write;
+use std::ops::Range;
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::spec::{ClusterSpec, PartitionRef};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::CheckerConfig;
+
+/// The warm-up has the scenario's mean rate, but its gaps stay in this range of nanoseconds.
+const WARM_UP_GAP_NS: Range<u64> = 5_000_000..100_000_000;
+
+/// Records that an application passes to its producer.
+pub(crate) struct Arrival {
+    pub at: SimTime,
+    pub producer: usize,
+    /// Counted across all topics.
+    pub partition: usize,
+    pub records: u32,
+}
+
+/// The clients of a scenario, and the arrivals of a simulated run.
+pub(crate) struct Load<'a> {
+    pub scenario: &'a Scenario,
+    pub spec: &'a ClusterSpec,
+    pub checker: &'a CheckerConfig,
+    pub partitions: &'a [PartitionRef],
+    pub arrivals: &'a [Arrival],
+}
+
+impl Load<'_> {
+    /// Returns the name and the content of each client's properties file.
+    pub fn files(&self) -> Vec<(String, String)> {
+        let tables = self.scenario.file().producers.iter();
+        let tables =
+            tables.flat_map(|table| std::iter::repeat_n(&table.name, table.count.unwrap_or(1)));
+        let producers = tables
+            .enumerate()
+            .map(|(index, table)| (format!("producer-{index}"), self.producer(index, table)));
+        let consumers = (0..self.spec.consumers.len())
+            .map(|index| (format!("consumer-{index}"), self.consumer(index)));
+        producers.chain(consumers).collect()
+    }
+
+    /// `table` is the name of the producer's table, which its clones share.
+    fn producer(&self, index: usize, table: &str) -> String {
+        let producer = &self.spec.producers[index];
+        let partitions = self.checker.producers[index].partitions.clone();
+        let numbers = partitions.map(|partition| self.partitions[partition as usize].1);
+        let (mut arrivals, mut count) = (String::new(), 0);
+        for arrival in self
+            .arrivals
+            .iter()
+            .filter(|arrival| arrival.producer == index)
+        {
+            let (at_ns, number) = (arrival.at.as_nanos(), self.partitions[arrival.partition].1);
+            write!(arrivals, " {at_ns} {number} {}", arrival.records)
+                .expect("writing to a String cannot fail");
+            count += 1;
+        }
+        let gap_ns = self.spec.duration.as_nanos() / u64::max(count, 1);
+        // A request has one batch per partition. A batch of size 0 takes one record, and a large one waits for a flush.
+        let batching = match producer.records_per_arrival {
+            _ if !producer.settings.arrival_is_request => "",
+            1 => "batch.size=0\n",
+            _ => "batch.size=1048576\nlinger.ms=10000\nisrlab.flush=true\n",
+        };
+        format!(
+            "{}{}{batching}isrlab.record.bytes={}\nisrlab.clock.offset.ns={}\nisrlab.clock.drift.ppm={}\n\
+             isrlab.warm.up.gap.ns={}\nisrlab.arrivals={arrivals}\n",
+            self.client(&producer.name, producer.topic, numbers),
+            self.scenario.properties_of("producer", table),
+            producer.record_bytes,
+            producer.timestamps.clock.offset_ns,
+            producer.timestamps.clock.drift_ppm,
+            gap_ns.clamp(WARM_UP_GAP_NS.start, WARM_UP_GAP_NS.end),
+        )
+    }
+
+    fn consumer(&self, index: usize) -> String {
+        let consumer = &self.spec.consumers[index];
+        let all = 0..self.spec.topics[consumer.topic].partitions.len();
+        let numbers = all.filter(|number| consumer.partition.is_none_or(|only| only == *number));
+        format!(
+            "{}enable.auto.commit=false\n{}",
+            self.client(&consumer.name, consumer.topic, numbers),
+            self.scenario.properties_of("consumer", &consumer.name)
+        )
+    }
+
+    /// Returns the lines that every client has. `numbers` are those of its partitions within the topic.
+    fn client(&self, name: &str, topic: usize, numbers: impl Iterator<Item = usize>) -> String {
+        format!(
+            "client.id={name}\nisrlab.topic={}\nisrlab.first.partition={}\nisrlab.partitions={}\n",
+            self.spec.topics[topic].name,
+            self.partitions
+                .partition_point(|(earlier, _)| *earlier < topic),
+            Vec::from_iter(numbers.map(|number| number.to_string())).join(" "),
+        )
+    }
+}

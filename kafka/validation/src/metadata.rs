@@ -1,0 +1,179 @@
+//! The leaders, replicas and ISRs of a real cluster, from the logs of its nodes. Times are milliseconds since 1970.
+
+use isrlab_kafka::logs::{Logs, parse_time};
+use isrlab_sim::protocol::Offset;
+
+use crate::{Plan, number_after};
+
+/// The controller's state of one partition, from `at` on.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PartitionState {
+    pub at: i64,
+    pub leader: Option<i32>,
+    pub leader_epoch: i32,
+    pub replicas: Vec<i32>,
+    /// The replicas that a reassignment adds.
+    pub adding: Vec<i32>,
+    /// The replicas that a reassignment removes.
+    pub removing: Vec<i32>,
+    pub isr: Vec<i32>,
+    pub elr: Vec<i32>,
+}
+
+/// A broker began to lead a partition in a new epoch.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LeaderStart {
+    pub at: i64,
+    pub broker: i32,
+    pub epoch: i32,
+    /// Its log end offset; `Offset::MAX` if it is unknown.
+    pub offset: Offset,
+}
+
+/// The changes of one partition. Both lists are sorted by time, and begin with the topic's creation.
+#[derive(Clone, Debug)]
+pub(crate) struct PartitionMetadata {
+    pub states: Vec<PartitionState>,
+    pub leader_starts: Vec<LeaderStart>,
+}
+
+impl PartitionMetadata {
+    pub fn new(replicas: &[i32]) -> Self {
+        PartitionMetadata {
+            states: vec![PartitionState {
+                leader: Some(replicas[0]),
+                replicas: replicas.to_vec(),
+                isr: replicas.to_vec(),
+                ..PartitionState::default()
+            }],
+            leader_starts: vec![LeaderStart {
+                at: 0,
+                broker: replicas[0],
+                epoch: 0,
+                offset: 0,
+            }],
+        }
+    }
+
+    /// Reads the changes before `until` from the logs of a KRaft cluster. `logs` has pairs of a node and its log.
+    pub fn from_kraft(plan: &Plan, partition: usize, logs: &[(i32, String)], until: i64) -> Self {
+        let (name, replicas) = (plan.partition_name(partition), plan.replicas(partition));
+        let mut metadata = PartitionMetadata::new(replicas);
+        for (node, log) in logs {
+            if *node == plan.controller {
+                metadata.add_controller_log(&name, log);
+            } else {
+                metadata.add_broker_log(&name, *node, log);
+            }
+        }
+        metadata.leader_starts.sort_by_key(|start| start.at);
+        metadata.cut(until)
+    }
+
+    /// Takes the changes before `until` from the logs of a cluster with ZooKeeper.
+    pub fn from_zookeeper(plan: &Plan, partition: usize, logs: &Logs, until: i64) -> Self {
+        let (history, name) = (&logs.history, plan.partition_name(partition));
+        let is_ours = |index: usize| history.partitions[index].to_string() == name;
+        let changes = history.changes.iter().filter(|one| is_ours(one.partition));
+        let elections = history
+            .elections
+            .iter()
+            .filter(|one| is_ours(one.partition));
+        let mut times = Vec::from_iter(changes.clone().map(|change| change.at));
+        times.extend(elections.clone().map(|election| election.at));
+        times.sort_unstable();
+        times.dedup();
+        let mut metadata = PartitionMetadata::new(plan.replicas(partition));
+        for at in times {
+            let mut state = PartitionState {
+                at,
+                ..metadata.state().clone()
+            };
+            if let Some(change) = changes.clone().rfind(|change| change.at == at) {
+                state.isr = change.new_isr.iter().copied().collect();
+            }
+            if let Some(election) = elections.clone().rfind(|election| election.at == at) {
+                (state.leader, state.leader_epoch) = (election.to, election.epoch);
+                let start = election.to.map(|broker| LeaderStart {
+                    at,
+                    broker,
+                    epoch: election.epoch,
+                    offset: Offset::MAX,
+                });
+                metadata.leader_starts.extend(start);
+            }
+            metadata.states.push(state);
+        }
+        metadata.cut(until)
+    }
+
+    fn cut(mut self, until: i64) -> Self {
+        self.states.retain(|state| state.at < until);
+        self.leader_starts.retain(|start| start.at < until);
+        self
+    }
+
+    /// Returns the latest state.
+    pub fn state(&self) -> &PartitionState {
+        self.states.last().expect("there is a first state")
+    }
+
+    /// Returns the start with the highest epoch. As in the simulator, its broker has the role `leader of`.
+    pub fn latest_leader(&self) -> LeaderStart {
+        let latest = self.leader_starts.iter().max_by_key(|start| start.epoch);
+        *latest.expect("there is a first leader")
+    }
+
+    pub fn add_controller_log(&mut self, name: &str, log: &str) {
+        let pattern = format!("partition change for {name} with topic ID ");
+        let mut partition_epoch = 0;
+        for line in log.lines().filter(|line| line.contains(&pattern)) {
+            let number = |field| new_value(line, field).and_then(|text| number_after(text, " "));
+            // A restarted controller logs all earlier changes again.
+            let epoch = number("partitionEpoch").filter(|epoch| *epoch > partition_epoch);
+            let (Some(epoch), Some(at)) = (epoch, parse_time(line, 0)) else {
+                continue;
+            };
+            partition_epoch = epoch;
+            let old = self.state();
+            let list = |field, old: &[i32]| new_value(line, field).map_or(old.to_vec(), parse_ids);
+            self.states.push(PartitionState {
+                at,
+                leader: number("leader").map_or(old.leader, |id| (id >= 0).then_some(id as i32)),
+                leader_epoch: number("leaderEpoch").map_or(old.leader_epoch, |epoch| epoch as i32),
+                replicas: list("replicas", &old.replicas),
+                adding: list("addingReplicas", &old.adding),
+                removing: list("removingReplicas", &old.removing),
+                isr: list("isr", &old.isr),
+                elr: list("elr", &old.elr),
+            });
+        }
+    }
+
+    pub fn add_broker_log(&mut self, name: &str, broker: i32, log: &str) {
+        let pattern = format!("] Leader {name} ");
+        let lines = log.lines().filter(|line| line.contains(&pattern));
+        self.leader_starts.extend(lines.filter_map(|line| {
+            Some(LeaderStart {
+                at: parse_time(line, 0)?,
+                broker,
+                epoch: number_after(line, " starts at leader epoch ")? as i32,
+                offset: number_after(line, " from offset ")?,
+            })
+        }));
+    }
+}
+
+/// Returns the text after the arrow in `field: old -> new`.
+fn new_value<'a>(line: &'a str, field: &str) -> Option<&'a str> {
+    let (_, change) = line.split_once(&format!(" {field}: "))?;
+    Some(change.split_once(" ->")?.1)
+}
+
+/// Parses the list at the start of a text, such as ` [1, 2], …`.
+fn parse_ids(text: &str) -> Vec<i32> {
+    let list = text.split(']').next().unwrap_or_default();
+    list.split([' ', '[', ','])
+        .filter_map(|id| id.parse().ok())
+        .collect()
+}
