@@ -86,7 +86,30 @@ pub enum Action {
     },
 }
 
+/// The order of steps in a search without delays. Only the enabled steps of the first such class happen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Priority {
+    Message,
+    Metadata,
+    Fetch,
+    Other,
+}
+
 impl Action {
+    pub(super) fn priority(&self) -> Priority {
+        match self {
+            Self::HandleFetch(_)
+            | Self::HandleFetchResponse(_)
+            | Self::HandleAlter { .. }
+            | Self::HandleAlterResponse(_)
+            | Self::HandleRegistration { .. }
+            | Self::HandleRegistrationResponse(_) => Priority::Message,
+            Self::ReadMetadata { .. } => Priority::Metadata,
+            Self::SendFetch { .. } => Priority::Fetch,
+            _ => Priority::Other,
+        }
+    }
+
     /// Returns the broker that acts, or that the controller acts on. `None` for a reassignment.
     pub fn broker(&self) -> Option<Id> {
         Some(match *self {

@@ -304,10 +304,17 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             reassignments: state.reassignments + 1,
             ..*state
         };
+        // Kafka also accepts fewer replicas than `min.insync.replicas`. They need not survive a lost log.
+        let min_replicas = match self.released {
+            Some(_) if self.limits.wipes == 0 => 1,
+            _ => self.limits.min_isr,
+        };
         for adding in (BrokerSet::first(state.broker_count) - old.replicas).subsets() {
             for removing in old.replicas.subsets() {
                 let replicas = old.replicas | adding;
-                if (adding | removing).is_empty() || self.is_under_min_isr(replicas - removing) {
+                if (adding | removing).is_empty()
+                    || u32::from((replicas - removing).len()) < min_replicas
+                {
                     continue;
                 }
                 let (replicas_left, isr) = (replicas - removing, old.isr - removing);

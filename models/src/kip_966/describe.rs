@@ -191,7 +191,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             }
             // With the simulator's rules, a fetch proposes an expansion in the same step.
             "send-alter" => !is_released || self.limits.shrinks > 0,
-            "stop-waiting" => is_released,
+            "stop-waiting" => is_released && !self.limits.no_delays,
             "keep-waiting" => is_released && self.limits.replicas > self.limits.min_isr,
             "reassign" => self.limits.reassignments > 0,
             _ => true,
@@ -208,7 +208,16 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
         } else {
             ""
         };
-        format!("kip-966 {}, {}{all}", self.variant.name(), self.bound())
+        let fixed: String = self
+            .fixed
+            .iter()
+            .map(|defect| format!(", {} fixed", defect.name()))
+            .collect();
+        format!(
+            "kip-966 {}{fixed}, {}{all}",
+            self.variant.name(),
+            self.bound()
+        )
     }
 
     fn bound(&self) -> String {
@@ -342,6 +351,13 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                     ids(from.unfenced)
                 )
             }
+            Action::ReadMetadata { broker, record }
+                if !from.metadata_record(record).replicas.contains(broker) =>
+            {
+                format!(
+                    "broker {broker} learns that it is no longer a replica, and deletes its log"
+                )
+            }
             Action::ReadMetadata { broker, record } => {
                 format!(
                     "broker {broker} learns of {}",
@@ -386,9 +402,8 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             Action::Reassign {
                 adding, removing, ..
             } => with_outcome(format!(
-                "an administrator adds replicas {} and removes {}",
-                ids(adding),
-                ids(removing)
+                "an administrator reassigns the partition to {}",
+                ids((from.partition().replicas | adding) - removing)
             )),
         };
         let results = [(acknowledged, "acknowledged"), (refused, "refused")]

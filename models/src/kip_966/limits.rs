@@ -28,6 +28,8 @@ pub struct Limits {
     pub reassignments: u32,
     /// The last member of the ISR never loses its log.
     pub spare_last: bool,
+    /// Messages and metadata arrive, and followers catch up, before anything else happens.
+    pub no_delays: bool,
 }
 
 impl Limits {
@@ -118,6 +120,9 @@ impl std::fmt::Display for Limits {
         } else {
             write!(f, ", {faults}")
         }?;
+        if self.no_delays {
+            f.write_str(", no delays")?;
+        }
         f.write_str(if self.spare_last {
             ", the last ISR member keeps its log"
         } else {

@@ -7,6 +7,7 @@
 //! counterexamples with TLC's. The variant `as-released` runs the simulator's rules instead.
 
 use isrlab_checker::{Engine, Verdict};
+use isrlab_sim::protocol::profile::Defect;
 use strum::VariantArray;
 
 use crate::check::summary::{guarantees, listed, violated_when};
@@ -36,6 +37,9 @@ pub use model::Kip966;
 pub use state::{ALL_MESSAGES, ALTER_REQUESTS, State};
 pub use variant::Variant;
 
+/// The defects of Kafka 4.4 that `as-released` finds, and that have a proposed fix.
+const DEFECTS: [Defect; 2] = [Defect::ForgottenProposal, Defect::RemovedReplicaElected];
+
 pub static CHECK: Check = Check {
     name: "kip-966",
     about: "Guarantees of eligible leader replicas (KIP-966)",
@@ -51,6 +55,12 @@ pub static CHECK: Check = Check {
             "elr: the specification of KIP-966. as-released: Kafka 4.4, by the rules of the simulator. kafka-3.5: the \
              protocol before KIP-966. no-...: KIP-966 without one of its checks. Repeatable. Without any of the bounds \
              below, each variant is searched at bounds that show its flaws",
+        ),
+        Parameter::names(
+            "fixed",
+            || DEFECTS.map(Defect::name).to_vec(),
+            "Search as-released with the proposed fix for this defect. Repeatable. Without any of the bounds below, \
+             it is searched at the bounds that show these two defects",
         ),
         Parameter::number("replicas", 2, "Initial number of replicas (1 to 4)"),
         Parameter::optional(
@@ -78,6 +88,10 @@ pub static CHECK: Check = Check {
             "Never let the last member of the ISR lose its log",
         ),
         Parameter::flag(
+            "no-delays",
+            "Deliver all messages, and let followers catch up, before anything else happens (far fewer states)",
+        ),
+        Parameter::flag(
             "all-messages",
             "Also distinguish states by the messages already processed (slower, same results)",
         )
@@ -103,26 +117,29 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         shrinks: values.number("shrinks"),
         reassignments: values.number("reassignments"),
         spare_last: values.is_given("spare-last"),
+        no_delays: values.is_given("no-delays"),
     };
-    let has_bound = CHECK.parameters[1..]
+    let has_bound = CHECK.parameters[2..]
         .iter()
         .any(|parameter| parameter.selects && values.is_given(parameter.name));
+    let (variants, fixed) = variants_and_fixes(values)?;
     let mut models = Vec::new();
-    for variant in values.chosen("variant", Variant::VARIANTS, Variant::name) {
+    for variant in variants {
+        let name = variant.name().to_owned() + if fixed.is_empty() { "" } else { "-fixed" };
         for limits in if has_bound {
             vec![limits]
         } else {
-            default_bounds(variant, limits)
+            default_bounds(variant, limits, !fixed.is_empty())
         } {
             let space = if values.is_given("all-messages") {
                 StateSpace::new(
-                    variant.name(),
-                    Kip966::<ALL_MESSAGES>::new(variant, limits)?,
+                    &name,
+                    Kip966::<ALL_MESSAGES>::new(variant, limits)?.with_fixes(&fixed),
                 )
             } else {
                 StateSpace::new(
-                    variant.name(),
-                    Kip966::<ALTER_REQUESTS>::new(variant, limits)?,
+                    &name,
+                    Kip966::<ALTER_REQUESTS>::new(variant, limits)?.with_fixes(&fixed),
                 )
             };
             let summary_names_bound =
@@ -142,18 +159,48 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     Ok(models)
 }
 
-/// Returns the bounds at which a variant shows its flaws. `common` is enough for most of them.
-fn default_bounds(variant: Variant, common: Limits) -> Vec<Limits> {
+/// Returns the variants to search, and the defects to fix in them. A fix selects `as-released`.
+fn variants_and_fixes(values: &Values) -> Result<(Vec<Variant>, Vec<Defect>), ParameterError> {
+    let variants = values.chosen("variant", Variant::VARIANTS, Variant::name);
+    if !values.is_given("fixed") {
+        return Ok((variants, Vec::new()));
+    }
+    match variants
+        .into_iter()
+        .find(|&variant| variant != Variant::AsReleased)
+    {
+        Some(other) if values.is_given("variant") => {
+            Err(ParameterError::NothingToFix(other.name()))
+        }
+        _ => Ok((
+            vec![Variant::AsReleased],
+            values.chosen("fixed", &DEFECTS, Defect::name),
+        )),
+    }
+}
+
+/// Returns the bounds at which a variant shows its flaws. `common` is enough for most of them. With
+/// `has_fixes`, these are only the flaws in [`DEFECTS`].
+fn default_bounds(variant: Variant, common: Limits, has_fixes: bool) -> Vec<Limits> {
     let shrink = Limits {
         min_isr: 1,
         wipes: 0,
         shrinks: 1,
         ..common
     };
+    let reassign = Limits {
+        wipes: 0,
+        fencings: 2,
+        reassignments: 2,
+        no_delays: true,
+        ..common
+    };
     match variant {
         Variant::Elr => vec![common, shrink],
+        Variant::AsReleased if has_fixes => vec![shrink, reassign],
         Variant::AsReleased => vec![
             shrink,
+            reassign,
             Limits {
                 fencings: 0,
                 stops: 1,

@@ -3,6 +3,7 @@
 use isrlab_checker::{
     Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, indexed_properties,
 };
+use isrlab_sim::protocol::profile::Defect;
 use stateright::{Model, Property};
 
 use super::action::Action;
@@ -24,6 +25,8 @@ pub struct Kip966<const PROCESSED: usize> {
     pub(super) rules: Rules,
     /// The simulator's rules. If present, they replace `rules`.
     pub(super) released: Option<Released<PROCESSED>>,
+    /// The defects that `released` does not have.
+    pub(super) fixed: Vec<Defect>,
     pub(super) limits: Limits,
     /// The permutations of broker ids and record values for symmetry reduction.
     pub(super) renamings: Vec<Renaming>,
@@ -36,19 +39,56 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         let is_released = variant == Variant::AsReleased;
         // A fenced broker leaves the ISR, returns, and rejoins. Kafka also removes it from the ELR when it registers.
         limits.validate(if is_released { 4 } else { 3 })?;
-        let released = is_released.then(|| Released::new(limits));
+        let released = is_released.then(|| Released::new(limits, &[]));
         let renamings = renamings(&limits, is_released);
         Ok(Self {
             variant,
             rules: variant.rules(),
             released,
+            fixed: Vec::new(),
             limits,
             renamings,
         })
     }
 
+    /// Returns the model without these defects of Kafka. Only `as-released` has any.
+    pub(super) fn with_fixes(self, fixed: &[Defect]) -> Self {
+        Self {
+            released: self.released.map(|_| Released::new(self.limits, fixed)),
+            fixed: fixed.to_vec(),
+            ..self
+        }
+    }
+
     /// Calls `visit` with each enabled action and its next state.
     pub fn for_each_step(&self, state: &State<PROCESSED>, visit: Visit<'_, PROCESSED>) {
+        if !self.limits.no_delays {
+            return self.all_steps(state, visit);
+        }
+        let mut steps = Vec::new();
+        self.all_steps(state, &mut |action, next| steps.push((action, next)));
+        // A fetch that changes nothing would keep all other steps from happening.
+        steps.retain(|(action, next)| {
+            !matches!(action, Action::SendFetch { .. }) || self.after_deliveries(*next) != *state
+        });
+        let first = steps.iter().map(|(action, _)| action.priority()).min();
+        for (action, next) in steps {
+            if Some(action.priority()) == first {
+                visit(action, next);
+            }
+        }
+    }
+
+    /// Delivers messages until no receiver can handle one.
+    fn after_deliveries(&self, state: State<PROCESSED>) -> State<PROCESSED> {
+        let mut delivered = None;
+        for index in 0..state.network.len() {
+            self.deliver(&state, index, &mut |_, next| delivered = Some(next));
+        }
+        delivered.map_or(state, |next| self.after_deliveries(next))
+    }
+
+    fn all_steps(&self, state: &State<PROCESSED>, visit: Visit<'_, PROCESSED>) {
         for id in state.ids() {
             self.broker_steps(state, id, visit);
         }

@@ -14,6 +14,7 @@ use isrlab_sim::protocol::log::NO_EPOCH;
 use isrlab_sim::protocol::partition::{
     Assignment, Epochs, FetchError, ProposalOutcome, RoleChange, check_leader, check_position,
 };
+use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog, truncation_step};
 use isrlab_sim::protocol::{
     Acks, FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, Profile, ReplicaSet,
@@ -50,8 +51,9 @@ pub(super) struct Released<const PROCESSED: usize> {
 }
 
 impl<const PROCESSED: usize> Released<PROCESSED> {
-    pub fn new(limits: Limits) -> Self {
+    pub fn new(limits: Limits, fixed: &[Defect]) -> Self {
         let profile: Profile = PROFILE.parse().expect("a built-in profile");
+        let profile = profile.with_defects(&[], fixed);
         let controller::ControllerRules::Kraft(controller) = profile.controller else {
             unreachable!("{PROFILE} has a KRaft controller");
         };
@@ -416,6 +418,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         };
         let (count, isr) = (self.limits.brokers as usize, slots(metadata.isr));
         let mut leader = Leader::restored(count, slot(id), offsets, offset(epoch_start), isr);
+        leader.set_replicas(slots(metadata.replicas));
         leader.set_eligible(slots(active & metadata.replicas));
         for other in BrokerSet::first(self.limits.brokers as u8)
             .without(id)
@@ -519,7 +522,8 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         );
         let (last_epoch, fetch_offset) = (epoch(fetch.last_epoch), offset(fetch.offset));
         let diverging = check_leader(
-            leader.role == Role::Leader,
+            // A new replica can fetch before the leader has learned of it.
+            leader.role == Role::Leader && leader.metadata.replicas.contains(fetch.from),
             own_epoch,
             Some(epoch(fetch.leader_epoch)),
         )
@@ -665,6 +669,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
                 let active = next.unfenced;
                 let broker = next.broker_mut(id);
                 (broker.metadata, broker.active) = (new, active);
+                broker.forget_peers_outside(new.replicas);
                 let mut leader = self.restore_leader(broker, id);
                 if change == RoleChange::UpdateLeader {
                     leader.commit_isr(&self.leader, slots(new.isr), NOW);

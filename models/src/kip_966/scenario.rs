@@ -59,7 +59,7 @@ impl<const PROCESSED: usize> Replay for Kip966<PROCESSED> {
                 if self.released.is_some() {
                     writer.hold_response(step);
                 }
-                writer.take(step, &steps[index + 1..])?;
+                writer.take(step, &steps[index + 1..]);
             }
             let save = |setup| writer.script.confirmed(setup, trace, &log_ends);
             // KIP-966 does not prevent every loss of Kafka 3.5.
@@ -152,11 +152,7 @@ impl Writer {
     }
 
     /// Adds one step to the script. `later` are the steps after it.
-    fn take<const PROCESSED: usize>(
-        &mut self,
-        step: &Step<PROCESSED>,
-        later: &[Step<PROCESSED>],
-    ) -> Result<(), ReplayError> {
+    fn take<const PROCESSED: usize>(&mut self, step: &Step<PROCESSED>, later: &[Step<PROCESSED>]) {
         match step.action {
             Action::Write { broker, .. } => self.script.write(broker),
             Action::HandleFetch(request) => self.fetch(request.from, later),
@@ -199,14 +195,18 @@ impl Writer {
                 self.bring_back(request.broker);
             }
             Action::Unfence { broker, .. } => self.bring_back(broker),
-            Action::Reassign { .. } => {
-                return Err(ReplayError::Unsupported(
-                    "counterexamples with reassignments cannot be saved",
-                ));
+            Action::Reassign {
+                adding, removing, ..
+            } => {
+                let replicas = (step.before.partition().replicas | adding) - removing;
+                self.script.fault(Fault {
+                    kind: FaultKind::Reassignment,
+                    replicas: Some(replicas.ids().map(i32::from).collect()),
+                    ..Fault::default()
+                });
             }
             _ => {}
         }
-        Ok(())
     }
 
     /// Lets a follower fetch. The response is lost unless a later step delivers it.

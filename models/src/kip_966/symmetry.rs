@@ -234,6 +234,7 @@ mod tests {
             shrinks: 0,
             reassignments: 0,
             spare_last: false,
+            no_delays: false,
         };
         let brokers = |records_only| {
             renamings(&limits, records_only)

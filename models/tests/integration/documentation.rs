@@ -185,3 +185,9 @@ fn timestamps() {
 fn kip_966() {
     assert_up_to_date("kip-966.md", |_| true);
 }
+
+#[test]
+fn bugs_of_kafka() {
+    assert_up_to_date("forgotten-proposal.md", |_| true);
+    assert_up_to_date("removed-replica-elected.md", |_| true);
+}

@@ -153,6 +153,7 @@ fn engines_agree_on_kip_966() {
         shrinks: 0,
         reassignments: 0,
         spare_last: false,
+        no_delays: false,
     };
     for variant in kip_966::Variant::VARIANTS.iter().copied() {
         let model = |faults| Kip966::<ALTER_REQUESTS>::new(variant, faults).expect("valid");

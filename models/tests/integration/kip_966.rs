@@ -2,7 +2,9 @@
 //! length of every counterexample.
 
 use isrlab_checker::{Describe, Verdict};
-use isrlab_models::kip_966::{ALTER_REQUESTS, Action, Kip966, Limits, Variant};
+use isrlab_models::check::Comparison;
+use isrlab_models::kip_966::{ALTER_REQUESTS, Action, CHECK, Kip966, Limits, Variant};
+use isrlab_models::parameter::{Argument, ParameterError, Values};
 use stateright::Model;
 use strum::{VariantArray, VariantNames};
 
@@ -187,6 +189,67 @@ fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
     );
 }
 
+/// This is one of the default bounds of `as-released`.
+#[test]
+fn kafka_can_elect_a_replica_that_a_reassignment_removed() {
+    let results = results(
+        "kip-966 --variant as-released --wipes 0 --fencings 2 --reassignments 2 --no-delays --max-states 110000",
+    );
+    let lost = &results.matrix[0];
+    assert_eq!(
+        (lost.property, lost.verdict),
+        ("not-lost-globally", Verdict::Violated)
+    );
+    // The scenario is only returned if the simulator loses the record, too.
+    let scenario = results.scenario(lost).unwrap().unwrap();
+    assert!(scenario.contains("kind = \"reassignment\""), "{scenario}");
+    for cell in &results.matrix {
+        assert_eq!(cell.comparison, Comparison::AsExpected, "{}", cell.property);
+    }
+}
+
+#[test]
+fn the_proposed_fixes_pass_at_the_bounds_that_show_their_defects() {
+    let results = results(
+        "kip-966 --fixed forgotten-proposal --fixed removed-replica-elected --max-states 110000",
+    );
+    assert_eq!(results.reports.len(), 2);
+    for cell in results
+        .matrix
+        .iter()
+        .filter(|cell| cell.property != "recovery-quorum")
+    {
+        assert_eq!(
+            cell.verdict,
+            Verdict::Holds,
+            "{}: {}",
+            cell.model,
+            cell.property
+        );
+    }
+}
+
+#[test]
+fn a_fix_leaves_the_other_defect() {
+    let results = results(
+        "kip-966 --fixed forgotten-proposal --wipes 0 --fencings 0 --reassignments 1 --no-delays",
+    );
+    let property = results.reports[0].property("isr-elr-valid").unwrap();
+    assert_eq!(property.verdict, Verdict::Violated);
+}
+
+#[test]
+fn only_as_released_has_fixes() {
+    let mut values = Values::new(CHECK.parameters);
+    for (parameter, name) in CHECK.parameters.iter().zip(["elr", "forgotten-proposal"]) {
+        values.push(parameter, Argument::Name(name.into()));
+    }
+    assert_eq!(
+        CHECK.state_spaces(&values).err(),
+        Some(ParameterError::NothingToFix("elr"))
+    );
+}
+
 /// Maps an action's name in TLC's traces to the model's, where they differ.
 fn kind(name: &str) -> &str {
     match name {
@@ -226,6 +289,7 @@ fn the_counterexamples_of_the_specification_are_possible() {
             shrinks: number(9),
             reassignments: number(10),
             spare_last: columns[11] == "TRUE",
+            no_delays: false,
         };
         let variant = Variant::VARIANTS
             .iter()

@@ -411,6 +411,7 @@ impl TestRun {
             shrinks: 0,
             reassignments: 0,
             spare_last: false,
+            no_delays: false,
         };
         let model = Model::new(Variant::AsReleased, limits).map_err(|error| error.to_string())?;
         let mut recorder = Recorder::new(self.brokers);

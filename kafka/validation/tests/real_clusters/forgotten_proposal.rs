@@ -1,4 +1,4 @@
-//! Forces the order of messages of "a leader that forgets its proposal" (docs/findings/kip-966.md) on a real cluster.
+//! Forces the order of messages of "a leader that forgets its proposal" (docs/findings/forgotten-proposal.md) on a real cluster.
 //! Messages are only delayed. No process stops, and no log is lost.
 //!
 //!     ISRLAB_KAFKA=4.4.0 cargo test -p isrlab-validation --test real_clusters -- --ignored --nocapture --test-threads 1
