@@ -6,6 +6,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::args::{McpArgs, PlayArgs};
 use crate::check::{CheckArgs, ExploreArgs};
+use crate::fuzz::FuzzArgs;
 use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
 use crate::replay::ReplayArgs;
@@ -56,13 +57,12 @@ pub struct Cli {
 }
 
 /// The headings of `--help`, with their commands.
-const GROUPS: [(&str, &[&str]); 5] = [
+const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Replay and plot",
-        &[
-            "replay", "sweep", "shrink", "trace", "play", "report", "merge",
-        ],
+        &["replay", "sweep", "trace", "play", "report", "merge"],
     ),
+    ("Search for bugs", &["fuzz", "shrink"]),
     ("Check with stateright", &["check", "explore"]),
     (
         "Write scenarios, for example for CI",
@@ -105,6 +105,9 @@ pub enum Command {
     /// Run a scenario with many combinations of settings and seeds
     #[command(after_help = EXIT_CODES)]
     Sweep(Box<SweepArgs>),
+    /// Search for failures with random clusters and faults
+    #[command(after_help = EXIT_CODES)]
+    Fuzz(Box<FuzzArgs>),
     /// Merge the parts of a sweep that ran on several machines
     #[command(after_help = EXIT_CODES)]
     Merge(MergeArgs),

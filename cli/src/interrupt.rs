@@ -1,10 +1,15 @@
 //! Ctrl-C: the first asks the run to stop, the second ends the process.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 
-/// Catches SIGINT and SIGTERM, and returns the flag that they set. Call it only once.
+/// Catches SIGINT and SIGTERM, and returns the flag that they set.
 pub fn catch() -> Arc<AtomicBool> {
+    static STOP: LazyLock<Arc<AtomicBool>> = LazyLock::new(install_handler);
+    Arc::clone(&STOP)
+}
+
+fn install_handler() -> Arc<AtomicBool> {
     let stop = Arc::new(AtomicBool::new(false));
     let handler_stop = Arc::clone(&stop);
     let installed = ctrlc::set_handler(move || {

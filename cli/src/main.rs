@@ -4,6 +4,7 @@ mod annotate;
 mod args;
 mod check;
 mod command;
+mod fuzz;
 mod http;
 mod interrupt;
 mod library;
@@ -39,6 +40,7 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
         Command::Replay(args) => replay::replay(&args)?,
         Command::Report(args) => report::report(&args)?,
         Command::Sweep(args) => sweep::sweep(&args)?,
+        Command::Fuzz(args) => fuzz::fuzz(&args)?,
         Command::Merge(args) => sweep::merge(&args)?,
         Command::Shrink(args) => shrink::shrink(&args)?,
         Command::Trace(args) => trace::trace(&args),

@@ -86,15 +86,7 @@ impl Bar {
             return;
         }
         state.last_drawn = Some(now);
-        let fraction_done =
-            (progress.virtual_ns_done as f64 / (progress.virtual_ns as f64).max(1.0)).min(1.0);
-        let virtual_s = progress.virtual_ns_done as f64 / 1e9;
-        let message = format!(
-            "{} of {} runs, {virtual_s:.0} s of virtual time, {:.0}× real time",
-            progress.runs_done,
-            progress.runs,
-            virtual_s / elapsed.as_secs_f64(),
-        );
+        let (fraction_done, message) = describe(progress, elapsed);
         if self.bar.is_hidden() {
             let left = elapsed.as_secs_f64() * (1.0 - fraction_done) / fraction_done.max(1e-9);
             let left = if fraction_done > 0.0 {
@@ -111,5 +103,35 @@ impl Bar {
 
     pub fn finish(&self) {
         self.bar.finish_and_clear();
+    }
+}
+
+/// Returns the fraction of the work that is done, and a message.
+fn describe(progress: &Progress, elapsed: Duration) -> (f64, String) {
+    let fraction = |done: f64, all: f64| (done / all.max(1.0)).min(1.0);
+    let Progress {
+        runs, runs_done, ..
+    } = *progress;
+    let elapsed_s = elapsed.as_secs_f64();
+    match progress.budget {
+        Some(budget) => (
+            fraction(elapsed_s, budget.as_secs_f64()),
+            format!("{runs_done} runs"),
+        ),
+        None if progress.virtual_ns == 0 => (
+            fraction(runs_done as f64, runs as f64),
+            format!("{runs_done} of {runs} runs"),
+        ),
+        None => {
+            let virtual_s = progress.virtual_ns_done as f64 / 1e9;
+            let message = format!(
+                "{runs_done} of {runs} runs, {virtual_s:.0} s of virtual time, {:.0}× real time",
+                virtual_s / elapsed_s,
+            );
+            (
+                fraction(progress.virtual_ns_done as f64, progress.virtual_ns as f64),
+                message,
+            )
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! `isrlab sweep --on`, and the hidden commands that its jobs run.
+//! `isrlab sweep --on` and `isrlab fuzz --on`, and the hidden commands that their jobs run.
 //!
 //! A round splits the missing runs of a sweep into shards of consecutive runs, which workers
 //! execute. A worker appends each finished run to a journal file. The `round` arguments are the
@@ -9,8 +9,9 @@ use std::sync::atomic::AtomicBool;
 
 use clap::{Args, ValueEnum};
 use isrlab_reports::output::{SweepFiles, check_dataset};
+use isrlab_runner::folder::{FolderKind, Manifest};
 use isrlab_runner::remote::{self, Coordinator, Sweep, dask, slurm};
-use isrlab_runner::shards::Worker;
+use isrlab_runner::shards::{Worker, refuse_budget};
 use isrlab_runner::{ClusterSimulator, Control, ExitCode, RunError, SweepResult, SweepRunner};
 
 use crate::output;
@@ -83,9 +84,28 @@ impl Remote {
         }
     }
 
-    /// Runs a sweep on the chosen engine, or on this machine.
-    pub fn run(&self, sweep: Sweep<'_>, control: Control<'_>) -> Result<SweepResult, RunError> {
+    /// Runs a sweep on the chosen engine, or on this machine. `kind` is the command that asks for it.
+    pub fn run(
+        &self,
+        kind: FolderKind,
+        sweep: Sweep<'_>,
+        control: Control<'_>,
+    ) -> Result<SweepResult, RunError> {
         self.check()?;
+        if let Sweep::Resumed { folder, .. } = sweep
+            && let found = Manifest::of_sweep(folder)?.kind
+            && found != kind
+        {
+            return Err(RunError::refused(format!(
+                "{} holds a {}; resume it with isrlab {} --resume",
+                folder.display(),
+                found.noun(),
+                found.name()
+            )));
+        }
+        if let (Some(_), Sweep::New(plan)) = (self.on, sweep) {
+            refuse_budget(plan)?;
+        }
         let coordinator = coordinator(control);
         let Remote {
             tasks,

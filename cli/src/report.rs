@@ -14,7 +14,7 @@ use crate::progress::with_progress;
 
 #[derive(Debug, Args)]
 pub struct ReportArgs {
-    /// Output folder of `isrlab replay`, `isrlab sweep` or `isrlab check … --out DIR`
+    /// Output folder of `isrlab replay`, `isrlab sweep`, `isrlab fuzz` or `isrlab check … --out DIR`
     #[arg(value_name = "DIR")]
     folder: PathBuf,
     /// Output file [default: report.html in the folder]

@@ -50,6 +50,15 @@ pub fn load_for(
     } else {
         Scenario::from_library(reference)?
     };
+    apply(scenario, changes, selection)
+}
+
+/// Applies the changes, and checks them under the profiles that will run.
+pub fn apply(
+    scenario: Scenario,
+    changes: &Changes,
+    selection: Selection,
+) -> Result<Scenario, LoadError> {
     let (mut scenario, mut properties) = (scenario.select(selection), None);
     if !changes.properties.is_empty() {
         let (changed, read) = scenario.with_properties(&changes.properties)?;

@@ -82,7 +82,7 @@ pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
         None => Sweep::New(&plan(args)?),
     };
     let mut result = with_progress(!args.output.quiet, |control| {
-        args.remote.run(sweep, control)
+        args.remote.run(FolderKind::Sweep, sweep, control)
     })?;
     if args.remote.dataset && result.manifest.is_finished() {
         add_dataset(&result.folder, &SweepFiles)?;

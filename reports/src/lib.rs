@@ -8,6 +8,7 @@
 //! | [`output`] | the files of replays and sweeps |
 //! | [`results`], [`stats`] | metrics, violations and expectations over many runs |
 //! | [`sweep_report`] | the results of a sweep, read back from its tables |
+//! | [`fuzz_report`] | the findings and the coverage of `isrlab fuzz` |
 //! | [`recording`] | the time series and incidents of one run |
 //! | [`table`] | CSV and Parquet files, one source file per table |
 //! | [`figure`] | figures, one source file per figure |
@@ -27,6 +28,7 @@
 pub mod ci;
 pub mod document;
 pub mod figure;
+pub mod fuzz_report;
 pub mod human;
 pub mod output;
 pub mod recording;
@@ -37,5 +39,6 @@ pub mod sweep_report;
 pub mod table;
 pub mod trace;
 
+pub use fuzz_report::FuzzReport;
 pub use results::Report;
 pub use sweep_report::SweepReport;

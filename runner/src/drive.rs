@@ -17,6 +17,7 @@ use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::engine::SimTime;
 
 use crate::RunError;
+use crate::campaign::{Batch, Campaigns};
 use crate::evaluate::{verdicts, violations};
 use crate::folder::FolderKind;
 use crate::journal::Journal;
@@ -36,7 +37,9 @@ pub struct Progress {
     pub runs: usize,
     /// Includes the runs that were finished before a resume.
     pub runs_done: usize,
-    /// Total virtual time of the runs that this process has to do.
+    /// The wall time after which a search ends. `runs` is then only an upper limit.
+    pub budget: Option<Duration>,
+    /// Total virtual time of the runs that this process has to do; 0 if it is unknown.
     pub virtual_ns: u64,
     pub virtual_ns_done: u64,
 }
@@ -92,6 +95,8 @@ pub struct RunQueue<O: Output> {
     /// The number of the run that `output` gets next.
     next_delivery: usize,
     buffer: BTreeMap<usize, (RunRecord, O::Data)>,
+    /// The state of a search, which learns from each delivered run.
+    campaigns: Option<Campaigns>,
     error: Option<RunError>,
     has_panicked: bool,
 }
@@ -103,9 +108,30 @@ impl<O: Output> RunQueue<O> {
             next_delivery: runs.start,
             unstarted: runs,
             buffer: BTreeMap::new(),
+            campaigns: None,
             error: None,
             has_panicked: false,
         }
+    }
+
+    /// Like [`new`](Self::new), but also for a search. Its `runs` must start with a campaign.
+    pub fn for_plan(plan: &Plan, output: O, runs: Range<usize>) -> Self {
+        RunQueue {
+            campaigns: (plan.kind == FolderKind::Fuzz).then(|| Campaigns::new(plan)),
+            ..RunQueue::new(output, runs)
+        }
+    }
+
+    /// Whether all runs were delivered, or all that started within the budget.
+    pub fn is_complete(&self) -> bool {
+        self.next_delivery == self.unstarted.end
+    }
+
+    /// Drops the seeds that have not started under any of the `profiles`, which take turns.
+    fn drop_unstarted_seeds(&mut self, profiles: usize) {
+        let last_finished = self.buffer.keys().next_back();
+        let started = last_finished.map_or(self.next_delivery, |run| run + 1);
+        self.unstarted.end = (started.max(self.unstarted.start).max(1)).next_multiple_of(profiles);
     }
 
     pub fn runs_finished(&self) -> usize {
@@ -124,8 +150,11 @@ impl<O: Output> RunQueue<O> {
     pub fn push(&mut self, record: RunRecord, data: O::Data) {
         self.buffer.insert(record.run, (record, data));
         while self.error.is_none()
-            && let Some((record, data)) = self.buffer.remove(&self.next_delivery)
+            && let Some((mut record, data)) = self.buffer.remove(&self.next_delivery)
         {
+            if let Some(campaigns) = &mut self.campaigns {
+                campaigns.add(&mut record);
+            }
             self.error = self.output.add(record, data).err();
             self.next_delivery += 1;
         }
@@ -159,6 +188,8 @@ impl<O: Output> Driver<'_, O> {
     pub fn run(&self, queue: RunQueue<O>) -> Result<RunQueue<O>, RunError> {
         let shared = Shared {
             driver: self,
+            budget: (self.plan.fuzz.budget_ms)
+                .map(|ms| (Instant::now(), Duration::from_millis(ms))),
             runs_done_before: queue.runs_finished(),
             queue: Mutex::new(queue),
             queue_changed: Condvar::new(),
@@ -182,6 +213,8 @@ impl<O: Output> Driver<'_, O> {
 /// The state that the threads share.
 struct Shared<'a, O: Output> {
     driver: &'a Driver<'a, O>,
+    /// The start and the length of a search's wall time.
+    budget: Option<(Instant, Duration)>,
     queue: Mutex<RunQueue<O>>,
     queue_changed: Condvar,
     /// The runs that were finished before a resume. `runs_done` does not include them.
@@ -208,12 +241,16 @@ impl<O: Output> Shared<'_, O> {
         let plan = self.driver.plan;
         // Consecutive runs usually share their cell.
         let mut cached: Option<plan::Cell> = None;
-        while let Some(run) = self.claim() {
-            let (number, seed) = plan.run(run);
-            let cell = cached.take().filter(|cell| cell.number == number);
-            let cell = cell.map_or_else(|| plan.prepare(number), Ok);
-            if let Err(error) = cell.and_then(|cell| self.simulate(run, seed, cached.insert(cell)))
-            {
+        while let Some((run, batch)) = self.claim() {
+            let result = if let Some(batch) = batch {
+                self.fuzz(run, batch)
+            } else {
+                let (number, seed) = plan.run(run);
+                let cell = cached.take().filter(|cell| cell.number == number);
+                let cell = cell.map_or_else(|| plan.prepare(number), Ok);
+                cell.and_then(|cell| self.simulate(run, seed, cached.insert(cell)))
+            };
+            if let Err(error) = result {
                 self.lock().error.get_or_insert(error);
             }
             self.queue_changed.notify_all();
@@ -228,18 +265,25 @@ impl<O: Output> Shared<'_, O> {
         self.driver.control.stop.load(Ordering::Relaxed)
     }
 
-    /// Waits until a run may start and returns its number; `None` if no more will start.
-    fn claim(&self) -> Option<usize> {
+    /// Waits until a run may start and returns its number, and in a search its batch. Returns `None`
+    /// if no more will start.
+    fn claim(&self) -> Option<(usize, Option<Batch>)> {
         let runs_ahead_max = 16 + 16 * self.driver.plan.threads.clamp(1, THREADS_MAX);
         let mut queue = self.lock();
         while !queue.has_failed() && !self.is_stopped() {
             while queue.is_finished(queue.unstarted.start) {
                 queue.unstarted.start += 1;
             }
-            if queue.unstarted.is_empty()
-                || queue.unstarted.start < queue.next_delivery + runs_ahead_max
+            if (self.budget).is_some_and(|(start, budget)| start.elapsed() >= budget) {
+                queue.drop_unstarted_seeds(self.driver.plan.profiles.len());
+            }
+            let (run, campaigns) = (queue.unstarted.clone().next()?, queue.campaigns.as_ref());
+            if run < queue.next_delivery + runs_ahead_max
+                && campaigns.is_none_or(|it| it.batch_start(run) <= queue.next_delivery)
             {
-                return queue.unstarted.next();
+                let batch = campaigns.map(|campaigns| campaigns.batch(run));
+                queue.unstarted.start += 1;
+                return Some((run, batch));
             }
             let woken = self
                 .queue_changed
@@ -249,12 +293,37 @@ impl<O: Output> Shared<'_, O> {
         None
     }
 
+    /// Does one run of a search and adds it to the queue, unless it is interrupted.
+    fn fuzz(&self, run: usize, batch: Batch) -> Result<(), RunError> {
+        let Driver {
+            plan, simulator, ..
+        } = *self.driver;
+        let Some(result) = batch.run(plan, run, simulator, &mut |_| !self.is_stopped()) else {
+            return Ok(());
+        };
+        // The corpus is copied if it changes while a run holds it.
+        drop(batch);
+        let outcome = RunOutcome::Fuzzed(Box::new(result));
+        self.add(RunRecord { run, outcome }, O::Data::default())?;
+        self.report_progress(0, &mut 0);
+        Ok(())
+    }
+
+    /// Adds a finished run to the journal and the queue.
+    fn add(&self, record: RunRecord, data: O::Data) -> Result<(), RunError> {
+        if let Some(journal) = self.driver.journal {
+            journal.append(&record)?;
+        }
+        self.runs_done.fetch_add(1, Ordering::Relaxed);
+        self.lock().push(record, data);
+        Ok(())
+    }
+
     /// Does one run and adds it to the queue. An interrupted run of a sweep is dropped: a resume repeats it.
     fn simulate(&self, run: usize, seed: u64, cell: &plan::Cell) -> Result<(), RunError> {
         let Driver {
             plan,
             simulator,
-            journal,
             observe,
             ..
         } = *self.driver;
@@ -287,11 +356,10 @@ impl<O: Output> Shared<'_, O> {
             }
             !active.has_failed.get() && !self.is_stopped()
         };
-        let mut expectations = cell.scenario.expectations().iter();
-        let is_sampled = is_replay
-            || expectations
-                .any(|expectation| expectation.applies_to(profile) && expectation.needs_samples());
-        let sample_every = is_sampled.then(|| cell.scenario.sample_every());
+        let sample_every = match is_replay {
+            true => Some(cell.scenario.sample_every()),
+            false => cell.needed_sample_interval(),
+        };
         let stop = simulator.run(
             &cell.spec,
             seed,
@@ -317,11 +385,8 @@ impl<O: Output> Shared<'_, O> {
             RunStop::Refused(reason) => return Err(plan.cannot_run(cell.number, &reason)),
         };
         let data = observer.finish(summary, &outcome)?;
-        let record = RunRecord { run, outcome };
-        journal.map_or(Ok(()), |journal| journal.append(&record))?;
-        self.runs_done.fetch_add(1, Ordering::Relaxed);
+        self.add(RunRecord { run, outcome }, data)?;
         self.report_progress(cell.spec.duration.as_nanos(), &mut reported_ns);
-        self.lock().push(record, data);
         Ok(())
     }
 
@@ -334,6 +399,7 @@ impl<O: Output> Shared<'_, O> {
         (control.progress)(&Progress {
             runs: plan.runs(),
             runs_done: self.runs_done_before + self.runs_done.load(Ordering::Relaxed),
+            budget: self.budget.map(|(_, budget)| budget),
             virtual_ns: plan.virtual_ns(plan.runs() - self.runs_done_before),
             virtual_ns_done: self.virtual_ns_done.load(Ordering::Relaxed),
         });

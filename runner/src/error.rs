@@ -33,9 +33,13 @@ pub enum RunError {
     Interrupted,
     /// Slurm jobs were submitted, and the user chose not to wait for them.
     #[error(
-        "Wait for the result with isrlab sweep --resume {folder} --on slurm\nCancel the jobs with scancel --name {job_name}"
+        "Wait for the result with isrlab {command} --resume {folder} --on slurm\nCancel the jobs with scancel --name {job_name}"
     )]
-    Detached { folder: String, job_name: String },
+    Detached {
+        command: &'static str,
+        folder: String,
+        job_name: String,
+    },
 }
 
 impl RunError {

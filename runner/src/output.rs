@@ -72,7 +72,7 @@ pub trait SweepReporter: Sync {
     fn writer<'a>(
         &self,
         plan: &'a Plan,
-        folder: &Folder,
+        folder: &'a Folder,
     ) -> Result<Box<dyn SweepWriter + 'a>, RunError>;
 
     /// Writes the files of [`writer`](Self::writer) from those of all shards, given in order.

@@ -4,21 +4,24 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use isrlab_scenarios::{
-    Axis, Expectation, InputFile, Scenario, Selection, library, similar_metrics,
+    Axis, Expectation, InputFile, LoadError, Scenario, Selection, library, similar_metrics,
 };
 use isrlab_sim::cluster::{ClusterSpec, METRICS};
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 
 use crate::folder::{
-    FileEntry, FolderKind, Input, MADE_BY, Manifest, Replace, RunState, Seeds, Shard, Skipped,
-    VariedKey, digest,
+    FileEntry, FolderKind, FuzzOptions, Input, MADE_BY, Manifest, Replace, RunState, Seeds, Shard,
+    Skipped, VariedKey, digest,
 };
+use crate::fuzz::random_cluster;
 use crate::layout::Layout;
 use crate::{RunError, SHARES, VERSION};
 
 const RUNS_MAX: usize = 1_000_000_000;
 
-/// The runs of a replay or sweep. A replay is a sweep that varies no key.
+/// The runs of a replay, sweep or search. A replay is a sweep that varies no key. A search
+/// (`isrlab fuzz`) varies no key either, and draws a scenario for each seed.
 ///
 /// A *point* is one value for each varied key. A *cell* is a point under one profile. A *run* is a cell
 /// with one seed. All three are numbered from 0.
@@ -43,6 +46,7 @@ pub struct Plan {
     pub plots: Vec<String>,
     /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
     pub strict: bool,
+    pub fuzz: FuzzOptions,
 }
 
 /// One combination of values under one profile, ready to run.
@@ -52,6 +56,30 @@ pub struct Cell {
     pub scenario: Scenario,
     pub spec: ClusterSpec,
     pub layout: Arc<Layout>,
+}
+
+impl Cell {
+    pub(crate) fn new(
+        number: usize,
+        scenario: Scenario,
+        profile: &Profile,
+    ) -> Result<Self, LoadError> {
+        let spec = scenario.cluster_spec(profile)?;
+        Ok(Cell {
+            number,
+            layout: Arc::new(Layout::of(&spec)),
+            scenario,
+            spec,
+        })
+    }
+
+    /// Returns the time between two samples; `None` if no expectation needs samples.
+    pub(crate) fn needed_sample_interval(&self) -> Option<SimDuration> {
+        let mut expectations = self.scenario.expectations().iter();
+        expectations
+            .any(|it| it.applies_to(&self.spec.profile) && it.needs_samples())
+            .then(|| self.scenario.sample_every())
+    }
 }
 
 impl Plan {
@@ -72,8 +100,16 @@ impl Plan {
             replace: Replace::Same,
             plots: Vec::new(),
             strict: false,
+            fuzz: FuzzOptions::default(),
             scenario,
         }
+    }
+
+    /// Makes a search start new seeds for `budget_ms` milliseconds of wall time.
+    pub fn set_budget(&mut self, budget_ms: u64) {
+        self.fuzz.budget_ms = Some(budget_ms);
+        let seeds_left = (u64::MAX - self.seeds.first).saturating_add(1);
+        self.seeds.count = seeds_left.min((RUNS_MAX / self.profiles.len()) as u64);
     }
 
     /// The number of combinations of the varied values.
@@ -103,6 +139,11 @@ impl Plan {
 
     /// Returns the cell (its number in the whole sweep) and the seed of a run of this shard.
     pub fn run(&self, run: usize) -> (usize, u64) {
+        // The profiles take turns, so that all have the same seeds when the budget ends.
+        if self.fuzz.budget_ms.is_some() {
+            let profiles = self.profiles.len();
+            return (run % profiles, self.seeds.first + (run / profiles) as u64);
+        }
         let seeds = self.seeds.count as usize;
         let cell =
             (self.shard.index - 1).saturating_add((run / seeds).saturating_mul(self.shard.count));
@@ -141,8 +182,11 @@ impl Plan {
             .collect()
     }
 
-    /// The virtual time of `runs` runs, in nanoseconds.
+    /// The virtual time of `runs` runs, in nanoseconds; 0 for random scenarios, whose lengths are unknown.
     pub(crate) fn virtual_ns(&self, runs: usize) -> u64 {
+        if self.kind == FolderKind::Fuzz {
+            return 0;
+        }
         self.scenario
             .duration()
             .as_nanos()
@@ -168,25 +212,39 @@ impl Plan {
             .iter()
             .for_each(|axis| option("--vary", axis.source_text()));
         option("--seed", &self.seeds.first.to_string());
-        if self.kind == FolderKind::Sweep || self.seeds.count > 1 {
+        if let Some(budget_ms) = self.fuzz.budget_ms {
+            option("--budget", &SimDuration::from_millis(budget_ms).to_string());
+        } else if self.kind.has_journal() || self.seeds.count > 1 {
             option("--seeds", &self.seeds.count.to_string());
+        }
+        for name in &self.fuzz.allow {
+            option("--allow", name);
+        }
+        if let Some(examples) = self.fuzz.examples {
+            option("--examples", &examples.to_string());
         }
         if self.kind == FolderKind::Sweep && self.plots != self.default_plots() {
             self.plots
                 .iter()
                 .for_each(|metric| option("--plot", metric));
         }
+        words.extend(self.fuzz.uniform.then(|| "--uniform".to_owned()));
         words.join(" ")
     }
 
     fn command_words(&self, verb: &str, profiles: &[Profile], settings: &[String]) -> Vec<String> {
-        let mut words = vec![
-            "isrlab".to_owned(),
-            verb.to_owned(),
-            quoted(&self.reference),
-        ];
-        for profile in profiles {
-            words.extend(["--profile".to_owned(), quoted(profile.name)]);
+        let mut words = vec!["isrlab".to_owned(), verb.to_owned()];
+        if self.kind != FolderKind::Fuzz
+            || self.scenario.source_text() != random_cluster().source_text()
+        {
+            words.push(quoted(&self.reference));
+        }
+        if self.kind == FolderKind::Fuzz && profiles.iter().copied().eq(Profile::all()) {
+            words.push("--all-profiles".to_owned());
+        } else {
+            for profile in profiles {
+                words.extend(["--profile".to_owned(), quoted(profile.name)]);
+            }
         }
         for setting in self.overrides().iter().chain(settings) {
             words.extend(["--set".to_owned(), quoted(setting)]);
@@ -287,19 +345,11 @@ impl Plan {
                 FolderKind::Sweep => self.scenario.at(&self.point(number))?,
                 _ => self.scenario.clone(),
             };
-            let spec = scenario.cluster_spec(profile)?;
-            Ok((scenario, spec))
+            Cell::new(number, scenario, profile)
         };
-        let (scenario, spec) =
-            prepare().map_err(|diagnostics: isrlab_scenarios::LoadError| match self.kind {
-                FolderKind::Sweep => self.cannot_run(number, &format!("\n{diagnostics}")),
-                _ => RunError::refused(diagnostics.to_string()),
-            })?;
-        Ok(Cell {
-            number,
-            layout: Arc::new(Layout::of(&spec)),
-            scenario,
-            spec,
+        prepare().map_err(|diagnostics| match self.kind {
+            FolderKind::Sweep => self.cannot_run(number, &format!("\n{diagnostics}")),
+            _ => RunError::refused(diagnostics.to_string()),
         })
     }
 
@@ -420,6 +470,7 @@ impl Plan {
             skipped: self.skipped(),
             client_differences: Vec::new(),
             strict: self.strict,
+            fuzz: (self.kind == FolderKind::Fuzz).then(|| self.fuzz.clone()),
             duration_ns: scenario.duration().as_nanos(),
             sample_every_ns: Some(scenario.sample_every().as_nanos()),
             cells: self.cells(),
@@ -439,7 +490,7 @@ impl Plan {
         threads: usize,
     ) -> Result<Self, RunError> {
         let refuse = |reason: String| {
-            let (folder, kind) = (folder.display(), manifest.kind.name());
+            let (folder, kind) = (folder.display(), manifest.kind.noun());
             RunError::refused(format!(
                 "the {kind} in {folder} cannot be repeated: {reason}"
             ))
@@ -489,6 +540,7 @@ impl Plan {
             out: Some(folder.to_owned()),
             plots: manifest.plots.clone(),
             strict: manifest.strict,
+            fuzz: manifest.fuzz.clone().unwrap_or_default(),
             ..Plan::replay(scenario, reference)
         };
         let is_consistent = plan.seeds.count > 0

@@ -249,9 +249,14 @@ impl Scenario {
         let as_written = |scenario: &Scenario| {
             scenario.file().expectations_scope == Some(ExpectationScope::AsWritten)
         };
+        let (file, other_file) = (self.file(), other.file());
+        // In a random cluster, even a default value replaces a random one.
+        let is_random = (file.fuzz.as_ref()).is_some_and(|fuzz| fuzz.random_cluster == Some(true));
         (self.seed(), self.sample_every(), self.variants())
             == (other.seed(), other.sample_every(), other.variants())
             && as_written(self) == as_written(other)
+            && file.fuzz == other_file.fuzz
+            && (!is_random || file.settings == other_file.settings)
             && self
                 .selected()
                 .iter()

@@ -31,7 +31,7 @@ from typing import Any
 import tomli_w
 from tqdm import tqdm
 
-__all__ = ["Diagnostic", "Failure", "Result", "check", "logs", "replay", "shrink", "sweep"]
+__all__ = ["Diagnostic", "Failure", "Result", "check", "fuzz", "logs", "replay", "shrink", "sweep"]
 
 _Path = str | os.PathLike[str]
 
@@ -133,8 +133,6 @@ def sweep(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Re
     Pass the settings as in `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`.
     `on="slurm"` or `on="dask"` runs the sweep on a cluster.
     """
-    if options.get("on") == "slurm" and out is None:
-        raise ValueError('on="slurm" needs out, a folder that all nodes can see')
     vary = options.pop("vary", None)
     if isinstance(vary, Mapping):
         vary = {
@@ -142,6 +140,14 @@ def sweep(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Re
             for key, values in vary.items()
         }
     return _run("sweep", scenario, out, {**options, "vary": vary})
+
+
+def fuzz(scenario: Scenario | None = None, *, out: _Path | None = None, **options: Any) -> Result:
+    """Searches for failures with random faults. Without a scenario the clusters are random too.
+
+    Pass `seeds=10_000` or `budget="5m"`. `data["found"]` has each finding with its examples.
+    """
+    return _run("fuzz", [] if scenario is None else scenario, out, options)
 
 
 def shrink(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Result:
@@ -235,6 +241,8 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
 
 
 def _run(subcommand: str, source: Any, out: Any, options: Mapping[str, Any]) -> Result:
+    if options.get("on") == "slurm" and out is None:
+        raise ValueError('on="slurm" needs out, a folder that all nodes can see')
     temp_dir = Path(tempfile.mkdtemp(prefix="isrlab-"))
     try:
         result = _run_in(
@@ -274,7 +282,7 @@ def _run_in(
     if process.stdout.startswith("{"):
         return Result(json.loads(process.stdout), folder)
     diagnostics: tuple[Diagnostic, ...] = ()
-    if subcommand in ("replay", "shrink", "sweep") and process.returncode == 2:
+    if subcommand in ("fuzz", "replay", "shrink", "sweep") and sources and process.returncode == 2:
         validation = subprocess.run(
             [program, "validate", "--format", "json", *sources],
             capture_output=True,

@@ -31,6 +31,12 @@ class Package(unittest.TestCase):
         with self.assertRaisesRegex(KeyError, "there are .*summary"):
             result.table("none")
 
+    def test_a_search_needs_no_scenario(self):
+        result = isrlab.fuzz(seeds=20, no_shrink=True, set={"fuzz.kinds": "crash,pause"})
+        self.assertEqual(result.data["runs"], 20)
+        faults = result.table("coverage").query("kind == 'fault'")
+        self.assertEqual(list(faults["name"]), ["crash", "pause"])
+
     def test_a_longer_session_makes_the_outage_longer(self):
         result = isrlab.sweep(
             CLUSTER, vary={"broker.session.timeout.ms": ["6s", "12s"]}, plot="unavailable_ms_max"

@@ -14,6 +14,7 @@ mod exit_held;
 mod exit_violated;
 mod explore;
 mod folders;
+mod fuzz;
 mod interrupted;
 mod isr_replay;
 mod json_documents;

@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::folder::Skipped;
-use isrlab_runner::{ExitCode, RunError};
+use isrlab_runner::{ExitCode, RunError, quoted};
 
 use crate::SweepReport;
+use crate::fuzz_report::{FuzzReport, Severity};
 use crate::results::{CellViolation, Report, violation_facts};
 
 /// A test case in a CI report.
@@ -218,5 +219,48 @@ impl SweepReport {
         })?;
         cases.extend(self.manifest.skipped.iter().map(Case::skipped));
         Ok(cases)
+    }
+}
+
+impl FuzzReport {
+    /// Returns a test case for each finding under each profile, and one for each profile without a failure.
+    pub fn cases(&self) -> Vec<Case> {
+        let mut cases = Vec::new();
+        for found in &self.results.found {
+            let repeat = found
+                .examples
+                .first()
+                .map_or(self.manifest.command.clone(), |example| {
+                    let path = self.folder.join(&example.smallest().file);
+                    format!("isrlab replay {}", quoted(&path.to_string_lossy()))
+                });
+            for it in &found.occurrences {
+                let (severity, runs) =
+                    (found.severity.name(), crate::human::counted(it.runs, "run"));
+                let message = format!("{severity} in {runs}, first with seed {}", it.first_seed);
+                let outcome = match found.severity {
+                    Severity::Bug | Severity::Failure => Outcome::Failed {
+                        message,
+                        details: format!("repeat  {repeat}"),
+                    },
+                    Severity::NotTested => Outcome::Skipped(message),
+                    Severity::Allowed | Severity::AllowedLoss => Outcome::PassedWith(message),
+                };
+                cases.push(Case::new(&it.criterion, found.finding.to_string(), outcome));
+            }
+        }
+        for profile in &self.manifest.profiles {
+            let fails = |case: &Case| {
+                case.suite == *profile && matches!(case.outcome, Outcome::Failed { .. })
+            };
+            let outcome = match self.results.untested_reason(profile) {
+                _ if cases.iter().any(fails) => continue,
+                _ if !self.manifest.is_finished() => Outcome::Skipped("interrupted".to_owned()),
+                Some(reason) => Outcome::Skipped(format!("not tested: {reason}")),
+                None => Outcome::Passed,
+            };
+            cases.push(Case::new(profile, PROPERTIES, outcome));
+        }
+        cases
     }
 }

@@ -7,6 +7,7 @@
 mod check;
 pub(crate) mod clients;
 mod counterexample;
+mod fuzz;
 pub mod html;
 mod log_finding;
 mod logs;
@@ -22,6 +23,7 @@ mod text;
 pub(crate) use check::page as check_page;
 pub use check::{CheckResults, CheckView};
 pub use counterexample::{Counterexample, Detail};
+pub use fuzz::fuzz;
 use isrlab_runner::VerdictKind;
 pub use logs::{Trial, logs, logs_files};
 pub use replay::{replay, replay_page, replay_with_summary};
@@ -35,7 +37,7 @@ use crate::figure::Figure;
 
 /// The results of one command, independent of the output format.
 pub struct Document {
-    /// The command: `replay`, `sweep`, `shrink`, `check`, `logs` or `snapshot`.
+    /// The command: `replay`, `sweep`, `fuzz`, `shrink`, `check`, `logs` or `snapshot`.
     kind: &'static str,
     pub name: String,
     /// The scenario's title; may be empty.

@@ -2,6 +2,8 @@
 //! [`isrlab_runner`], which does the runs.
 
 mod dataset;
+mod examples;
+mod fuzz;
 mod observer;
 mod replay;
 mod shrunk;
@@ -9,6 +11,7 @@ mod spool;
 mod sweep;
 
 pub use dataset::check_dataset;
+pub use examples::shrink_examples;
 use isrlab_runner::RunError;
 use isrlab_runner::folder::{FileEntry, Folder};
 pub use replay::{folder_page, record, replay};

@@ -86,6 +86,7 @@ pub fn folder_page(folder: &Path, control: Control<'_>) -> Result<(FolderKind, S
     let page = match source.kind {
         FolderKind::Replay => rerun_page(folder, source.manifest()?, control)?,
         FolderKind::Sweep => document::sweep_page(&source)?,
+        FolderKind::Fuzz => document::fuzz(&crate::FuzzReport::read(folder)?).page(),
         FolderKind::Check => document::check_page(&source)?,
         FolderKind::Logs => {
             let problem =
@@ -239,7 +240,7 @@ impl Output for ReplayOutput<'_> {
         drain(&mut data.spools, &mut self.events)?;
         self.recordings.extend(data.recording);
         match &record.outcome {
-            RunOutcome::Finished { .. } => {
+            RunOutcome::Finished { .. } | RunOutcome::Fuzzed(_) => {
                 self.summary
                     .push(&identity_fields(self.plan, cell, Some(seed)), &record)?;
                 self.cells[cell].add(self.plan, record);

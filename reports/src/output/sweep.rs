@@ -10,24 +10,29 @@ use std::ops::Range;
 use std::path::Path;
 
 use isrlab_runner::evaluate::{RunViolation, VerdictKind};
-use isrlab_runner::folder::{FileEntry, Folder, Manifest, RunState, open_member};
+use isrlab_runner::folder::{FileEntry, Folder, FolderKind, Manifest, RunState, open_member};
 use isrlab_runner::{
     ExitCode, Plan, RunError, RunRecord, SHARES, SweepReporter, SweepWriter, VisitRecord,
 };
 
-use super::{dataset, write_figures};
+use super::{dataset, fuzz, write_figures};
 use crate::results::{CellResult, violation_facts};
 use crate::table::{
     CellRow, Cells, Column, CsvFile, Expectations, FailureRow, Failures, Rows, Runs, Table,
     TableFile, identity_fields, plan_columns, used_metrics,
 };
-use crate::{SweepReport, figure};
+use crate::{FuzzReport, SweepReport, figure};
 
 /// Writes the tables and figures of a sweep. [`SweepReport::read`] reads them back.
+///
+/// It also writes the files of a search, which [`FuzzReport::read`] reads back.
 pub struct SweepFiles;
 
 impl SweepReporter for SweepFiles {
     fn file_names(&self, plan: &Plan) -> Vec<String> {
+        if plan.kind == FolderKind::Fuzz {
+            return fuzz::file_names();
+        }
         let tables = tables(plan).map(|(name, _)| name);
         let mut files = tables.map(|name| format!("{name}.csv")).to_vec();
         if cfg!(feature = "parquet") {
@@ -43,8 +48,11 @@ impl SweepReporter for SweepFiles {
     fn writer<'a>(
         &self,
         plan: &'a Plan,
-        folder: &Folder,
+        folder: &'a Folder,
     ) -> Result<Box<dyn SweepWriter + 'a>, RunError> {
+        if plan.kind == FolderKind::Fuzz {
+            return Ok(Box::new(fuzz::FuzzWriter::new(plan, folder)));
+        }
         Ok(Box::new(Tables {
             plan,
             runs: TableFile::create(Some(folder), plan, true)?,
@@ -73,6 +81,13 @@ impl SweepReporter for SweepFiles {
         folder: &Folder,
         manifest: &mut Manifest,
     ) -> Result<(), RunError> {
+        if plan.kind == FolderKind::Fuzz {
+            manifest.state = match FuzzReport::read(folder.path())?.exit_code() {
+                ExitCode::Violated | ExitCode::Bug => RunState::Violated,
+                _ => RunState::Complete,
+            };
+            return Ok(());
+        }
         let report = SweepReport::read(folder.path(), manifest, Vec::new())?;
         #[cfg(feature = "parquet")]
         {

@@ -4,14 +4,15 @@ use isrlab_runner::SHARES;
 use isrlab_sim::cluster::Metric;
 
 use super::{
-    Cells, Column, EVENT_TABLES, Expectations, Failures, Kind, Runs, Summary, Table, columns_of,
-    identity_columns,
+    Cells, Column, Coverage, EVENT_TABLES, Expectations, FailedRuns, Failures, Findings, Kind,
+    Runs, Summary, Table, columns_of, identity_columns,
 };
 
 const INTRODUCTION: &str = "\
 # CSV files of a replay
 
 `isrlab replay SCENARIO --out DIR` writes these files. The files of a sweep are in [sweep.md](../guides/sweep.md).
+Those of `isrlab fuzz` are [at the end](#files-of-a-search).
 
 - The format is RFC 4180: comma, double quotes where needed, CR LF, UTF-8, one header line.
 - An empty field means that there is no value.
@@ -41,7 +42,19 @@ pub fn csv_reference() -> String {
             markdown_table(&columns[identity.len()..])
         );
     }
-    page
+    page += "\n## Files of a search\n\n[`isrlab fuzz`](../guides/fuzzing.md) writes these files.\n";
+    page + &fuzz_table::<Findings>(false)
+        + &fuzz_table::<FailedRuns>(true)
+        + &fuzz_table::<Coverage>(false)
+}
+
+fn fuzz_table<T: Table>(has_seed: bool) -> String {
+    let columns = markdown_table(&columns_of::<T>(identity_columns(None, has_seed), &[]));
+    format!(
+        "\n### {}.csv\n\nOne row is {}.\n\n{columns}",
+        T::NAME,
+        T::ROW
+    )
 }
 
 /// Generates the section about columns in `docs/guides/sweep.md`.

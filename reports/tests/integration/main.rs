@@ -5,6 +5,7 @@ mod documents;
 mod failures;
 mod figures;
 mod file_formats;
+mod fuzz;
 mod lag;
 mod logs;
 mod results;

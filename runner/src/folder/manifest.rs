@@ -8,6 +8,7 @@ use std::path::Path;
 use std::str::FromStr;
 
 use isrlab_scenarios::InputFile;
+use isrlab_sim::history::Cause;
 use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -27,6 +28,8 @@ pub enum FolderKind {
     Replay,
     /// A sweep, or one shard of it.
     Sweep,
+    /// A sweep whose runs have random scenarios.
+    Fuzz,
     Check,
     /// Results of `isrlab logs`.
     Logs,
@@ -37,9 +40,23 @@ impl FolderKind {
         match self {
             FolderKind::Replay => "replay",
             FolderKind::Sweep => "sweep",
+            FolderKind::Fuzz => "fuzz",
             FolderKind::Check => "check",
             FolderKind::Logs => "log report",
         }
+    }
+
+    /// Returns the word for its result, such as `search` for `isrlab fuzz`.
+    pub fn noun(self) -> &'static str {
+        match self {
+            FolderKind::Fuzz => "search",
+            kind => kind.name(),
+        }
+    }
+
+    /// Whether the command keeps a journal, so that it can be resumed.
+    pub fn has_journal(self) -> bool {
+        matches!(self, FolderKind::Sweep | FolderKind::Fuzz)
     }
 }
 
@@ -169,7 +186,28 @@ pub struct Skipped {
     pub reason: String,
 }
 
-/// The manifest of a replay or sweep.
+/// The options of `isrlab fuzz` that affect its results.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FuzzOptions {
+    /// The wall time in which new seeds start. A search that has used it up has a number of seeds instead.
+    pub budget_ms: Option<u64>,
+    /// Whether coverage does not guide the search.
+    pub uniform: bool,
+    /// The names of known findings, besides those in the `[fuzz]` table.
+    pub allow: Vec<String>,
+    /// The number of scenarios to save for each finding; `None` for the default.
+    pub examples: Option<usize>,
+}
+
+impl FuzzOptions {
+    /// Returns the number of scenarios to save for a finding. An unknown cause may hide several bugs.
+    pub fn examples_max(&self, cause: &str) -> usize {
+        let default = if cause == Cause::Unknown.name() { 3 } else { 1 };
+        self.examples.unwrap_or(default)
+    }
+}
+
+/// The manifest of a replay, sweep or search.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Manifest {
@@ -201,6 +239,8 @@ pub struct Manifest {
     pub client_differences: Vec<String>,
     /// `--strict`: allowed losses fail, and untested expectations make the result inconclusive.
     pub strict: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fuzz: Option<FuzzOptions>,
     /// Virtual length of a run.
     pub duration_ns: u64,
     /// The virtual time between two samples of the cluster's state.
@@ -231,7 +271,7 @@ impl Manifest {
         Ok(manifest.filter(|manifest| manifest.made_by == MADE_BY))
     }
 
-    /// The manifest of a sweep.
+    /// The manifest of a sweep or search.
     pub fn of_sweep(folder: &Path) -> Result<Self, RunError> {
         let no_sweep = |reason: &str| {
             RunError::refused(format!(
@@ -243,9 +283,7 @@ impl Manifest {
             None => Err(no_sweep(&format!("it has no {MANIFEST}"))),
             Some(text) => match serde_json::from_slice::<Manifest>(&text) {
                 Err(error) => Err(no_sweep(&format!("its {MANIFEST} cannot be read: {error}"))),
-                Ok(manifest)
-                    if manifest.made_by != MADE_BY || manifest.kind != FolderKind::Sweep =>
-                {
+                Ok(manifest) if manifest.made_by != MADE_BY || !manifest.kind.has_journal() => {
                     Err(no_sweep(&format!(
                         "its {MANIFEST} is that of a {}",
                         manifest.kind.name()
@@ -268,10 +306,11 @@ impl Manifest {
         replace: Replace,
     ) -> Result<(), RunError> {
         let path = path.display();
-        if self.kind == FolderKind::Sweep && !self.is_finished() && replace != Replace::Unfinished {
+        let (noun, command) = (self.kind.noun(), self.kind.name());
+        if self.kind.has_journal() && !self.is_finished() && replace != Replace::Unfinished {
             return Err(RunError::refused(format!(
-                "{path} holds an unfinished sweep; nothing was changed: finish it with isrlab sweep --resume {path}, \
-                 start again with isrlab sweep … --restart, or choose another folder with --out"
+                "{path} holds an unfinished {noun}; nothing was changed: finish it with isrlab {command} --resume {path}, \
+                 start again with isrlab {command} … --restart, or choose another folder with --out"
             )));
         }
         let is_same = self.kind == kind && (self.scenario == scenario || kind == FolderKind::Check);
@@ -289,8 +328,7 @@ impl Manifest {
             format!(" of {}", self.scenario)
         };
         Err(RunError::refused(format!(
-            "{path} holds a {}{of}; nothing was changed: choose another folder with --out{force}",
-            self.kind.name()
+            "{path} holds a {noun}{of}; nothing was changed: choose another folder with --out{force}"
         )))
     }
 }

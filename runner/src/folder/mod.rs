@@ -13,8 +13,8 @@ use std::path::{Component, Path, PathBuf};
 pub use atomic_file::AtomicFile;
 pub(crate) use manifest::digest;
 pub use manifest::{
-    CheckManifest, FileEntry, FolderKind, Input, MADE_BY, MANIFEST, Manifest, RunState, Seeds,
-    Shard, Skipped, VariedKey, write_results,
+    CheckManifest, FileEntry, FolderKind, FuzzOptions, Input, MADE_BY, MANIFEST, Manifest,
+    RunState, Seeds, Shard, Skipped, VariedKey, write_results,
 };
 pub use read::{Source, check_files};
 use sha2::{Digest, Sha256};
@@ -91,7 +91,7 @@ impl Folder {
             )));
         };
         earlier.check_replaceable(path, kind, scenario, replace)?;
-        if earlier.kind == FolderKind::Sweep {
+        if earlier.kind.has_journal() {
             folder.remove_tree(SHARDS)?;
             folder.remove_tree(DATASET)?;
         }
@@ -305,7 +305,7 @@ fn plain_file_permissions() -> fs::Permissions {
 
 /// Whether a name from a manifest is that of a file in the folder itself. Anyone can edit a
 /// manifest, so its names must not reach files outside the folder.
-fn is_plain_name(name: &str) -> bool {
+pub fn is_plain_name(name: &str) -> bool {
     let mut components = Path::new(name).components();
     matches!((components.next(), components.next()), (Some(Component::Normal(part)), None) if part == name)
 }

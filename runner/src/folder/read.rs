@@ -9,8 +9,7 @@ use serde::de::DeserializeOwned;
 use super::{FileEntry, FolderKind, Hashed, MADE_BY, MANIFEST, open_member, read_member};
 use crate::RunError;
 
-const ACCEPTED: &str =
-    "expected a folder written by `isrlab replay`, `isrlab sweep` or `isrlab check … --out DIR`";
+const ACCEPTED: &str = "expected a folder written by `isrlab replay`, `isrlab sweep`, `isrlab fuzz` or `isrlab check … --out DIR`";
 
 /// Checks the digests of the files in a manifest.
 ///

@@ -308,6 +308,7 @@ impl Jobs {
     ) -> Result<SweepResult, RunError> {
         if options.detach {
             return Err(RunError::Detached {
+                command: plan.kind.name(),
                 folder: quoted(&path.to_string_lossy()),
                 job_name: self.name.clone(),
             });

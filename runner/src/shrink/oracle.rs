@@ -2,7 +2,6 @@
 
 use std::cell::Cell as Counter;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_scenarios::{ExpectationObserver, Scenario};
@@ -12,7 +11,6 @@ use isrlab_sim::protocol::Profile;
 
 use super::{RUNS_MAX, Size, refused};
 use crate::evaluate::{ViolationKind, verdicts, violations};
-use crate::layout::Layout;
 use crate::{
     Cell, ClusterSimulator, Control, EXPECTATION, Finding, Progress, RunError, RunOutcome, RunStop,
     Simulator,
@@ -138,6 +136,7 @@ impl<'a> Oracle<'a> {
         (self.control.progress)(&Progress {
             runs: RUNS_MAX.max(runs),
             runs_done: runs,
+            budget: None,
             virtual_ns: (virtual_ns / runs as u64).saturating_mul(RUNS_MAX as u64),
             virtual_ns_done: virtual_ns,
         });
@@ -202,17 +201,9 @@ fn run(
     seed: u64,
     stop: &AtomicBool,
 ) -> Result<(RunOutcome, RunSummary), RunError> {
-    let spec = scenario.cluster_spec(profile).map_err(refused)?;
-    let cell = Cell {
-        number: 0,
-        layout: Arc::new(Layout::of(&spec)),
-        scenario: scenario.clone(),
-        spec,
-    };
+    let cell = Cell::new(0, scenario.clone(), profile).map_err(refused)?;
     let mut observer = ExpectationObserver::new(scenario, profile);
-    let is_sampled = (scenario.expectations().iter())
-        .any(|expectation| expectation.applies_to(profile) && expectation.needs_samples());
-    let sample_every = is_sampled.then(|| scenario.sample_every());
+    let sample_every = cell.needed_sample_interval();
     let simulate = AssertUnwindSafe(|| {
         let mut keep_going = |_| !stop.load(Ordering::Relaxed);
         ClusterSimulator.run(

@@ -74,6 +74,9 @@ fn check(shards: &[(Manifest, &Path)]) -> Result<(), RunError> {
         return Ok(());
     };
     for (manifest, folder) in shards {
+        if manifest.kind != FolderKind::Sweep {
+            return Err(refuse(format!("{} holds no sweep", folder.display())));
+        }
         if !manifest.is_finished() {
             return Err(refuse(format!(
                 "{folder} is not finished ({} of {} runs): finish it with isrlab sweep --resume {folder}",

@@ -14,7 +14,6 @@ pub use merge::merge;
 use rayon::prelude::*;
 use shards::Sharded;
 
-use crate::RunError;
 use crate::drive::{Control, Driver, RunQueue, thread_pool};
 use crate::folder::{
     FileEntry, Folder, FolderKind, Manifest, REPORT_FILE, RunState, SHARDS, check_files,
@@ -23,6 +22,7 @@ use crate::journal::{JOURNAL, Journal};
 use crate::output::{Output, SweepReporter, SweepWriter};
 use crate::plan::Plan;
 use crate::simulate::Simulator;
+use crate::{RunError, campaign};
 
 /// Starts and resumes sweeps.
 #[derive(Clone, Copy)]
@@ -52,7 +52,7 @@ impl SweepRunner<'_> {
     pub fn start(&self, plan: &Plan) -> Result<SweepResult, RunError> {
         let (folder, notes) = claim_folder(plan, self.control.stop)?;
         let journal = Journal::create(&folder, &plan.journal_header())?;
-        let queue = RunQueue::new(create_files(plan, &folder, self.reporter)?, 0..plan.runs());
+        let queue = create_queue(plan, &folder, self.reporter)?;
         self.run(plan, &folder, &journal, queue, notes)
     }
 
@@ -78,12 +78,15 @@ impl SweepRunner<'_> {
             sharded.run_here()?;
             return sharded.merge();
         }
-        let queue = RunQueue::new(create_files(&plan, &folder, self.reporter)?, 0..plan.runs());
+        let queue = create_queue(&plan, &folder, self.reporter)?;
         let (journal, queue) = read_journal(&plan, &folder, queue)?;
+        let total = match plan.fuzz.budget_ms {
+            Some(_) => String::new(),
+            None => format!(" of {}", plan.runs()),
+        };
         let note = format!(
-            "note: {} of {} runs were already finished",
-            queue.runs_finished(),
-            plan.runs()
+            "note: {}{total} runs were already finished",
+            queue.runs_finished()
         );
         self.run(&plan, &folder, &journal, queue, vec![note])
     }
@@ -110,7 +113,18 @@ impl SweepRunner<'_> {
         }
         .run(queue)?;
         let runs_finished = queue.runs_finished();
-        let result = finish(plan, folder, reporter, runs_finished, queue.output.close()?)?;
+        let mut plan = plan.clone();
+        // A search that has used up its budget equals one with that number of seeds.
+        if queue.is_complete() && plan.fuzz.budget_ms.take().is_some() {
+            plan.seeds.count = (runs_finished / plan.profiles.len()) as u64;
+        }
+        let result = finish(
+            &plan,
+            folder,
+            reporter,
+            runs_finished,
+            queue.output.close()?,
+        )?;
         Ok(SweepResult { notes, ..result })
     }
 }
@@ -120,7 +134,7 @@ fn claim_folder(plan: &Plan, stop: &AtomicBool) -> Result<(Folder, Vec<String>),
     let out = plan.out.as_deref().expect("a sweep has a folder");
     let notes = thread_pool(plan)?.install(|| check(plan, stop))?;
     Ok((
-        Folder::claim(out, FolderKind::Sweep, plan.scenario.name(), plan.replace)?,
+        Folder::claim(out, plan.kind, plan.scenario.name(), plan.replace)?,
         notes,
     ))
 }
@@ -147,7 +161,7 @@ fn read_journal<O: Output>(
     mut queue: RunQueue<O>,
 ) -> Result<(Journal, RunQueue<O>), RunError> {
     let journal = Journal::resume(folder, &plan.journal_header(), |record| {
-        let is_new = record.belongs_to(plan.runs()) && !queue.is_finished(record.run);
+        let is_new = record.belongs_to(plan) && !queue.is_finished(record.run);
         if is_new {
             queue.push(record, O::Data::default());
         }
@@ -173,6 +187,9 @@ fn check(plan: &Plan, stop: &AtomicBool) -> Result<Vec<String>, RunError> {
                 return Err(RunError::Interrupted);
             }
             let cell = plan.prepare(number)?;
+            if plan.kind == FolderKind::Fuzz {
+                campaign::check(plan, number)?;
+            }
             match Simulation::new(&cell.spec, plan.seeds.first) {
                 Ok(_) => Ok(()),
                 Err(error) => Err(plan.cannot_run(number, &error.to_string())),
@@ -224,13 +241,15 @@ fn write_first_manifest(
         .write(folder)
 }
 
-fn create_files<'a>(
+/// Creates the files of the runs, and a queue that writes to them.
+fn create_queue<'a>(
     plan: &'a Plan,
-    folder: &Folder,
+    folder: &'a Folder,
     reporter: &dyn SweepReporter,
-) -> Result<Box<dyn SweepWriter + 'a>, RunError> {
+) -> Result<RunQueue<Box<dyn SweepWriter + 'a>>, RunError> {
     write_first_manifest(plan, folder, reporter)?;
-    reporter.writer(plan, folder)
+    let writer = reporter.writer(plan, folder)?;
+    Ok(RunQueue::for_plan(plan, writer, 0..plan.runs()))
 }
 
 /// Writes the final manifest and, if no run is missing, the remaining files.

@@ -7,6 +7,7 @@ mod brokers;
 mod clients;
 mod expect;
 mod faults;
+mod fuzz;
 mod lag;
 mod links;
 mod mirror;
@@ -165,6 +166,7 @@ impl Blueprint {
             let at = fault.map_or(self.root.entry(section).entry(name), |(_, at)| at);
             Problem::new(at.span, &path, error.message()).accepted(error.accepted())
         })?;
+        fuzz::check(self, &spec)?;
         Ok(spec)
     }
 

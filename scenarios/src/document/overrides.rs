@@ -12,7 +12,7 @@ use crate::schema::SchemaNode;
 use crate::source::{Sources, Span};
 use crate::suggest::{did_you_mean, excerpt};
 
-const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; link.follower.KEY, \
+const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; fuzz.KEY; link.follower.KEY, \
                         link.producer.KEY, link.NAME.KEY; broker.ID.KEY; topic.NAME.KEY, producer.NAME.KEY, \
                         consumer.NAME.KEY, fault.NAME.KEY, mirror.NAME.KEY, share-group.NAME.KEY of an existing table";
 
@@ -38,16 +38,15 @@ pub(super) fn apply<'a>(
 ) -> Result<Vec<String>, Problem> {
     let start = sources.push_override(key, value);
     let key_span = start..start + key.len();
-    let value = parse_value(
-        value.trim(),
-        key_span.end + 1 + value.len() - value.trim_start().len(),
-    );
+    let offset = key_span.end + 1 + value.len() - value.trim_start().len();
     let mut target = find_target(root, key, &key_span).map_err(|help| {
         Problem::new(key_span.clone().into(), excerpt(key), "cannot be set")
             .accepted(ACCEPTED)
             .help(help)
     })?;
     target = target.innermost()?;
+    let is_list = (target.schema.key(target.key)).is_some_and(SchemaNode::is_one_or_many);
+    let value = parse_value(value.trim(), offset, is_list);
     let assignment =
         |name: &str, span: Span| format!("{name} = {}", excerpt(sources.text_of(span)));
     let mut notes = Vec::new();
@@ -99,11 +98,21 @@ pub(super) fn apply<'a>(
 }
 
 /// Parses the value of an override that begins at `offset`. Text that is no TOML value is a string,
-/// so durations and names need no quotes.
-fn parse_value(text: &str, offset: usize) -> Spanned<DeValue<'_>> {
+/// so durations and names need no quotes. If `is_list`, commas separate the elements of such text.
+fn parse_value(text: &str, offset: usize, is_list: bool) -> Spanned<DeValue<'_>> {
     let parsed = DeValue::parse(text)
         .ok()
         .filter(|value| !value.get_ref().is_datetime());
+    if parsed.is_none() && is_list && text.contains(',') {
+        let mut start = offset;
+        let elements = text.split(',').map(|element| {
+            let value = parse_value(element.trim(), start, false);
+            start += element.len() + 1;
+            value
+        });
+        let array = DeValue::Array(elements.collect());
+        return Spanned::new(offset..offset + text.len(), array);
+    }
     shift(
         parsed.unwrap_or(Spanned::new(0..text.len(), DeValue::String(text.into()))),
         offset,
@@ -202,6 +211,13 @@ fn find_target<'t, 'a>(
     }
     let (section, rest) = key.split_once('.').unwrap_or_default();
     match section {
+        "fuzz" => {
+            return Ok(Target {
+                table: table_or_insert(root, section, span).ok_or(None)?,
+                schema: table_schema(section),
+                key: rest,
+            });
+        }
         "link" => {
             let links = table_or_insert(root, section, span).ok_or(None)?;
             for name in DEFAULT_LINKS {

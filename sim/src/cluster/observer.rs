@@ -107,26 +107,23 @@ impl Observer for HistoryChecker {
     }
 }
 
-/// Passes history events to a checker, and everything to an observer.
-pub(crate) struct Tee<'a> {
-    pub checker: &'a mut HistoryChecker,
+/// Passes every callback to a checker and to an observer. The observer decides which optional
+/// callbacks are wanted.
+pub struct Tee<'a, C> {
+    pub checker: &'a mut C,
     pub observer: &'a mut dyn Observer,
 }
 
 macro_rules! forward {
     ($($method:ident($($name:ident: $type:ty),*);)*) => {
         $(fn $method(&mut self, $($name: $type),*) {
+            self.checker.$method($($name),*);
             self.observer.$method($($name),*);
         })*
     };
 }
 
-impl Observer for Tee<'_> {
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        self.checker.record(at, event);
-        self.observer.history(at, event);
-    }
-
+impl<C: Observer> Observer for Tee<'_, C> {
     fn wants_idle_steps(&self) -> bool {
         self.observer.wants_idle_steps()
     }
@@ -140,6 +137,7 @@ impl Observer for Tee<'_> {
     }
 
     forward! {
+        history(at: SimTime, event: &HistoryEvent);
         states_changed(at: SimTime, partition: usize, replicas: &[AbstractState]);
         isr_changed(change: &IsrChange);
         leader_changed(change: &LeaderChange);

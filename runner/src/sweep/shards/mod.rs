@@ -20,11 +20,11 @@ pub use dataset::add_dataset;
 pub use round::Worker;
 pub use segment::runs_done;
 
-use super::{SweepResult, SweepRunner, claim_folder, create_files, finish};
-use crate::RunError;
+use super::{SweepResult, SweepRunner, claim_folder, create_queue, finish};
 use crate::drive::{Progress, thread_pool};
-use crate::folder::{Folder, SHARDS};
+use crate::folder::{Folder, FolderKind, SHARDS};
 use crate::plan::{Plan, quoted};
+use crate::{RunError, campaign};
 
 /// An unfinished sweep whose runs are in shards. Its folder is locked.
 pub struct Sharded<'a> {
@@ -45,8 +45,9 @@ pub struct Round {
 impl<'a> Sharded<'a> {
     /// Checks the plan and claims its folder. Fails like [`SweepRunner::start`].
     pub fn start(runner: SweepRunner<'a>, plan: Plan) -> Result<Self, RunError> {
+        refuse_budget(&plan)?;
         let (folder, notes) = claim_folder(&plan, runner.control.stop)?;
-        create_files(&plan, &folder, runner.reporter)?;
+        create_queue(&plan, &folder, runner.reporter)?;
         Ok(Sharded {
             notes,
             ..Sharded::new(runner, plan, folder)?
@@ -60,6 +61,7 @@ impl<'a> Sharded<'a> {
         threads: usize,
     ) -> Result<Option<Self>, RunError> {
         let (folder, manifest, plan) = super::open(path, threads)?;
+        refuse_budget(&plan)?;
         (!manifest.is_finished())
             .then(|| Sharded::new(runner, plan, folder))
             .transpose()
@@ -93,8 +95,11 @@ impl<'a> Sharded<'a> {
         if missing.is_empty() {
             return Ok(None);
         }
-        let shards =
-            cost::Costs::measure(&self.plan, self.runner.simulator)?.cut(&missing, workers);
+        let shards = match self.plan.kind {
+            // A run depends on the earlier runs of its campaign, so a worker repeats those.
+            FolderKind::Fuzz => campaign::unfinished(&self.plan, &missing),
+            _ => cost::Costs::measure(&self.plan, self.runner.simulator)?.cut(&missing, workers),
+        };
         let spec = round::RoundSpec {
             manifest: self.plan.manifest(Vec::new()),
             shards,
@@ -150,21 +155,23 @@ impl<'a> Sharded<'a> {
             reporter, control, ..
         } = self.runner;
         let segments = self.all_segments()?;
-        let mut writer = create_files(&self.plan, &self.folder, reporter)?;
+        let mut queue = create_queue(&self.plan, &self.folder, reporter)?;
         for segment in segments {
             segment.read(&self.plan, |record| {
-                match control.stop.load(Ordering::Relaxed) {
-                    true => Err(unfinished(&self.plan, "the merge was interrupted")),
-                    false => writer.write(&record),
+                if control.stop.load(Ordering::Relaxed) {
+                    return Err(unfinished(&self.plan, "the merge was interrupted"));
                 }
+                queue.push(record, ());
+                Ok(())
             })?;
+            queue = queue.into_result()?;
         }
         let result = finish(
             &self.plan,
             &self.folder,
             reporter,
             self.plan.runs(),
-            writer.close()?,
+            queue.output.close()?,
         )?;
         Ok(SweepResult {
             notes: self.notes,
@@ -181,13 +188,24 @@ impl<'a> Sharded<'a> {
     }
 }
 
+/// # Errors
+/// If the plan is a search with a budget, which cannot run on a cluster.
+pub fn refuse_budget(plan: &Plan) -> Result<(), RunError> {
+    plan.fuzz.budget_ms.map_or(Ok(()), |_| {
+        Err(RunError::refused(
+            "a search on a cluster needs --seeds N, because workers cannot share a --budget",
+        ))
+    })
+}
+
 /// The progress of all workers together; `before` runs were finished when this process started.
 pub(crate) fn progress(plan: &Plan, before: usize, runs_done: usize) -> Progress {
     let virtual_ns = |runs: usize| plan.virtual_ns(runs.saturating_sub(before));
     let runs = plan.runs();
     Progress {
         runs,
-        runs_done,
+        runs_done: runs_done.min(runs),
+        budget: None,
         virtual_ns: virtual_ns(runs),
         virtual_ns_done: virtual_ns(runs_done),
     }
@@ -198,8 +216,9 @@ pub(crate) fn unfinished(plan: &Plan, reason: &str) -> RunError {
     let out = plan.out.as_deref().expect("a sweep has a folder");
     match runs_done(out) {
         Ok(done) => RunError::Incomplete(format!(
-            "{reason}\n{done} of {} runs are saved. Continue with isrlab sweep --resume {}, and add --on to use a cluster",
+            "{reason}\n{done} of {} runs are saved. Continue with isrlab {} --resume {}, and add --on to use a cluster",
             plan.runs(),
+            plan.kind.name(),
             quoted(&out.to_string_lossy())
         )),
         Err(error) => error,

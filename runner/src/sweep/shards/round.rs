@@ -107,7 +107,11 @@ impl Worker<'_> {
                 journal: Some(&journal),
                 observe: None,
             };
-            driver.run(RunQueue::new(AfterRun(self.after_run), shard.clone()))?;
+            driver.run(RunQueue::for_plan(
+                &plan,
+                AfterRun(self.after_run),
+                shard.clone(),
+            ))?;
             if self.stop.load(Ordering::Relaxed) {
                 return Ok(());
             }

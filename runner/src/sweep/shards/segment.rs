@@ -45,7 +45,7 @@ impl Segment {
         let damaged_at = |run: usize| Err(damaged(&self.path, (run - first) as u64 + 2));
         let mut next = first;
         Journal::read(&self.path, &plan.journal_header(), |record| {
-            if record.run != next || !record.belongs_to(plan.runs()) {
+            if record.run != next || !record.belongs_to(plan) {
                 return damaged_at(next);
             }
             next += 1;

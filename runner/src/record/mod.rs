@@ -1,11 +1,18 @@
 //! The result of one run, as a journal stores it.
 
+mod finding;
+
+pub use finding::{EXPECTATION, Finding};
+use isrlab_scenarios::file::{FaultKind, ScenarioFile};
 use isrlab_sim::cluster::{Exercised, METRICS, MetricValue, RunSummary, TimestampStats};
 use isrlab_sim::history::{Findings, RecordCounts, Recovery};
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
 
 use crate::evaluate::{RunVerdict, RunViolation};
+use crate::folder::FolderKind;
+use crate::fuzz::Visit;
+use crate::plan::Plan;
 
 /// One line of a sweep's journal.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -16,13 +23,15 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// Whether the record is valid in a sweep of `runs` runs: finished, with all metrics, in range.
-    pub(super) fn belongs_to(&self, runs: usize) -> bool {
+    /// Whether the record is valid in the plan's journal: finished, of the right kind, in range.
+    pub(super) fn belongs_to(&self, plan: &Plan) -> bool {
+        let is_fuzz = plan.kind == FolderKind::Fuzz;
         let is_complete = match &self.outcome {
-            RunOutcome::Finished { metrics, .. } => metrics.len() == METRICS.len(),
+            RunOutcome::Finished { metrics, .. } => !is_fuzz && metrics.len() == METRICS.len(),
+            RunOutcome::Fuzzed(_) => is_fuzz,
             RunOutcome::Interrupted { .. } => false,
         };
-        is_complete && self.run < runs
+        is_complete && self.run < plan.runs()
     }
 }
 
@@ -40,6 +49,36 @@ pub enum RunOutcome {
     },
     /// Only a replay keeps an interrupted run.
     Interrupted { reached_ns: u64 },
+    /// A run of `isrlab fuzz`. It has no metrics, verdicts or violations of its own.
+    Fuzzed(Box<FuzzRun>),
+}
+
+/// The result of a random scenario. It is small, because a search has millions of runs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FuzzRun {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
+    /// The reason why the run did not reach its end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// The abstract states that improve the corpus.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub discoveries: Vec<Visit>,
+    /// The number of faults in the scenario.
+    pub faults: usize,
+    /// The kinds of the faults that had an effect.
+    pub effective: Vec<FaultKind>,
+    /// Whether a record was acknowledged.
+    pub acknowledged: bool,
+    pub tested_recovery: bool,
+    /// The sentences of the expectations whose premise was met.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tested_expectations: Vec<String>,
+    /// The scenario. An [`Output`](crate::Output) gets it at least with the first examples of each
+    /// finding under each profile, unless it cannot be drawn.
+    #[serde(skip)]
+    pub file: Option<ScenarioFile>,
 }
 
 /// The coverage of a run, and the health of the cluster at its end.
@@ -121,15 +160,16 @@ impl RunOutcome {
     pub fn violations(&self) -> &[RunViolation] {
         match self {
             RunOutcome::Finished { violations, .. } => violations,
-            RunOutcome::Interrupted { .. } => &[],
+            _ => &[],
         }
     }
 
-    /// Virtual time at which the run ended.
+    /// Virtual time at which the run ended; 0 for a random scenario.
     pub fn end_ns(&self) -> u64 {
         match self {
             RunOutcome::Finished { duration_ns, .. } => *duration_ns,
             RunOutcome::Interrupted { reached_ns } => *reached_ns,
+            RunOutcome::Fuzzed(_) => 0,
         }
     }
 

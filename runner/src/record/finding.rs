@@ -5,8 +5,8 @@ use std::fmt;
 use isrlab_scenarios::Scenario;
 use serde::{Deserialize, Serialize};
 
+use super::RunOutcome;
 use crate::evaluate::{VerdictKind, ViolationKind};
-use crate::record::RunOutcome;
 
 /// The `property` of a failed `[[expect]]` table.
 pub const EXPECTATION: &str = "expectation";

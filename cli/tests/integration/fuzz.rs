@@ -1,0 +1,163 @@
+//! `isrlab fuzz` as a command. `reports/tests/integration/fuzz.rs` tests threads, resuming and workers.
+
+use crate::common::*;
+
+const CLUSTER: &str = r#"title = "three brokers"
+duration = "20s"
+brokers = 3
+compare = ["kafka-4.4"]
+
+[[topic]]
+name = "orders"
+replicas = [1, 2, 3]
+
+[[producer]]
+name = "p"
+acks = "all"
+rate = "2/s"
+"#;
+
+fn lab_with(tables: &str) -> Lab {
+    let lab = Lab::new();
+    lab.write("c.toml", format!("{CLUSTER}{tables}"));
+    lab
+}
+
+#[test]
+fn a_broken_rule_is_found_and_can_be_allowed() {
+    let lab = lab_with("");
+    let search = "isrlab fuzz c.toml --seeds 12 --set defects=no-high-watermark-check --set fuzz.kinds=crash,partition --out f";
+    let json = lab
+        .run_line(&format!("{search} --format json --junit junit.xml"))
+        .code(1)
+        .json();
+    assert!(lab.read("junit.xml").contains("<failure"));
+    let found = &json["found"][0];
+    let example = &found["examples"][0];
+    for form in ["as_found", "shrunk"] {
+        let file = example[form]["file"].as_str().unwrap();
+        lab.run(&["replay", &format!("f/{file}"), "--no-files"])
+            .code(1)
+            .out_has(found["finding"]["property"].as_str().unwrap());
+    }
+    let faults = |form: &str| example[form]["faults"].as_u64().unwrap();
+    assert!(faults("shrunk") < faults("as_found"), "{example:#}");
+    lab.run_line("isrlab fuzz --resume f")
+        .code(1)
+        .err_has("nothing was missing");
+    lab.run_line("isrlab sweep --resume f")
+        .code(2)
+        .err_has("isrlab fuzz --resume");
+
+    let got = lab.run_line(&format!("{search} --no-shrink")).code(1);
+    let hint = got.out.lines().find(|line| line.starts_with("    --allow"));
+    let hint = hint.unwrap_or_else(|| panic!("{}", got.shown()));
+    lab.run_line(&format!("{search} --no-shrink {hint} --allow KAFKA-1211"))
+        .code(0)
+        .out_has("✓ No new failure in 12 runs")
+        .out_has("Allowed, but never found: KAFKA-1211.");
+}
+
+#[test]
+fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
+    let lab = Lab::new();
+    let search = "isrlab fuzz --seeds 6 --no-shrink --set min.insync.replicas=2 --set fixed=forgotten-proposal --set fuzz.kinds=crash,pause";
+    for threads in ["1", "3"] {
+        let got = lab.run_line(&format!("{search} --threads {threads} --out {threads}"));
+        assert!(
+            !got.code(0)
+                .err_has("runs/s")
+                .err
+                .contains("changes nothing")
+        );
+    }
+    for name in lab.names("1") {
+        assert_eq!(
+            lab.read(&format!("1/{name}")),
+            lab.read(&format!("3/{name}"))
+        );
+    }
+    assert_eq!(lab.read("1/coverage.csv").matches(",fault,").count(), 2);
+}
+
+#[test]
+fn a_budget_ends_normally_and_names_its_seeds() {
+    let lab = lab_with("[fuzz]\nkinds = \"pause\"\n");
+    lab.run_line("isrlab fuzz c.toml --budget 100ms --seed 3")
+        .code(0)
+        .out_has("isrlab fuzz c.toml --profile kafka-4.4 --seed 3 --seeds ");
+}
+
+#[test]
+fn an_allowed_loss_fails_only_with_strict() {
+    let lab = lab_with("[fuzz]\nkinds = \"partition\"\n");
+    let search = "isrlab fuzz c.toml --seeds 12 --no-shrink --set producer.p.acks=1";
+    lab.run_line(search).code(0).out_has("! committed-is-kept");
+    lab.run_line(&format!("{search} --strict"))
+        .code(1)
+        .out_has("--allow acks=1");
+}
+
+#[test]
+fn a_failed_expectation_is_a_finding() {
+    let lab = lab_with(
+        "[[expect]]\nthat = \"the ISR never shrinks\"\nmetric = \"isr_shrinks\"\nequals = 0\n",
+    );
+    lab.run_line("isrlab fuzz c.toml --seeds 4 --no-shrink --set fuzz.kinds=shutdown")
+        .code(1)
+        .out_has("--allow 'the ISR never shrinks'");
+}
+
+#[test]
+fn a_search_without_records_gets_no_green_tick() {
+    let lab = Lab::new();
+    lab.write("c.toml", CLUSTER.split_once("[[producer]]").unwrap().0);
+    lab.run_line("isrlab fuzz c.toml --seeds 2")
+        .code(3)
+        .out_has("? Nothing was tested under kafka-4.4: no record was acknowledged");
+}
+
+#[test]
+fn a_bad_table_is_refused_with_its_line() {
+    for (line, wanted) in [
+        (
+            "kinds = [\"crash\", \"partiton\"]",
+            "did you mean \"partition\"?",
+        ),
+        ("kinds = \"mirror-crash\"", "it needs a [[mirror]]"),
+        ("kinds = \"disk-loss\"", "or safe = false"),
+        (
+            "allow = \"forgoten-proposal\"",
+            "did you mean \"forgotten-proposal\"?",
+        ),
+        ("allow = \"recovers:unknwn\"", "did you mean \"unknown\"?"),
+        ("faults.max = 0", "faults.max"),
+    ] {
+        let lab = lab_with(&format!("[fuzz]\n{line}\n"));
+        lab.run_line("isrlab fuzz c.toml --seeds 1")
+            .code(2)
+            .err_has("c.toml:15:")
+            .err_has(wanted);
+        assert_eq!(lab.names("."), ["c.toml"]);
+    }
+}
+
+#[test]
+fn bad_options_are_refused_before_the_first_run() {
+    let lab = Lab::new();
+    for (options, wanted) in [
+        ("--allow KAFKA-1212", "did you mean \"KAFKA-1211\"?"),
+        ("--duration 10ms", "leaves no time for the faults"),
+        ("--seeds 1 --budget 1s", "cannot be used with"),
+        ("--budget 1s --on slurm", "needs --seeds N"),
+        (
+            "--set replica.fetch.wait.max.ms=9s",
+            "random scenarios cannot be drawn",
+        ),
+    ] {
+        lab.run_line(&format!("isrlab fuzz {options}"))
+            .code(2)
+            .err_has(wanted);
+    }
+    assert!(lab.names(".").is_empty());
+}

@@ -1,0 +1,205 @@
+//! The document of `isrlab fuzz`.
+
+use isrlab_runner::{ExitCode, quoted};
+use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
+use itertools::Itertools;
+use serde_json::json;
+
+use super::{Block, Cell, Document, Section, Status, TableBuilder, Verdict, non_empty, sections};
+use crate::fuzz_report::{Found, FuzzReport, SearchResults, Severity, Target};
+use crate::human::{self, count, counted};
+
+/// The maximum number of profiles that a sentence names.
+const PROFILES_MAX: usize = 3;
+
+/// Builds the document of a search.
+pub fn fuzz(report: &FuzzReport) -> Document {
+    let (manifest, results) = (&report.manifest, &report.results);
+    let profiles = match &manifest.profiles[..] {
+        many if many.len() > PROFILES_MAX => {
+            format!("{} {}", many.len(), sections::profile_noun(manifest).plural)
+        }
+        few => human::listed(few),
+    };
+    let seeds = match manifest.is_finished() {
+        true => human::seeds(manifest.seeds.first, manifest.seeds.count),
+        false => "not finished".to_owned(),
+    };
+    let sections = [
+        Section::new("findings", "Findings", findings(report)),
+        Section::new("coverage", "Coverage", coverage(results)),
+        Section::new("commands", "Commands", commands(report)),
+    ];
+    let mut data = json!(results);
+    data["kind"] = "fuzz".into();
+    data["manifest"] = json!(manifest);
+    data["folder"] = report.folder.display().to_string().into();
+    data["exit_code"] = (report.exit_code() as u8).into();
+    Document {
+        kind: "fuzz",
+        name: manifest.scenario.clone(),
+        title: String::new(),
+        scope: format!("{} under {profiles}, {seeds}", counted(results.runs, "run")),
+        verdict: verdict(report),
+        sections: non_empty(sections),
+        data,
+    }
+}
+
+fn verdict(report: &FuzzReport) -> Verdict {
+    let results = &report.results;
+    let number_of = |severity| results.with_severity(severity).count();
+    let runs = counted(results.runs, "run");
+    let new = match number_of(Severity::Allowed) {
+        0 => "",
+        _ => "new ",
+    };
+    let (status, headline) = match (report.exit_code(), report.untested_profile()) {
+        (ExitCode::Bug, _) => (Status::Failed, sections::BUG.to_owned()),
+        (ExitCode::Violated, _) => {
+            let findings = counted(number_of(Severity::Failure), &format!("{new}finding"));
+            (Status::Failed, format!("{findings} in {runs}"))
+        }
+        _ if !report.manifest.is_finished() => (
+            Status::Inconclusive,
+            format!("The search was interrupted, with no {new}failure in {runs}"),
+        ),
+        (_, Some((profile, reason))) => (
+            Status::Inconclusive,
+            format!("Nothing was tested under {profile}: {reason}"),
+        ),
+        _ if report.has_gaps() => (
+            Status::Inconclusive,
+            format!("No {new}failure in {runs}, but not everything was tested"),
+        ),
+        _ => (Status::Ok, format!("No {new}failure in {runs}")),
+    };
+    let mut findings = Vec::new();
+    for found in &results.found {
+        let subject = match found.severity {
+            Severity::Bug => "isrlab panicked in",
+            _ => "isrlab could not simulate",
+        };
+        let runs = counted(found.runs(), "run");
+        findings.extend((found.error.iter()).map(|error| format!("{subject} {runs}: {error}")));
+    }
+    if !results.allowed_but_not_found.is_empty() {
+        let names = results.allowed_but_not_found.join(", ");
+        findings.push(format!("Allowed, but never found: {names}."));
+    }
+    Verdict {
+        status,
+        headline,
+        findings,
+    }
+}
+
+fn findings(report: &FuzzReport) -> Vec<Block> {
+    let found = &report.results.found;
+    let mut table = TableBuilder::new("Findings", found);
+    table.text("property", |it| {
+        let symbol = match it.severity {
+            Severity::Bug | Severity::Failure => Status::Failed,
+            Severity::NotTested => Status::Inconclusive,
+            Severity::Allowed | Severity::AllowedLoss => Status::Warning,
+        };
+        format!("{} {}", symbol.symbol(), it.finding.property)
+    });
+    table
+        .text("cause", |it| it.finding.cause.clone())
+        .number("runs", |it| Cell::count(it.runs()))
+        .number("first seed", |it| it.first_seed().to_string().into())
+        .text("example", |it| {
+            let first = it.examples.first();
+            first.map_or(String::new(), |example| example.smallest().file.clone())
+        });
+    let has = |severity| found.iter().any(|it| it.severity == severity);
+    let legend = match (has(Severity::Allowed), has(Severity::AllowedLoss)) {
+        (true, true) => "! is allowed by name, or is a loss that the settings allow.",
+        (true, false) => "! is allowed by name.",
+        (false, true) => "! is a loss that the settings allow; --strict makes it fail.",
+        (false, false) => "",
+    };
+    let by_profile = match !found.is_empty() && report.manifest.profiles.len() > 1 {
+        true => "findings.csv has the runs under each version.",
+        false => "",
+    };
+    vec![table.build(), sections::note_of(&[legend, by_profile])]
+}
+
+fn coverage(results: &SearchResults) -> Vec<Block> {
+    let never = |kind| match results.never_reached(kind).join(", ") {
+        names if names.is_empty() => "none".to_owned(),
+        names => names,
+    };
+    let tested = results.count(Target::Property, Property::Recovers.name());
+    let untested = count(results.runs.saturating_sub(tested));
+    let mut blocks = vec![Block::definitions([
+        ("abstract states reached", count(results.states)),
+        ("conditions never reached", never(Target::Condition)),
+        ("faults that never had an effect", never(Target::Fault)),
+        ("runs that did not test recovery", untested),
+    ])];
+    if results.faults_replaced > 0 {
+        let faults = counted(results.faults_replaced, "fault");
+        blocks.push(Block::Text(format!(
+            "Random faults replaced the scenario's own {faults}."
+        )));
+    }
+    if let [first, others @ ..] = &results.never_reached(Target::Expectation)[..] {
+        let others = match others.len() {
+            0 => String::new(),
+            more => format!(" and {}", counted(more, "other")),
+        };
+        blocks.push(Block::Text(format!(
+            "No run tested the expectation \"{first}\"{others}. Random runs drop the expectations \
+             about the scenario's own faults, violations and sweeps."
+        )));
+    }
+    blocks
+}
+
+fn commands(report: &FuzzReport) -> Vec<Block> {
+    let (manifest, results) = (&report.manifest, &report.results);
+    let mut commands = Vec::new();
+    if let Some(example) = results.found.iter().find_map(|it| it.examples.first()) {
+        let path = report.folder.join(&example.smallest().file);
+        let command = format!("isrlab replay {}", quoted(&path.to_string_lossy()));
+        commands.push(("Replay an example:", command));
+    }
+    let strict = if manifest.strict { " --strict" } else { "" };
+    commands.push(match manifest.is_finished() {
+        true => (
+            "Repeat this search:",
+            format!("{}{strict}", manifest.command),
+        ),
+        false => {
+            let folder = quoted(&report.folder.to_string_lossy());
+            (
+                "Resume this search:",
+                format!("isrlab fuzz --resume {folder}"),
+            )
+        }
+    });
+    let names = results.with_severity(Severity::Failure).map(allow_name);
+    let options = (names
+        .unique()
+        .map(|name| format!("--allow {}", quoted(&name))))
+    .join(" ");
+    if !options.is_empty() {
+        commands.push(("To fail only on new findings, as in CI, add:", options));
+    }
+    let commands = commands.into_iter();
+    let commands = commands.map(|(label, command)| Block::Command { label, command });
+    let folder = format!("The files are in {}.", report.folder.display());
+    commands.chain([Block::Text(folder)]).collect()
+}
+
+/// Returns the name that allows a finding. The cause `unknown` alone would allow too much.
+fn allow_name(found: &Found) -> String {
+    match found.finding.cause == Cause::Unknown.name() {
+        true => found.finding.to_string(),
+        false => found.finding.cause.clone(),
+    }
+}

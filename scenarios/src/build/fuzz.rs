@@ -1,0 +1,106 @@
+//! Checks the `[fuzz]` table.
+
+use isrlab_sim::cluster::spec::ClusterSpec;
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
+
+use super::Blueprint;
+use crate::diagnostic::{LoadError, Problem};
+use crate::file::{FaultKind, ScenarioFile};
+use crate::suggest::{did_you_mean, excerpt};
+
+/// The shortest time in which random faults can start.
+const DURATION_MIN: SimDuration = SimDuration::from_secs(1);
+
+const FINDING_NAMES: &str = "a cause or property of docs/reference/verdicts.md, PROPERTY:CAUSE, or \
+                             the sentence of an expectation";
+
+pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Problem> {
+    let (file, root) = (&blueprint.file, &blueprint.root);
+    let Some(table) = &file.fuzz else {
+        return Ok(());
+    };
+    if file.duration.0 < DURATION_MIN {
+        let message = "leaves no time for the faults of [fuzz]";
+        return root.refuse("duration", message, format!("{DURATION_MIN} or longer"));
+    }
+    let at = root.entry("fuzz");
+    for (index, name) in table.allow.iter().enumerate() {
+        if let Some((message, help)) = unknown_finding(file, name) {
+            let problem = at.entry("allow").element(index).problem(message);
+            return Err(problem.help(help).accepted(FINDING_NAMES));
+        }
+    }
+    let is_random = table.random_cluster == Some(true);
+    let is_safe = table.safe != Some(false);
+    let needs_every_copy = match is_random {
+        true => {
+            file.settings
+                .as_ref()
+                .and_then(|settings| settings.min_insync_replicas)
+                == Some(1)
+        }
+        false => has_min_isr_of_one(spec),
+    };
+    for (index, &kind) in table.kinds.iter().enumerate() {
+        let loses_data = matches!(kind, FaultKind::DiskLoss | FaultKind::PowerLoss);
+        let needed = if kind.needs_mirror() && !is_random && file.mirrors.is_empty() {
+            "a [[mirror]]"
+        } else if kind.needs_share_group() && !is_random && file.share_groups.is_empty() {
+            "a [[share-group]]"
+        } else if kind == FaultKind::UncleanElection && is_safe {
+            "safe = false"
+        } else if loses_data && needs_every_copy && is_safe {
+            "min.insync.replicas of 2 or more in every partition, or safe = false"
+        } else {
+            continue;
+        };
+        let message = format!("\"{}\" cannot be drawn for this cluster", kind.name());
+        let problem = at.entry("kinds").element(index).problem(message);
+        return Err(problem.help(format!("it needs {needed}")));
+    }
+    Ok(())
+}
+
+fn has_min_isr_of_one(spec: &ClusterSpec) -> bool {
+    let mut partitions = spec.topics.iter().flat_map(|topic| &topic.partitions);
+    partitions.any(|partition| {
+        let setting = partition.min_insync_replicas;
+        setting.unwrap_or(spec.replication.min_insync_replicas) < 2 || partition.replicas.len() < 2
+    })
+}
+
+impl ScenarioFile {
+    /// Checks a name of `isrlab fuzz --allow`.
+    ///
+    /// # Errors
+    /// If no finding of this scenario can have the name.
+    pub fn check_allowed_name(&self, name: &str) -> Result<(), LoadError> {
+        unknown_finding(self, name).map_or(Ok(()), |(message, help)| {
+            let mut error = LoadError::in_file("--allow", message, help);
+            error.0.accepted = Some(FINDING_NAMES.to_owned());
+            Err(error)
+        })
+    }
+}
+
+/// Returns a message and a suggestion if no finding can have the name. Self-checks cannot be allowed.
+fn unknown_finding(file: &ScenarioFile, name: &str) -> Option<(String, Option<String>)> {
+    let guarantees = Property::ALL.iter().filter(|it| !it.is_self_check());
+    let mut properties: Vec<&str> = guarantees.map(|property| property.name()).collect();
+    properties.push("expectation");
+    let mut causes: Vec<&str> = Cause::all().map(|cause| cause.name()).collect();
+    causes.extend(file.expectations.iter().map(|table| table.that.as_str()));
+    let all = [&properties[..], &causes[..]].concat();
+    let (part, names) = match name.split_once(':') {
+        Some(_) if all.contains(&name) => return None,
+        Some((property, cause)) if properties.contains(&property) => (cause, causes),
+        Some((property, _)) => (property, properties),
+        None => (name, all),
+    };
+    (!names.contains(&part)).then(|| {
+        let message = format!("no finding has the name \"{}\"", excerpt(name));
+        (message, did_you_mean(part, names.into_iter()))
+    })
+}
