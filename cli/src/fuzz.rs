@@ -96,12 +96,11 @@ pub fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     result.notes.iter().for_each(|line| note(line));
     let mut report = FuzzReport::read(&result.folder)?;
     if report.manifest.is_finished() && !args.no_shrink {
-        shrink_examples(
-            &mut report,
-            args.run.threads(),
-            &crate::interrupt::catch(),
-            &note,
-        )?;
+        let stop = crate::interrupt::catch();
+        shrink_examples(&mut report, args.run.threads(), &stop, &note)?;
+        if stop.load(Ordering::Relaxed) {
+            note("note: shrinking was interrupted; --resume finishes it");
+        }
     }
     let (document, cases) = (document::fuzz(&report), report.cases());
     Ok(args.output.report(&document, Ok(cases), report.exit_code()))

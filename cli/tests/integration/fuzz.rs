@@ -25,36 +25,23 @@ fn lab_with(tables: &str) -> Lab {
 
 #[test]
 fn a_broken_rule_is_found_and_can_be_allowed() {
-    let lab = lab_with("");
-    let search = "isrlab fuzz c.toml --seeds 12 --set defects=no-high-watermark-check --set fuzz.kinds=crash,partition --out f";
-    let json = lab
-        .run_line(&format!("{search} --format json --junit junit.xml"))
+    let lab = lab_with("[fuzz]\nkinds = [\"crash\", \"partition\"]\n");
+    let search =
+        "isrlab fuzz c.toml --seeds 40 --set defects=no-high-watermark-check --no-shrink --out f";
+    let got = lab
+        .run_line(&format!("{search} --junit junit.xml"))
         .code(1)
-        .json();
+        .out_has("✗ high-watermark-within-isr");
     assert!(lab.read("junit.xml").contains("<failure"));
-    let found = &json["found"][0];
-    let example = &found["examples"][0];
-    for form in ["as_found", "shrunk"] {
-        let file = example[form]["file"].as_str().unwrap();
-        lab.run(&["replay", &format!("f/{file}"), "--no-files"])
-            .code(1)
-            .out_has(found["finding"]["property"].as_str().unwrap());
-    }
-    let faults = |form: &str| example[form]["faults"].as_u64().unwrap();
-    assert!(faults("shrunk") < faults("as_found"), "{example:#}");
-    lab.run_line("isrlab fuzz --resume f")
+    let replay = got.out.lines().find(|line| line.contains("isrlab replay"));
+    lab.run_line(replay.unwrap())
         .code(1)
-        .err_has("nothing was missing");
-    lab.run_line("isrlab sweep --resume f")
-        .code(2)
-        .err_has("isrlab fuzz --resume");
-
-    let got = lab.run_line(&format!("{search} --no-shrink")).code(1);
+        .out_has("high-watermark-within-isr");
     let hint = got.out.lines().find(|line| line.starts_with("    --allow"));
     let hint = hint.unwrap_or_else(|| panic!("{}", got.shown()));
-    lab.run_line(&format!("{search} --no-shrink {hint} --allow KAFKA-1211"))
+    lab.run_line(&format!("{search} {hint} --allow KAFKA-1211"))
         .code(0)
-        .out_has("✓ No new failure in 12 runs")
+        .out_has("✓ No new failure in 40 runs")
         .out_has("Allowed, but never found: KAFKA-1211.");
 }
 
@@ -91,7 +78,7 @@ fn a_budget_ends_normally_and_names_its_seeds() {
 #[test]
 fn an_allowed_loss_fails_only_with_strict() {
     let lab = lab_with("[fuzz]\nkinds = \"partition\"\n");
-    let search = "isrlab fuzz c.toml --seeds 12 --no-shrink --set producer.p.acks=1";
+    let search = "isrlab fuzz c.toml --seeds 20 --no-shrink --set producer.p.acks=1";
     lab.run_line(search).code(0).out_has("! committed-is-kept");
     lab.run_line(&format!("{search} --strict"))
         .code(1)
@@ -99,13 +86,33 @@ fn an_allowed_loss_fails_only_with_strict() {
 }
 
 #[test]
-fn a_failed_expectation_is_a_finding() {
+fn a_failed_expectation_is_a_finding_and_a_resume_shrinks_it() {
     let lab = lab_with(
         "[[expect]]\nthat = \"the ISR never shrinks\"\nmetric = \"isr_shrinks\"\nequals = 0\n",
     );
-    lab.run_line("isrlab fuzz c.toml --seeds 4 --no-shrink --set fuzz.kinds=shutdown")
+    lab.run_line("isrlab fuzz c.toml --seeds 2 --no-shrink --set fuzz.kinds=shutdown --set fuzz.faults.max=3 --out f")
         .code(1)
         .out_has("--allow 'the ISR never shrinks'");
+    lab.run_line("isrlab sweep --resume f")
+        .code(2)
+        .err_has("isrlab fuzz --resume");
+    let json = lab
+        .run_line("isrlab fuzz --resume f --format json")
+        .code(1)
+        .json();
+    let shrunk = &json["found"][0]["examples"][0]["shrunk"];
+    assert_eq!(
+        *shrunk,
+        serde_json::json!({"file": "expectation.toml", "faults": 1})
+    );
+    lab.run_line("isrlab replay f/expectation.toml").code(1);
+    lab.run_line("isrlab report f").code(0);
+    assert!(lab.read("f/report.html").contains("expectation.toml"));
+    // A new search removes all files of the old one.
+    lab.run_line(
+        "isrlab fuzz c.toml --seeds 1 --no-shrink --set fuzz.kinds=delete-records --out f",
+    );
+    assert!(!lab.names("f").concat().contains("expectation"));
 }
 
 #[test]
@@ -125,6 +132,7 @@ fn a_bad_table_is_refused_with_its_line() {
             "did you mean \"partition\"?",
         ),
         ("kinds = \"mirror-crash\"", "it needs a [[mirror]]"),
+        ("kinds = \"unclean-election\"", "it needs safe = false"),
         ("kinds = \"disk-loss\"", "or safe = false"),
         (
             "allow = \"forgoten-proposal\"",

@@ -110,9 +110,10 @@ fn findings(report: &FuzzReport) -> Vec<Block> {
         .text("cause", |it| it.finding.cause.clone())
         .number("runs", |it| Cell::count(it.runs()))
         .number("first seed", |it| it.first_seed().to_string().into())
-        .text("example", |it| {
-            let first = it.examples.first();
-            first.map_or(String::new(), |example| example.smallest().file.clone())
+        .text("example", |it| match &it.examples[..] {
+            [] => String::new(),
+            [only] => only.smallest().file.clone(),
+            [first, others @ ..] => format!("{} (+{})", first.smallest().file, others.len()),
         });
     let has = |severity| found.iter().any(|it| it.severity == severity);
     let legend = match (has(Severity::Allowed), has(Severity::AllowedLoss)) {
@@ -144,7 +145,7 @@ fn coverage(results: &SearchResults) -> Vec<Block> {
     if results.faults_replaced > 0 {
         let faults = counted(results.faults_replaced, "fault");
         blocks.push(Block::Text(format!(
-            "Random faults replaced the scenario's own {faults}."
+            "Random faults replaced the scenario's {faults}."
         )));
     }
     if let [first, others @ ..] = &results.never_reached(Target::Expectation)[..] {
