@@ -52,7 +52,7 @@ impl ClientOutput {
 }
 
 /// The Java process with the clients. Dropping this kills it.
-pub(crate) struct Clients {
+pub struct Clients {
     process: Child,
     stdout: Receiver<String>,
     stderr_path: PathBuf,
@@ -126,7 +126,7 @@ impl Clients {
     ///
     /// # Errors
     /// If the clients exit early, or need more than 150 s.
-    pub fn finish(&mut self) -> Result<ClientOutput> {
+    pub(crate) fn finish(&mut self) -> Result<ClientOutput> {
         drop(self.process.stdin.take());
         self.wait_for("done", Duration::from_secs(150))?;
         Ok(ClientOutput(std::mem::take(&mut self.lines)))

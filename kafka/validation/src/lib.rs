@@ -27,6 +27,7 @@ mod segments;
 
 use std::path::Path;
 
+pub use clients::Clients;
 pub use cluster::Cluster;
 pub use error::{Error, Result};
 pub use faults::FAULT_KINDS;
