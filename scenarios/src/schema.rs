@@ -6,11 +6,12 @@
 //! A *kind* is one value of a table's `kind` key, such as `crash` in `[[fault]]`. The module
 //! [`crate::file`] explains the `x-` keywords.
 
-use std::sync::LazyLock;
+use std::collections::BTreeMap;
+use std::sync::{LazyLock, OnceLock};
 
 use schemars::transform::{RecursiveTransform, Transform};
 use schemars::{Schema, schema_for};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::file::{INT_MAX, NAME_PATTERN, ScenarioFile};
 use crate::suggest::quoted_list;
@@ -80,38 +81,66 @@ fn adapt_to_toml(schema: &mut Schema) {
 
 /// The schema of one key, table or kind.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SchemaNode(&'static Value);
+pub(crate) struct SchemaNode(&'static Node);
+
+/// The keywords of a [`SchemaNode`], and the cached results of its methods. Sweeps and the fuzzer
+/// load thousands of scenarios.
+#[derive(Debug, Default)]
+struct Node {
+    /// Its own keywords, followed by those that it inherits.
+    keywords: Vec<(&'static str, &'static Value)>,
+    subschemas: OnceLock<BTreeMap<&'static str, Node>>,
+    keys: OnceLock<BTreeMap<&'static str, Node>>,
+    key_names: OnceLock<Vec<&'static str>>,
+    variants: OnceLock<Vec<Node>>,
+    choices: OnceLock<Vec<&'static str>>,
+    /// For a kind: the keys that its table may have.
+    table_keys: OnceLock<Vec<&'static str>>,
+}
+
+impl Node {
+    /// Follows `$ref`, and the table form of a delay.
+    fn new(schema: &'static Value) -> Self {
+        let inherited = |schema: &&'static Value| match schema["$ref"].as_str() {
+            Some(path) => Some(definition(path.trim_start_matches("#/$defs/"))),
+            None => schema["anyOf"].get(1),
+        };
+        Node {
+            keywords: std::iter::successors(Some(schema), inherited)
+                .flat_map(entries)
+                .collect(),
+            ..Node::default()
+        }
+    }
+}
+
+fn definition(name: &str) -> &'static Value {
+    &DERIVED.as_value()["$defs"][name]
+}
+
+/// Returns the entries of a JSON object; none for other values.
+fn entries(value: &'static Value) -> impl Iterator<Item = (&'static str, &'static Value)> {
+    let entries = value.as_object().into_iter().flatten();
+    entries.map(|(name, value)| (name.as_str(), value))
+}
 
 impl SchemaNode {
     pub fn root() -> Self {
-        Self(DERIVED.as_value())
+        static ROOT: LazyLock<Node> = LazyLock::new(|| Node::new(DERIVED.as_value()));
+        Self(&ROOT)
     }
 
-    fn definition(name: &str) -> Self {
-        Self(&DERIVED.as_value()["$defs"][name])
-    }
-
-    /// Returns the top level and all other tables.
+    /// Returns the top level, and then the tables of `TABLES`.
     pub fn tables() -> impl Iterator<Item = Self> {
-        std::iter::once(Self::root()).chain(TABLES.map(Self::definition))
+        static NODES: LazyLock<[Node; TABLES.len()]> =
+            LazyLock::new(|| TABLES.map(definition).map(Node::new));
+        std::iter::once(Self::root()).chain(NODES.iter().map(Self))
     }
 
-    /// Returns the value of a keyword, or null. Follows `$ref`, and the table form of a delay.
+    /// Returns the value of a keyword, or null.
     pub fn get(self, keyword: &str) -> &'static Value {
-        let referenced = self.0["$ref"]
-            .as_str()
-            .map(|path| Self::definition(path.trim_start_matches("#/$defs/")));
-        let inherited = || {
-            Some(
-                referenced
-                    .or(self.0["anyOf"].get(1).map(Self))?
-                    .get(keyword),
-            )
-        };
-        self.0
-            .get(keyword)
-            .or_else(inherited)
-            .unwrap_or(&Value::Null)
+        let found = self.0.keywords.iter().find(|(name, _)| *name == keyword);
+        found.map_or(&Value::Null, |(_, value)| value)
     }
 
     /// Returns the value of a keyword that holds a string; empty if it is absent.
@@ -128,39 +157,55 @@ impl SchemaNode {
         values.iter().filter_map(Value::as_str).collect()
     }
 
+    /// Whether the value may have this JSON type.
+    pub fn has_type(self, json_type: &str) -> bool {
+        match self.get("type") {
+            Value::Array(types) => types.iter().any(|name| name == json_type),
+            name => name == json_type,
+        }
+    }
+
     /// Returns the schema under a keyword such as `items`.
     pub fn subschema(self, keyword: &str) -> Option<Self> {
-        Some(self.get(keyword))
-            .filter(|schema| schema.is_object())
-            .map(Self)
+        let subschemas = self.0.subschemas.get_or_init(|| {
+            let keywords = self
+                .0
+                .keywords
+                .iter()
+                .map(|&(name, _)| (name, self.get(name)));
+            let objects = keywords.filter(|(_, value)| value.is_object());
+            objects
+                .map(|(name, value)| (name, Node::new(value)))
+                .collect()
+        });
+        subschemas.get(keyword).map(Self)
     }
 
     /// Returns the schema of one key of this table.
     pub fn key(self, name: &str) -> Option<Self> {
-        self.get("properties").get(name).map(Self)
+        let keys = self.0.keys.get_or_init(|| {
+            entries(self.get("properties"))
+                .map(|(name, value)| (name, Node::new(value)))
+                .collect()
+        });
+        keys.get(name).map(Self)
     }
 
     /// Returns the keys of a table: the required ones, then the others in alphabetical order.
-    pub fn key_names(self) -> Vec<&'static str> {
-        let required = self.strings("required");
-        let all = self
-            .get("properties")
-            .as_object()
-            .into_iter()
-            .flat_map(Map::keys)
-            .map(String::as_str);
-        required
-            .iter()
-            .copied()
-            .chain(all.filter(|name| !required.contains(name)))
-            .collect()
+    pub fn key_names(self) -> &'static [&'static str] {
+        self.0.key_names.get_or_init(|| {
+            let required = self.strings("required");
+            let all = entries(self.get("properties")).map(|(name, _)| name);
+            let optional = all.filter(|name| !required.contains(name));
+            required.iter().copied().chain(optional).collect()
+        })
     }
 
     /// Returns the keys with their schemas, in the order of [`SchemaNode::key_names`].
     pub fn keys(self) -> impl Iterator<Item = (&'static str, Self)> {
         self.key_names()
-            .into_iter()
-            .filter_map(move |name| Some((name, self.key(name)?)))
+            .iter()
+            .filter_map(move |&name| Some((name, self.key(name)?)))
     }
 
     /// Whether the value is a table or an array of tables.
@@ -170,20 +215,26 @@ impl SchemaNode {
 
     /// Whether the value may be a table or an array of tables. A delay may, but need not.
     pub fn takes_table(self) -> bool {
-        self.holds_tables() || self.strings("type").contains(&"object")
+        self.holds_tables() || self.has_type("object")
     }
 
     /// Returns the accepted names of an enumeration; empty for other values.
-    pub fn choices(self) -> Vec<&'static str> {
-        self.variants()
-            .map(|variant| variant.text("const"))
-            .chain(self.strings("enum"))
-            .collect()
+    pub fn choices(self) -> &'static [&'static str] {
+        self.0.choices.get_or_init(|| {
+            self.variants()
+                .map(|variant| variant.text("const"))
+                .chain(self.strings("enum"))
+                .collect()
+        })
     }
 
     /// Returns the `oneOf` alternatives of an enumeration whose variants have descriptions.
     pub fn variants(self) -> impl Iterator<Item = Self> {
-        self.get("oneOf").as_array().into_iter().flatten().map(Self)
+        let variants = self.0.variants.get_or_init(|| {
+            let alternatives = self.get("oneOf").as_array().into_iter().flatten();
+            alternatives.map(Node::new).collect()
+        });
+        variants.iter().map(Self)
     }
 
     /// Returns the variants of a table's `kind`. The first is the default if `kind` is optional.
@@ -196,14 +247,15 @@ impl SchemaNode {
         [self.strings("x-requires"), self.strings("x-allows")].concat()
     }
 
-    /// Returns the keys that a table may have if it is of this kind.
-    pub fn keys_for(self, kind: Self) -> Vec<&'static str> {
-        let specific: Vec<&str> = self.kinds().flat_map(Self::kind_keys).collect();
-        self.key_names()
-            .into_iter()
-            .filter(|name| !specific.contains(name))
-            .chain(kind.kind_keys())
-            .collect()
+    /// Returns the keys that a table may have if it is of `kind`, one of its [`SchemaNode::kinds`].
+    pub fn keys_for(self, kind: Self) -> &'static [&'static str] {
+        kind.0.table_keys.get_or_init(|| {
+            let specific: Vec<&str> = self.kinds().flat_map(Self::kind_keys).collect();
+            let all = self.key_names().iter().copied();
+            all.filter(|name| !specific.contains(name))
+                .chain(kind.kind_keys())
+                .collect()
+        })
     }
 
     /// Splits the description of a key into its meaning and its default, if it has one.
@@ -236,7 +288,7 @@ impl SchemaNode {
             .text("title");
         match self.text("type") {
             _ if !self.text("x-accepts").is_empty() => format!("{}{range}", self.text("x-accepts")),
-            _ if !self.choices().is_empty() => quoted_list(&self.choices()),
+            _ if !self.choices().is_empty() => quoted_list(self.choices()),
             "integer" => format!("an integer{range}"),
             "number" => format!("a number{range}"),
             "boolean" => "true or false".into(),
@@ -283,8 +335,7 @@ pub fn schema() -> Value {
     RecursiveTransform(add_short_forms).transform(&mut schema);
     RecursiveTransform(add_unquoted_keys).transform(&mut schema);
     let mut schema = schema.to_value();
-    for name in TABLES {
-        let table = SchemaNode::definition(name);
+    for (name, table) in TABLES.into_iter().zip(SchemaNode::tables().skip(1)) {
         let rules: Vec<Value> = table
             .kinds()
             .enumerate()
@@ -301,7 +352,7 @@ pub fn schema() -> Value {
 /// Expresses `x-requires` and `x-allows` in standard keywords. The rule of the first kind also
 /// applies to a table without `kind`.
 fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
-    let mut names = table.keys_for(kind);
+    let mut names = table.keys_for(kind).to_vec();
     names.extend(
         names
             .clone()

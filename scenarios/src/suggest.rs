@@ -77,8 +77,10 @@ pub(crate) fn excerpt(text: &str) -> String {
             c
         }
     };
-    let mut short: String = text.chars().take(CHARS_MAX).map(printable).collect();
-    if text.chars().nth(CHARS_MAX).is_some() {
+    let mut chars = text.chars();
+    let mut short = String::with_capacity(text.len().min(CHARS_MAX));
+    short.extend(chars.by_ref().take(CHARS_MAX).map(printable));
+    if chars.next().is_some() {
         short.push('…');
     }
     short

@@ -32,13 +32,12 @@ pub(super) fn check(
         entries: Default::default(),
         elements: vec![],
     };
-    let types = schema.strings("type");
     let value = match value.into_inner() {
         single if schema.is_one_or_many() && !is_many(&single, schema) => {
             check_array([Spanned::new(span, single)].into_iter().collect(), &mut at)?
         }
-        DeValue::Array(array) if types.contains(&"array") => check_array(array, &mut at)?,
-        DeValue::Table(table) if types.contains(&"object") => check_table(table, &mut at)?,
+        DeValue::Array(array) if schema.has_type("array") => check_array(array, &mut at)?,
+        DeValue::Table(table) if schema.has_type("object") => check_table(table, &mut at)?,
         other => check_scalar(other, &at)?,
     };
     Ok((value, at))
@@ -86,7 +85,7 @@ fn check_array(array: DeArray<'_>, at: &mut Location) -> Result<Value, Problem> 
                 &at.path,
                 &label(element.get_ref())
                     .filter(|name| is_name(name))
-                    .unwrap_or(number.to_string()),
+                    .unwrap_or_else(|| number.to_string()),
             )
         } else {
             at.path.clone()
@@ -103,7 +102,7 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
     join_dotted_keys(&mut table, schema, &at.path)?;
     let kind = kind_of(&table, at)?;
     let allowed = kind.map_or_else(|| schema.key_names(), |kind| schema.keys_for(kind));
-    let mut values = toml::Table::new();
+    let mut values = toml::Table::with_capacity(table.len());
     for (key, value) in table {
         let (span, name) = (Span::from(key.span()), key.into_inner().into_owned());
         let path = join(&at.path, &excerpt(&name));
@@ -136,7 +135,7 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
                     &full_name(name, value.get_ref()),
                     span,
                     &at.path,
-                    &allowed,
+                    allowed,
                 ));
             }
         };
@@ -209,7 +208,7 @@ fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
         DeValue::Array(_) => return Err(at.invalid("is an array")),
         DeValue::Table(_) => return Err(at.invalid("is a table")),
     };
-    let accepts = |json_type| at.schema.strings("type").contains(&json_type);
+    let accepts = |json_type| at.schema.has_type(json_type);
     let is_choice = !at.schema.choices().is_empty();
     match value {
         Value::String(name) if is_choice => check_choice(name, at),
@@ -244,18 +243,17 @@ fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
 }
 
 fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
-    let renamed = at
-        .schema
-        .variants()
-        .find(|variant| *variant.get("x-alias") == name);
-    let name = renamed.map_or(name, |variant| variant.text("const").to_owned());
     let choices = at.schema.choices();
     if choices.contains(&name.as_str()) {
         return Ok(Value::String(name));
     }
+    let mut variants = at.schema.variants();
+    if let Some(renamed) = variants.find(|variant| *variant.get("x-alias") == name) {
+        return Ok(renamed.text("const").into());
+    }
     let suggestion = did_you_mean(&name, choices.iter().copied());
     let help = match at.schema.text("x-type") {
-        "metric" => Some(similar_metrics(&name, choices.into_iter())),
+        "metric" => Some(similar_metrics(&name, choices.iter().copied())),
         "profile" => suggestion.or(excerpt(&name)
             .parse::<Profile>()
             .err()

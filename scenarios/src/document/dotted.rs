@@ -125,6 +125,9 @@ pub(super) fn join_dotted_keys(
     schema: SchemaNode,
     path: &str,
 ) -> Result<(), Problem> {
+    if !table.values().any(|value| value.get_ref().is_table()) {
+        return Ok(());
+    }
     let names = schema.key_names();
     let mut pending: Vec<_> = std::mem::take(table).into_iter().rev().collect();
     while let Some((key, mut value)) = pending.pop() {

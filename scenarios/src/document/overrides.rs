@@ -190,7 +190,7 @@ fn find_target<'t, 'a>(
     span: &Range<usize>,
 ) -> Result<Target<'t, 'a>, Option<String>> {
     let (top, settings) = (SchemaNode::root(), table_schema("settings"));
-    let mut top_keys = top.key_names();
+    let mut top_keys = top.key_names().to_vec();
     top_keys.retain(|name| !top.key(name).is_some_and(SchemaNode::holds_tables));
     if top_keys.contains(&key) {
         return Ok(Target {
@@ -226,7 +226,9 @@ fn find_target<'t, 'a>(
         }
         "broker" | "topic" | "producer" | "consumer" | "fault" | "mirror" | "share-group" => {}
         _ => {
-            let names = top_keys.into_iter().chain(settings.key_names());
+            let names = top_keys
+                .into_iter()
+                .chain(settings.key_names().iter().copied());
             return Err(suggest_full_path(root, key).or_else(|| did_you_mean(key, names)));
         }
     }
