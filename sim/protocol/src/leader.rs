@@ -498,24 +498,20 @@ impl<const R: usize> PartitionLeader<R> {
     /// Whether the ISR is smaller than `min.insync.replicas`.
     #[inline]
     pub fn is_under_min_isr(&self, settings: &LeaderSettings) -> bool {
-        (self.isr.len() as u32) < self.min_isr(settings)
+        self.is_below_minimum(self.isr, settings)
     }
 
     /// Whether the maximal ISR is below the minimum. A committed request then fails with
     /// `NOT_ENOUGH_REPLICAS_AFTER_APPEND` (`Partition.checkEnoughReplicasReachOffset`).
     #[inline]
     pub fn is_maximal_isr_under_min(&self, settings: &LeaderSettings) -> bool {
-        (self.maximal_isr().len() as u32) < self.min_isr(settings)
+        self.is_below_minimum(self.maximal_isr(), settings)
     }
 
     #[inline]
-    fn min_isr(&self, settings: &LeaderSettings) -> u32 {
-        let wanted = settings.min_insync_replicas;
-        if settings.min_isr_capped_by_replicas {
-            wanted.min(self.replicas.len() as u32)
-        } else {
-            wanted
-        }
+    fn is_below_minimum(&self, members: ReplicaSet, settings: &LeaderSettings) -> bool {
+        (members.len() as u32) < settings.min_insync_replicas
+            && (!settings.min_isr_capped_by_replicas || members.len() < self.replicas.len())
     }
 
     /// [`Self::maybe_raise_high_watermark`] without inlining, for rare callers.

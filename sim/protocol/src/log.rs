@@ -224,23 +224,24 @@ impl History {
     }
 
     /// The records of a log at some offsets, in order, one term at a time.
+    #[inline(always)]
     pub fn spans(
         &self,
         log: TermId,
         offsets: std::ops::Range<Offset>,
     ) -> impl Iterator<Item = Span> + use<> {
-        let runs = self
+        let mut spans = smallvec::SmallVec::<[Span; 1]>::new();
+        for run in self
             .runs(log, offsets.end)
-            .take_while(|run| run.end > offsets.start);
-        let spans = runs.map(|run| Span {
-            term: run.term,
-            start: run.start.max(offsets.start),
-            end: run.end,
-        });
-        spans
-            .collect::<smallvec::SmallVec<[Span; 1]>>()
-            .into_iter()
-            .rev()
+            .take_while(|run| run.end > offsets.start)
+        {
+            spans.push(Span {
+                term: run.term,
+                start: run.start.max(offsets.start),
+                end: run.end,
+            });
+        }
+        std::iter::from_fn(move || spans.pop())
     }
 
     /// Whether a log that ends at `end` has the record at `offset` of the original term

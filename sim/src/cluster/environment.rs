@@ -126,6 +126,53 @@ impl NodeEffects<'_> {
         })
     }
 
+    /// Passes an event to the monitor, and applies its effect on the environment.
+    #[inline(never)]
+    fn report(&mut self, event: node::Event<'_>) {
+        let (
+            now,
+            Environment {
+                monitor,
+                timestamps,
+                network,
+                ..
+            },
+        ) = (self.now(), &mut *self.environment);
+        let broker = if let NodeId::Broker(broker) = self.node {
+            broker
+        } else {
+            BrokerId(0)
+        };
+        monitor.on_event(
+            event,
+            broker,
+            network,
+            &mut Reporter {
+                config: self.config,
+                now,
+                observer: self.observer,
+            },
+        );
+        match (event, timestamps) {
+            (node::Event::Process(broker, BrokerChangeKind::Stopped), _) => {
+                self.environment.on_stopped(broker, self.observer)
+            }
+            (node::Event::BecameLeader(replica), Some(timestamps)) => {
+                timestamps.elected(replica.partition().index(), replica.log().log_end_offset);
+            }
+            (node::Event::Appended { replica, batch, .. }, Some(timestamps)) => {
+                timestamps.appended(
+                    batch,
+                    replica.log().high_watermark,
+                    now,
+                    &mut monitor.stats,
+                    self.observer,
+                );
+            }
+            _ => {}
+        }
+    }
+
     fn now(&self) -> SimTime {
         self.environment.scheduler.now()
     }
@@ -179,47 +226,8 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn emit(&mut self, event: node::Event<'_>) {
-        let (
-            now,
-            Environment {
-                monitor,
-                timestamps,
-                network,
-                ..
-            },
-        ) = (self.now(), &mut *self.environment);
-        let broker = if let NodeId::Broker(broker) = self.node {
-            broker
-        } else {
-            BrokerId(0)
-        };
-        monitor.on_event(
-            event,
-            broker,
-            network,
-            &mut Reporter {
-                config: self.config,
-                now,
-                observer: self.observer,
-            },
-        );
-        match (event, timestamps) {
-            (node::Event::Process(broker, BrokerChangeKind::Stopped), _) => {
-                self.environment.on_stopped(broker, self.observer)
-            }
-            (node::Event::BecameLeader(replica), Some(timestamps)) => {
-                timestamps.elected(replica.partition().index(), replica.log().log_end_offset);
-            }
-            (node::Event::Appended { replica, batch, .. }, Some(timestamps)) => {
-                timestamps.appended(
-                    batch,
-                    replica.log().high_watermark,
-                    now,
-                    &mut monitor.stats,
-                    self.observer,
-                );
-            }
-            _ => {}
+        if self.environment.monitor.tally(&event) {
+            self.report(event);
         }
     }
 

@@ -90,6 +90,7 @@ impl EventKind {
 impl Event {
     /// Returns the broker whose process handles this event, if any. `Body::Connect` needs no
     /// process, because the operating system accepts connections.
+    #[inline(always)]
     pub(super) fn process(self, network: &Network) -> Option<BrokerId> {
         match self {
             Event::Timer(NodeId::Broker(broker), _) | Event::IsrCheck(broker) => Some(broker),
@@ -112,6 +113,7 @@ impl Event {
 }
 
 impl EventKind {
+    #[inline(always)]
     pub(super) fn of(event: Event, network: &Network) -> Self {
         let is_consumer = |connection| matches!(network.link(connection).peer, Peer::Consumer(_));
         match event {

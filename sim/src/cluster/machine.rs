@@ -102,6 +102,7 @@ impl Machine {
 
     /// Assigns a request to the handler that is free first. Returns the time at which the request
     /// completes, or `None` if requests take no time.
+    #[inline]
     pub fn occupy_handler(&mut self, now: SimTime) -> Option<SimTime> {
         if matches!(self.service_time, Sampler::Constant(SimDuration::ZERO))
             && self.disk_delay.is_zero()

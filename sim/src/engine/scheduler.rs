@@ -5,6 +5,9 @@ use std::collections::BinaryHeap;
 
 use super::SimTime;
 
+/// The most events in [`Scheduler::soon`].
+const SOON_MAX: usize = 64;
+
 /// A virtual clock and a queue of pending events.
 ///
 /// Events are small values, not closures. The owner pops one, which advances the clock, and handles
@@ -14,7 +17,11 @@ pub struct Scheduler<E> {
     now: SimTime,
     /// The number of events scheduled so far. It gives each event its sequence number.
     scheduled: u64,
-    queue: BinaryHeap<Entry<E>>,
+    /// The earliest events, sorted so that the next one is last. Most events are due before nearly
+    /// all others. They are inserted near the end here; in a heap they would pass every level twice.
+    soon: Vec<Entry<E>>,
+    /// The other events. Each runs after all of `soon`.
+    later: BinaryHeap<Entry<E>>,
 }
 
 /// The greatest entry is the one that runs first.
@@ -64,7 +71,8 @@ impl<E> Scheduler<E> {
         Scheduler {
             now: SimTime::ZERO,
             scheduled: 0,
-            queue: BinaryHeap::new(),
+            soon: Vec::new(),
+            later: BinaryHeap::new(),
         }
     }
 
@@ -75,7 +83,7 @@ impl<E> Scheduler<E> {
 
     /// The number of events in the queue.
     pub fn pending(&self) -> usize {
-        self.queue.len()
+        self.soon.len() + self.later.len()
     }
 
     /// # Panics
@@ -87,11 +95,20 @@ impl<E> Scheduler<E> {
             self.now
         );
         self.scheduled += 1;
-        self.queue.push(Entry {
+        let entry = Entry {
             at,
             sequence: self.scheduled,
             event,
-        });
+        };
+        if self.later.peek().is_some_and(|first| first.at <= at) {
+            return self.later.push(entry);
+        }
+        let successor = self.soon.iter().rposition(|other| other.at > at);
+        self.soon
+            .insert(successor.map_or(0, |index| index + 1), entry);
+        if self.soon.len() > SOON_MAX {
+            self.later.push(self.soon.remove(0));
+        }
     }
 
     /// Takes the next event and moves the clock to its time.
@@ -101,8 +118,21 @@ impl<E> Scheduler<E> {
 
     /// Like [`Self::pop`], but returns `None` and keeps the clock if the next event is after
     /// `limit`.
+    #[inline]
     pub fn pop_before(&mut self, limit: SimTime) -> Option<E> {
-        self.now = Some(self.queue.peek()?.at).filter(|&at| at <= limit)?;
-        self.queue.pop().map(|entry| entry.event)
+        if self.soon.is_empty() {
+            self.refill();
+        }
+        let entry = self.soon.pop_if(|entry| entry.at <= limit)?;
+        self.now = entry.at;
+        Some(entry.event)
+    }
+
+    /// Fills half of the empty `soon` from `later`.
+    #[inline(never)]
+    fn refill(&mut self) {
+        let earliest = std::iter::from_fn(|| self.later.pop());
+        self.soon.extend(earliest.take(SOON_MAX / 2));
+        self.soon.reverse();
     }
 }

@@ -1,6 +1,9 @@
 //! Quantiles of a latency in constant memory.
 
-use hdrhistogram::Histogram;
+/// Each power of two is divided into 2^10 buckets, as in an HdrHistogram with three digits.
+const PRECISION_BITS: u32 = 10;
+/// The number of buckets in a page.
+const PAGE_BUCKETS: usize = 32;
 
 /// Quantiles of a latency in nanoseconds, within 0.1 % of the exact value. Count, mean and
 /// extremes are exact.
@@ -19,7 +22,11 @@ pub struct LatencyQuantiles {
 
 #[derive(Clone, Debug)]
 pub(super) struct LatencyRecorder {
-    histogram: Histogram<u64>,
+    /// The number of records in each bucket. A short run uses few of the 25,000 buckets up to 30 s,
+    /// so a page is added when it gets its first record.
+    pages: Vec<[u64; PAGE_BUCKETS]>,
+    /// By page number: the index of that page in `pages`.
+    page_table: Vec<Option<u16>>,
     sum_ns: u128,
     min_ns: u64,
     max_ns: u64,
@@ -27,9 +34,9 @@ pub(super) struct LatencyRecorder {
 
 impl Default for LatencyRecorder {
     fn default() -> Self {
-        let histogram = Histogram::new(3).expect("three digits are a valid precision");
         LatencyRecorder {
-            histogram,
+            pages: Vec::new(),
+            page_table: Vec::new(),
             sum_ns: 0,
             min_ns: u64::MAX,
             max_ns: 0,
@@ -37,21 +44,54 @@ impl Default for LatencyRecorder {
     }
 }
 
+fn bucket_of(latency_ns: u64) -> usize {
+    let shift = (latency_ns | 1 << PRECISION_BITS).ilog2() - PRECISION_BITS;
+    (shift << PRECISION_BITS) as usize + (latency_ns >> shift) as usize
+}
+
+/// Returns the highest latency in a bucket, in nanoseconds.
+fn upper_bound(bucket: usize) -> u64 {
+    let shift = (bucket >> PRECISION_BITS).saturating_sub(1);
+    let leading_bits = (bucket - (shift << PRECISION_BITS)) as u64;
+    (leading_bits << shift) + ((1 << shift) - 1)
+}
+
 impl LatencyRecorder {
     #[inline]
     pub fn record(&mut self, latency_ns: u64, records: u64) {
-        self.histogram
-            .record_n(latency_ns, records)
-            .expect("the histogram grows as needed");
+        self.add(bucket_of(latency_ns), records);
         self.sum_ns += u128::from(latency_ns) * u128::from(records);
         self.min_ns = self.min_ns.min(latency_ns);
         self.max_ns = self.max_ns.max(latency_ns);
     }
 
+    #[inline]
+    fn add(&mut self, bucket: usize, records: u64) {
+        let number = bucket / PAGE_BUCKETS;
+        if self.page_table.len() <= number {
+            self.page_table.resize(number + 1, None);
+        }
+        let index = *self.page_table[number].get_or_insert_with(|| {
+            self.pages.push([0; PAGE_BUCKETS]);
+            self.pages.len() as u16 - 1
+        });
+        self.pages[usize::from(index)][bucket % PAGE_BUCKETS] += records;
+    }
+
+    /// Returns the buckets that have records, in ascending order, each with its number of records.
+    fn buckets(&self) -> impl Iterator<Item = (usize, u64)> {
+        let pages = self.page_table.iter().enumerate();
+        pages
+            .filter_map(|(number, &index)| Some((number, &self.pages[usize::from(index?)])))
+            .flat_map(|(number, page)| (number * PAGE_BUCKETS..).zip(page.iter().copied()))
+            .filter(|&(_, records)| records > 0)
+    }
+
     pub fn sum(all: &[Self]) -> Self {
         let mut sum = Self::default();
         for one in all {
-            sum.histogram += &one.histogram;
+            one.buckets()
+                .for_each(|(bucket, records)| sum.add(bucket, records));
             sum.sum_ns += one.sum_ns;
             (sum.min_ns, sum.max_ns) = (sum.min_ns.min(one.min_ns), sum.max_ns.max(one.max_ns));
         }
@@ -59,14 +99,21 @@ impl LatencyRecorder {
     }
 
     pub fn quantiles(&self) -> LatencyQuantiles {
-        let (count, min_ns, max_ns) = (self.histogram.len(), self.min_ns, self.max_ns);
+        let count: u64 = self.pages.as_flattened().iter().sum();
         if count == 0 {
             return LatencyQuantiles::default();
         }
-        let quantile = |share| {
-            self.histogram
-                .value_at_quantile(share)
-                .clamp(min_ns, max_ns)
+        let (min_ns, max_ns) = (self.min_ns, self.max_ns);
+        let (mut buckets, mut bucket, mut seen) = (self.buckets(), 0, 0);
+        // The shares ascend, so each search continues the one before.
+        let quantile = |share: f64| {
+            let rank = (share * count as f64).ceil() as u64;
+            while seen < rank
+                && let Some((next, records)) = buckets.next()
+            {
+                (bucket, seen) = (next, seen + records);
+            }
+            upper_bound(bucket).clamp(min_ns, max_ns)
         };
         let [p50_ns, p90_ns, p99_ns, p999_ns] = [0.5, 0.9, 0.99, 0.999].map(quantile);
         let mean_ns = ((self.sum_ns + u128::from(count / 2)) / u128::from(count)) as u64;
@@ -79,6 +126,34 @@ impl LatencyRecorder {
             p99_ns,
             p999_ns,
             max_ns,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hdrhistogram::Histogram;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn quantiles_are_those_of_an_hdr_histogram(
+            samples in prop::collection::vec((any::<u64>(), 0..64u32, 1..50u64), 1..60),
+        ) {
+            let mut recorders = [LatencyRecorder::default(), LatencyRecorder::default()];
+            let mut expected = Histogram::<u64>::new(3).unwrap();
+            for (index, (bits, shift, records)) in samples.into_iter().enumerate() {
+                recorders[index % 2].record(bits >> shift, records);
+                expected.record_n(bits >> shift, records).unwrap();
+            }
+            let actual = LatencyRecorder::sum(&recorders).quantiles();
+            prop_assert_eq!(actual.count, expected.len());
+            prop_assert_eq!(
+                [actual.p50_ns, actual.p90_ns, actual.p99_ns, actual.p999_ns],
+                [0.5, 0.9, 0.99, 0.999].map(|share| expected.value_at_quantile(share).min(actual.max_ns))
+            );
         }
     }
 }

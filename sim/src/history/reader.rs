@@ -39,7 +39,10 @@ impl Reader {
             );
             count += 1;
         }
-        self.spans.splice(first..first + count, [merged]);
+        match &mut self.spans[first..first + count] {
+            [only] => *only = merged,
+            _ => drop(self.spans.splice(first..first + count, [merged])),
+        }
         again
     }
 

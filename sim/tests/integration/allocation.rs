@@ -92,8 +92,9 @@ fn assert_steady_but_for(late: u64, name: &str, spec: &ClusterSpec, seconds: u64
         "{name}: {more} allocations more, over {events} events"
     );
     if late == 0 {
+        // The latency histogram adds a page of 256 bytes if a latency first occurs late.
         assert!(
-            long.bytes_max <= short.bytes_max,
+            long.bytes_max <= short.bytes_max + 1_024,
             "{name}: {long:?} after {short:?}"
         );
     }

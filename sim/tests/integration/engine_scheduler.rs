@@ -1,5 +1,7 @@
 //! The order in which the scheduler runs events.
 
+use std::collections::BTreeSet;
+
 use isrlab_sim::engine::{Scheduler, SimTime};
 use proptest::prelude::*;
 
@@ -10,6 +12,25 @@ proptest! {
         expected.iter().for_each(|&event| scheduler.schedule(SimTime::from_nanos(event.0), event));
         expected.sort();
         prop_assert_eq!(Vec::from_iter(std::iter::from_fn(|| scheduler.pop())), expected);
+    }
+
+    #[test]
+    fn the_order_holds_when_events_are_scheduled_during_the_run(
+        rounds in prop::collection::vec((prop::collection::vec(0..40u64, 0..100), 0..100usize), 0..12),
+    ) {
+        let (mut scheduler, mut expected, mut number) = (Scheduler::new(), BTreeSet::new(), 0);
+        for (delays, pops) in rounds {
+            for delay in delays {
+                let event = (scheduler.now().as_nanos() + delay, number);
+                scheduler.schedule(SimTime::from_nanos(event.0), event);
+                expected.insert(event);
+                number += 1;
+            }
+            for _ in 0..pops {
+                prop_assert_eq!(scheduler.pop(), expected.pop_first());
+            }
+            prop_assert_eq!(scheduler.pending(), expected.len());
+        }
     }
 }
 

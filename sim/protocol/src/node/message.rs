@@ -74,6 +74,7 @@ pub enum Body {
 
 impl Body {
     /// Returns its approximate size on the wire, in bytes.
+    #[inline]
     pub fn bytes(&self) -> u64 {
         let of_partitions = |count: usize| 64 + 32 * count as u64;
         match self {

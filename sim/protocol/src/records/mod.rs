@@ -146,6 +146,10 @@ impl TermSizes {
 
     /// Index of the run that has the record at `offset`.
     fn run_at(&self, offset: Offset) -> usize {
+        // Most fetches read the latest records.
+        if self.runs.back().is_some_and(|&(start, _)| start <= offset) {
+            return self.runs.len() - 1;
+        }
         self.runs
             .partition_point(|&(start, _)| start <= offset)
             .saturating_sub(1)

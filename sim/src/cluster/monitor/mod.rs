@@ -220,7 +220,22 @@ impl Monitor {
         }
     }
 
-    /// `broker` is the node that emits the event, if that is a broker.
+    /// Counts the frequent events that only a trace reports. Returns whether [`Self::on_event`]
+    /// must get the event.
+    #[inline(always)]
+    pub fn tally(&mut self, event: &Event<'_>) -> bool {
+        match event {
+            Event::Verified => self.stats.exercised.invariant_checks += 1,
+            Event::FetchServed => self.stats.fetches += 1,
+            Event::FetchWaits { .. } => self.stats.fetches_delayed += 1,
+            Event::Fetching { .. } => {}
+            _ => return true,
+        }
+        self.is_traced
+    }
+
+    /// Handles an event after [`Self::tally`]. `broker` is the node that emits it, if that is a
+    /// broker.
     pub fn on_event(
         &mut self,
         event: Event<'_>,
@@ -253,14 +268,11 @@ impl Monitor {
             });
         };
         match event {
-            Event::Verified => stats.exercised.invariant_checks += 1,
             Event::BatchCommitted(batch) => {
                 stats.exercised.acks_all_acknowledged += 1;
                 self.committed[batch.producer as usize] =
                     batch.first_record + u64::from(batch.records);
             }
-            Event::FetchServed => stats.fetches += 1,
-            Event::FetchWaits { .. } => stats.fetches_delayed += 1,
             Event::Appended {
                 replica,
                 records,
@@ -517,6 +529,9 @@ impl Monitor {
             Event::IsrProposed(..)
             | Event::ProduceQueued(_)
             | Event::ProduceResponseSkipped(_)
+            | Event::Verified
+            | Event::FetchServed
+            | Event::FetchWaits { .. }
             | Event::Fetching { .. } => {}
         }
     }
@@ -599,8 +614,18 @@ impl Monitor {
     }
 
     /// Reports the changes that need the state of the brokers. Call it after each handler.
-    #[inline]
+    #[inline(always)]
     pub fn flush(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
+        if !(self.changed_partitions.is_empty()
+            && self.changed_brokers.is_empty()
+            && self.changed_states.is_empty())
+        {
+            self.report_changes(view, now, observer);
+        }
+    }
+
+    #[cold]
+    fn report_changes(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
         if !(self.changed_partitions.is_empty() && self.changed_brokers.is_empty()) {
             let out = &mut Reporter {
                 config: view.config,

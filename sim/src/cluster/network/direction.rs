@@ -47,6 +47,7 @@ impl Direction {
     }
 
     /// Transmits a message of `bytes` at `now`, and returns its arrival time.
+    #[inline(always)]
     pub fn arrival(&mut self, now: SimTime, bytes: u64) -> SimTime {
         let mut sent = now;
         if let Some(bandwidth) = self.bandwidth {

@@ -278,6 +278,7 @@ impl Network {
     }
 
     /// Keeps a message in flight until [`Self::take`] removes it.
+    #[inline(always)]
     pub fn store(&mut self, envelope: Envelope) -> MessageId {
         let id = self.free.pop().unwrap_or_else(|| {
             self.in_flight.push(None);
@@ -294,11 +295,11 @@ impl Network {
     }
 
     /// Removes a message. Returns `None` if it was lost with its connection.
+    #[inline(always)]
     pub fn take(&mut self, id: MessageId) -> Option<Envelope> {
         self.free.push(id);
-        self.in_flight[id.0 as usize]
-            .take()
-            .filter(|envelope| !self.is_lost(envelope))
+        let is_lost = self.is_lost(self.peek(id));
+        self.in_flight[id.0 as usize].take().filter(|_| !is_lost)
     }
 
     /// Whether a message belongs to a fetcher's connection that has been closed.

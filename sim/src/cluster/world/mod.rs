@@ -157,7 +157,7 @@ impl Cluster {
     }
 
     /// Handles an event that is due, unless it is a message that a fault holds back.
-    #[inline]
+    #[inline(always)]
     fn arrive(&mut self, event: Event, observer: &mut dyn Observer) {
         let (now, network) = (self.now(), &mut self.environment.network);
         let event = match event {
@@ -251,7 +251,21 @@ impl Cluster {
     }
 
     /// Delivers the notifications of the last handler, and lets the monitor report the changes.
+    #[inline(always)]
     fn settle(&mut self, observer: &mut dyn Observer) {
+        if !self.environment.notifications.is_empty() {
+            self.deliver_notifications(observer);
+        }
+        self.environment
+            .monitor
+            .flush(view!(self), self.now(), observer);
+        if !self.environment.monitor.signals.is_empty() {
+            self.pass_signals();
+        }
+    }
+
+    #[cold]
+    fn deliver_notifications(&mut self, observer: &mut dyn Observer) {
         while let Some(envelope) = self.environment.notifications.pop_front() {
             let Environment {
                 machines, network, ..
@@ -264,14 +278,9 @@ impl Cluster {
                 self.deliver(envelope, observer);
             }
         }
-        self.environment
-            .monitor
-            .flush(view!(self), self.now(), observer);
-        if !self.environment.monitor.signals.is_empty() {
-            self.pass_signals();
-        }
     }
 
+    #[inline(always)]
     fn deliver(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
         let Envelope {
             connection,
@@ -309,6 +318,7 @@ impl Cluster {
     }
 
     /// Calls a handler of a broker.
+    #[inline(always)]
     fn broker<T>(
         &mut self,
         id: BrokerId,

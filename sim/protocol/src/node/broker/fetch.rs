@@ -283,14 +283,17 @@ impl Broker {
         updates_state: bool,
         cx: &mut Context<'_>,
     ) -> (Budget, bool) {
+        let (mut budget, mut must_respond) = (Budget::of(client, cx.config), false);
         let session = self.session(connection);
+        session.results.clear();
+        if session.active.is_empty() {
+            return (budget, must_respond);
+        }
         let (mut active, mut results) = (
             std::mem::take(&mut session.active),
             std::mem::take(&mut session.results),
         );
         active.sort_unstable();
-        results.clear();
-        let (mut budget, mut must_respond) = (Budget::of(client, cx.config), false);
         for &(_, index) in &active {
             let reader = *self.reader(index, connection);
             let result = self.replicas[index].read(&reader, client, &mut budget, cx);
