@@ -347,14 +347,18 @@ mod tests {
 
     #[test]
     fn values_need_no_quotes() {
-        let type_of = |text: &str| parse_value(text, 4).get_ref().type_str();
+        let type_of = |text: &str| parse_value(text, 4, false).get_ref().type_str();
         for text in ["5s", "\"5s\"", "pre-4485", "", "1979-05-27"] {
             assert_eq!(type_of(text), "string", "{text}");
         }
         assert_eq!((type_of("5000"), type_of("[1, 2]")), ("integer", "array"));
-        assert_eq!(parse_value("5000", 4).span(), 4..8);
+        assert_eq!(parse_value("5000", 4, false).span(), 4..8);
         assert_eq!(
-            parse_value("[1, 2]", 4).get_ref().get(1).unwrap().span(),
+            parse_value("[1, 2]", 4, false)
+                .get_ref()
+                .get(1)
+                .unwrap()
+                .span(),
             8..9
         );
     }
