@@ -66,6 +66,11 @@ class Package(unittest.TestCase):
         with contextlib.redirect_stderr(Screen()), self.assertRaises(KeyboardInterrupt):
             isrlab.sweep("flapping-map", seeds=1000)
 
+    def test_a_shrunk_scenario_can_be_replayed(self):
+        result = isrlab.shrink("acks-one-loses")
+        self.assertLess(result.data["after"]["records"], result.data["before"]["records"])
+        self.assertIn("acks=1", isrlab.replay(result.data["toml"]).table("violations").to_csv())
+
     def test_models_are_checked(self):
         result = isrlab.check("timestamps")
         self.assertTrue(result.held)

@@ -32,6 +32,7 @@ mod replication_replay;
 mod report;
 mod same_bytes;
 mod scope;
+mod shrink;
 mod simulator;
 mod snapshot;
 mod sweep;

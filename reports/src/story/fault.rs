@@ -38,7 +38,7 @@ pub fn describe_fault(fault: &Fault, broker: Option<i32>, followed: &PartitionNa
             format!("one {kind} message of {subject} is held back")
         }
         Reassignment => {
-            let ids = fault.replicas.iter().flatten().join(", ");
+            let ids = fault.replicas.iter().flatten().join(",");
             format!("an operator reassigns {partition} to [{ids}]")
         }
         CancelReassignment => format!("an operator cancels the reassignment of {partition}"),

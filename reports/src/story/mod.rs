@@ -19,6 +19,8 @@ use crate::human::{self, capitalized, counted, listed};
 /// Of the sentences between two faults, only the last ones are kept.
 const EFFECTS_MAX: usize = 4;
 
+const CLAUSES_MAX: usize = 3;
+
 /// Only the last paragraphs are kept.
 const PARAGRAPHS_MAX: usize = 20;
 
@@ -46,6 +48,7 @@ enum Actor {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StepKind {
     Fault,
+    Election,
     Isr,
     Truncation,
     Other,
@@ -142,9 +145,9 @@ fn describe_violation(violation: &RunViolation) -> (String, String) {
     (
         format!("{property} is violated{records} (cause: {cause})"),
         format!(
-            "At {}, {partition} violates the property \"{}\"{records}. {}{allowance}",
-            time(SimTime::from_nanos(violation.at_ns)),
+            "So {partition} violates \"{}\"{records}, first at {}. {}{allowance}",
             violation.sentence(),
+            time(SimTime::from_nanos(violation.at_ns)),
             violation.explanation()
         ),
     )
@@ -174,7 +177,7 @@ fn paragraphs_of(steps: &[Step]) -> Vec<String> {
         let shown = steps.iter().filter(|step| step.kind != StepKind::Detail);
         let shown = shown.collect_vec();
         let moments = shown.chunk_by(|one, next| next.at - one.at < MOMENT);
-        let mut sentences = moments.map(sentence).collect_vec();
+        let mut sentences = moments.map(sentences_of).collect_vec();
         if sentences.len() > EFFECTS_MAX + 2 {
             let omitted = 1..sentences.len() - EFFECTS_MAX;
             let note = format!("({} more changes follow.)", omitted.len());
@@ -190,20 +193,22 @@ fn paragraphs_of(steps: &[Step]) -> Vec<String> {
         .collect()
 }
 
-/// Describes the steps of one moment. A fault gets its own sentence.
-fn sentence(steps: &[&Step]) -> String {
-    let at = time(steps[0].at);
-    let clauses = |steps: &[&Step]| listed(steps.iter().map(|step| &step.text));
-    match steps {
-        [fault, effects @ ..] if fault.kind == StepKind::Fault && !effects.is_empty() => {
-            format!(
-                "At {at}, {}. {}.",
-                fault.text,
-                capitalized(&clauses(effects))
-            )
-        }
-        _ => format!("At {at}, {}.", clauses(steps)),
-    }
+/// Describes the steps of one moment. A fault gets its own sentence, and only the last ISR is named.
+fn sentences_of(moment: &[&Step]) -> String {
+    let last_isr = moment.iter().rposition(|step| step.kind == StepKind::Isr);
+    let (faults, effects): (Vec<_>, Vec<_>) = (moment.iter().enumerate())
+        .filter(|&(index, step)| step.kind != StepKind::Isr || Some(index) == last_isr)
+        .map(|(_, step)| *step)
+        .partition(|step| step.kind == StepKind::Fault);
+    let mut sentences = (faults.chunks(1).chain(effects.chunks(CLAUSES_MAX)))
+        .map(|steps| listed(steps.iter().map(|step| &step.text)) + ".");
+    let first = format!(
+        "At {}, {}",
+        time(moment[0].at),
+        sentences.next().unwrap_or_default()
+    );
+    let others = sentences.map(|sentence| capitalized(&sentence));
+    [first].into_iter().chain(others).join(" ")
 }
 
 fn diagram(steps: &[Step], brokers: impl Iterator<Item = Actor>, headline: &str) -> String {

@@ -1,5 +1,7 @@
 //! Collects the steps of a story during a run.
 
+use std::collections::BTreeSet;
+
 use isrlab_runner::layout::{Layout, PartitionName};
 use isrlab_scenarios::file::{FaultKind, ScenarioFile};
 use isrlab_sim::cluster::{
@@ -21,6 +23,9 @@ pub struct Recorder<'a> {
     name: PartitionName,
     first_replicas: Vec<i32>,
     leader: Option<i32>,
+    /// The brokers whose replica has had records since it was created.
+    holders: BTreeSet<i32>,
+    fenced: BTreeSet<i32>,
     /// Where the fault that is beginning belongs. The simulator reports it after its effects.
     fault_position: usize,
     fault_broker: Option<i32>,
@@ -41,6 +46,8 @@ impl<'a> Recorder<'a> {
             name: names.swap_remove(index),
             leader: first_replicas.first().copied(),
             first_replicas,
+            holders: BTreeSet::new(),
+            fenced: BTreeSet::new(),
             fault_position: 0,
             fault_broker: None,
             steps: Vec::new(),
@@ -94,11 +101,18 @@ impl Observer for Recorder<'_> {
     fn history(&mut self, at: SimTime, event: &HistoryEvent) {
         match *event {
             HistoryEvent::FaultStarted => self.fault_position = self.steps.len(),
+            HistoryEvent::Appended { replica, .. } | HistoryEvent::Replicated { replica, .. }
+                if replica.partition as usize == self.index =>
+            {
+                self.holders.insert(replica.broker);
+            }
             HistoryEvent::Truncated {
                 replica,
                 reason: Removal::Reassignment,
                 ..
-            } if replica.partition as usize == self.index => {
+            } if replica.partition as usize == self.index
+                && self.holders.remove(&replica.broker) =>
+            {
                 let text = format!("broker {} deletes its replica", replica.broker);
                 self.push(at, StepKind::Other, &[Actor::Broker(replica.broker)], text);
             }
@@ -109,14 +123,27 @@ impl Observer for Recorder<'_> {
     fn broker_changed(&mut self, change: &BrokerChange) {
         let (id, broker) = (change.broker, Actor::Broker(change.broker));
         let (kind, actor, verb) = match change.kind {
-            BrokerChangeKind::Fenced => (StepKind::Other, Actor::Controller, "is fenced"),
+            BrokerChangeKind::Fenced if self.fenced.insert(id) => {
+                (StepKind::Other, Actor::Controller, "is fenced")
+            }
+            BrokerChangeKind::Unfenced | BrokerChangeKind::Registered => {
+                self.fenced.remove(&id);
+                return;
+            }
             BrokerChangeKind::Halted => (StepKind::Other, broker, "halts"),
             BrokerChangeKind::Started => (StepKind::Detail, broker, "starts"),
             BrokerChangeKind::Resumed => (StepKind::Detail, broker, "continues"),
             _ => return,
         };
         if self.name.brokers.contains(&id) {
+            // The controller reports a fencing after the changes that it causes.
+            let effects = self.steps[self.fault_position..].iter().rev();
+            let effects = effects.take_while(|step| {
+                step.at == change.at && matches!(step.kind, StepKind::Isr | StepKind::Election)
+            });
+            let first = self.steps.len() - effects.count();
             self.push(change.at, kind, &[actor], format!("broker {id} {verb}"));
+            self.steps[first..].rotate_right(1);
         }
     }
 
@@ -132,7 +159,7 @@ impl Observer for Recorder<'_> {
         };
         let actors = [Actor::Controller].into_iter();
         let actors = actors.chain(change.to.map(Actor::Broker)).collect_vec();
-        self.push(change.at, StepKind::Other, &actors, text);
+        self.push(change.at, StepKind::Election, &actors, text);
     }
 
     fn isr_changed(&mut self, change: &IsrChange) {
@@ -148,7 +175,7 @@ impl Observer for Recorder<'_> {
             self.steps.pop();
         }
         let members = change.new_isr.iter().map(|slot| self.name.brokers[slot]);
-        let text = format!("the ISR becomes {{{}}}", members.sorted().join(", "));
+        let text = format!("the ISR becomes {{{}}}", members.sorted().join(","));
         let proposer = self.leader.filter(|_| change.by == IsrAuthor::Leader);
         let actors = proposer.map(Actor::Broker).into_iter();
         let actors = actors.chain([Actor::Controller]).collect_vec();

@@ -17,9 +17,10 @@ pub fn reduce_load(search: &mut Search<'_>) {
     for index in 0..search.file().producers.len() {
         let producer = &search.file().producers[index];
         let in_arrivals = producer.arrivals.as_ref().and_then(|table| table.rate);
-        let current = in_arrivals.or(producer.rate).map_or(1.0, |rate| rate.0);
-        let lower = RATES.into_iter().filter(|&rate| rate < current);
-        lower.chain([current]).map(Rate).any(|rate| {
+        let current = in_arrivals.or(producer.rate);
+        let limit = current.map_or_else(|| total_rate(search), |rate| rate.0);
+        let lower = RATES.into_iter().filter(|&rate| rate < limit);
+        lower.map(Rate).chain(current).any(|rate| {
             search.attempt(Margin::Majority, |file| {
                 let producer = &mut file.producers[index];
                 (producer.rate, producer.arrivals) = (Some(rate), None);
@@ -30,6 +31,13 @@ pub fn reduce_load(search: &mut Search<'_>) {
             })
         });
     }
+}
+
+/// Returns the mean number of records per second of all producers.
+fn total_rate(search: &Search<'_>) -> f64 {
+    search.observe(&mut NoObserver).map_or(0.0, |summary| {
+        summary.history.records.offered as f64 * 1e9 / summary.duration_ns as f64
+    })
 }
 
 /// Keeps a single partition. Those with a violation are tried first.

@@ -24,6 +24,9 @@ pub struct Oracle<'a> {
     pub size: Size,
     /// All findings of the original.
     findings: Vec<Finding>,
+    /// No assignment may get shorter than this. A failure with fewer replicas than
+    /// `min.insync.replicas`, or with only one, would surprise nobody.
+    replicas_min: usize,
     guard: Guard,
     runs: Counter<usize>,
     virtual_ns: Counter<u64>,
@@ -32,10 +35,8 @@ pub struct Oracle<'a> {
 /// An extra condition for a finding that is too vague to identify a failure.
 enum Guard {
     None,
-    /// The cause is unknown. No other cause may appear, and no assignment may get fewer replicas than this.
-    UnknownCause {
-        replicas_min: usize,
-    },
+    /// The cause is unknown. No cause may appear that the original lacks.
+    UnknownCause,
     /// An expectation holds without the faults. That must stay so.
     HoldsWithoutFaults,
     /// An expectation fails without the faults too. The run must give the same values.
@@ -58,12 +59,17 @@ impl<'a> Oracle<'a> {
                 profile.name
             )));
         }
+        let file = original.file();
+        let settings = file.settings.iter().map(|all| all.min_insync_replicas);
+        let topics = file.topics.iter().map(|topic| topic.min_insync_replicas);
+        let min_isr = settings.chain(topics).flatten().fold(2, u32::max);
         let mut oracle = Oracle {
             profile,
             finding,
             control,
             size,
             findings,
+            replicas_min: fewest_replicas(original).min(min_isr as usize),
             guard: Guard::None,
             runs: Counter::new(1),
             virtual_ns: Counter::new(0),
@@ -74,18 +80,13 @@ impl<'a> Oracle<'a> {
                 false => Guard::SameValues(values(&outcome)),
             };
         } else if finding.cause == Cause::Unknown.name() {
-            let file = original.file();
-            let settings = file.settings.iter().map(|all| all.min_insync_replicas);
-            let topics = file.topics.iter().map(|topic| topic.min_insync_replicas);
-            let min_isr = settings.chain(topics).flatten().fold(2, u32::max);
-            let replicas_min = fewest_replicas(original).min(min_isr as usize);
-            oracle.guard = Guard::UnknownCause { replicas_min };
+            oracle.guard = Guard::UnknownCause;
         }
         Ok(oracle)
     }
 
     pub fn has_unknown_cause(&self) -> bool {
-        matches!(self.guard, Guard::UnknownCause { .. })
+        matches!(self.guard, Guard::UnknownCause)
     }
 
     pub fn runs(&self) -> usize {
@@ -98,6 +99,9 @@ impl<'a> Oracle<'a> {
 
     /// A candidate that cannot be run, or that panics, does not fail in the same way.
     pub fn fails(&self, candidate: &Scenario, seed: u64) -> bool {
+        if fewest_replicas(candidate) < self.replicas_min {
+            return false;
+        }
         let Some(outcome) = self.run(candidate, seed) else {
             return false;
         };
@@ -107,9 +111,8 @@ impl<'a> Oracle<'a> {
             && new.clone().all(|one| one.kind != ViolationKind::SelfCheck)
             && match &self.guard {
                 Guard::None => true,
-                Guard::UnknownCause { replicas_min } => {
+                Guard::UnknownCause => {
                     new.all(|one| self.findings.iter().any(|old| old.cause == one.cause))
-                        && fewest_replicas(candidate) >= *replicas_min
                 }
                 Guard::HoldsWithoutFaults => self.holds_without_faults(candidate, seed),
                 Guard::SameValues(original) => values(&outcome) == *original,

@@ -127,9 +127,7 @@ impl<'a> Search<'a> {
     pub fn attempt_with_any_seed(&mut self, edit: impl Fn(&mut ScenarioFile)) -> bool {
         let mut edited = self.file().clone();
         edit(&mut edited);
-        // With a full score the seed does not matter, so others are not worth trying.
-        let is_lucky = self.score < self.other_seeds.clone().count();
-        let others = self.other_seeds.clone().filter(|_| is_lucky).map(Some);
+        let others = self.other_seeds.clone().map(Some);
         let mut seeds = [edited.seed].into_iter().chain(others);
         edited != *self.file()
             && seeds.any(|seed| {

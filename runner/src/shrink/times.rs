@@ -34,14 +34,16 @@ pub fn cut(search: &mut Search<'_>) {
         });
 }
 
-/// Ends each fault before as many other steps as possible, so that fewer faults overlap.
+/// Ends each fault before as many other faults begin as possible, so that fewer faults overlap.
 pub fn end_earlier(search: &mut Search<'_>) {
     for index in 0..search.file().faults.len() {
-        let fault = search.file().faults[index].clone();
-        let mut within = steps(search.file());
-        within.retain(|&step| fault.at.0 <= step && Some(step) < fault.end());
-        within.windows(2).any(|gap| {
-            let length = (gap[0] + gap[1]) / 2 - fault.at.0;
+        let (faults, steps) = (search.file().faults.clone(), steps(search.file()));
+        let (at, end) = (faults[index].at.0, faults[index].end());
+        let mut gaps = steps.windows(2).filter(|gap| {
+            at <= gap[0] && Some(gap[1]) < end && faults.iter().any(|other| other.at.0 == gap[1])
+        });
+        gaps.any(|gap| {
+            let length = (gap[0] + gap[1]) / 2 - at;
             search.attempt(Margin::Same, |file| file.faults[index].set_length(length))
         });
     }
@@ -58,19 +60,25 @@ fn round_step(search: &mut Search<'_>, index: usize) -> bool {
     let steps = steps(search.file());
     let previous = steps[..index].last().copied().unwrap_or_default();
     let (step, next) = (steps[index], steps.get(index + 1));
-    let mut targets = Vec::new();
+    // A move by a multiple of the largest unit keeps the phase of heartbeats and ISR checks.
+    let period = units(search.file())[0];
+    let in_phase = step - round_down(step - previous, period);
+    let mut targets = vec![in_phase, in_phase + period];
+    targets.retain(|&target| target < step);
     for unit in units(search.file()) {
         let below = round_down(step, unit);
         let halfway = round_down((previous + step) / 2, unit);
         let earliest = round_down(previous, unit) + unit;
         if below == step {
-            let earlier = [earliest, halfway, step - unit].into_iter();
+            // Only long strides are tried, because short ones would use up the runs.
+            let earlier = [earliest, halfway, step - period].into_iter();
             targets.extend(earlier.filter(|&target| target < step));
             break;
         }
         targets.extend([earliest, halfway, below, below + unit]);
     }
-    targets.retain(|&target| target > previous);
+    // Before the first fault, real brokers need time to start and to receive some records.
+    targets.retain(|&target| target > previous && target >= period.min(step));
     targets.into_iter().any(|target| {
         let move_alone = |file: &mut ScenarioFile| {
             for fault in &mut file.faults {

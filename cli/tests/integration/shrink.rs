@@ -1,0 +1,210 @@
+//! `isrlab shrink`, and the library behind it.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use isrlab_runner::shrink::{Shrunk, findings, shrink, shrink_with};
+use isrlab_runner::{Control, Finding};
+use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::{BrokerRef, FaultKind};
+
+use crate::common::{Lab, SMALL};
+
+const TEN_FAULTS: &str = include_str!("../cases/removed-replica-called-unclean.toml");
+
+/// Loses records with `acks=1`. It has a trigger, a role, a repetition, exotic kinds and spare parts.
+const NOISY: &str = r#"
+title = "Noise"
+duration = "70s"
+seed = 987654321
+compare = "kafka-4.4"
+brokers = 4
+settings = { num.replica.fetchers = 2, replica.lag.time.max.ms = "20s" }
+link.producer.latency = "3ms"
+topic = [{ name = "a", replicas = [[2, 1], [4, 3, 1]] }]
+producer = [{ name = "p", partition = 1, acks = "1", arrivals = { kind = "poisson", rate = "5/s" } }]
+consumer = [{ name = "c" }]
+fault = [
+  { name = "w", kind = "slow-disk", broker = 2, at = "1234ms", for = "77ms", extra = "9ms", every = "21s" },
+  { name = "x", kind = "link-stall", client.broker = 3, at = "7123ms", for = "9456ms" },
+  { name = "y", kind = "power-loss", broker = "subject", after = "append", at = "12345ms", restart.after = "17891ms" },
+  { name = "z", kind = "pause", broker = "leader of a-0", at = "50321ms", for = "333ms" },
+]
+"#;
+
+fn first_finding(text: &str) -> (Scenario, Finding) {
+    let scenario = Scenario::parse(text, "test").unwrap_or_else(|error| panic!("{error}"));
+    let found = findings(&scenario, &scenario.variants()[0]).unwrap();
+    (scenario, found[0].clone())
+}
+
+/// Shrinks a scenario, and checks that the text of the result has the same finding.
+fn shrunk(text: &str) -> Shrunk {
+    let (scenario, finding) = first_finding(text);
+    let profile = &scenario.variants()[0];
+    let shrunk = shrink(&scenario, profile, &finding, &AtomicBool::new(false)).unwrap();
+    let text = shrunk.scenario.source_text();
+    let reloaded = Scenario::parse(text, "shrunk").unwrap();
+    assert!(
+        findings(&reloaded, profile).unwrap().contains(&finding),
+        "{text}"
+    );
+    assert!(
+        shrunk.is_complete && shrunk.runs < 2_000,
+        "{} runs",
+        shrunk.runs
+    );
+    shrunk
+}
+
+#[test]
+fn ten_faults_become_five_with_a_story() {
+    let lab = Lab::new();
+    lab.write("found.toml", TEN_FAULTS);
+    let got = lab.run_line("isrlab shrink found.toml --out small --format json --expect");
+    let result = got.code(0).json();
+    assert_eq!(result["finding"]["cause"], "removed-replica-elected");
+    assert_eq!(result["before"]["faults"], 10);
+    assert!(result["after"]["faults"].as_u64() <= Some(5), "{result:#}");
+    assert_eq!(result["after"]["partitions"], 1);
+    assert!(
+        result["other_seeds"]["failed"].as_u64() > Some(5),
+        "{result:#}"
+    );
+    assert_eq!(
+        lab.names("small"),
+        ["found-shrunk.story.md", "found-shrunk.toml"]
+    );
+    let page = lab.read("small/found-shrunk.story.md");
+    for part in [
+        "an operator reassigns a-0",
+        "deletes its replica",
+        "sequenceDiagram",
+        "C->>B",
+    ] {
+        assert!(page.contains(part), "{page}");
+    }
+    let scenario = lab.read("small/found-shrunk.toml");
+    assert!(
+        scenario.contains("about = \"\"\"\nPartition a-0 has replicas"),
+        "{scenario}"
+    );
+    assert!(!scenario.contains("leader of"), "{scenario}");
+    lab.run_line("isrlab replay small/found-shrunk.toml --no-files")
+        .code(0)
+        .out_has("removed-replica-elected");
+}
+
+#[test]
+fn the_other_bugs_of_kafka_4_4_keep_their_cause() {
+    for text in [
+        include_str!("../cases/forgotten-proposal.toml"),
+        include_str!("../cases/removed-replica-is-elected.toml"),
+    ] {
+        let Shrunk { before, after, .. } = shrunk(text);
+        assert!(after.faults <= before.faults, "{after:?}");
+        assert!(after.brokers < before.brokers, "{after:?}");
+        assert!(after.records < before.records / 2, "{after:?}");
+    }
+}
+
+#[test]
+fn the_result_is_plain_and_always_the_same() {
+    let result = shrunk(NOISY);
+    let (file, text) = (result.scenario.file(), result.scenario.source_text());
+    assert_eq!(file.topics[0].replicas, [[1, 2]], "{text}");
+    assert_eq!((file.seed, &file.settings), (None, &None), "{text}");
+    assert!(file.links.is_empty() && file.consumers.is_empty(), "{text}");
+    assert!(file.faults.len() <= 2, "{text}");
+    for fault in &file.faults {
+        use FaultKind::*;
+        assert!(matches!(fault.kind, Crash | Pause | Partition), "{text}");
+        assert!(
+            matches!(fault.broker, None | Some(BrokerRef::Id(_))),
+            "{text}"
+        );
+        assert!(fault.name.starts_with(&fault.kind.name()), "{text}");
+        assert_eq!(
+            (fault.after, fault.at.0.as_millis() % 5_000),
+            (None, 0),
+            "{text}"
+        );
+    }
+    assert_eq!(shrunk(NOISY).scenario.source_text(), text);
+}
+
+#[test]
+fn an_interrupt_returns_the_best_so_far() {
+    let (scenario, finding) = first_finding(TEN_FAULTS);
+    let (profile, stop) = (&scenario.variants()[0], AtomicBool::new(false));
+    let control = Control {
+        stop: &stop,
+        progress: &|progress| stop.store(progress.runs_done >= 25, Ordering::Relaxed),
+    };
+    let result = shrink_with(&scenario, profile, &finding, control).unwrap();
+    assert_eq!(
+        (result.runs, result.is_complete, result.other_seeds),
+        (25, false, None)
+    );
+    assert!(result.after.records < result.before.records);
+    assert!(
+        findings(&result.scenario, profile)
+            .unwrap()
+            .contains(&finding)
+    );
+}
+
+/// Without its producer the run would fail this expectation too, but for another reason.
+#[test]
+fn a_failed_expectation_still_needs_a_fault() {
+    let result = shrunk(
+        r#"
+        title = "One crash blocks all writes"
+        duration = "40s"
+        compare = "kafka-4.4"
+        brokers = 3
+        settings.min.insync.replicas = 3
+        topic = [{ name = "a", replication.factor = 3 }]
+        producer = [{ name = "p", rate = "2/s" }]
+        fault = [{ name = "x", kind = "crash", broker = 1, at = "3s" }]
+        expect = [{ that = "writes go on", metric = "records_acked", at.least = 70 }]
+        "#,
+    );
+    assert_eq!(result.finding.to_string(), "expectation:writes go on");
+    assert_eq!((result.after.faults, result.after.clients), (1, 1));
+}
+
+#[test]
+fn bad_requests_are_refused() {
+    let lab = Lab::new();
+    lab.write("healthy.toml", SMALL);
+    lab.write("noisy.toml", NOISY);
+    let expects = "[[expect]]\nthat = 'it loses'\nviolates = 'committed-is-kept'";
+    lab.write("missing.toml", format!("{SMALL}\n{expects}"));
+    for (line, message) in [
+        ("healthy.toml", "healthy does not fail under"),
+        ("missing.toml", "expects a violation that does not happen"),
+        ("noisy.toml --finding recovers", "it has committed-is-kept:"),
+        ("noisy.toml --out ./noisy.toml", "would replace the input"),
+        (
+            "noisy.toml --out new/../noisy.toml",
+            "would replace the input",
+        ),
+    ] {
+        lab.run_line(&format!("isrlab shrink {line}"))
+            .code(2)
+            .err_has(message);
+    }
+    assert_eq!(lab.read("noisy.toml"), NOISY);
+    assert!(!lab.path("isrlab-out").exists());
+}
+
+#[test]
+fn a_saved_counterexample_has_only_the_faults_that_it_needs() {
+    let lab = Lab::new();
+    lab.run_line("isrlab check kip-966 --variant kafka-3.5 --quiet --save lost.toml")
+        .code(1);
+    let text = lab.read("lost.toml");
+    assert_eq!(text.matches("[[fault]]").count(), 6, "{text}");
+    assert!(text.contains("12 faults, which were shrunk to 6"), "{text}");
+    lab.run_line("isrlab replay lost.toml --no-files").code(0);
+}
