@@ -18,7 +18,6 @@ mod mutations;
 mod outcome;
 mod overrides;
 mod proposed_fixes;
-mod random_scenarios;
 mod replays;
 mod schema;
 mod share;

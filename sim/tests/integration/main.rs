@@ -1,5 +1,6 @@
 //! Tests of the protocol, the event engine and the simulated cluster.
 
+mod abstract_states;
 mod allocation;
 mod clients;
 mod common;
@@ -18,7 +19,6 @@ mod interruption;
 mod isr_vectors;
 mod produce;
 mod protocol_properties;
-mod random_clusters;
 mod reassignment;
 mod share_lag;
 mod share_vectors;

@@ -32,9 +32,17 @@ pub fn draw(
     for _ in 0..random.pick(&[0, 0, 1, 1, 2]) {
         assignments.push(random.subset(&ids, replicas));
     }
+    if min_isr == 1 && random.one_in(12) {
+        assignments.push(random.subset(&ids, 1));
+    }
+    let has_fetch_limit = settings.replica_fetch_max_bytes.is_some()
+        || settings.replica_fetch_response_max_bytes.is_some();
     file.broker_count = Some(ids.len() as i32);
     file.brokers = Vec::from_iter(random.one_in(6).then(|| busy_broker(random)));
-    file.topics = vec![topic("a", assignments)];
+    file.topics = vec![Topic {
+        start: random.maybe(8, &[TopicStart::Elected]),
+        ..topic("a", assignments)
+    }];
     file.links = ["follower", "producer", "controller"]
         .into_iter()
         .filter_map(|name| random.one_in(3).then(|| (name.to_owned(), link(random))))
@@ -42,6 +50,10 @@ pub fn draw(
     file.producers = (0..random.pick(&[1, 1, 1, 2]))
         .map(|index| producer(index, has_short_timeouts, is_safe, random))
         .collect();
+    // Small fetches could not keep up with large records.
+    if !has_fetch_limit && file.producers[0].batch_size.is_none() {
+        file.producers[0].record_bytes = random.maybe(8, &[Bytes(2_000)]);
+    }
     file.consumers = Vec::from_iter(random.one_in(4).then(|| Consumer {
         name: "c".into(),
         topic: Some("a".into()),
@@ -73,12 +85,23 @@ fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, rand
     );
     set(&mut settings.num_replica_fetchers, random.maybe(8, &[2]));
     set(
-        &mut settings.replica_fetch_min_bytes,
-        random.maybe(8, &[Bytes(300), Bytes(3_000)]),
-    );
-    set(
         &mut settings.replica_fetch_max_bytes,
         random.maybe(4, &[Bytes(1_000), Bytes(20_000)]),
+    );
+    set(
+        &mut settings.replica_fetch_response_max_bytes,
+        random.maybe(12, &[Bytes(5_000)]),
+    );
+    // A fetch that can never reach its minimum always waits, and so cannot keep up.
+    let max_bytes = settings.replica_fetch_max_bytes;
+    let min_bytes = random.maybe(8, &[Bytes(300), Bytes(3_000)]);
+    set(
+        &mut settings.replica_fetch_min_bytes,
+        min_bytes.filter(|min| max_bytes.is_none_or(|max| min.0 <= max.0)),
+    );
+    set(
+        &mut settings.replica_fetch_wait_max_ms,
+        random.maybe(16, &[Millis(250)]),
     );
     set(
         &mut settings.leader_imbalance_check_interval_seconds,
@@ -135,6 +158,8 @@ fn delay(random: &mut Random) -> Delay {
 fn link(random: &mut Random) -> Link {
     Link {
         latency: Some(delay(random)),
+        // The largest fetch must arrive within the shortest request timeout.
+        bandwidth: random.maybe(6, &[Bandwidth(2_000_000)]),
         ..Link::default()
     }
 }

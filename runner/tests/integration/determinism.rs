@@ -1,0 +1,101 @@
+//! A run depends only on its scenario and its seed, and not on who observes it.
+
+use isrlab_runner::fuzz::Coverage;
+use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::{NoObserver, Observer, Step, Tee};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use proptest::prelude::*;
+
+use crate::common::*;
+
+/// With `is_traced` it asks for every event, also of partitions that a fetch does not change.
+#[derive(Default)]
+struct Tracer {
+    is_traced: bool,
+    event_times: Vec<SimTime>,
+    steps: u64,
+}
+
+impl Observer for Tracer {
+    fn wants_idle_steps(&self) -> bool {
+        self.is_traced
+    }
+
+    fn wants_trace(&self) -> bool {
+        self.is_traced
+    }
+
+    fn event_started(&mut self, at: SimTime, _: u64) {
+        self.event_times.push(at);
+    }
+
+    fn stepped(&mut self, _: &Step<'_>) {
+        self.steps += 1;
+    }
+}
+
+/// Asserts that a trace changes nothing. Returns the steps of leaders with and without it.
+fn compare_with_trace(case: &Case) -> (u64, u64) {
+    let [traced, plain] = [true, false].map(|is_traced| {
+        let mut recording = Recording::default();
+        let mut tracer = Tracer {
+            is_traced,
+            ..Tracer::default()
+        };
+        let mut both = Tee {
+            checker: &mut recording,
+            observer: &mut tracer,
+        };
+        let summary = case.run(&mut both, Some(SimDuration::from_millis(3_333)));
+        (recording, summary, tracer)
+    });
+    traced.0.assert_same(&plain.0);
+    assert_eq!(traced.1, plain.1);
+    assert_same(&traced.2.event_times, &plain.2.event_times);
+    (traced.2.steps, plain.2.steps)
+}
+
+#[test]
+fn fetches_skip_partitions_that_do_not_change() {
+    let text = r#"
+        title = "One record in 30 s"
+        duration = "100s"
+        compare = "kafka-4.4"
+        brokers = 3
+        topic = [{ name = "a", replicas = [1, 2, 3] }]
+        producer = [{ name = "p", arrivals = { interval = "30s" } }]
+    "#;
+    let (traced, plain) = compare_with_trace(&Case(Scenario::parse(text, "idle").unwrap()));
+    assert!(plain * 5 < traced, "{plain} of {traced} steps");
+}
+
+fn clusters() -> impl Strategy<Value = Case> {
+    prop_oneof![4 => any_cluster(), 1 => busy_cluster_with_mild_faults()]
+}
+
+proptest! {
+    #![proptest_config(config(256))]
+
+    #[test]
+    fn a_trace_changes_nothing(case in clusters()) {
+        compare_with_trace(&case);
+    }
+}
+
+proptest! {
+    #![proptest_config(config(150))]
+
+    #[test]
+    fn the_same_seed_gives_the_same_run(case in clusters()) {
+        let ((recording, summary), (again, same)) = (case.record(200), case.record(200));
+        recording.assert_same(&again);
+        prop_assert_eq!(summary, same);
+    }
+
+    #[test]
+    fn an_observer_does_not_change_the_run(case in clusters()) {
+        let alone = case.run(&mut NoObserver, None);
+        prop_assert_eq!(&case.record(1_428).1, &alone);
+        prop_assert_eq!(&case.run(&mut Coverage::default(), None), &alone);
+    }
+}

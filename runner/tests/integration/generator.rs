@@ -1,0 +1,200 @@
+//! The generator itself: its scenarios are valid, stay within `[fuzz]`, and test something.
+
+use std::collections::BTreeSet;
+
+use isrlab_runner::fuzz::{Corpus, Coverage, Generator, random_cluster};
+use isrlab_scenarios::file::{FaultKind, ScenarioFile};
+use isrlab_scenarios::{Scenario, library};
+use isrlab_sim::cluster::{NoObserver, Observer};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::Recovery;
+use isrlab_sim::protocol::{Acks, Profile};
+use proptest::prelude::*;
+use proptest::sample::{Index, select, subsequence};
+
+use crate::common::*;
+
+/// Returns a corpus with one of the states that `parent` reaches, and the time of that state.
+fn corpus_of(parent: &Case, state: Index) -> (Corpus, SimTime) {
+    let (mut corpus, mut coverage) = (Corpus::default(), Coverage::default());
+    parent.run(&mut coverage, None);
+    let visits = corpus.discoveries(&coverage);
+    if visits.is_empty() {
+        return (corpus, SimTime::ZERO);
+    }
+    let visit = *state.get(&visits);
+    corpus.add(parent.file().clone(), &[visit]);
+    (corpus, SimTime::from_nanos(visit.at_ns))
+}
+
+/// Returns the scenario of a seed, and a second one that is most often its mutation.
+fn parent_and_child(generator: &Generator, seed: u64, state: Index) -> [Case; 2] {
+    let parent = Case::draw_from(generator, seed, &Corpus::default());
+    let child = Case::draw_from(generator, !seed, &corpus_of(&parent, state).0);
+    [parent, child]
+}
+
+/// Asserts that the simulator accepts the scenario, and that it has the cluster of `base`.
+fn assert_valid_for(base: &Scenario, case: &Case) {
+    case.simulation();
+    let cluster = |file: &ScenarioFile| {
+        let ScenarioFile {
+            brokers,
+            topics,
+            links,
+            settings,
+            producers,
+            consumers,
+            ..
+        } = file.clone();
+        (
+            file.broker_count,
+            brokers,
+            topics,
+            links,
+            settings,
+            producers,
+            consumers,
+        )
+    };
+    assert_eq!(cluster(case.file()), cluster(base.file()));
+}
+
+#[test]
+fn every_library_scenario_can_be_the_base() {
+    for (entry, seed) in library().iter().zip(0..) {
+        let base = Scenario::from_library(entry.name).unwrap();
+        assert_valid_for(&base, &Case::draw(&base, &base.variants()[0], seed));
+    }
+}
+
+#[test]
+fn a_seed_gives_the_same_scenario_again() {
+    let base = random_cluster();
+    let text = |seed| format!("{:?}", Case::draw(&base, &base.variants()[0], seed));
+    let texts = Vec::from_iter((0..10).map(text));
+    assert_eq!(texts, Vec::from_iter((0..10).map(text)));
+    assert_eq!(BTreeSet::from_iter(texts).len(), 10);
+}
+
+#[test]
+fn by_default_every_profile_runs_and_most_runs_test_recovery() {
+    let base = random_cluster();
+    let (mut undrawn, mut tested) = (Generator::new(&base, &base.variants()[0]).kinds(), 0);
+    for (profile, seed) in Vec::from_iter(Profile::all()).iter().cycle().zip(0..300) {
+        let case = Case::draw(&base, profile, seed);
+        undrawn.retain(|kind| case.file().faults.iter().all(|fault| fault.kind != *kind));
+        let recovery = case.run(&mut NoObserver, None).history.health.recovery;
+        tested += u32::from(matches!(recovery, Recovery::Held | Recovery::Violated));
+    }
+    assert_eq!(undrawn, []);
+    assert!(tested >= 270, "{tested} of 300 runs tested recovery");
+}
+
+/// The brokers that faults affected, by the index of the fault.
+#[derive(Default)]
+struct Victims(Vec<(usize, i32)>);
+
+impl Observer for Victims {
+    fn fault_resolved(&mut self, fault: usize, broker: i32) {
+        self.0.push((fault, broker));
+    }
+}
+
+proptest! {
+    #![proptest_config(config(100))]
+
+    #[test]
+    fn any_profile_that_fits_the_base_gives_valid_scenarios(
+        name in select(Vec::from_iter(library().iter().map(|entry| entry.name))),
+        profile in profiles(),
+        seed: u64,
+    ) {
+        let base = Scenario::from_library(name).unwrap();
+        prop_assume!(base.cluster_spec(&profile).is_ok());
+        assert_valid_for(&base, &Case::draw(&base, &profile, seed));
+    }
+
+    #[test]
+    fn scenarios_and_mutations_respect_the_limits(
+        kinds in subsequence(FaultKind::all(), 2..6),
+        (faults_max, length_max_ms, window_s) in (1..8usize, 1..20_000u64, 1..60u64),
+        has_triggers: bool,
+        profile in profiles(),
+        seed: u64,
+        state: Index,
+    ) {
+        let base = with_keys(&unsafe_base(&kinds), &[
+            ("duration", &format!("{window_s}s")),
+            ("fuzz.faults.max", &faults_max.to_string()),
+            ("fuzz.length.max", &format!("{length_max_ms}ms")),
+            ("fuzz.triggers", &has_triggers.to_string()),
+            ("replica.lag.time.max.ms", "1234"),
+        ]);
+        for case in parent_and_child(&Generator::new(&base, &profile), seed, state) {
+            let lag = case.spec().replication.replica_lag_time_max;
+            prop_assert_eq!(lag, SimDuration::from_millis(1234));
+            prop_assert!(case.file().faults.len() <= faults_max, "{case:?}");
+            for fault in &case.file().faults {
+                let length = fault.end().map(|end| end - fault.at.0).unwrap_or_default();
+                prop_assert!(kinds.contains(&fault.kind), "{case:?}");
+                prop_assert!(length <= SimDuration::from_millis(length_max_ms), "{case:?}");
+                prop_assert!(fault.at.0 < SimDuration::from_secs(window_s), "{case:?}");
+                prop_assert!(has_triggers || fault.after.is_none(), "{case:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn safe_scenarios_stay_where_kafka_promises_safety(
+        is_risky: bool,
+        profile in profiles(),
+        seed: u64,
+        state: Index,
+    ) {
+        use FaultKind::*;
+        let risky = [("fuzz.kinds", "crash,disk-loss,power-loss,min-isr-change,reassignment")];
+        let base = with_keys(&random_cluster(), if is_risky { &risky } else { &[] });
+        for case in parent_and_child(&Generator::new(&base, &profile), seed, state) {
+            let (spec, faults, mut victims) = (case.spec(), &case.file().faults, Victims::default());
+            let violations = case.run(&mut victims, None).history.violations;
+            prop_assert!(violations.iter().all(|it| it.allowed_by.is_none()), "{violations:?}{case:?}");
+            prop_assert!(spec.producers.iter().all(|it| it.settings.acks == Acks::All), "{case:?}");
+            prop_assert!(!spec.replication.unclean_leader_election, "{case:?}");
+            prop_assert!(faults.iter().all(|fault| fault.kind != UncleanElection), "{case:?}");
+            let brokers = |kinds: &[FaultKind]| {
+                let hits = victims.0.iter().filter(|(fault, _)| kinds.contains(&faults[*fault].kind));
+                BTreeSet::from_iter(hits.map(|(_, broker)| broker)).len() as u32
+            };
+            if brokers(&[DiskLoss, PowerLoss]) > 0 {
+                let changed = faults.iter().filter_map(|fault| fault.min_insync_replicas);
+                let min_isr = changed.fold(spec.replication.min_insync_replicas, u32::min);
+                prop_assert!(brokers(&[Crash, DiskLoss, PowerLoss]) < min_isr, "{case:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_mutation_repeats_its_parent_up_to_the_chosen_state(
+        parent in cases(random_cluster(), profiles()),
+        state: Index,
+    ) {
+        let (corpus, time) = corpus_of(&parent, state);
+        prop_assume!(corpus.states().len() > 0);
+        let generator = Generator::new(&random_cluster(), &parent.0.variants()[0]);
+        let earlier = |case: &Case| case.file().faults.iter().filter(|fault| fault.at.time() <= time).count();
+        let child = (0..100)
+            .map(|seed| Case::draw_from(&generator, seed, &corpus))
+            .find(|child| child.0.seed() == parent.0.seed() && earlier(child) == earlier(&parent))
+            .expect("most seeds mutate the parent, and keep its earlier faults");
+        // A child without new faults can end before that time.
+        let end = child.file().duration.time().min(parent.file().duration.time());
+        let [expected, found] = [&parent, &child].map(|case| {
+            let mut history = case.record(1).0.history;
+            history.retain(|(at, _)| *at <= time && *at < end);
+            history
+        });
+        let difference = expected.iter().zip(&found).find(|(left, right)| left != right);
+        prop_assert!(expected == found, "before {time}: {difference:?}{child:?}");
+    }
+}

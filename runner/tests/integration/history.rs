@@ -1,0 +1,304 @@
+//! The history checker: against a naive checker that keeps every record, and with rules of the
+//! protocol broken on purpose.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use isrlab_scenarios::file::{Bytes, FaultKind, Millis, Named};
+use isrlab_sim::cluster::{NoObserver, Observer};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::*;
+use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::{Acks, Offset, TermId};
+use proptest::prelude::*;
+
+use crate::common::*;
+
+/// Producer, partition, and the number of the record.
+type RecordId = (u32, u32, u64);
+/// Partition, term and offset.
+type Position = (u32, TermId, Offset);
+
+#[derive(Default)]
+struct NaiveChecker {
+    /// When each record was offered, by producer and partition.
+    offered: BTreeMap<(u32, u32), Vec<SimTime>>,
+    blocked: BTreeMap<(u32, u32), VecDeque<SimTime>>,
+    acknowledged: BTreeSet<RecordId>,
+    failed: BTreeSet<RecordId>,
+    discarded: BTreeSet<RecordId>,
+    refused: u64,
+    duplicated: u64,
+    /// The producer of each completed record, and how long it waited.
+    waits: Vec<(u32, SimDuration)>,
+    content: BTreeMap<Position, RecordId>,
+    /// Every position at which a leader appended the record.
+    copies: BTreeMap<RecordId, Vec<Position>>,
+    /// By partition and broker.
+    logs: BTreeMap<(u32, i32), Vec<Position>>,
+    elected: Vec<i32>,
+    /// Broker, epoch, and its log when it resigned.
+    latest: Vec<(i32, i32, Option<Vec<Position>>)>,
+    read: BTreeSet<(u32, Position)>,
+    read_again: u64,
+}
+
+fn ids(batch: Batch) -> impl Iterator<Item = RecordId> {
+    (batch.first..batch.first + u64::from(batch.records))
+        .map(move |at| (batch.stream.producer, batch.stream.partition, at))
+}
+
+fn positions(partition: u32, span: Span) -> impl Iterator<Item = Position> {
+    (span.start..span.end).map(move |offset| (partition, span.term, offset))
+}
+
+impl NaiveChecker {
+    fn log(&mut self, replica: Replica) -> &mut Vec<Position> {
+        self.logs
+            .entry((replica.partition, replica.broker))
+            .or_default()
+    }
+
+    fn unblock(&mut self, stream: Stream, records: u32) -> Vec<SimTime> {
+        self.blocked
+            .get_mut(&(stream.producer, stream.partition))
+            .unwrap()
+            .drain(..records as usize)
+            .collect()
+    }
+
+    fn complete(&mut self, at: SimTime, batch: Batch) {
+        self.waits
+            .extend(ids(batch).map(|id| (id.0, at - self.offered[&(id.0, id.1)][id.2 as usize])));
+    }
+
+    fn surviving(&self) -> BTreeSet<Position> {
+        let anywhere: BTreeSet<&Position> = self.logs.values().flatten().collect();
+        let mut surviving = BTreeSet::new();
+        for (partition, (&elected, (latest, _, resigned))) in
+            (0..).zip(self.elected.iter().zip(&self.latest))
+        {
+            surviving.extend(self.logs.get(&(partition, elected)).into_iter().flatten());
+            let before = resigned
+                .as_ref()
+                .or(self.logs.get(&(partition, *latest)))
+                .into_iter()
+                .flatten();
+            surviving.extend(before.filter(|position| anywhere.contains(position)));
+        }
+        surviving
+    }
+}
+
+impl Observer for NaiveChecker {
+    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
+        let key = |stream: Stream| (stream.producer, stream.partition);
+        match *event {
+            HistoryEvent::Sent { stream, records } => self
+                .offered
+                .entry(key(stream))
+                .or_default()
+                .extend(vec![at; records as usize]),
+            HistoryEvent::Blocked { stream, records } => self
+                .blocked
+                .entry(key(stream))
+                .or_default()
+                .extend(vec![at; records as usize]),
+            HistoryEvent::Unblocked { stream, records } => {
+                let times = self.unblock(stream, records);
+                self.offered.entry(key(stream)).or_default().extend(times);
+            }
+            HistoryEvent::Refused { stream, records } => {
+                let times = self.unblock(stream, records);
+                self.waits
+                    .extend(times.into_iter().map(|since| (stream.producer, at - since)));
+                self.refused += u64::from(records);
+            }
+            HistoryEvent::Acknowledged { batch } => {
+                self.complete(at, batch);
+                self.acknowledged.extend(ids(batch));
+            }
+            HistoryEvent::Failed { batch, .. } => {
+                self.complete(at, batch);
+                self.failed.extend(ids(batch));
+            }
+            HistoryEvent::Discarded { batch } => self.discarded.extend(ids(batch)),
+            HistoryEvent::Appended {
+                replica,
+                span,
+                batch,
+            } => {
+                for (position, id) in positions(replica.partition, span).zip(ids(batch)) {
+                    let log = self.logs.entry((replica.partition, replica.broker));
+                    let (log, copies) = (log.or_default(), self.copies.entry(id).or_default());
+                    let is_in_log = |copy: &Position| log.get(copy.2 as usize) == Some(copy);
+                    self.duplicated += u64::from(copies.iter().any(is_in_log));
+                    copies.push(position);
+                    log.push(position);
+                    self.content.insert(position, id);
+                }
+            }
+            HistoryEvent::Replicated { replica, span } => {
+                self.log(replica).extend(positions(replica.partition, span))
+            }
+            HistoryEvent::Truncated { replica, to, .. } => self.log(replica).truncate(to as usize),
+            HistoryEvent::Read {
+                consumer,
+                partition,
+                span,
+            } => {
+                for position in positions(partition, span) {
+                    self.read_again += u64::from(!self.read.insert((consumer, position)));
+                }
+            }
+            HistoryEvent::Elected { replica, .. } => {
+                self.elected[replica.partition as usize] = replica.broker
+            }
+            HistoryEvent::BecameLeader { replica, epoch }
+                if epoch >= self.latest[replica.partition as usize].1 =>
+            {
+                self.latest[replica.partition as usize] = (replica.broker, epoch, None);
+            }
+            HistoryEvent::Resigned { replica }
+                if self.latest[replica.partition as usize].0 == replica.broker =>
+            {
+                let log = self.log(replica).clone();
+                self.latest[replica.partition as usize].2.get_or_insert(log);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Producers combine batches, idempotence, little memory and no retries. The naive checker knows no
+/// mirrors.
+fn clusters() -> impl Strategy<Value = Case> {
+    let mut kinds = FaultKind::all().to_vec();
+    kinds.retain(|kind| !kind.needs_mirror());
+    let cases = cases(unsafe_base(&kinds), profiles());
+    (cases, any::<[[bool; 4]; 2]>(), any::<bool>()).prop_map(|(case, flags, has_consumers)| {
+        case.edit(|file| {
+            for (producer, [batches, is_idempotent, is_small, retries]) in
+                file.producers.iter_mut().zip(flags)
+            {
+                let is_idempotent = is_idempotent && producer.acks == Some(Named(Acks::All));
+                producer.enable_idempotence = Some(is_idempotent);
+                producer.retries = Some(if retries || is_idempotent {
+                    1_000_000
+                } else {
+                    0
+                });
+                (producer.record_bytes, producer.batch_size) = (None, Some(Bytes(300)));
+                (producer.records, producer.records_per_request) = match batches {
+                    true => (Some(4), None),
+                    false => (None, Some(2)),
+                };
+                if is_small {
+                    producer.buffer_memory = Some(Bytes(600));
+                    producer.max_block_ms = Some(Millis(2_500));
+                }
+            }
+            if has_consumers {
+                add_consumers(file);
+            }
+        })
+    })
+}
+
+proptest! {
+    #![proptest_config(config(256))]
+
+    #[test]
+    fn ranges_give_the_same_counts_as_single_records(case in clusters()) {
+        let spec = case.spec();
+        let elected: Vec<i32> = spec.topics[0].partitions.iter().map(|partition| partition.replicas[0]).collect();
+        let latest = elected.iter().map(|&broker| (broker, 0, None)).collect();
+        let mut naive = NaiveChecker { elected, latest, ..NaiveChecker::default() };
+        let found = case.run(&mut naive, None).history;
+
+        let surviving = naive.surviving();
+        let kept: BTreeSet<RecordId> = surviving.iter().map(|position| naive.content[position]).collect();
+        let appended: BTreeSet<&RecordId> = naive.content.values().collect();
+        let is_in_transit = |id: &&RecordId| {
+            spec.producers[id.0 as usize].settings.acks == Acks::None && !appended.contains(id) && !naive.discarded.contains(id)
+        };
+        let end = SimTime::ZERO + spec.duration;
+        let mut waiting: Vec<(u32, SimTime)> = Vec::new();
+        for (&(producer, _), times) in &naive.blocked {
+            waiting.extend(times.iter().map(|&time| (producer, time)));
+        }
+        for (&(producer, partition), times) in &naive.offered {
+            let is_open = |id: &RecordId| !naive.acknowledged.contains(id) && !naive.failed.contains(id);
+            waiting.extend((0..).zip(times).filter(|(at, _)| is_open(&(producer, partition, *at))).map(|(_, time)| (producer, *time)));
+        }
+        let in_transit = naive.acknowledged.iter().filter(is_in_transit).count();
+        let waits: Vec<_> = waiting.iter().map(|&(producer, since)| (producer, end - since)).chain(naive.waits.clone()).collect();
+        let linger = |producer: u32| spec.producers[producer as usize].settings.linger;
+        let expected = RecordCounts {
+            offered: waits.len() as u64,
+            kept: naive.acknowledged.intersection(&kept).count() as u64,
+            lost: (naive.acknowledged.difference(&kept).count() - in_transit) as u64,
+            failed: naive.failed.len() as u64 + naive.refused,
+            pending: (waiting.len() + in_transit) as u64,
+            failed_but_written: naive.failed.intersection(&kept).count() as u64,
+            delayed: waits.iter().filter(|&&(producer, wait)| wait > DELAY_THRESHOLD + linger(producer)).count() as u64,
+            duplicated: naive.duplicated,
+            diverged: found.records.diverged,
+        };
+        prop_assert_eq!(found.records, expected);
+        prop_assert_eq!(found.wait_max, waits.into_iter().map(|(_, wait)| wait).max().unwrap_or_default());
+        let read_and_lost = naive.read.iter().filter(|(_, position)| !surviving.contains(position)).count();
+        prop_assert_eq!((found.reads.lost, found.reads.again), (read_and_lost as u64, naive.read_again));
+        let sum = |of: fn(Interval) -> u64| found.overview.iter().map(|(_, interval)| of(interval)).sum::<u64>();
+        prop_assert_eq!((sum(|interval| interval.offered), sum(|interval| interval.lost)), (expected.offered, expected.lost));
+    }
+}
+
+/// For each broken rule of Kafka 4.4, some run violates a guarantee that it keeps otherwise.
+#[test]
+fn broken_rules_violate_guarantees() {
+    use {Defect::*, FaultKind::*, Property::*};
+    let rules: [(Defect, Property, &[FaultKind]); 6] = [
+        (
+            NoHighWatermarkCheck,
+            HighWatermarkWithinIsr,
+            &[Pause, Crash],
+        ),
+        (
+            NoHighWatermarkCheck,
+            AcknowledgedIsKept,
+            &[LinkStall, Election, Shutdown],
+        ),
+        (NoUncleanCheck, LogsAgree, &[PowerLoss, DiskLoss]),
+        (NoMinIsrGuard, ReadIsKept, &[Crash, Partition]),
+        (Kafka13173, FencedNotInIsr, &[Crash, ControllerFailover]),
+        (Kafka13173, Recovers, &[Crash, ControllerFailover]),
+    ];
+    let profile = "kafka-4.4".parse().unwrap();
+    // Small fetches over slow links keep a follower behind for longer.
+    let keys = [
+        ("min.insync.replicas", "2"),
+        ("replica.fetch.max.bytes", "100"),
+        ("unclean.leader.election.enable", "false"),
+    ];
+    for (defect, property, kinds) in rules {
+        let base = with_keys(&unsafe_base(kinds), &keys);
+        let violates = |case: &Case| {
+            let found = case.run(&mut NoObserver, None).history;
+            found.forbidden().any(|found| found.property == property)
+        };
+        let is_found = (0..1_000).any(|seed| {
+            let broken = Case::draw(&base, &profile, seed).edit(|file| {
+                file.defects = vec![Named(defect)];
+                for producer in &mut file.producers {
+                    producer.acks = Some(Named(Acks::All));
+                }
+                let link = file.links.entry("follower".into()).or_default();
+                link.latency = Some(SimDuration::from_millis(50).into());
+                add_consumers(file);
+            });
+            violates(&broken) && !violates(&broken.edit(|file| file.defects.clear()))
+        });
+        assert!(is_found, "{defect:?} never violates {property:?}");
+    }
+}

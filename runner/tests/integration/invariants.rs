@@ -1,0 +1,98 @@
+//! No self-check fails, and the counts of a run agree with its events.
+
+use isrlab_scenarios::file::{Broker, BrokerRef, FaultKind};
+use isrlab_sim::cluster::{IsrChangeKind, NoObserver, RunSummary};
+use proptest::prelude::*;
+
+use crate::common::*;
+
+fn assert_counts_agree(case: &Case) -> RunSummary {
+    let (recording, summary) = case.record(200);
+    assert!(summary.requests_acked + summary.requests_failed <= summary.requests);
+    assert!(summary.flaps <= summary.isr_expands.min(summary.isr_shrinks));
+    let replicas = |kind| {
+        let changes = recording.changes.iter().filter(|it| it.kind == kind);
+        changes.map(|it| it.replicas.len() as u64).sum::<u64>()
+    };
+    assert_eq!(replicas(IsrChangeKind::Shrink), summary.isr_shrinks);
+    assert_eq!(replicas(IsrChangeKind::Expand), summary.isr_expands);
+    let topics = case.file().topics.iter();
+    let partitions: u64 = topics.map(|topic| topic.replicas.len() as u64).sum();
+    assert!(summary.under_replicated_ns <= partitions * summary.duration_ns);
+    for change in &recording.changes {
+        let has_effect = change.old_isr != change.new_isr && !change.replicas.is_empty();
+        assert!(has_effect, "{change:?}");
+    }
+    for sample in &recording.samples {
+        assert!(sample.high_watermark <= sample.leo, "{sample:?}");
+    }
+    summary
+}
+
+proptest! {
+    #![proptest_config(config(256))]
+
+    #[test]
+    fn no_self_check_fails_and_counts_agree(case in any_cluster()) {
+        assert_counts_agree(&case);
+    }
+}
+
+proptest! {
+    #![proptest_config(config(150))]
+
+    #[test]
+    fn mild_faults_violate_no_guarantee(case in busy_cluster_with_mild_faults()) {
+        let summary = assert_counts_agree(&case);
+        prop_assert_eq!(summary.history.forbidden().next(), None);
+        prop_assert!(summary.isr_expands <= summary.isr_shrinks);
+    }
+}
+
+/// A scripted fetch needs a broker that does not fetch by itself.
+fn stop_fetchers(case: &Case) -> Case {
+    case.edit(|file| {
+        let mut fetches = file.faults.iter().filter(|it| it.kind == FaultKind::Fetch);
+        if let Some(&BrokerRef::Id(id)) = fetches.find_map(|fault| fault.broker.as_ref()) {
+            file.brokers = vec![Broker {
+                id,
+                fetches: Some(vec![]),
+                ..Broker::default()
+            }];
+        }
+    })
+}
+
+#[test]
+fn every_kind_of_fault_has_an_effect_in_some_run() {
+    use FaultKind::*;
+    let profiles = ["kafka-4.4", "kafka-2.7"].map(|name| name.parse().unwrap());
+    for &kind in FaultKind::all() {
+        // Some kinds need another fault first.
+        let base = match kind {
+            CancelReassignment => unsafe_base(&[kind, Reassignment]),
+            PreferredElection | UncleanElection => unsafe_base(&[kind, Crash]),
+            // An old fetch is enough to join only while the high watermark stands still.
+            LateFetch => with_keys(
+                &unsafe_base(&[kind, LinkStall]),
+                &[
+                    ("min.insync.replicas", "3"),
+                    ("replica.lag.time.max.ms", "1000"),
+                ],
+            ),
+            _ => unsafe_base(&[kind]),
+        };
+        let has_effect = (0..1_000)
+            .zip(profiles.iter().cycle())
+            .any(|(seed, profile)| {
+                let mut case = Case::draw(&base, profile, seed);
+                if kind == Fetch {
+                    case = stop_fetchers(&case);
+                }
+                let applied = case.run(&mut NoObserver, None).exercised.faults;
+                let mut faults = case.file().faults.iter().zip(applied);
+                faults.any(|(fault, (_, times))| fault.kind == kind && times > 0)
+            });
+        assert!(has_effect, "{kind:?}");
+    }
+}

@@ -1,0 +1,115 @@
+//! Liveness: when the faults and the load have ended, every replica and consumer catches up.
+
+use isrlab_scenarios::file::*;
+use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::history::Recovery;
+use isrlab_sim::protocol::Acks;
+use isrlab_sim::protocol::profile::Defect;
+use proptest::prelude::*;
+
+use crate::common::*;
+
+fn stop_arrivals(producer: &mut Producer, time: SimDuration) {
+    let arrivals = producer.arrivals.get_or_insert_default();
+    arrivals.rate = arrivals.rate.or(producer.rate.take());
+    arrivals.until = Some(time.into());
+}
+
+/// Asserts that every partition ends with a leader, a full ISR and equal logs. Returns the number
+/// of records in them.
+fn assert_in_sync(case: &Case) -> (u64, RunSummary) {
+    let (recording, summary) = case.record(1);
+    assert_explained(&summary);
+    let mut last = recording.samples;
+    last.retain(|sample| sample.at.as_nanos() == summary.duration_ns);
+    assert_eq!(last.len(), case.file().topics[0].replicas.len());
+    for sample in &last {
+        let mut replicas = sample.replicas.iter();
+        let is_in_sync = replicas.all(|replica| replica.in_isr && replica.leo == sample.leo);
+        let is_committed = sample.high_watermark == sample.leo;
+        assert!(
+            sample.leader > 0 && is_in_sync && is_committed,
+            "{sample:?} {:?}",
+            summary.history.violations
+        );
+    }
+    (last.iter().map(|sample| sample.leo as u64).sum(), summary)
+}
+
+/// The load ends after 9 s, and the cluster has time to work it off.
+fn burst() -> impl Strategy<Value = Case> {
+    busy_cluster_with_mild_faults().prop_map(|case| {
+        case.edit(|file| {
+            file.duration = Duration::from_millis(120_000);
+            file.settings.get_or_insert_default().min_insync_replicas = None;
+            for producer in &mut file.producers {
+                stop_arrivals(producer, SimDuration::from_secs(9));
+                // A long queue behind one slow connection would not drain before the end.
+                producer.buffer_memory = Some(Bytes(40_000));
+                producer.records_per_request = Some(1);
+            }
+            for link in file.links.values_mut() {
+                link.bandwidth = None;
+            }
+            // Neither would requests with acks=0 that wait for a slow request handler.
+            for broker in &mut file.brokers {
+                broker.service_time = Some(SimDuration::from_micros(50).into());
+            }
+        })
+    })
+}
+
+/// Faults that end sessions, replace leaders and cut connections. The load ends 30 s before the run.
+fn failures() -> impl Strategy<Value = Case> {
+    use FaultKind::*;
+    let kinds = [
+        Pause,
+        Crash,
+        Shutdown,
+        PowerLoss,
+        ControllerFailover,
+        Partition,
+    ];
+    let keys = [
+        ("duration", "60s"),
+        ("min.insync.replicas", "2"),
+        ("fuzz.length.max", "30s"),
+        ("fuzz.faults.max", "5"),
+        ("fuzz.triggers", "false"),
+    ];
+    cases(with_keys(&unsafe_base(&kinds), &keys), profiles()).prop_map(|case| {
+        case.edit(|file| {
+            // With this defect a follower that is ahead of its leader stops permanently.
+            file.fixed = vec![Named(Defect::Kafka3410)];
+            for producer in &mut file.producers {
+                producer.acks = Some(Named(Acks::All));
+                // Small requests can pile up for longer than the rest of the run.
+                (producer.batch_size, producer.buffer_memory) = (None, None);
+                producer.records_per_request = None;
+                stop_arrivals(producer, file.duration.0);
+            }
+            file.duration.0 += SimDuration::from_secs(30);
+        })
+    })
+}
+
+proptest! {
+    #![proptest_config(config(150))]
+
+    #[test]
+    fn after_the_faults_everybody_catches_up(case in burst()) {
+        let (written, summary) = assert_in_sync(&case);
+        // Both consumers have read everything once, however often leaders changed.
+        let reads = summary.history.reads;
+        prop_assert_eq!(reads.read, 2 * written);
+        prop_assert_eq!((reads.again, reads.missed, reads.lost, summary.consumers.rewinds), (0, 0, 0, 0));
+        prop_assert_eq!(summary.requests_acked + summary.requests_failed, summary.requests);
+    }
+
+    #[test]
+    fn after_failures_every_replica_is_in_sync_again(case in failures()) {
+        let (_, summary) = assert_in_sync(&case);
+        prop_assert_eq!(summary.history.health.recovery, Recovery::Held);
+    }
+}

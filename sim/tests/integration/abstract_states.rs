@@ -1,0 +1,149 @@
+//! The abstract states that a run reports.
+
+use isrlab_sim::cluster::spec::*;
+use isrlab_sim::cluster::{AbstractState, Condition, Observer};
+use isrlab_sim::engine::SimTime;
+
+use crate::common::*;
+
+/// By slot: the conditions of each report, and its time in milliseconds.
+#[derive(Default)]
+struct States(Vec<Vec<(u64, Vec<Condition>)>>);
+
+impl Observer for States {
+    fn wants_states(&self) -> bool {
+        true
+    }
+
+    fn states_changed(&mut self, at: SimTime, _: usize, replicas: &[AbstractState]) {
+        self.0.resize(replicas.len(), Vec::new());
+        for (reports, state) in self.0.iter_mut().zip(replicas) {
+            let holding = Condition::ALL.iter().filter(|it| state.contains(**it));
+            reports.push((at.as_millis(), holding.copied().collect()));
+        }
+    }
+}
+
+impl States {
+    /// Returns the latest conditions of a replica at this time, in the order of their declaration.
+    fn at(&self, time_ms: u64, slot: usize) -> &[Condition] {
+        let latest = self.0[slot].iter().rfind(|(at, _)| *at <= time_ms);
+        &latest.expect("a state was reported").1
+    }
+
+    /// Asserts that these conditions hold together in some report, and the `absent` ones do not.
+    #[track_caller]
+    fn assert_reaches(&self, slot: usize, present: &[Condition], absent: &[Condition]) {
+        let reports = &self.0[slot];
+        let is_reached = reports.iter().any(|(_, holding)| {
+            present.iter().all(|it| holding.contains(it))
+                && !absent.iter().any(|it| holding.contains(it))
+        });
+        assert!(is_reached, "{reports:?}");
+    }
+}
+
+fn cluster() -> ClusterSpec {
+    let mut spec = one_partition("kafka-4.4", 3, 60_000);
+    spec.producers[0].arrivals = every_ms(5, 100);
+    spec
+}
+
+#[test]
+fn a_leader_dies_with_uncommitted_records_and_rejoins() {
+    let cut = FaultKind::Partition {
+        from: vec![Node::Broker(1)],
+        to: vec![Node::Broker(2), Node::Broker(3)],
+        both_ways: true,
+        length: ms(2_000),
+    };
+    let crash = FaultKind::Crash {
+        broker: 1.into(),
+        restart_after: Some(ms(20_000)),
+    };
+    let mut spec = cluster();
+    spec.replication.min_insync_replicas = 3;
+    spec.faults = vec![
+        named_fault("cut", 10_050, cut),
+        named_fault("crash", 11_000, crash),
+    ];
+    let (states, _) = observe::<States>(&spec, 1);
+
+    use Condition::*;
+    // A follower learns of the high watermark only with its next records.
+    assert_eq!(
+        states.at(10_050, 0),
+        [Elected, InIsr, Leading, InLeadersIsr]
+    );
+    assert_eq!(
+        states.at(10_050, 1),
+        [InIsr, Unreachable, InLeadersIsr, OldHighWatermark]
+    );
+    // The controller has not noticed the crash yet.
+    assert_eq!(
+        states.at(13_000, 0),
+        [Elected, InIsr, Down, HasUncommitted, OldHighWatermark]
+    );
+    assert_eq!(states.at(13_000, 1), [InIsr, OldHighWatermark]);
+
+    states.assert_reaches(1, &[Elected, OldEpoch, UnderMinIsr], &[Leading]);
+    states.assert_reaches(1, &[Elected, Leading, UnderMinIsr], &[OldEpoch]);
+    states.assert_reaches(0, &[InElr, Fenced, Down, Diverged], &[Elected, InIsr]);
+    // The unclean restart takes broker 1 out of the ELR. Then it truncates, and rejoins.
+    states.assert_reaches(0, &[Fenced, Diverged], &[InElr]);
+    states.assert_reaches(0, &[Proposed], &[InIsr, Fenced, Down, Diverged]);
+    states.assert_reaches(0, &[Proposed, InIsr], &[InLeadersIsr]);
+    assert_eq!(
+        states.at(60_000, 0),
+        [InIsr, InLeadersIsr, OldHighWatermark]
+    );
+    assert_eq!(
+        states.at(60_000, 1),
+        [Elected, InIsr, Leading, InLeadersIsr]
+    );
+}
+
+#[test]
+fn a_reassignment_replaces_the_leader() {
+    let reassignment = FaultKind::Reassignment {
+        topic: 0,
+        partition: 0,
+        replicas: vec![2, 3],
+    };
+    let mut spec = cluster();
+    spec.topics[0].partitions[0].replicas = vec![1, 2];
+    spec.faults = vec![named_fault("move", 10_050, reassignment)];
+    let (states, _) = observe::<States>(&spec, 1);
+
+    use Condition::*;
+    assert_eq!(
+        states.at(10_050, 0),
+        [Elected, InIsr, Removing, Leading, InLeadersIsr]
+    );
+    assert_eq!(states.at(10_050, 2), [Adding, OldEpoch, LacksCommitted]);
+    states.assert_reaches(2, &[Adding, Proposed], &[InIsr, LacksCommitted]);
+    // The old leader learns of its removal later than the controller decides it.
+    states.assert_reaches(0, &[Unassigned, Leading], &[Elected, InIsr, Removing]);
+    assert_eq!(states.at(60_000, 0), [Unassigned, LacksCommitted]);
+    assert_eq!(
+        states.at(60_000, 1),
+        [Elected, InIsr, Leading, InLeadersIsr, OldHighWatermark]
+    );
+    assert_eq!(states.at(60_000, 2), [InIsr, InLeadersIsr]);
+}
+
+#[test]
+fn a_partition_without_a_live_replica_is_offline() {
+    let mut spec = cluster();
+    spec.topics[0].partitions[0].replicas = vec![1];
+    spec.faults = vec![pause(1, 10_000, 20_000)];
+    let (states, _) = observe::<States>(&spec, 1);
+
+    use Condition::*;
+    states.assert_reaches(
+        0,
+        &[Offline, Fenced, Unreachable, Leading],
+        &[Elected, Down],
+    );
+    states.assert_reaches(0, &[Elected, Unreachable], &[Offline, Fenced]);
+}
