@@ -76,7 +76,7 @@ pub fn run_all<O: Output>(
         observe: Some(observe),
     };
     driver
-        .run(RunQueue::new(output, 0..plan.runs()))?
+        .run(RunQueue::for_plan(plan, output, 0..plan.runs()))?
         .deliver_rest()
 }
 

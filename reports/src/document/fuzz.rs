@@ -137,7 +137,7 @@ fn coverage(results: &SearchResults) -> Vec<Block> {
     let tested = results.count(Target::Property, Property::Recovers.name());
     let untested = count(results.runs.saturating_sub(tested));
     let mut blocks = vec![Block::definitions([
-        ("abstract states reached", count(results.states)),
+        ("combinations of conditions reached", count(results.states)),
         ("conditions never reached", never(Target::Condition)),
         ("faults that never had an effect", never(Target::Fault)),
         ("runs that did not test recovery", untested),

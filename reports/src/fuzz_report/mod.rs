@@ -18,7 +18,7 @@ pub(crate) const RESULTS_FILE: &str = "search.json";
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SearchResults {
     pub runs: u64,
-    /// The number of different abstract states under all profiles together.
+    /// The number of different combinations of conditions under all profiles together.
     pub states: usize,
     /// The most serious first.
     pub found: Vec<Found>,
@@ -106,7 +106,7 @@ pub struct Reached {
     pub criterion: String,
     pub kind: Target,
     pub name: String,
-    /// Abstract states for a [`Target::Condition`], and runs otherwise.
+    /// Combinations of conditions for a [`Target::Condition`], and runs otherwise.
     pub count: u64,
 }
 

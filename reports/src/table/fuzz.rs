@@ -97,7 +97,7 @@ impl Table for Coverage {
                 "count",
                 "count",
                 "The runs in which such a fault had an effect, or which tested the property or \
-                 expectation. For a condition, the abstract states in which it holds.",
+                 expectation. For a condition, the combinations of up to three conditions that contain it.",
                 |row| row.count,
             )
     }

@@ -3,8 +3,11 @@
 //! The guidance follows Gulcan and others, "Model-Guided Fuzzing of Distributed Systems" (2025): a
 //! scenario that reaches a new abstract state is kept and mutated. As in Go-Explore (Ecoffet and
 //! others, 2021), a mutation repeats the run up to that state, and changes what comes after it.
+//!
+//! The corpus does not keep whole states, but *combinations* of up to three conditions. There are
+//! fewer of them, so each rare one gets more mutations.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use isrlab_scenarios::file::ScenarioFile;
@@ -12,7 +15,10 @@ use isrlab_sim::cluster::{AbstractState, Observer};
 use isrlab_sim::engine::{SimTime, Stream};
 use serde::{Deserialize, Serialize};
 
-/// The first time that a run reached an abstract state.
+/// [`Corpus::choose`] draws from at least this many entries.
+const NEWEST_MIN: u64 = 8;
+
+/// The first time that a run reached a combination of conditions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Visit {
     /// The bits of an [`AbstractState`].
@@ -61,21 +67,45 @@ impl Observer for Coverage {
     }
 }
 
-/// For each abstract state, the scenario that reached it with the fewest faults.
+/// Returns the combinations of up to three of the conditions of `state`. Some come more than once.
+fn combinations(state: AbstractState) -> Vec<u32> {
+    let bits: Vec<u32> = state.singles().map(|single| single.0).collect();
+    let mut all = Vec::new();
+    for (first, a) in bits.iter().enumerate() {
+        for (second, b) in bits.iter().enumerate().skip(first) {
+            all.extend(bits[second..].iter().map(|c| a | b | c));
+        }
+    }
+    all
+}
+
+/// For each combination of conditions, the scenario that reached it with the fewest faults.
 ///
-/// The number of abstract states is finite, so memory does not grow with the number of runs.
+/// The number of combinations is finite, so memory does not grow with the number of runs.
 #[derive(Clone, Debug, Default)]
 pub struct Corpus {
-    /// In the order in which the states were first reached.
+    /// In the order in which the combinations were first reached.
     entries: Vec<(Visit, Arc<ScenarioFile>)>,
-    indexes: HashMap<u32, usize>,
+    /// The index in `entries` by the bits of a combination.
+    indexes: BTreeMap<u32, usize>,
 }
 
 impl Corpus {
     /// Returns the visits of a run that would improve the corpus. Most runs have none.
     pub fn discoveries(&self, coverage: &Coverage) -> Vec<Visit> {
-        let visits = coverage.visits.values().copied();
-        visits.filter(|visit| self.is_improved_by(visit)).collect()
+        let mut found = BTreeMap::new();
+        for (&state, &first) in &coverage.visits {
+            for state in combinations(state) {
+                let visit = Visit { state, ..first };
+                if self.is_improved_by(&visit) {
+                    let earliest: &mut Visit = found.entry(state).or_insert(visit);
+                    if visit.at_ns < earliest.at_ns {
+                        *earliest = visit;
+                    }
+                }
+            }
+        }
+        found.into_values().collect()
     }
 
     fn is_improved_by(&self, visit: &Visit) -> bool {
@@ -99,17 +129,22 @@ impl Corpus {
         }
     }
 
-    /// Returns the states that were reached.
+    /// Returns the combinations that were reached.
     pub fn states(&self) -> impl ExactSizeIterator<Item = AbstractState> {
         self.entries
             .iter()
             .map(|entry| AbstractState(entry.0.state))
     }
 
-    /// Draws a state to continue from. Returns its scenario and time; `None` if there is none.
+    /// Draws a combination to continue from. Returns its scenario and time; `None` if there is none.
+    ///
+    /// Half of the draws prefer the combinations that were reached last. Those are rare, and have had
+    /// few mutations.
     pub fn choose(&self, random: &mut Stream) -> Option<(&ScenarioFile, SimTime)> {
         let count = self.entries.len() as u64;
-        let (visit, scenario) = (count > 0).then(|| &self.entries[random.below(count) as usize])?;
+        let halvings = random.below(2) * random.below(u64::from(count.checked_ilog2()?) + 1);
+        let newest = (count >> halvings).max(NEWEST_MIN).min(count);
+        let (visit, scenario) = &self.entries[(count - 1 - random.below(newest)) as usize];
         Some((scenario, SimTime::from_nanos(visit.at_ns)))
     }
 }

@@ -31,6 +31,7 @@ macro_rules! conditions {
 conditions! {
     Elected, "elected", "the controller has chosen a replica as the leader";
     InIsr, "in-isr", "a replica is in the controller's ISR";
+    OutOfIsr, "out-of-isr", "a replica is not in the controller's ISR";
     InElr, "in-elr", "a replica is an eligible leader replica";
     Unassigned, "unassigned", "a broker of a reassignment has no replica of the partition";
     Adding, "adding", "a reassignment is adding a replica";
@@ -40,12 +41,15 @@ conditions! {
     Unreachable, "unreachable", "a replica is paused or cannot reach its leader";
     Leading, "leading", "a replica acts as the leader";
     OldEpoch, "old-epoch", "a running replica has not learnt of the latest leader epoch";
-    InLeadersIsr, "in-leaders-isr", "a replica is in the ISR that the leader knows";
-    Proposed, "proposed", "the leader has proposed to add or to remove a replica";
+    Joining, "joining", "the leader has proposed to add a replica to the ISR";
+    Leaving, "leaving", "the leader has proposed to remove a replica from the ISR";
+    OnlyInLeadersIsr, "only-in-leaders-isr", "a replica is in the leader's ISR, but not in the controller's";
+    OnlyInControllersIsr, "only-in-controllers-isr", "a replica is in the controller's ISR, but not in the leader's";
     LacksCommitted, "lacks-committed", "a log lacks committed records";
     HasUncommitted, "has-uncommitted", "a log has records that are not committed";
     OldHighWatermark, "old-high-watermark", "a replica has committed records above its own high watermark";
     Diverged, "diverged", "a log has records that the leader's log lacks";
+    OldMetadata, "old-metadata", "the leader has not received an earlier change of its partition";
     Offline, "offline", "a partition has no leader";
     UnderMinIsr, "under-min-isr", "an ISR is smaller than min.insync.replicas";
 }
@@ -57,6 +61,12 @@ pub struct AbstractState(pub u32);
 impl AbstractState {
     pub fn contains(self, condition: Condition) -> bool {
         self.0 & 1 << condition as u32 != 0
+    }
+
+    /// Returns each of its conditions as a state of its own.
+    pub fn singles(self) -> impl Iterator<Item = AbstractState> + Clone {
+        let bits = (0..Condition::ALL.len()).map(move |bit| self.0 & 1 << bit);
+        bits.filter(|&bit| bit != 0).map(AbstractState)
     }
 }
 

@@ -71,14 +71,8 @@ fn a_leader_dies_with_uncommitted_records_and_rejoins() {
 
     use Condition::*;
     // A follower learns of the high watermark only with its next records.
-    assert_eq!(
-        states.at(10_050, 0),
-        [Elected, InIsr, Leading, InLeadersIsr]
-    );
-    assert_eq!(
-        states.at(10_050, 1),
-        [InIsr, Unreachable, InLeadersIsr, OldHighWatermark]
-    );
+    assert_eq!(states.at(10_050, 0), [Elected, InIsr, Leading]);
+    assert_eq!(states.at(10_050, 1), [InIsr, Unreachable, OldHighWatermark]);
     // The controller has not noticed the crash yet.
     assert_eq!(
         states.at(13_000, 0),
@@ -91,16 +85,10 @@ fn a_leader_dies_with_uncommitted_records_and_rejoins() {
     states.assert_reaches(0, &[InElr, Fenced, Down, Diverged], &[Elected, InIsr]);
     // The unclean restart takes broker 1 out of the ELR. Then it truncates, and rejoins.
     states.assert_reaches(0, &[Fenced, Diverged], &[InElr]);
-    states.assert_reaches(0, &[Proposed], &[InIsr, Fenced, Down, Diverged]);
-    states.assert_reaches(0, &[Proposed, InIsr], &[InLeadersIsr]);
-    assert_eq!(
-        states.at(60_000, 0),
-        [InIsr, InLeadersIsr, OldHighWatermark]
-    );
-    assert_eq!(
-        states.at(60_000, 1),
-        [Elected, InIsr, Leading, InLeadersIsr]
-    );
+    states.assert_reaches(0, &[Joining, OutOfIsr], &[InIsr, Fenced, Down, Diverged]);
+    states.assert_reaches(0, &[Joining, InIsr], &[OnlyInControllersIsr]);
+    assert_eq!(states.at(60_000, 0), [InIsr, OldHighWatermark]);
+    assert_eq!(states.at(60_000, 1), [Elected, InIsr, Leading]);
 }
 
 #[test]
@@ -116,20 +104,20 @@ fn a_reassignment_replaces_the_leader() {
     let (states, _) = observe::<States>(&spec, 1);
 
     use Condition::*;
+    assert_eq!(states.at(10_050, 0), [Elected, InIsr, Removing, Leading]);
     assert_eq!(
-        states.at(10_050, 0),
-        [Elected, InIsr, Removing, Leading, InLeadersIsr]
+        states.at(10_050, 2),
+        [OutOfIsr, Adding, OldEpoch, LacksCommitted]
     );
-    assert_eq!(states.at(10_050, 2), [Adding, OldEpoch, LacksCommitted]);
-    states.assert_reaches(2, &[Adding, Proposed], &[InIsr, LacksCommitted]);
+    states.assert_reaches(2, &[Adding, Joining], &[InIsr, LacksCommitted]);
     // The old leader learns of its removal later than the controller decides it.
     states.assert_reaches(0, &[Unassigned, Leading], &[Elected, InIsr, Removing]);
     assert_eq!(states.at(60_000, 0), [Unassigned, LacksCommitted]);
     assert_eq!(
         states.at(60_000, 1),
-        [Elected, InIsr, Leading, InLeadersIsr, OldHighWatermark]
+        [Elected, InIsr, Leading, OldHighWatermark]
     );
-    assert_eq!(states.at(60_000, 2), [InIsr, InLeadersIsr]);
+    assert_eq!(states.at(60_000, 2), [InIsr]);
 }
 
 #[test]
@@ -146,4 +134,20 @@ fn a_partition_without_a_live_replica_is_offline() {
         &[Elected, Down],
     );
     states.assert_reaches(0, &[Elected, Unreachable], &[Offline, Fenced]);
+}
+
+#[test]
+fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
+    let late = FaultKind::MetadataDelay {
+        broker: 1.into(),
+        length: ms(45_000),
+    };
+    let mut spec = cluster();
+    spec.faults = vec![named_fault("late", 1_000, late), pause(2, 2_000, 50_000)];
+    let (states, _) = observe::<States>(&spec, 1);
+
+    use Condition::*;
+    states.assert_reaches(1, &[Fenced, OnlyInLeadersIsr], &[OldMetadata]);
+    states.assert_reaches(1, &[Leaving, OutOfIsr, OldMetadata], &[]);
+    assert_eq!(states.at(60_000, 0), [Elected, InIsr, Leading]);
 }

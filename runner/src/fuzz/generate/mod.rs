@@ -96,20 +96,24 @@ impl Generator {
     /// If the settings of the base scenario contradict the profile or the random settings.
     pub fn scenario(&self, seed: u64, corpus: &Corpus) -> Result<Scenario, LoadError> {
         let random = &mut Random(Streams::new(seed).stream("fuzz", "scenario"));
-        let kinds = self.swarm(random);
+        let mut kinds = self.swarm(random);
         let parent = corpus.choose(&mut random.0).filter(|_| !random.one_in(5));
         let mut file = parent.map_or(&self.template, |parent| parent.0).clone();
         let mut faults = std::mem::take(&mut file.faults);
+        // The kinds that led to a rare state can often go further.
+        if random.one_in(2) {
+            kinds.extend(faults.iter().map(|fault| fault.kind));
+        }
         if parent.is_none() {
             file.seed = Some(seed & i64::MAX as u64);
             if self.has_random_cluster() {
                 cluster::draw(&mut file, &self.profile, self.is_safe(), &kinds, random);
             }
         }
-        let spec = self
-            .base
-            .with_file(file.clone())?
-            .cluster_spec(&self.profile)?;
+        let spec = match self.has_random_cluster() {
+            true => (self.base.with_file(file.clone())?).cluster_spec(&self.profile)?,
+            false => self.base.cluster_spec(&self.profile)?,
+        };
         let target = Target {
             spec: &spec,
             is_safe: self.is_safe(),

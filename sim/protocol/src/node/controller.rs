@@ -479,6 +479,7 @@ impl ControllerNode {
                         partition,
                         state,
                         author: self.author,
+                        offset: record.offset,
                     });
                     if state.is_blocked_by_removed_replicas() {
                         cx.emit(Event::Stalled(partition, Defect::RemovedReplicaElected));

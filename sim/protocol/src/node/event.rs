@@ -127,6 +127,8 @@ pub enum Event<'a> {
         partition: PartitionIndex,
         state: &'a PartitionState,
         author: IsrAuthor,
+        /// The offset of the metadata record.
+        offset: Offset,
     },
     /// The controller has stored a new `min.insync.replicas`.
     MinIsrChanged(PartitionIndex, u32),

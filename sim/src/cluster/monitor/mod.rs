@@ -247,7 +247,7 @@ impl Monitor {
             self.trace(event, broker, network, out);
         }
         if self.wants_states {
-            self.record_state_change(event);
+            self.record_state_change(event, out.now);
         }
         if self.has_triggers {
             self.collect_signals(event, broker, out.config);
@@ -463,6 +463,7 @@ impl Monitor {
                 partition,
                 state,
                 author,
+                ..
             } => {
                 self.on_partition_changed(partition, state, author, out);
             }

@@ -55,6 +55,8 @@ pub(super) struct PartitionRecord {
     pub removing: ReplicaSet,
     /// The highest high watermark of any leader.
     pub committed: Offset,
+    /// The time and the metadata offset of its latest change.
+    pub last_change: (SimTime, Offset),
     /// The time up to which `count_isr_time` has counted.
     isr_since: SimTime,
     /// Replicas that have left the ISR and have not come back.

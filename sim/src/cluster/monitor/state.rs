@@ -5,14 +5,23 @@ use smallvec::SmallVec;
 use super::{Monitor, View};
 use crate::cluster::observer::{BrokerChangeKind, Observer};
 use crate::cluster::state::{AbstractState, Condition};
-use crate::engine::SimTime;
+use crate::engine::{SimDuration, SimTime};
+use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Event, REPLICAS_MAX};
 
+/// Metadata that take less time than this are not late.
+const METADATA_DELAY_MIN: SimDuration = SimDuration::from_millis(200);
+
 impl Monitor {
     /// Records the changes of abstract states that do not affect availability.
-    pub(super) fn record_state_change(&mut self, event: Event<'_>) {
+    pub(super) fn record_state_change(&mut self, event: Event<'_>, now: SimTime) {
         match event {
+            Event::PartitionChanged {
+                partition, offset, ..
+            } => {
+                self.partitions[partition].last_change = (now, offset);
+            }
             Event::Truncated { replica, .. }
             | Event::Deleted(replica, _)
             | Event::IsrRefused(replica, _) => self.changed_states.push(replica.partition()),
@@ -49,6 +58,11 @@ impl Monitor {
         let is_leading = leader.state().is_leading();
         let leaders_isr = leader.state().isr();
         let proposal = leader.state().proposed_isr().unwrap_or(leaders_isr);
+        let received = view.brokers[leader_host.broker.index()].metadata_version();
+        let (changed_at, changed_offset) = record.last_change;
+        let has_old_metadata = is_leading
+            && Offset::from(received) < changed_offset
+            && now - changed_at > METADATA_DELAY_MIN;
         let hosts = view.config.partitions[partition].hosts.iter().enumerate();
         let states = hosts.map(|(slot, &host)| {
             let (replica, broker) = (view.replica_on(host), host.broker);
@@ -62,10 +76,14 @@ impl Monitor {
                     .first_difference(replica.term(), leader.term(), log.log_end_offset)
                     .is_some();
             let is_assigned = record.replicas.contains(slot);
+            let in_isr = record.isr.contains(slot);
+            let [is_member, is_proposed] =
+                [leaders_isr, proposal].map(|isr| is_leading && isr.contains(slot));
             use Condition::*;
             AbstractState::from_iter([
                 (Elected, record.leader == Some(slot)),
-                (InIsr, record.isr.contains(slot)),
+                (InIsr, in_isr),
+                (OutOfIsr, is_assigned && !in_isr),
                 (InElr, record.elr.contains(slot)),
                 (Unassigned, !is_assigned),
                 (Adding, record.adding.contains(slot)),
@@ -78,10 +96,12 @@ impl Monitor {
                     OldEpoch,
                     is_up && is_assigned && replica.leader_epoch() < record.leader_epoch,
                 ),
-                (InLeadersIsr, is_leading && leaders_isr.contains(slot)),
+                (Joining, is_proposed && !is_member),
+                (Leaving, !is_proposed && is_member),
+                (OnlyInLeadersIsr, is_proposed && is_member && !in_isr),
                 (
-                    Proposed,
-                    is_leading && proposal.contains(slot) != leaders_isr.contains(slot),
+                    OnlyInControllersIsr,
+                    is_leading && !is_proposed && !is_member && in_isr,
                 ),
                 (LacksCommitted, log.log_end_offset < record.committed),
                 (HasUncommitted, log.log_end_offset > record.committed),
@@ -90,6 +110,7 @@ impl Monitor {
                     log.high_watermark < log.log_end_offset.min(record.committed),
                 ),
                 (Diverged, has_diverged),
+                (OldMetadata, has_old_metadata),
                 (Offline, record.leader.is_none()),
                 (UnderMinIsr, record.status.is_under_min_isr),
             ])

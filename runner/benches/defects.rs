@@ -1,0 +1,254 @@
+//! Measures how soon `isrlab fuzz` finds each defect, and updates the table in docs/findings/fuzzing.md:
+//! `cargo bench -p isrlab-runner --bench defects --profile release [-- DEFECT…]`.
+//!
+//! With names of defects it only prints their rows. All rows take up to one CPU hour.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use isrlab_runner::evaluate::ViolationKind;
+use isrlab_runner::folder::{FolderKind, FuzzOptions, Seeds};
+use isrlab_runner::fuzz::random_cluster;
+use isrlab_runner::shrink::{findings, shrink};
+use isrlab_runner::{
+    ClusterSimulator, Control, Finding, Output, Plan, RunError, RunOutcome, RunRecord, run_all,
+};
+use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::Named;
+use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::Defect;
+use rayon::prelude::*;
+use rustix::time::{ClockId, clock_gettime};
+
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/findings/fuzzing.md");
+const TABLE_START: &str = "<!-- The benchmark writes this table. -->\n";
+const TABLE_END: &str = "<!-- End of the table. -->\n";
+
+/// The first seeds of the three searches for each defect.
+const FIRST_SEEDS: [u64; 3] = [1, 10_000_001, 20_000_001];
+const CPU_TIME_MAX: Duration = Duration::from_secs(60);
+/// The limit for a loss of records by one of the two bugs of Kafka 4.4.
+const LOSS_CPU_TIME_MAX: Duration = Duration::from_secs(180);
+
+/// These defects only delay records or ISR changes. No property of a run is about that.
+const DELAYS: [Defect; 7] = [
+    Defect::Kafka8733,
+    Defect::Kafka9672,
+    Defect::Kafka13091,
+    Defect::Kafka15021,
+    Defect::Kafka19476,
+    Defect::Kafka19996,
+    Defect::ProduceStall,
+];
+
+/// One row of the table.
+#[derive(Clone, Copy)]
+struct Target {
+    defect: Defect,
+    /// The newest version in which the defect can be switched on.
+    profile: Profile,
+    /// Only a loss of acknowledged records counts.
+    needs_loss: bool,
+}
+
+impl Target {
+    fn of(defect: Defect, needs_loss: bool) -> Self {
+        let mut versions = Profile::VERSIONS.into_iter();
+        let profile = versions.rfind(|profile| defect.occurs_in(profile));
+        Target {
+            defect,
+            profile: profile.expect("a defect occurs in some version"),
+            needs_loss,
+        }
+    }
+
+    /// Whether the finding names the defect, or names no other and disappears without the defect.
+    fn explains(&self, finding: &Finding, scenario: &Scenario) -> bool {
+        let is_loss = finding.property == Property::AcknowledgedIsKept.name();
+        if finding.kind != ViolationKind::Guarantee || self.needs_loss && !is_loss {
+            return false;
+        }
+        if finding.cause == self.defect.name() {
+            return true;
+        }
+        // A version with its own defect has findings of other origin, which any change of timing can hide.
+        let mut own = self.profile.defects.iter();
+        if own.any(|own| own == self.defect || own.name() == finding.cause)
+            || self.profile.controller.has_zookeeper() && finding.cause.ends_with("-loss")
+        {
+            return false;
+        }
+        let mut file = scenario.file().clone();
+        file.defects.clear();
+        let without = scenario.with_file(file).expect("a valid scenario");
+        findings(&without, &self.profile).is_ok_and(|found| !found.contains(finding))
+    }
+}
+
+/// The first run that shows the defect.
+struct Hit {
+    runs: usize,
+    cpu_time: Duration,
+    finding: Finding,
+    scenario: Scenario,
+}
+
+/// Receives the runs of one search, and stops it at the first hit or at the time limit.
+struct Search<'a> {
+    target: Target,
+    base: &'a Scenario,
+    started: Duration,
+    stop: &'a AtomicBool,
+    hit: Option<Hit>,
+}
+
+impl Output for Search<'_> {
+    type Data = ();
+
+    fn add(&mut self, record: RunRecord, (): ()) -> Result<(), RunError> {
+        let cpu_time = thread_cpu_time() - self.started;
+        if let RunOutcome::Fuzzed(run) = record.outcome
+            && let Some(file) = run.file.filter(|_| !run.findings.is_empty())
+        {
+            let scenario = self.base.with_file(file).expect("it has run");
+            let mut found = run.findings.into_iter();
+            let finding = found.find(|finding| self.target.explains(finding, &scenario));
+            self.hit = finding.map(|finding| Hit {
+                runs: record.run + 1,
+                cpu_time,
+                finding,
+                scenario,
+            });
+        }
+        let is_over = self.hit.is_some() || cpu_time > limit(self.target);
+        self.stop.store(is_over, Ordering::Relaxed);
+        Ok(())
+    }
+}
+
+fn limit(target: Target) -> Duration {
+    match target.needs_loss {
+        true => LOSS_CPU_TIME_MAX,
+        false => CPU_TIME_MAX,
+    }
+}
+
+fn thread_cpu_time() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).expect("CPU time is positive")
+}
+
+/// Does what `isrlab fuzz --profile P --set defects=D --seed FIRST --threads 1` does.
+fn search(target: Target, first: u64, uniform: bool) -> Option<Hit> {
+    let mut file = random_cluster().file().clone();
+    (file.compare, file.defects) = (vec![Named(target.profile)], vec![Named(target.defect)]);
+    let base = Scenario::from_values(file, "random").expect("the defect occurs in the version");
+    let plan = Plan {
+        kind: FolderKind::Fuzz,
+        seeds: Seeds {
+            first,
+            count: 10_000_000,
+        },
+        fuzz: FuzzOptions {
+            uniform,
+            examples: Some(usize::MAX),
+            ..FuzzOptions::default()
+        },
+        ..Plan::replay(base.clone(), "random")
+    };
+    let (stop, progress) = (&AtomicBool::new(false), &|_: &_| {});
+    let output = Search {
+        target,
+        base: &base,
+        started: thread_cpu_time(),
+        stop,
+        hit: None,
+    };
+    let control = Control { stop, progress };
+    let result = run_all(&plan, &ClusterSimulator, control, output, &|run| {
+        Box::new(run.expectations)
+    });
+    let hit = result.expect("the search runs").hit;
+    let outcome = hit.as_ref().map(|hit| (hit.runs, hit.finding.to_string()));
+    eprintln!(
+        "{}, seed {first}, uniform {uniform}: {outcome:?}",
+        target.defect
+    );
+    hit
+}
+
+/// Returns the search with the median CPU time; `None` if two of the three reach the limit.
+fn median(target: Target, uniform: bool) -> Option<Hit> {
+    let (mut hits, mut misses) = (Vec::new(), 0);
+    for first in FIRST_SEEDS {
+        match search(target, first, uniform) {
+            Some(hit) => hits.push(hit),
+            None if misses == 1 => return None,
+            None => misses += 1,
+        }
+    }
+    hits.sort_by_key(|hit| hit.cpu_time);
+    hits.into_iter().nth(1)
+}
+
+fn row(target: Target) -> String {
+    let (guided, uniform) = rayon::join(|| median(target, false), || median(target, true));
+    let effort = |hit: &Option<Hit>| match hit {
+        Some(hit) => format!("{} | {:.1}", hit.runs, hit.cpu_time.as_secs_f64()),
+        None => format!("– | over {}", limit(target).as_secs()),
+    };
+    let example = guided.as_ref().or(uniform.as_ref()).map(|hit| {
+        let stop = &AtomicBool::new(false);
+        let shrunk = shrink(&hit.scenario, &target.profile, &hit.finding, stop).expect("it fails");
+        let (before, after) = (shrunk.before, shrunk.after);
+        let property = &hit.finding.property;
+        format!(
+            "{property} | {} → {} | {}",
+            before.faults, after.faults, after.brokers
+        )
+    });
+    let row = format!(
+        "| {}{} | {} | {} | {} | {} |\n",
+        target.defect,
+        if target.needs_loss {
+            ", with a loss"
+        } else {
+            ""
+        },
+        target.profile.name.trim_start_matches("kafka-"),
+        effort(&guided),
+        effort(&uniform),
+        example.as_deref().unwrap_or("not found | – | –"),
+    );
+    print!("{row}");
+    row
+}
+
+fn main() {
+    let names = std::env::args()
+        .skip(1)
+        .filter(|word| !word.starts_with('-'));
+    let named: Vec<Defect> = names
+        .map(|name| name.parse().unwrap_or_else(|error| panic!("{error}")))
+        .collect();
+    let any = Defect::ALL
+        .into_iter()
+        .filter(|defect| !DELAYS.contains(defect));
+    let losses = [Defect::ForgottenProposal, Defect::RemovedReplicaElected];
+    let targets: Vec<Target> = (any.map(|defect| Target::of(defect, false)))
+        .chain(losses.map(|defect| Target::of(defect, true)))
+        .filter(|target| named.is_empty() || named.contains(&target.defect))
+        .collect();
+    let rows: String = targets.into_par_iter().map(row).collect();
+    if named.is_empty() {
+        let page = std::fs::read_to_string(PAGE).expect("the page exists");
+        let (before, rest) = page
+            .split_once(TABLE_START)
+            .expect("the start of the table");
+        let (_, after) = rest.split_once(TABLE_END).expect("the end of the table");
+        let header = "| defect | version | guided: runs | CPU s | uniform: runs | CPU s | first violation | faults, \
+                      found → shrunk | brokers |\n| --- | --- | ---: | ---: | ---: | ---: | --- | ---: | ---: |\n";
+        let page = format!("{before}{TABLE_START}\n{header}{rows}\n{TABLE_END}{after}");
+        std::fs::write(PAGE, page).expect("the page is writable");
+    }
+}
