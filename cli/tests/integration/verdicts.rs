@@ -25,7 +25,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         1,
         &[
             "✗ committed-is-kept",
-            "3 of 460 acknowledged records lost (cause: forgotten-proposal)",
+            "75 of 300 acknowledged records lost (cause: forgotten-proposal)",
         ],
     ),
     (
@@ -135,7 +135,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "two-outage-lengths",
         0,
-        &["not writable for up to 98.624 s", "98.93 s 98.624 s"],
+        &["not writable for up to 55.611 s", "55.073 s 55.611 s"],
     ),
     (
         "unclean-leader-is-dead",

@@ -459,6 +459,36 @@ fn a_leader_behind_a_partition_is_replaced() {
     assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3);
 }
 
+/// Holds the messages from the controller to broker 1 from 30 s on. That broker sends a heartbeat at 30.5 s.
+fn hold_responses(profile: &str, length_ms: u64) -> Recorder {
+    let mut spec = six_partitions(profile, 90);
+    spec.brokers[0].heartbeat_phase = Some(ms(500));
+    spec.faults = vec![fault(FaultKind::Partition {
+        from: vec![Node::Controller],
+        to: vec![Node::Broker(1)],
+        both_ways: false,
+        length: ms(length_ms),
+    })];
+    simulate(&spec, 1).0
+}
+
+#[test]
+fn a_broker_that_gets_no_responses_cannot_reconnect_and_is_fenced() {
+    for profile in ["kafka-3.9", "kafka-4.4"] {
+        let fenced = hold_responses(profile, 20_000).when(1, BrokerChangeKind::Fenced);
+        assert!((39_500..40_700).contains(&fenced), "{profile}: {fenced}");
+    }
+}
+
+#[test]
+fn from_4_0_on_a_broker_waits_one_interval_after_a_heartbeat_has_timed_out() {
+    let unfenced = |profile| hold_responses(profile, 15_000).when(1, BrokerChangeKind::Unfenced);
+    // An attempt begins at 44.7 s, and its response arrives when the fault ends.
+    assert_eq!(unfenced("kafka-3.9") / 100, 450);
+    // One attempt ends at 44.5 s, and the next begins at 46.5 s.
+    assert_eq!(unfenced("kafka-4.0") / 100, 465);
+}
+
 #[test]
 fn without_a_controller_nobody_is_fenced() {
     for pauses in [false, true] {

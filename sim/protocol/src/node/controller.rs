@@ -138,6 +138,7 @@ impl ControllerNode {
         };
         let now_ms = cx.now.as_millis() as i64;
         let body = match message.body {
+            Body::ApiVersions(number) => Body::ApiVersionsResponse(number),
             Body::Register(registration) => {
                 self.author = IsrAuthor::Controller("register");
                 let response =

@@ -50,6 +50,10 @@ pub enum Body {
     Metadata,
     /// The version of the metadata that the broker has.
     MetadataResponse(u32),
+    /// The handshake of a new connection to the controller, with the number of the heartbeat that
+    /// waits for it.
+    ApiVersions(u32),
+    ApiVersionsResponse(u32),
     Register(BrokerRegistration),
     RegisterResponse(Result<BrokerEpoch, ControllerError>),
     Heartbeat {

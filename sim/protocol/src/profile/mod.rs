@@ -151,6 +151,10 @@ pub struct Profile {
     /// A starting broker accepts no connection before it is unfenced (3.5 and later); earlier
     /// KRaft brokers serve as soon as they have caught up with the metadata.
     pub opens_ports_when_unfenced: bool,
+    /// A heartbeat times out after `broker.heartbeat.interval.ms`, and a failed heartbeat or
+    /// registration is repeated after the same time (4.0 and later). Earlier brokers wait half a
+    /// session timeout for the response, and then back off exponentially.
+    pub retries_at_heartbeat_interval: bool,
     /// A broker that refuses a request as NOT_LEADER_OR_FOLLOWER names the new leader (KIP-951, 3.7 and
     /// later). Clients from 3.7 on understand it.
     pub sends_leader_hints: bool,

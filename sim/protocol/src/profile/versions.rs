@@ -38,6 +38,7 @@ const OLDEST: Profile = Profile {
     high_watermark_frozen_below_min_isr: false,
     min_isr_capped_by_replicas: false,
     opens_ports_when_unfenced: false,
+    retries_at_heartbeat_interval: false,
     sends_leader_hints: false,
     defects: Defects::NONE.with(&[
         Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7164, Kafka7395, Kafka7415,
@@ -214,10 +215,12 @@ impl Profile {
                 defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected]);
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
-                          controlled shutdown. Eligible leader replicas (KIP-966) exist, but are off by default. \
+                          controlled shutdown. It repeats a failed heartbeat or registration after the heartbeat \
+                          interval. Eligible leader replicas (KIP-966) exist, but are off by default. \
                           Share groups (KIP-932) are in early access.", {
                 timestamp_rules = Some(TimestampRules::V4_0);
                 controller = kraft(4, 0);
+                retries_at_heartbeat_interval = true;
                 share = Some(ShareRules::Kafka40);
                 defects = profile.defects.with(&[Kafka19476]);
             }

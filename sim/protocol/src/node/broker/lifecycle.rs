@@ -21,7 +21,7 @@ const OPEN_PORTS_DELAY: SimDuration = SimDuration::from_millis(20);
 /// The time from the death of a process until its connections close. In our recordings, real
 /// producers lost the requests that they sent during 60 to 100 ms.
 const CLOSE_DELAY_AFTER_KILL: SimDuration = SimDuration::from_millis(60);
-/// The wait after the first failed registration or heartbeat.
+/// The wait after the first failed registration or heartbeat, before Kafka 4.0.
 const FIRST_BACKOFF_MS: u64 = 100;
 
 /// The state of a broker's disk after a crash.
@@ -53,6 +53,8 @@ pub(super) struct Lifecycle {
     heartbeat: u32,
     /// The latest heartbeat has no response yet.
     awaits_heartbeat: bool,
+    /// A heartbeat to the KRaft controller has timed out, so the next one needs a new connection.
+    is_disconnected: bool,
     /// When the controller or ZooKeeper last responded.
     responded_at: SimTime,
     /// The ZooKeeper client has dropped a connection that did not respond.
@@ -73,18 +75,25 @@ impl Lifecycle {
         }
     }
 
-    /// Returns the backoff after another failure. It doubles up to the session timeout.
+    fn awaits(&self, heartbeat: u32) -> bool {
+        self.awaits_heartbeat && self.heartbeat == heartbeat
+    }
+
+    /// Returns the backoff after another failure (`scheduleNextCommunicationAfterFailure`).
     fn backoff(&mut self, cx: &Context<'_>) -> SimDuration {
         let wait = SimDuration::from_millis(FIRST_BACKOFF_MS << self.failures.min(16));
         self.failures += 1;
-        wait.min(cx.config.session_timeout())
+        match cx.config.profile.retries_at_heartbeat_interval {
+            true => cx.config.heartbeat_interval(),
+            false => wait.min(cx.config.session_timeout()),
+        }
     }
 }
 
 impl Broker {
     /// Sets the timers of a broker that is running when the simulation starts.
     pub fn begin(&mut self, first_heartbeat: SimTime, cx: &mut Context<'_>) {
-        self.set_timer(first_heartbeat, BrokerTimer::Heartbeat, cx);
+        self.schedule_heartbeat(first_heartbeat, cx);
         self.schedule_checkpoint(cx.now, cx);
     }
 
@@ -168,6 +177,17 @@ impl Broker {
         self.send_heartbeat(cx);
     }
 
+    fn schedule_heartbeat(&self, at: SimTime, cx: &mut Context<'_>) {
+        let previous = self.process.lifecycle.heartbeat;
+        self.set_timer(at, BrokerTimer::Heartbeat(previous), cx);
+    }
+
+    pub(super) fn on_heartbeat_timer(&mut self, previous: u32, cx: &mut Context<'_>) {
+        if self.process.lifecycle.heartbeat == previous {
+            self.send_heartbeat(cx);
+        }
+    }
+
     /// Sends a heartbeat, unless one is in flight.
     pub(super) fn send_heartbeat(&mut self, cx: &mut Context<'_>) {
         let (want_fence, metadata_offset) = (!self.has_roles(), self.process.metadata.offset());
@@ -179,11 +199,7 @@ impl Broker {
         let must_reconnect = cx.has_zookeeper()
             && cx.now > lifecycle.responded_at + cx.config.heartbeat_interval() * 2;
         if must_reconnect && !std::mem::replace(&mut lifecycle.is_reconnecting, true) {
-            return self.set_timer(
-                cx.now + cx.effects.draw(Delay::Reconnect),
-                BrokerTimer::Heartbeat,
-                cx,
-            );
+            return self.schedule_heartbeat(cx.now + cx.effects.draw(Delay::Reconnect), cx);
         }
         (lifecycle.heartbeat, lifecycle.awaits_heartbeat) =
             (lifecycle.heartbeat.wrapping_add(1), true);
@@ -195,20 +211,41 @@ impl Broker {
             want_fence,
             want_shut_down,
         };
-        self.send_to_controller(Body::Heartbeat { number, heartbeat }, cx);
-        self.set_timer(
-            cx.now + cx.config.session_timeout() / 2,
-            BrokerTimer::HeartbeatTimeout,
-            cx,
-        );
+        let body = match lifecycle.is_disconnected {
+            true => Body::ApiVersions(number),
+            false => Body::Heartbeat { number, heartbeat },
+        };
+        self.send_to_controller(body, cx);
+        // `BrokerServer.startup` gives the channel for heartbeats this timeout.
+        let timeout = match cx.config.profile.retries_at_heartbeat_interval {
+            true => cx.config.heartbeat_interval(),
+            false => cx.config.session_timeout() / 2,
+        };
+        self.set_timer(cx.now + timeout, BrokerTimer::HeartbeatTimeout(number), cx);
     }
 
-    pub(super) fn on_heartbeat_timeout(&mut self, cx: &mut Context<'_>) {
+    /// Sends the heartbeat that waited for its connection.
+    pub(super) fn on_api_versions(&mut self, number: u32, cx: &mut Context<'_>) {
         let lifecycle = &mut self.process.lifecycle;
-        if std::mem::take(&mut lifecycle.awaits_heartbeat) {
-            let at = cx.now + lifecycle.backoff(cx);
-            self.set_timer(at, BrokerTimer::Heartbeat, cx);
+        if lifecycle.awaits(number) {
+            (lifecycle.awaits_heartbeat, lifecycle.is_disconnected) = (false, false);
+            self.send_heartbeat(cx);
         }
+    }
+
+    /// `NetworkClient` closes the connection of a request that has timed out.
+    pub(super) fn on_heartbeat_timeout(&mut self, number: u32, cx: &mut Context<'_>) {
+        if self.process.lifecycle.awaits(number) {
+            self.process.lifecycle.is_disconnected = !cx.has_zookeeper();
+            self.retry_heartbeat(cx);
+        }
+    }
+
+    fn retry_heartbeat(&mut self, cx: &mut Context<'_>) {
+        let lifecycle = &mut self.process.lifecycle;
+        lifecycle.awaits_heartbeat = false;
+        let at = cx.now + lifecycle.backoff(cx);
+        self.schedule_heartbeat(at, cx);
     }
 
     pub(super) fn on_heartbeat_response(
@@ -219,7 +256,7 @@ impl Broker {
     ) {
         let is_ready = self.has_roles();
         let lifecycle = &mut self.process.lifecycle;
-        if !lifecycle.awaits_heartbeat || lifecycle.heartbeat != number {
+        if !lifecycle.awaits(number) {
             return;
         }
         (lifecycle.responded_at, lifecycle.is_reconnecting) = (cx.now, false);
@@ -228,7 +265,7 @@ impl Broker {
             return self.register(cx);
         }
         let Ok(response) = response else {
-            return self.on_heartbeat_timeout(cx);
+            return self.retry_heartbeat(cx);
         };
         (lifecycle.awaits_heartbeat, lifecycle.failures) = (false, 0);
         lifecycle.is_caught_up |= response.is_caught_up;
@@ -258,7 +295,7 @@ impl Broker {
                 cx,
             );
         }
-        self.set_timer(cx.now + interval, BrokerTimer::Heartbeat, cx);
+        self.schedule_heartbeat(cx.now + interval, cx);
     }
 
     pub(super) fn open_ports(&mut self, cx: &mut Context<'_>) {

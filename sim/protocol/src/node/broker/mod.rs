@@ -58,8 +58,10 @@ pub enum BrokerTimer {
     Start,
     Register,
     LogsLoaded,
-    Heartbeat,
-    HeartbeatTimeout,
+    /// Has the number of the previous heartbeat. A later heartbeat cancels the timer.
+    Heartbeat(u32),
+    /// Has the number of its heartbeat.
+    HeartbeatTimeout(u32),
     /// The broker begins to accept connections.
     OpenPorts,
     /// Writes the high watermark checkpoints.
@@ -192,6 +194,7 @@ impl Broker {
             }
             // The rest comes from the controller.
             _ if generation != self.incarnation => {}
+            Body::ApiVersionsResponse(number) => self.on_api_versions(number, cx),
             Body::RegisterResponse(response) => self.on_registered(response, cx),
             Body::HeartbeatResponse { number, response } => {
                 self.on_heartbeat_response(number, response, cx)
@@ -210,8 +213,8 @@ impl Broker {
             BrokerTimer::Start => self.start(cx),
             BrokerTimer::Register => self.register(cx),
             BrokerTimer::LogsLoaded => self.on_logs_loaded(cx),
-            BrokerTimer::Heartbeat => self.send_heartbeat(cx),
-            BrokerTimer::HeartbeatTimeout => self.on_heartbeat_timeout(cx),
+            BrokerTimer::Heartbeat(previous) => self.on_heartbeat_timer(previous, cx),
+            BrokerTimer::HeartbeatTimeout(number) => self.on_heartbeat_timeout(number, cx),
             BrokerTimer::OpenPorts => self.open_ports(cx),
             BrokerTimer::Checkpoint => {
                 self.write_checkpoints(cx);
