@@ -116,7 +116,7 @@ impl Clients {
     }
 
     /// Sends a line to the clients. The first one ends the warm-up.
-    pub fn command(&mut self, line: &str) -> Result<()> {
+    pub(crate) fn command(&mut self, line: &str) -> Result<()> {
         let stdin = self.process.stdin.as_mut().expect("stdin is piped");
         let result = stdin.write_all(format!("{line}\n").as_bytes());
         result.map_err(|_| self.failure())

@@ -13,7 +13,7 @@ const SIGNAL_DELAY_MAX_MS: u64 = 500;
 const RESPONSE_DELAY_MAX_MS: i64 = 1_000;
 /// The longest start of a broker. Scenarios assume 3 s, and the comparison simulates the recorded time.
 const STARTUP_MAX_MS: i64 = 8_000;
-/// A fault explains a fencing for this many session timeouts after its end, because heartbeats back off.
+/// A fault explains a fencing for this many session timeouts after its end, because heartbeats back off before Kafka 4.0.
 const SESSIONS_AFTER_FAULT: u64 = 2;
 
 /// Returns one message for each sign. `responses` has the index of each admin action, and the time of its response.

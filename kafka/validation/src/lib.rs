@@ -20,6 +20,7 @@ mod network;
 pub mod outcome;
 mod plan;
 pub mod proxy;
+mod random;
 mod recorder;
 pub mod recording;
 mod run;
@@ -33,8 +34,9 @@ pub use error::{Error, Result};
 pub use faults::FAULT_KINDS;
 pub use kafka::{Kafka, Version};
 pub use plan::Plan;
+pub use random::random_scenarios;
 pub use recording::Action;
-pub use run::{Run, prepare, record};
+pub use run::{prepare, record};
 
 /// Reads a text file.
 ///

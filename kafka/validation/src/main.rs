@@ -10,7 +10,9 @@ use isrlab_scenarios::Scenario;
 use isrlab_validation::compare::Comparison;
 use isrlab_validation::compare::outcome::{OutcomeComparison, TABLE_HEAD, Verdict};
 use isrlab_validation::outcome::OutcomeRecording;
-use isrlab_validation::{Error, Kafka, Plan, Result, Version, prepare, read, record, write};
+use isrlab_validation::{
+    Error, Kafka, Plan, Result, Version, prepare, random_scenarios, read, record, write,
+};
 
 /// Run scenarios on real Kafka clusters on this machine, and compare them with the simulator.
 ///
@@ -19,8 +21,11 @@ use isrlab_validation::{Error, Kafka, Plan, Result, Version, prepare, read, reco
 #[derive(Parser)]
 struct Args {
     /// Scenario files
-    #[arg(required = true)]
+    #[arg(required_unless_present = "random")]
     scenarios: Vec<PathBuf>,
+    /// With --outcomes: run the first N of the fuzzer's scenarios that suit real brokers, in place of files
+    #[arg(long, value_name = "N", requires = "outcomes", conflicts_with = "scenarios", value_parser = clap::value_parser!(u16).range(1..))]
+    random: Option<u16>,
     /// Kafka's version, such as 4.0.2
     #[arg(long, value_name = "VERSION")]
     kafka: Version,
@@ -96,6 +101,9 @@ fn run(args: &Args) -> Result<Vec<Verdict>> {
 
 /// Checks all scenarios before the first cluster starts, and reports each one that cannot run.
 fn load(args: &Args) -> Result<Vec<Scenario>> {
+    if let Some(count) = args.random {
+        return random_scenarios(&args.kafka).take(count.into()).collect();
+    }
     let mut names = BTreeSet::new();
     let mut load_one = |path: &PathBuf| {
         let scenario = Scenario::from_path(path)?;

@@ -7,16 +7,14 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread::spawn;
 use std::time::Instant;
 
-/// The API key of `Fetch`. Brokers also fetch the metadata log with it.
-pub const FETCH: i16 = 1;
+/// The API key of `Fetch`.
+const FETCH: i16 = 1;
 
 /// Describes a request or response that passes through a proxy.
 #[derive(Clone, Debug)]
 pub struct Message {
     /// The `client.id` of the connection's latest request.
     pub client: String,
-    /// The API key of that request.
-    pub api: i16,
     /// The id of the node behind the proxy.
     pub server: i32,
     pub is_response: bool,
@@ -90,8 +88,8 @@ impl Drop for Proxy {
     }
 }
 
-/// API key and client id of a connection's latest request.
-type Header = Arc<Mutex<(i16, String)>>;
+/// The client id of a connection's latest request.
+type Header = Arc<Mutex<String>>;
 
 /// Reads in one thread and writes in another, so that the delays of messages overlap as on a real link.
 fn forward(
@@ -109,11 +107,10 @@ fn forward(
             if !is_response {
                 *header = parse_header(&frame).unwrap_or_default();
             }
-            let (api, client) = header.clone();
+            let client = header.clone();
             let _ = sender.send((
                 Message {
                     client,
-                    api,
                     server,
                     is_response,
                     sent: Instant::now(),
@@ -143,14 +140,14 @@ fn read_frame(mut stream: &TcpStream) -> io::Result<Vec<u8>> {
     Ok(frame)
 }
 
-/// Returns the API key (at byte 4) and the client id (length at byte 12) of a request.
-fn parse_header(frame: &[u8]) -> Option<(i16, String)> {
+/// Returns the client id of a request. Its length is at byte 12, and the API key is at byte 4.
+fn parse_header(frame: &[u8]) -> Option<String> {
     let read_i16 = |at: usize| Some(i16::from_be_bytes(*frame.get(at..)?.first_chunk()?));
     let client = frame.get(14..14 + usize::try_from(read_i16(12)?).ok()?)?;
     // The client id of an old fetcher lacks its broker id. The first field of the fetch has it.
     if client.starts_with(b"ReplicaFetcherThread") && read_i16(4)? == FETCH {
         let broker = i32::from_be_bytes(*frame[14 + client.len()..].first_chunk()?);
-        return Some((FETCH, format!("broker-{broker}-fetcher-0")));
+        return Some(format!("broker-{broker}-fetcher-0"));
     }
-    Some((read_i16(4)?, String::from_utf8_lossy(client).into_owned()))
+    Some(String::from_utf8_lossy(client).into_owned())
 }

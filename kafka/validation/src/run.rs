@@ -61,9 +61,9 @@ pub fn record(kafka: &Kafka, plan: &Plan) -> Result<(Recording, OutcomeRecording
     run.finish()
 }
 
-/// A cluster whose clients have begun the scenario's load. Only [`record`] also applies the faults.
-pub struct Run<'a> {
-    pub cluster: Cluster<'a>,
+/// A cluster whose clients have begun the scenario's load.
+struct Run<'a> {
+    cluster: Cluster<'a>,
     clients: Clients,
     started: Instant,
     /// The same time in milliseconds since 1970.
@@ -73,10 +73,7 @@ pub struct Run<'a> {
 
 impl<'a> Run<'a> {
     /// Starts the nodes and the clients, and warms them up. All Kafka traffic passes through `gate`, if there is one.
-    ///
-    /// # Errors
-    /// If a process cannot be started, or times out.
-    pub fn start(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Run<'a>> {
+    fn start(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Run<'a>> {
         // Starting takes most of a run's processor time, so clusters take turns.
         static TURN: Mutex<()> = Mutex::new(());
         let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
@@ -98,10 +95,7 @@ impl<'a> Run<'a> {
     }
 
     /// Ends all processes, checks the history, and returns the recordings of the events and of the outcome.
-    ///
-    /// # Errors
-    /// If the clients have failed, or a log cannot be read.
-    pub fn finish(mut self) -> Result<(Recording, OutcomeRecording)> {
+    fn finish(mut self) -> Result<(Recording, OutcomeRecording)> {
         let window = self.start_ms..unix_ms();
         let clients = self.clients.finish()?;
         self.cluster.kill_all();

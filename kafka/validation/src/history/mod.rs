@@ -17,6 +17,7 @@ use isrlab_sim::history::{
     Batch, Findings, HistoryChecker, HistoryEvent, Removal, Replica, Span, Status, Stream,
 };
 use isrlab_sim::protocol::log::History;
+use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{Acks, Offset, TermId};
 
 use crate::clients::{ClientEvent, ClientOutput};
@@ -154,6 +155,8 @@ struct PartitionHistory<'a> {
     keys_by_offset: BTreeMap<Offset, Vec<Key>>,
     terms: Vec<TermId>,
     term_table: History,
+    /// The members of the ELR that a reassignment removed while they were in it.
+    removed_elr: BTreeSet<i32>,
 }
 
 impl<'a> PartitionHistory<'a> {
@@ -172,6 +175,7 @@ impl<'a> PartitionHistory<'a> {
             keys_by_offset: BTreeMap::new(),
             terms: Vec::new(),
             term_table: History::default(),
+            removed_elr: BTreeSet::new(),
         }
     }
 
@@ -429,7 +433,16 @@ impl<'a> PartitionHistory<'a> {
                     partition: self.partition,
                 });
             }
+            if self.removed_elr.contains(&leader) {
+                self.emit(HistoryEvent::ElectedByDefect {
+                    replica: self.replica(leader),
+                    defect: Defect::RemovedReplicaElected,
+                });
+            }
         }
+        self.removed_elr.retain(|id| new.elr.contains(id));
+        let removed = new.elr.iter().filter(|id| !new.replicas.contains(id));
+        self.removed_elr.extend(removed);
         self.report_status(new);
     }
 

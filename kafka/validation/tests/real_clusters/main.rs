@@ -4,7 +4,6 @@
 
 mod causes;
 mod files;
-mod forgotten_proposal;
 mod kraft;
 mod live;
 mod outcomes;

@@ -9,13 +9,27 @@ use isrlab_validation::outcome::{Outcome, OutcomeRecording, PartitionOutcome};
 const FOLDER: &str = "kafka/validation/outcomes";
 
 /// The runs that differ from their simulations, as `NAME-RELEASE`, and why.
-const DISAGREEMENTS: &[(&str, &str)] = &[(
-    "forgotten-proposal-4.4.0",
-    "The leader's first proposal reached the real controller at 26.4 s, and the simulated one at 25.7 s. So the leader never made its \
-     second proposal. The likely reason is that a real broker opens its connection for proposals when it first needs it, and the fault \
-     held back the response of that handshake. The simulator has no handshake. [A forced order of messages](../../kafka/validation/tests/real_clusters/forgotten_proposal.rs) \
-     shows this loss on real brokers.",
-)];
+const DISAGREEMENTS: &[(&str, &str)] = &[
+    (
+        "random-016-4.4.0",
+        "The simulator has no batch header, and the harness adds Kafka's overhead to `record.bytes`. So a full batch of 300 bytes has \
+         three records in the simulator, but two records and 295 bytes on the real disks. That is just below \
+         `replica.fetch.min.bytes`, so followers wait, and the producer falls behind. With records of 147 bytes the simulation agrees.",
+    ),
+    (
+        "random-065-4.4.0",
+        "Fewer real records failed. The producer's buffer is full during the outage, and in the simulator each record then waits for \
+         `max.block.ms` from its own arrival. The harness sends from one thread, so only one record fails every 3 s. (random-047 shows \
+         this too, within the tolerance.) The leaders differ because broker 1 needed 2.8 s to shut down: it was allowed to stop only \
+         after another heartbeat interval. So it started again after it was cut off from the controller, and not before. The \
+         simulations do not take the recorded length of a shutdown. With a later restart they have the same leaders.",
+    ),
+    (
+        "stale-min-isr-4.4.0",
+        "The real leader lost more records. It logged the smaller ISR 26 ms before the higher `min.insync.replicas`, and refused the \
+         first request after 89 ms. By then it had accepted the producer's backlog. The simulator applies both changes at the same time.",
+    ),
+];
 
 fn recordings() -> Vec<OutcomeRecording> {
     let files = crate::files::in_folder(&crate::in_repository(FOLDER)).into_iter();
@@ -24,9 +38,13 @@ fn recordings() -> Vec<OutcomeRecording> {
         .collect()
 }
 
+fn scenario(name: &str) -> Scenario {
+    Scenario::from_path(crate::in_repository(&format!("{FOLDER}/{name}.toml"))).unwrap()
+}
+
 fn compare(recording: OutcomeRecording) -> OutcomeComparison {
-    let path = crate::in_repository(&format!("{FOLDER}/{}.toml", recording.name));
-    OutcomeComparison::new(recording, &Scenario::from_path(path).unwrap()).unwrap()
+    let scenario = scenario(&recording.name);
+    OutcomeComparison::new(recording, &scenario).unwrap()
 }
 
 /// Returns the section of the page. Panics unless exactly the [`DISAGREEMENTS`] differ.
@@ -66,10 +84,14 @@ pub fn section() -> String {
     text + TABLE_HEAD + &String::from_iter(rows.chain(reasons))
 }
 
-fn removed_replica() -> OutcomeRecording {
+fn recording(name: &str) -> OutcomeRecording {
     let mut all = recordings().into_iter();
-    all.find(|run| run.name == "removed-replica-elected" && run.kafka == "4.4.0")
+    all.find(|run| run.name == name && run.kafka == "4.4.0")
         .unwrap()
+}
+
+fn removed_replica() -> OutcomeRecording {
+    recording("removed-replica-elected")
 }
 
 #[test]
@@ -77,6 +99,36 @@ fn real_brokers_lose_the_partition_of_a_removed_replica() {
     let Outcome { violated, lost, .. } = removed_replica().outcome;
     assert_eq!(violated["committed-is-kept"], "removed-replica-elected");
     assert!(lost > 0);
+}
+
+#[test]
+fn real_brokers_lose_records_after_a_forgotten_proposal() {
+    let outcome = recording("forgotten-proposal").outcome;
+    assert!(outcome.lost_with_acks_all > 0);
+}
+
+#[test]
+fn the_stated_reasons_remove_the_differences() {
+    let changes = [
+        (
+            "random-016",
+            "producer.p0.record.bytes",
+            "147",
+            "acknowledged",
+        ),
+        (
+            "random-065",
+            "fault.shutdown-2.restart.after",
+            "10s",
+            "leaders",
+        ),
+    ];
+    for (name, key, value, label) in changes {
+        let changed = scenario(name).with_overrides(&[(key.into(), value.into())]);
+        let run = OutcomeComparison::new(recording(name), &changed.unwrap()).unwrap();
+        let aspect = run.aspects.iter().find(|one| one.name.starts_with(label));
+        assert!(aspect.unwrap().agrees, "{run}");
+    }
 }
 
 #[test]

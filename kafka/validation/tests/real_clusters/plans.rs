@@ -1,7 +1,7 @@
 //! The harness rejects the features that it cannot apply, and names them.
 
 use isrlab_scenarios::Scenario;
-use isrlab_validation::{Plan, Version};
+use isrlab_validation::{Plan, Version, random_scenarios};
 
 #[test]
 fn unsupported_features_are_named() {
@@ -92,5 +92,18 @@ fn only_releases_are_versions() {
         "", "4", "4.4", "0.10.1", "0.9.0.1", "9.9.9", "4.4.x", "../4.4.0",
     ] {
         assert!(name.parse::<Version>().is_err(), "{name}");
+    }
+}
+
+#[test]
+fn random_scenarios_are_short_and_suit_real_brokers() {
+    let version: Version = "4.4.0".parse().unwrap();
+    let drawn = Vec::from_iter(random_scenarios(&version).take(3).map(Result::unwrap));
+    assert!(drawn.is_sorted_by(|one, next| one.name() < next.name()));
+    for scenario in drawn {
+        let (file, text) = (scenario.file(), scenario.source_text());
+        assert!((2..=6).contains(&file.faults.len()), "{text}");
+        assert!(file.duration.0.as_secs() <= 100, "{text}");
+        assert!(Plan::new(&scenario, &version).is_ok(), "{text}");
     }
 }
