@@ -180,11 +180,16 @@ proptest! {
         state: Index,
     ) {
         let (corpus, time) = corpus_of(&parent, state);
-        prop_assume!(corpus.states().len() > 0);
+        // A broker that a later reassignment adds has its replica slot, and events, from the start.
+        let reassigns_later = |case: &Case| {
+            case.file().faults.iter().any(|fault| fault.kind == FaultKind::Reassignment && fault.at.time() > time)
+        };
+        prop_assume!(corpus.states().len() > 0 && !reassigns_later(&parent));
         let generator = Generator::new(&random_cluster(), &parent.0.variants()[0]);
         let earlier = |case: &Case| case.file().faults.iter().filter(|fault| fault.at.time() <= time).count();
         let child = (0..100)
             .map(|seed| Case::draw_from(&generator, seed, &corpus))
+            .filter(|child| !reassigns_later(child))
             .find(|child| child.0.seed() == parent.0.seed() && earlier(child) == earlier(&parent))
             .expect("most seeds mutate the parent, and keep its earlier faults");
         // A child without new faults can end before that time.
