@@ -186,7 +186,10 @@ proptest! {
         };
         prop_assume!(corpus.states().len() > 0 && !reassigns_later(&parent));
         let generator = Generator::new(&random_cluster(), &parent.0.variants()[0]);
-        let earlier = |case: &Case| case.file().faults.iter().filter(|fault| fault.at.time() <= time).count();
+        let earlier = |case: &Case| {
+            let faults = case.file().faults.iter().filter(|fault| fault.at.time() <= time);
+            Vec::from_iter(faults.map(|fault| (fault.kind, fault.at)))
+        };
         let child = (0..100)
             .map(|seed| Case::draw_from(&generator, seed, &corpus))
             .filter(|child| !reassigns_later(child))

@@ -25,6 +25,7 @@ pub fn draw(
     if has_short_timeouts {
         shorten_timeouts(settings, profile, random);
     }
+    let has_slow_commits = settings.replica_fetch_min_bytes.is_some();
     let min_isr = settings.min_insync_replicas.unwrap_or(1) as usize;
     let replicas = random.pick(&[2, 3, 3, 3, 4]).clamp(min_isr.min(8), 8);
     let ids: Vec<i32> = (1..=(replicas + random.pick(&[0, 0, 1, 1, 2])) as i32).collect();
@@ -48,7 +49,7 @@ pub fn draw(
         .filter_map(|name| random.one_in(3).then(|| (name.to_owned(), link(random))))
         .collect();
     file.producers = (0..random.pick(&[1, 1, 1, 2]))
-        .map(|index| producer(index, has_short_timeouts, is_safe, random))
+        .map(|index| producer(index, has_short_timeouts, is_safe, has_slow_commits, random))
         .collect();
     // Small fetches could not keep up with large records.
     if !has_fetch_limit && file.producers[0].batch_size.is_none() {
@@ -181,6 +182,7 @@ fn producer(
     index: usize,
     has_short_timeouts: bool,
     is_safe: bool,
+    has_slow_commits: bool,
     random: &mut Random,
 ) -> Producer {
     let acks = match is_safe {
@@ -215,6 +217,8 @@ fn producer(
     };
     match random.between(0, 9) {
         0 => producer.linger_ms = Some(Millis(300)),
+        // Small batches cannot keep up if each waits for a delayed fetch.
+        1..=3 if has_slow_commits => {}
         1 => (producer.records, producer.batch_size) = (Some(5), Some(Bytes(300))),
         2 => producer.records_per_request = Some(3),
         3 => {

@@ -130,10 +130,13 @@ impl Generator {
         let (start_ms, count) = match parent {
             Some((_, at)) => {
                 rewind(&mut faults, at, &target, random);
-                (at.as_millis() + 1, random.between(1, 4))
+                // A fault just before the state can catch the messages of its step.
+                let start_ms = at.as_millis() + random.pick(&[0, 1]);
+                let gap_ms = random.pick(&[0, 1]) * random.magnitude(1, 16_000);
+                (start_ms + gap_ms, random.between(1, 4))
             }
             None => {
-                let first_ms = random.magnitude(1_000, 8_000);
+                let first_ms = random.magnitude(1_000, 16_000);
                 let latest_ms = self.template.duration.0.as_millis() / 4;
                 (first_ms.min(latest_ms), random.between(1, faults_max))
             }
@@ -180,8 +183,6 @@ impl Generator {
         let gap_max_ms = random.pick(&[2_000, 10_000, 30_000]).min(window_ms / 4 + 1);
         let mut at_ms = start_ms;
         for _ in faults.len()..count {
-            let shortest = random.pick(&[1, 500]);
-            at_ms += random.magnitude(shortest, gap_max_ms) - 1;
             let kind = random.pick(kinds);
             if let Some(fault) = target
                 .draw(kind, at_ms, faults, random)
@@ -189,6 +190,8 @@ impl Generator {
             {
                 faults.push(fault);
             }
+            let shortest = random.pick(&[1, 500]);
+            at_ms += random.magnitude(shortest, gap_max_ms) - 1;
         }
     }
 
