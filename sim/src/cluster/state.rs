@@ -49,7 +49,9 @@ conditions! {
     HasUncommitted, "has-uncommitted", "a log has records that are not committed";
     OldHighWatermark, "old-high-watermark", "a replica has committed records above its own high watermark";
     Diverged, "diverged", "a log has records that the leader's log lacks";
-    OldMetadata, "old-metadata", "the leader has not received an earlier change of its partition";
+    OldMetadata, "old-metadata", "the leader has not learnt of an earlier change of its partition";
+    AheadOfMetadata, "ahead-of-metadata", "the leader knows an earlier change from a response, but not from its metadata";
+    SlowProposal, "slow-proposal", "an earlier proposal of the leader is still open";
     Offline, "offline", "a partition has no leader";
     UnderMinIsr, "under-min-isr", "an ISR is smaller than min.insync.replicas";
 }

@@ -151,3 +151,29 @@ fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
     states.assert_reaches(1, &[Leaving, OutOfIsr, OldMetadata], &[]);
     assert_eq!(states.at(60_000, 0), [Elected, InIsr, Leading]);
 }
+
+#[test]
+fn a_response_can_overtake_the_metadata_and_a_proposal_can_stay_open() {
+    let cut = |from, to, length| FaultKind::Partition {
+        from: vec![from],
+        to: vec![to],
+        both_ways: false,
+        length: ms(length),
+    };
+    let late = FaultKind::MetadataDelay {
+        broker: 1.into(),
+        length: ms(30_000),
+    };
+    let mut spec = cluster();
+    spec.replication.replica_lag_time_max = ms(2_000);
+    spec.faults = vec![
+        named_fault("late", 1_000, late),
+        named_fault("lags", 2_000, cut(Node::Broker(2), Node::Broker(1), 8_000)),
+        named_fault("slow", 9_000, cut(Node::Broker(1), Node::Controller, 4_000)),
+    ];
+    let (states, _) = observe::<States>(&spec, 1);
+
+    use Condition::*;
+    states.assert_reaches(1, &[Joining, AheadOfMetadata], &[OldMetadata, SlowProposal]);
+    states.assert_reaches(1, &[Joining, AheadOfMetadata, SlowProposal], &[]);
+}

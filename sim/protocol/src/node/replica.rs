@@ -195,6 +195,11 @@ impl Replica {
         self.leader_epoch
     }
 
+    /// Returns the latest partition epoch from metadata or from a response, or −1.
+    pub fn partition_epoch(&self) -> i32 {
+        self.partition_epoch
+    }
+
     /// Returns the replication state. The followers' fetch and caught-up times in it can be stale;
     /// [`super::Broker::follower`] returns the current ones.
     pub fn state(&self) -> &PartitionLeader<REPLICAS_MAX> {

@@ -57,6 +57,9 @@ pub(super) struct PartitionRecord {
     pub committed: Offset,
     /// The time and the metadata offset of its latest change.
     pub last_change: (SimTime, Offset),
+    pub partition_epoch: i32,
+    /// When the leader's open proposal was first reported.
+    pub proposed_at: Option<SimTime>,
     /// The time up to which `count_isr_time` has counted.
     isr_since: SimTime,
     /// Replicas that have left the ISR and have not come back.

@@ -10,17 +10,22 @@ use crate::protocol::Offset;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Event, REPLICAS_MAX};
 
-/// Metadata that take less time than this are not late.
-const METADATA_DELAY_MIN: SimDuration = SimDuration::from_millis(200);
+/// Metadata and responses that take less time than this are not late.
+const DELAY_MIN: SimDuration = SimDuration::from_millis(200);
 
 impl Monitor {
     /// Records the changes of abstract states that do not affect availability.
     pub(super) fn record_state_change(&mut self, event: Event<'_>, now: SimTime) {
         match event {
             Event::PartitionChanged {
-                partition, offset, ..
+                partition,
+                state,
+                offset,
+                ..
             } => {
-                self.partitions[partition].last_change = (now, offset);
+                let record = &mut self.partitions[partition];
+                (record.partition_epoch, record.last_change) =
+                    (state.partition_epoch, (now, offset));
             }
             Event::Truncated { replica, .. }
             | Event::Deleted(replica, _)
@@ -46,23 +51,26 @@ impl Monitor {
 
     /// Passes the state of each replica of a partition to the observer.
     pub(super) fn report_states(
-        &self,
+        &mut self,
         view: &View<'_>,
         partition: PartitionIndex,
         now: SimTime,
         observer: &mut dyn Observer,
     ) {
-        let record = &self.partitions[partition];
         let (leader_host, _) = self.latest_leader(view, partition);
         let leader = view.replica_on(leader_host);
         let is_leading = leader.state().is_leading();
         let leaders_isr = leader.state().isr();
         let proposal = leader.state().proposed_isr().unwrap_or(leaders_isr);
+        let record = &mut self.partitions[partition];
+        let proposed_at = record.proposed_at.or(Some(now));
+        record.proposed_at = proposed_at.filter(|_| is_leading && proposal != leaders_isr);
+        let has_slow_proposal = record.proposed_at.is_some_and(|at| now - at > DELAY_MIN);
+        let is_current = leader.partition_epoch() == record.partition_epoch;
         let received = view.brokers[leader_host.broker.index()].metadata_version();
         let (changed_at, changed_offset) = record.last_change;
-        let has_old_metadata = is_leading
-            && Offset::from(received) < changed_offset
-            && now - changed_at > METADATA_DELAY_MIN;
+        let has_late_metadata =
+            is_leading && Offset::from(received) < changed_offset && now - changed_at > DELAY_MIN;
         let hosts = view.config.partitions[partition].hosts.iter().enumerate();
         let states = hosts.map(|(slot, &host)| {
             let (replica, broker) = (view.replica_on(host), host.broker);
@@ -71,7 +79,9 @@ impl Monitor {
             let is_unreachable = view.machines[broker.index()].is_paused()
                 || broker != leader_host.broker
                     && view.network.cannot_fetch(broker, leader_host.broker);
-            let has_diverged = log.log_end_offset > leader_end
+            // A former leader deletes its log when a reassignment removes it.
+            let has_diverged = record.replicas.contains(record.latest)
+                && log.log_end_offset > leader_end
                 || (view.history)
                     .first_difference(replica.term(), leader.term(), log.log_end_offset)
                     .is_some();
@@ -110,7 +120,9 @@ impl Monitor {
                     log.high_watermark < log.log_end_offset.min(record.committed),
                 ),
                 (Diverged, has_diverged),
-                (OldMetadata, has_old_metadata),
+                (OldMetadata, has_late_metadata && !is_current),
+                (AheadOfMetadata, has_late_metadata && is_current),
+                (SlowProposal, has_slow_proposal),
                 (Offline, record.leader.is_none()),
                 (UnderMinIsr, record.status.is_under_min_isr),
             ])
