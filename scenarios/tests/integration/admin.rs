@@ -101,22 +101,6 @@ fn a_leader_uses_a_new_min_isr_when_it_has_the_metadata() {
     }
 }
 
-/// The controller assumes that the high watermark stops below its own value. So it keeps a follower
-/// eligible that a leader with the old value leaves behind.
-#[test]
-fn a_leader_that_misses_a_higher_min_isr_outruns_an_eligible_replica() {
-    let faults = [
-        "kind = 'min-isr-change', min.insync.replicas = 1, at = '1s'",
-        "kind = 'shutdown', broker = 3, at = '2s'",
-        "kind = 'min-isr-change', min.insync.replicas = 2, at = '11s'",
-        "kind = 'link-stall', client.broker = 2, at = '12s', for = '70s'",
-        "kind = 'crash', broker = 1, at = '70s'",
-        "kind = 'hold', message = 'metadata', broker = 1, at = '10s', for = '70s'",
-    ];
-    assert_eq!(allowances(&run("4.2", &faults[..5])), []);
-    assert_eq!(allowances(&run("4.2", &faults)), [None]);
-}
-
 #[test]
 fn a_restarted_broker_reads_the_new_min_isr() {
     let run = run(
@@ -171,4 +155,15 @@ fn zookeeper_cancels_even_if_only_an_added_replica_is_in_sync() {
     ];
     assert_eq!(run("2.8", &faults).leaders, [Some(4), None]);
     assert!(!run("3.9", &faults).had_effect(4));
+}
+
+#[test]
+fn a_broker_that_shuts_down_while_it_starts_has_not_restarted() {
+    let faults = [
+        "kind = 'crash', broker = 3, at = '5s', restart.after = '20s'",
+        "kind = 'pause', broker = 3, at = '25.5s', for = '10s'",
+        "kind = 'shutdown', broker = 3, at = '26s'",
+    ];
+    let recovery = run("4.4", &faults).summary.history.health.recovery;
+    assert_eq!(recovery, Recovery::FaultActive);
 }

@@ -47,3 +47,31 @@ fn a_removed_replica_that_leaves_the_elr_does_no_harm() {
         assert_fixed(text, "removed-replica-elected", "forgotten-proposal");
     }
 }
+
+#[test]
+fn a_leader_that_applies_a_higher_min_isr_first_loses_nothing() {
+    let text = include_str!("../../library/stale-min-isr.toml");
+    assert_fixed(text, "stale-min-isr", "cleared-elr");
+}
+
+#[test]
+fn a_leader_without_the_new_min_isr_cannot_shrink_the_isr() {
+    let text = include_str!("../cases/stale-min-isr-shrink.toml");
+    assert_fixed(text, "stale-min-isr", "cleared-elr");
+}
+
+#[test]
+fn an_elr_that_survives_a_new_min_isr_provides_a_leader() {
+    for text in [
+        include_str!("../../library/cleared-elr.toml"),
+        include_str!("../cases/cleared-elr-disk-loss.toml"),
+    ] {
+        assert_fixed(text, "cleared-elr", "stale-min-isr");
+    }
+}
+
+#[test]
+fn a_producer_that_keeps_the_leader_epoch_writes_no_duplicates() {
+    let text = include_str!("../../library/rebootstrap-duplicates.toml");
+    assert_fixed(text, "rebootstrap-duplicates", "stale-min-isr");
+}

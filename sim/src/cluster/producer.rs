@@ -20,6 +20,7 @@ use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
     Arena, Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
 };
+use crate::protocol::profile::Defect;
 use crate::protocol::{Acks, ProduceError};
 
 #[derive(Clone, Debug)]
@@ -76,13 +77,15 @@ impl Producer {
         let spec = &cluster.producers[producer as usize];
         let (partitions, brokers) = (cluster.partitions_written_by(spec), cluster.brokers.len());
         let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
+        let (mut settings, defects) = (spec.settings, cluster.profile.defects);
+        settings.rules.forgets_leader_epochs = defects.contains(Defect::RebootstrapDuplicates);
         Producer {
             arrivals: ArrivalSchedule::new(&spec.arrivals, streams, &spec.name),
             records_per_arrival: spec.records_per_arrival,
             record_bytes: spec.record_bytes,
             next_partition: partitions.start,
             next_records: spec.records_per_arrival,
-            client: client::Producer::new(spec.settings, partitions.clone(), brokers, metadata),
+            client: client::Producer::new(settings, partitions.clone(), brokers, metadata),
             partitions,
             sockets: Sockets {
                 producer,
@@ -393,6 +396,12 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn leader(&self, metadata: u32, partition: u32) -> Option<Leader> {
         self.cx.arena.metadata.leader(metadata, partition)
+    }
+
+    fn leader_epoch_fell(&mut self, partition: u32) {
+        let stream = self.stream(partition);
+        let event = HistoryEvent::LeaderEpochFell { stream };
+        self.cx.observer.history(self.now, &event);
     }
 
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool) {

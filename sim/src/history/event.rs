@@ -41,6 +41,10 @@ pub enum HistoryEvent {
         batch: Batch,
         is_uncertain: bool,
     },
+    /// The producer has returned to a former leader, because it forgot the leader epoch.
+    LeaderEpochFell {
+        stream: Stream,
+    },
     /// The producer reported success. With acks=0 it does so when it sends the batch.
     Acknowledged {
         batch: Batch,

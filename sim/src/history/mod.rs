@@ -44,6 +44,7 @@ pub use waits::{DELAY_THRESHOLD, Stall};
 use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
 use crate::protocol::Acks;
+use crate::protocol::profile::Defect;
 
 /// Discarded batches of one partition are reported as one entry if they come within this time of
 /// the first. So are duplicates.
@@ -168,7 +169,7 @@ impl HistoryChecker {
     /// If the event names a producer, partition or replica that is not in the [`CheckerConfig`].
     pub fn record(&mut self, at: SimTime, event: &HistoryEvent) {
         if at < self.now {
-            self.record_violation(Property::TimeMonotonic, 0, 0);
+            self.record_violation(Property::TimeMonotonic, 0);
         }
         self.now = self.now.max(at);
         self.findings.overview.advance(self.now, self.health.counts);
@@ -197,6 +198,7 @@ impl HistoryChecker {
                     self.stream(batch.stream).mark_uncertain(batch);
                 }
             }
+            HistoryEvent::LeaderEpochFell { stream } => self.stream(stream).mark_misrouted(),
             HistoryEvent::Acknowledged { batch } => self.complete(batch, Outcome::Acknowledged),
             HistoryEvent::Failed {
                 batch,
@@ -338,18 +340,15 @@ impl HistoryChecker {
     }
 
     #[cold]
-    fn record_violation(&mut self, property: Property, partition: u32, records: u64) {
+    fn record_violation(&mut self, property: Property, partition: u32) {
         let violation = Violation::new(property, Cause::Unknown, self.now, partition as usize);
-        self.findings.add(Violation {
-            records,
-            ..violation
-        });
+        self.findings.add(violation);
     }
 
     #[inline]
     fn check_consistent(&mut self, is_consistent: bool, partition: u32) {
         if !is_consistent {
-            self.record_violation(Property::HistoryIsConsistent, partition, 0);
+            self.record_violation(Property::HistoryIsConsistent, partition);
         }
     }
 
@@ -526,7 +525,14 @@ impl HistoryChecker {
             } else {
                 Property::NoReordering
             };
-            self.record_violation(property, replica.partition, records);
+            let cause = match anomalies.was_misrouted {
+                true => Cause::Defect(Defect::RebootstrapDuplicates),
+                false => Cause::Unknown,
+            };
+            self.findings.add(Violation {
+                records,
+                ..Violation::new(property, cause, self.now, partition)
+            });
         }
     }
 

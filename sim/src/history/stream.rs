@@ -52,6 +52,8 @@ pub(super) struct AppendAnomalies {
     pub is_duplicate: bool,
     /// The log already has a later batch.
     pub is_out_of_order: bool,
+    /// The batch existed when the producer returned to a former leader.
+    pub was_misrouted: bool,
 }
 
 /// The parts of a stream that are empty in a healthy cluster.
@@ -62,6 +64,8 @@ struct Irregularities {
     /// Batches with an outcome that may need a check at the end, by their first record number.
     /// The others were appended once and acknowledged, or failed and were never appended.
     irregular: BTreeMap<u64, Copies>,
+    /// The number of the next record when the producer last returned to a former leader.
+    misrouted_end: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -184,6 +188,10 @@ impl StreamHistory {
         self.copies(batch).is_uncertain = true;
     }
 
+    pub fn mark_misrouted(&mut self) {
+        self.irregularities.get_or_insert_default().misrouted_end = self.next;
+    }
+
     /// A leader whose log is `log` appends a batch.
     #[inline]
     pub fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
@@ -206,6 +214,8 @@ impl StreamHistory {
             is_retry,
             is_duplicate,
             is_out_of_order: is_out_of_order && !is_duplicate,
+            was_misrouted: (self.irregularities.as_ref())
+                .is_some_and(|state| batch.first < state.misrouted_end),
         }
     }
 

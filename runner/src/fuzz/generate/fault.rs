@@ -281,6 +281,11 @@ impl Target<'_> {
         if !faults().any(|fault| matches!(fault.kind, DiskLoss | PowerLoss)) {
             return true;
         }
+        // A cancellation deletes the added replicas, although they counted towards
+        // `min.insync.replicas`. That can leave one copy (`PartitionReassignmentRevert`).
+        if faults().any(|fault| fault.kind == CancelReassignment) {
+            return false;
+        }
         let mut stopped = Vec::new();
         for fault in faults().filter(|fault| matches!(fault.kind, Crash | DiskLoss | PowerLoss)) {
             // A role can stand for another broker each time.

@@ -17,6 +17,8 @@ pub struct ClientRules {
     /// A producer that can reach no broker drops its metadata, and starts again with its bootstrap
     /// servers (KIP-1102, 4.0 on).
     pub rebootstrap: bool,
+    /// After that it accepts a leader of an older epoch (the defect `rebootstrap-duplicates`).
+    pub forgets_leader_epochs: bool,
 }
 
 /// A producer's settings, named after Kafka's keys. Sizes are in bytes. Fields that every

@@ -17,6 +17,7 @@ use crate::{FollowerLog, FollowerState, Offset, PartitionLeader, ReplicaSet, Rep
 #[derive(Clone, Copy, Debug)]
 pub enum Event<'a> {
     Process(BrokerId, BrokerChangeKind),
+    /// A broker has restarted. Not emitted if it is already shutting down again.
     LogsLoaded(BrokerId),
     PortsOpened(BrokerId),
     /// A broker writes its high watermark checkpoints.

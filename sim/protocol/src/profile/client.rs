@@ -54,6 +54,7 @@ const OLDEST: ClientProfile = ClientProfile {
             exponential_backoff: false,
             leader_discovery: false,
             rebootstrap: false,
+            forgets_leader_epochs: false,
         },
         acks: Acks::Leader,
         enable_idempotence: false,

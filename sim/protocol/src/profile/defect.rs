@@ -112,6 +112,15 @@ defects! {
     RemovedReplicaElected, "removed-replica-elected",
         "A reassignment removes a replica, which deletes its log but stays an eligible leader replica. If it is \
          added again, the controller can elect it without the records.";
+    StaleMinIsr, "stale-min-isr",
+        "After min.insync.replicas is raised, a leader commits records with the old value. The controller uses \
+         the new value, keeps a replica without those records eligible, and can elect it.";
+    ClearedElr, "cleared-elr",
+        "A change of min.insync.replicas deletes the eligible leader replicas and the last known leader, even if \
+         the ISR is still too small. A partition that has no leader then needs an unclean election.";
+    RebootstrapDuplicates, "rebootstrap-duplicates",
+        "A producer that could reach no broker forgets the leader epochs, and returns to a former leader. That \
+         broker refuses its sequence numbers, so it sends stored batches again with new ones (clients from 4.0 on).";
     // Unsafe variants for the model checks.
     Kip320FirstTry, "kip-320-first-try",
         "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
@@ -140,7 +149,11 @@ impl Defect {
             | Defect::Kafka7415
             | Defect::Kafka8733
             | Defect::Kafka16452
-            | Defect::Kafka19476 => true,
+            | Defect::Kafka19476
+            | Defect::RebootstrapDuplicates => true,
+            Defect::StaleMinIsr | Defect::ClearedElr => {
+                matches!(profile.controller, ControllerRules::Kraft(rules) if rules.min_isr_change_clears_elr)
+            }
             Defect::Kafka1097 => {
                 profile.controller.has_zookeeper()
                     && profile.follower_truncation < FollowerTruncation::SharedEpochEndFenced

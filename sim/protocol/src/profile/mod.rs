@@ -220,6 +220,9 @@ impl Profile {
                 rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);
                 rules.removed_replicas_stay_eligible =
                     defects.contains(Defect::RemovedReplicaElected);
+                rules.clears_elr_below_min_isr = defects.contains(Defect::ClearedElr);
+                rules.min_isr_change_fences_leaders =
+                    rules.min_isr_change_clears_elr && !defects.contains(Defect::StaleMinIsr);
                 rules.fences_by_old_state = defects.contains(Defect::Kafka13173);
                 if defects.contains(Defect::NoUncleanCheck) {
                     rules.restart = RestartRule::KeepsMembership;

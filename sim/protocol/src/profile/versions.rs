@@ -160,7 +160,9 @@ impl Profile {
                 follower_truncation = FollowerTruncation::InFetch;
                 defects = profile.defects.with(&[Kafka13091, Kafka14704]);
             }
-            "kafka-2.8", "No change to replication.", {}
+            "kafka-2.8", "No change to replication. Clients get topic ids (KIP-516).", {
+                defects = profile.defects.with(&[RebootstrapDuplicates]);
+            }
             "kafka-3.0", "A reassignment no longer disturbs the leader's ISR check (KAFKA-9672).", {
                 defects = profile.defects.without(&[Kafka9672]);
             }
@@ -222,7 +224,7 @@ impl Profile {
                 controller = kraft(4, 0);
                 retries_at_heartbeat_interval = true;
                 share = Some(ShareRules::Kafka40);
-                defects = profile.defects.with(&[Kafka19476]);
+                defects = profile.defects.with(&[Kafka19476, StaleMinIsr, ClearedElr]);
             }
             "kafka-4.1", "New clusters use eligible leader replicas: a replica that left an ISR below \
                           min.insync.replicas can still be elected without losing data. A share partition has \

@@ -300,7 +300,7 @@ impl Monitor {
                     out.observer,
                 );
             }
-            Event::HighWatermark { replica, .. } => {
+            Event::HighWatermark { replica, from } => {
                 let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
                 record.end_stall(replica.slot(), now, stats);
                 record.committed = record.committed.max(log.high_watermark);
@@ -310,6 +310,7 @@ impl Monitor {
                     replica: id(replica),
                     offset: log.high_watermark,
                 });
+                self.report_outrun_elr(replica, from, out);
             }
             Event::FetchRead {
                 partition,
@@ -468,9 +469,7 @@ impl Monitor {
                 self.on_partition_changed(partition, state, author, out);
             }
             Event::MinIsrChanged(partition, value) => {
-                self.count_isr_time(partition, out);
-                self.partitions[partition].min_isr = value;
-                self.changed_partitions.push(partition);
+                self.on_min_isr_changed(partition, value, out)
             }
             Event::Process(broker, kind) => {
                 stats.brokers_fenced += u64::from(kind == BrokerChangeKind::Fenced);

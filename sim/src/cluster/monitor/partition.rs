@@ -2,6 +2,8 @@
 //!
 //! A slot is the index of a replica in its partition's assignment. The first leader has slot 0.
 
+use std::ops::Range;
+
 use super::availability::Outage;
 use super::{Monitor, Reporter, View};
 use crate::cluster::observer::{
@@ -11,7 +13,7 @@ use crate::cluster::observer::{
 use crate::cluster::properties::{self, ReplicaState};
 use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
-use crate::history::{HistoryEvent, Status};
+use crate::history::{Cause, HistoryEvent, Span, Status};
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
@@ -50,6 +52,10 @@ pub(super) struct PartitionRecord {
     pub elr: ReplicaSet,
     /// The members of `elr` that a reassignment has removed. They may be replicas again.
     removed_elr: ReplicaSet,
+    /// The members that a change of `min.insync.replicas` took from `elr`, while the ISR is too small.
+    cleared_elr: ReplicaSet,
+    /// By slot: the partition epochs of its latest stay in the ELR.
+    elr_epochs: [Range<i32>; REPLICAS_MAX],
     /// The replicas that a reassignment adds and removes.
     pub adding: ReplicaSet,
     pub removing: ReplicaSet,
@@ -147,6 +153,7 @@ impl Monitor {
     ) {
         let Reporter { config, now, .. } = *out;
         self.count_isr_time(partition, out);
+        let min_isr = self.min_insync_replicas(config, partition);
         let (assignment, record) = (
             &config.partitions[partition],
             &mut self.partitions[partition],
@@ -174,7 +181,23 @@ impl Monitor {
         unclean |= elected.is_some() && std::mem::take(&mut record.has_unclean_isr);
         (record.leader, record.leader_epoch, record.replicas) =
             (leader, state.leader_epoch, replicas);
-        let was_removed = elected.is_some_and(|slot| record.removed_elr.contains(slot));
+        let defect = elected.and_then(|slot| {
+            let others = record.cleared_elr.without(ReplicaSet::only(slot));
+            if record.removed_elr.contains(slot) {
+                Some(Defect::RemovedReplicaElected)
+            } else {
+                (unclean && !others.is_empty()).then_some(Defect::ClearedElr)
+            }
+        });
+        if unclean || isr.len() as u32 >= min_isr {
+            record.cleared_elr = ReplicaSet::EMPTY;
+        }
+        for slot in elr.without(record.elr).iter() {
+            record.elr_epochs[slot] = state.partition_epoch..i32::MAX;
+        }
+        for slot in record.elr.without(elr).iter() {
+            record.elr_epochs[slot].end = state.partition_epoch;
+        }
         record.removed_elr = record
             .removed_elr
             .intersection(elr)
@@ -197,8 +220,7 @@ impl Monitor {
                     partition: partition.0,
                 });
             }
-            if was_removed {
-                let defect = Defect::RemovedReplicaElected;
+            if let Some(defect) = defect {
                 out.history(HistoryEvent::ElectedByDefect { replica, defect });
             }
         }
@@ -228,6 +250,52 @@ impl Monitor {
             self.change_isr(partition, old_isr.union(isr), IsrAuthor::Leader, out);
         }
         self.change_isr(partition, isr, by, out);
+    }
+
+    /// Handles a new value at the controller, before the partition changes that follow from it.
+    pub(super) fn on_min_isr_changed(
+        &mut self,
+        partition: PartitionIndex,
+        value: u32,
+        out: &mut Reporter<'_>,
+    ) {
+        self.count_isr_time(partition, out);
+        self.partitions[partition].min_isr = value;
+        self.changed_partitions.push(partition);
+        let min_isr = self.min_insync_replicas(out.config, partition);
+        let (record, defect) = (&mut self.partitions[partition], Defect::ClearedElr);
+        if out.config.profile.defects.contains(defect) && (record.isr.len() as u32) < min_isr {
+            record.cleared_elr = record.cleared_elr.union(record.elr);
+            if record.isr.is_empty() {
+                let (partition, cause) = (partition.0, Cause::Defect(defect));
+                out.history(HistoryEvent::Stalled { partition, cause });
+            }
+        }
+    }
+
+    /// Reports the records from offset `from` on that a leader has committed without a member of
+    /// the ELR. The controller saw an ISR below `min.insync.replicas`, and the leader did not.
+    pub(super) fn report_outrun_elr(&self, leader: &Replica, from: Offset, out: &mut Reporter<'_>) {
+        let (config, state, defect) = (out.config, leader.state(), Defect::StaleMinIsr);
+        let (term, end) = (leader.term(), state.high_watermark());
+        let elr_epochs = &self.partitions[leader.partition()].elr_epochs;
+        for slot in state.replicas().without(state.isr()).iter() {
+            if from < end
+                && elr_epochs[slot].contains(&leader.partition_epoch())
+                && config.profile.defects.contains(defect)
+                && !state.is_under_min_isr(&leader.settings(config))
+            {
+                out.history(HistoryEvent::AssumedReplicated {
+                    replica: self.id_of(config, leader.partition(), slot),
+                    span: Span {
+                        term,
+                        start: from,
+                        end,
+                    },
+                    cause: Cause::Defect(defect),
+                });
+            }
+        }
     }
 
     pub(super) fn change_isr(

@@ -284,10 +284,17 @@ impl Producer {
         metadata: u32,
         effects: &mut impl ProducerEffects,
     ) {
-        let (leader, queue) = (
+        let (mut leader, queue) = (
             effects.leader(metadata, partition),
             &mut self.queues[partition],
         );
+        // Only a rebootstrap lets older metadata through.
+        if leader.is_some_and(|leader| leader.epoch < queue.leader_epoch) {
+            match self.settings.rules.forgets_leader_epochs {
+                true => effects.leader_epoch_fell(partition),
+                false => leader = None,
+            }
+        }
         queue.metadata = metadata;
         queue.leader = leader.map_or(NONE, |leader| leader.broker);
         if let Some(leader) = leader.filter(|leader| leader.epoch != queue.leader_epoch) {

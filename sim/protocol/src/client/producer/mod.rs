@@ -71,6 +71,9 @@ pub trait ProducerEffects {
     /// Returns the leader of a partition in a metadata version.
     fn leader(&self, metadata: u32, partition: u32) -> Option<Leader>;
 
+    /// The producer has accepted a leader whose epoch is older than one that it has seen.
+    fn leader_epoch_fell(&mut self, partition: u32);
+
     /// Records were added to a batch. If `was_blocked`, they are the oldest that waited for memory.
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool);
 

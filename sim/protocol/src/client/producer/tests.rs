@@ -124,6 +124,8 @@ impl ProducerEffects for World {
         self.record(Action::Acknowledged(batch.records));
     }
 
+    fn leader_epoch_fell(&mut self, _: u32) {}
+
     fn accepted(&mut self, _: u32, _: u32, _: bool) {}
 
     fn blocked(&mut self, _: u32, _: u32) {}

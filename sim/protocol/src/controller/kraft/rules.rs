@@ -65,6 +65,11 @@ pub struct ControllerRules {
     pub removed_replicas_stay_eligible: bool,
     /// A change of `min.insync.replicas` empties the ELRs that it concerns.
     pub min_isr_change_clears_elr: bool,
+    /// It does so even if the ISR is smaller than the new value (the defect `cleared-elr`).
+    pub clears_elr_below_min_isr: bool,
+    /// With ELR, it also raises the partition epochs, and brokers apply a higher value before the
+    /// partition changes that arrive with it. This is the proposed fix for `stale-min-isr`.
+    pub min_isr_change_fences_leaders: bool,
     pub shrink: ShrinkRule,
     pub reassignment: ReassignmentRule,
     pub sessions: SessionRule,
@@ -107,6 +112,8 @@ const V3_3: ControllerRules = ControllerRules {
     keeps_last_known_leader: false,
     removed_replicas_stay_eligible: false,
     min_isr_change_clears_elr: false,
+    clears_elr_below_min_isr: false,
+    min_isr_change_fences_leaders: false,
     shrink: ShrinkRule::RaisesEpochIfWanted,
     reassignment: ReassignmentRule::Added,
     sessions: SessionRule::Unfenced,
@@ -140,6 +147,7 @@ const V3_9: ControllerRules = ControllerRules {
 const V4_0: ControllerRules = ControllerRules {
     restart: RestartRule::ByPreviousEpoch,
     min_isr_change_clears_elr: true,
+    clears_elr_below_min_isr: true,
     sessions: SessionRule::Heartbeat,
     ..V3_9
 };

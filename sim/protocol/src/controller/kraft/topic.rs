@@ -142,20 +142,23 @@ impl Controller {
     fn clear_elr(&mut self, topic: Option<TopicIndex>) {
         let offset = self.next_offset;
         self.log(MetadataChange::ElrCleared(topic));
-        for at in 0..self.partitions.len() {
-            let partition = &mut self.partitions[at];
-            let old = &partition.state;
-            let has_elr = !old.elr.is_empty() || old.last_known_leader != Default::default();
-            if !has_elr || topic.is_some_and(|topic| topic != partition.topic) {
+        for index in (0..self.partitions.len() as u32).map(PartitionIndex) {
+            let of = self.topic_of(index);
+            let is_affected = topic.is_none_or(|topic| topic == of);
+            let Some(old) = self.partition(index).filter(|_| is_affected).cloned() else {
+                continue;
+            };
+            let mut new = old.clone();
+            if self.rules.clears_elr_below_min_isr || new.isr.len() >= self.min_isr(of) {
+                new.elr.clear();
+                new.last_known_leader = Default::default();
+            }
+            if new == old && !self.rules.min_isr_change_fences_leaders {
                 continue;
             }
-            let mut new = old.clone();
-            new.elr.clear();
-            new.last_known_leader = Default::default();
             new.partition_epoch += 1;
-            let index = PartitionIndex(at as u32);
-            self.index.update(index, old, &new);
-            partition.state = new.clone();
+            self.index.update(index, &old, &new);
+            self.partitions[index].state = new.clone();
             let change = MetadataChange::PartitionChanged(index, new);
             self.records.push(super::MetadataRecord { offset, change });
         }

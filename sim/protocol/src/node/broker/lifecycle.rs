@@ -127,7 +127,9 @@ impl Broker {
 
     pub(super) fn on_logs_loaded(&mut self, cx: &mut Context<'_>) {
         self.process.lifecycle.has_loaded_logs = true;
-        cx.emit(Event::LogsLoaded(self.id));
+        if !self.process.lifecycle.is_stopping {
+            cx.emit(Event::LogsLoaded(self.id));
+        }
         self.apply_metadata(cx);
         if cx.has_zookeeper() {
             self.register(cx);

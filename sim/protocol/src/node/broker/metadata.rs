@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::{Broker, Replica};
 use crate::controller::kraft::{BrokerEpoch, PartitionState};
-use crate::controller::{BrokerId, PartitionIndex};
+use crate::controller::{BrokerId, ControllerRules, PartitionIndex};
 use crate::node::replica::Leadership;
 use crate::node::{Body, Context, Event, KnownCause, MetadataUpdate, Removal, ReplicaIndex};
 use crate::partition::{Assignment, Epochs, RoleChange};
@@ -93,6 +93,12 @@ impl Broker {
             self.indices()
                 .filter(|_| have_brokers_changed)
                 .for_each(|index| self.update_eligible(index, cx));
+            if matches!(cx.config.profile.controller, ControllerRules::Kraft(rules) if rules.min_isr_change_fences_leaders)
+            {
+                for (_, partition, value) in min_isrs.clone() {
+                    self.raise_min_isr(partition, value, cx);
+                }
+            }
             changes.for_each(|(_, partition, state)| self.apply_partition(partition, &state, cx));
             // `BrokerMetadataPublisher` applies the settings after the partitions.
             min_isrs.for_each(|(_, partition, value)| self.set_min_isr(partition, value, cx));
@@ -115,6 +121,14 @@ impl Broker {
             self.activate_readers(index, cx);
             self.replicas[index].min_insync_replicas = value;
             cx.emit(Event::RoleChanged(partition));
+        }
+    }
+
+    /// Stores a new `min.insync.replicas` if it is higher.
+    fn raise_min_isr(&mut self, partition: PartitionIndex, value: u32, cx: &mut Context<'_>) {
+        let replica = cx.config.partitions[partition].replica_on(self.id);
+        if replica.is_some_and(|index| self.replicas[index].min_insync_replicas < value) {
+            self.set_min_isr(partition, value, cx);
         }
     }
 
