@@ -41,6 +41,14 @@ struct Tenure {
     eligible_by: Option<Defect>,
 }
 
+/// An election that only a defect made possible.
+#[derive(Clone, Copy, Debug)]
+struct WrongElection {
+    tenure: Tenure,
+    /// The newest term in any log at that time.
+    term: TermId,
+}
+
 #[derive(Clone, Copy, Debug)]
 /// Records that one broker truncated or lost.
 struct Removed {
@@ -109,6 +117,7 @@ pub(super) struct Replicas {
     leader: Option<LatestLeader>,
     /// Every election and every start of leadership, oldest first.
     tenures: Vec<Tenure>,
+    wrong_elections: Vec<WrongElection>,
     /// The records that brokers truncated or lost, by their term, oldest removal first.
     removed: BTreeMap<TermId, Vec<Removed>>,
     /// Records that a leader treated as replicated although the broker may have lacked them.
@@ -285,6 +294,10 @@ impl Replicas {
     pub fn blame_election(&mut self, defect: Defect) {
         if let Some(election) = self.tenures.last_mut() {
             election.eligible_by = Some(defect);
+            let terms = self.logs.iter().filter_map(|replica| replica.log.last());
+            let (tenure, term) = (*election, terms.map(|span| span.term).max());
+            self.wrong_elections
+                .extend(term.map(|term| WrongElection { tenure, term }));
         }
     }
 
@@ -300,18 +313,14 @@ impl Replicas {
                 final_log: None,
             });
         }
-        if self
-            .tenures
-            .last()
-            .is_some_and(|elected| elected.broker == broker)
-        {
+        if let Some(&elected) = (self.tenures.last()).filter(|elected| elected.broker == broker) {
             let step = self.next_step();
             self.tenures.push(Tenure {
                 step,
                 at,
                 broker,
                 kind: TenureKind::Led,
-                eligible_by: None,
+                eligible_by: elected.eligible_by,
             });
         }
     }
@@ -514,6 +523,17 @@ impl Replicas {
                     .filter(is_fault)
                     .rfind(is_replaced)?
                     .cause()
+            })
+            .or_else(|| {
+                // An earlier election put a broker without the records into the ISR. It or its
+                // followers can be elected again, even after a leader that had them.
+                let lacked_them = |&&WrongElection { tenure, term }: &&WrongElection| {
+                    tenure.step < until
+                        && span.term <= term
+                        && held[self.index(tenure.broker)] < Some(tenure.step)
+                };
+                let wrong = self.wrong_elections.iter().rfind(lacked_them)?;
+                wrong.tenure.eligible_by.map(Cause::Defect)
             });
         let allowed_by =
             by_election
