@@ -400,7 +400,8 @@ mod tests {
                 "KAFKA-15021",
                 "KAFKA-15221",
                 "produce-stall",
-                "forgotten-proposal"
+                "forgotten-proposal",
+                "rebootstrap-duplicates"
             ]
         );
         let changed = profile.with_defects(
@@ -414,7 +415,8 @@ mod tests {
                 "KAFKA-13141",
                 "KAFKA-15221",
                 "produce-stall",
-                "forgotten-proposal"
+                "forgotten-proposal",
+                "rebootstrap-duplicates"
             ]
         );
         let ControllerRules::Kraft(rules) = changed.controller else {
