@@ -100,6 +100,13 @@ impl PartitionChangeBuilder<'_> {
             } else if new.elr.contains(&leader) {
                 new.isr = smallvec![leader];
                 new.elr.retain(|member| *member != leader);
+                // With the fix for `cleared-elr`, an ELR can outlive a minimum that has fallen to 1.
+                // This leader commits alone.
+                let elr_survives =
+                    rules.min_isr_change_clears_elr && !rules.clears_elr_below_min_isr;
+                if elr_survives && self.min_isr == 1 {
+                    new.elr.clear();
+                }
             }
         }
         new.leader = leader;
