@@ -108,7 +108,7 @@ impl Observer for Recorder<'_> {
             }
             HistoryEvent::Truncated {
                 replica,
-                reason: Removal::Reassignment,
+                reason: Removal::Reassignment | Removal::LastIsrMember,
                 ..
             } if replica.partition as usize == self.index
                 && self.holders.remove(&replica.broker) =>

@@ -50,7 +50,7 @@ impl Run {
 }
 
 /// Each fault is the content of an inline table, without a name.
-fn text(faults: &[&str]) -> String {
+pub fn text(faults: &[&str]) -> String {
     let tables: Vec<_> = (0..)
         .zip(faults)
         .map(|(number, keys)| format!("{{ name = 'f{number}', {keys} }}"))
@@ -66,14 +66,18 @@ pub fn refusal(fault: &str) -> String {
 }
 
 pub fn run(version: &str, faults: &[&str]) -> Run {
-    let scenario =
-        Scenario::parse(&text(faults), "s.toml").unwrap_or_else(|error| panic!("{error}"));
+    run_text(version, &text(faults))
+}
+
+/// Runs a whole scenario with seed 1.
+pub fn run_text(version: &str, text: &str) -> Run {
+    let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let spec = scenario
         .cluster_spec(&format!("kafka-{version}").parse().unwrap())
         .unwrap();
     let mut run = Run {
-        starts: vec![None; faults.len()],
-        brokers: vec![None; faults.len()],
+        starts: vec![None; spec.faults.len()],
+        brokers: vec![None; spec.faults.len()],
         ..Run::default()
     };
     let result =
@@ -81,7 +85,7 @@ pub fn run(version: &str, faults: &[&str]) -> Run {
             .unwrap()
             .run(&RunOptions::default(), &mut run, &mut |_| true);
     run.summary = result
-        .unwrap_or_else(|failure| panic!("{failure}: {version} {faults:?}"))
+        .unwrap_or_else(|failure| panic!("{failure}: {version} {text}"))
         .1;
     run
 }

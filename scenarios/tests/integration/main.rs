@@ -25,3 +25,4 @@ mod sweep;
 mod timestamps;
 mod triggers;
 mod verdicts;
+mod zookeeper;

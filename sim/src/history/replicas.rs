@@ -508,6 +508,12 @@ impl Replicas {
                     .cause()
             })
             .or_else(|| {
+                removals
+                    .clone()
+                    .find(|removed| removed.reason == Removal::LastIsrMember)?
+                    .cause()
+            })
+            .or_else(|| {
                 // A leader lost records, and wrote these at the same offsets in the same epoch. The
                 // next leader kept the former ones, because no truncation rule detects that.
                 let is_replaced = |removed: &&Removed| {
@@ -631,6 +637,7 @@ impl Removed {
         match self.reason {
             Removal::Truncation(defect) => defect.map(Cause::Defect),
             Removal::Reassignment => None,
+            Removal::LastIsrMember => Some(Cause::Defect(Defect::Kafka14424)),
             Removal::PowerLoss => Some(Cause::PowerLoss),
             Removal::DiskLoss => Some(Cause::DiskLoss),
         }

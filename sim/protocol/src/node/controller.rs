@@ -506,18 +506,21 @@ impl ControllerNode {
             self.log.push_back(record);
         }
         for (partition, is_unclean) in changed {
+            if cx.has(Defect::Kafka14424) && self.has_removed_leader(partition) {
+                cx.emit(Event::Stalled(partition, Defect::Kafka14424));
+            }
             let Some(property) = self.state.violated_invariant(partition) else {
                 continue;
             };
+            let is_fenced = property == Property::FencedNotInIsr;
             let suspects = [
-                (is_unclean, Defect::Kafka19522),
-                (fenced > 1, Defect::Kafka13173),
+                (is_fenced && is_unclean, Defect::Kafka19522),
+                (is_fenced && fenced > 1, Defect::Kafka13173),
+                (self.has_removed_leader(partition), Defect::Kafka14424),
             ];
-            let defect = suspects
+            let known_cause = suspects
                 .into_iter()
-                .find(|&(applies, defect)| applies && cx.has(defect));
-            let known_cause = defect
-                .filter(|_| property == Property::FencedNotInIsr)
+                .find(|&(applies, defect)| applies && cx.has(defect))
                 .map(|(_, defect)| KnownCause::Defect(defect));
             cx.emit(Event::Violated {
                 partition,
@@ -535,6 +538,18 @@ impl ControllerNode {
                 respond(broker, generation, body, cx);
             }
         }
+    }
+
+    /// Whether a reassignment has removed the whole ISR, or only the leader and now waits for
+    /// replicas that have nobody to fetch from (KAFKA-14424).
+    fn has_removed_leader(&self, partition: PartitionIndex) -> bool {
+        self.state.partition(partition).is_some_and(|state| {
+            let is_active = |&member: &BrokerId| self.state.active_epoch(member).is_some();
+            state.has_removed_last_member()
+                || (state.leader.is_none()
+                    && state.is_reassigning()
+                    && state.isr.iter().any(is_active))
+        })
     }
 
     /// Drops the records that all brokers have, if the log has reached `prune_at`.

@@ -174,6 +174,8 @@ pub enum Removal {
     Truncation(Option<Defect>),
     /// A reassignment removed the replica.
     Reassignment,
+    /// A reassignment removed the replica, although it was the whole ISR (KAFKA-14424).
+    LastIsrMember,
     PowerLoss,
     DiskLoss,
 }

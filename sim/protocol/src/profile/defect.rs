@@ -80,6 +80,9 @@ defects! {
     Kafka14154, "KAFKA-14154",
         "A controller that was replaced during a pause refuses an ISR change with a newer leader epoch. The \
          leader does not ask the new controller (ZooKeeper, during the development of 3.3).";
+    Kafka14424, "KAFKA-14424",
+        "Cancelling or replacing a reassignment deletes the replicas that it added, even the leader or the \
+         whole ISR. The partition can then stay without a leader, and lose records (ZooKeeper, 2.4 to 3.9).";
     Kafka14704, "KAFKA-14704",
         "A follower takes over the leader's high watermark before it truncates, so its own can cover records \
          that were never committed.";
@@ -167,6 +170,9 @@ impl Defect {
             Defect::Kip320FirstTry => profile.controller.alter_partition_version().is_none(),
             Defect::ShrinkImmediately => profile.controller.alter_partition_version().is_some(),
             Defect::Kafka9672 => profile.controller.has_zookeeper(),
+            Defect::Kafka14424 => {
+                matches!(profile.controller, ControllerRules::ZooKeeper(rules) if rules.replaces_reassignments)
+            }
             Defect::Kafka2729 => {
                 matches!(profile.controller, ControllerRules::ZooKeeper(rules) if !rules.removes_dead_at_start)
             }

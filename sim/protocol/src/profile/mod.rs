@@ -230,6 +230,7 @@ impl Profile {
             }
             ControllerRules::ZooKeeper(rules) => {
                 rules.refuses_repeated_changes = defects.contains(Defect::Kafka14144);
+                rules.removes_added_leader = defects.contains(Defect::Kafka14424);
                 if sends_epochs {
                     rules.alter_partition_version = Some(alter_partition_version);
                 }

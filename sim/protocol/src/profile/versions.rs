@@ -141,7 +141,7 @@ impl Profile {
                 responds_on_new_high_watermark = true;
                 controller = zookeeper(2, 4);
                 timestamp_rules = Some(TimestampRules::V2_4);
-                defects = profile.defects.with(&[Kafka9672]);
+                defects = profile.defects.with(&[Kafka9672, Kafka14424]);
             }
             "kafka-2.5", "replica.lag.time.max.ms rises from 10 s to 30 s, the ZooKeeper session from 6 s to 18 s \
                           (KIP-537).", {
@@ -178,7 +178,7 @@ impl Profile {
                           (KIP-841).", {
                 controller = kraft(3, 3);
                 new_leader_reset = NewLeaderReset::IsrNowOthersNever;
-                defects = profile.defects.with(&[Kafka14139, Kafka15021, ForgottenProposal]);
+                defects = profile.defects.with(&[Kafka14139, Kafka15021, ForgottenProposal]).without(&[Kafka14424]);
             }
             "kafka-3.4", "A follower truncates before it takes over the high watermark (KAFKA-14704, since \
                           3.4.1).", {
@@ -276,6 +276,7 @@ impl Profile {
                 opens_ports_when_unfenced: false,
                 defects: with_kraft
                     .defects
+                    .with(&[Kafka14424])
                     .without(&[ForgottenProposal, RemovedReplicaElected]),
                 ..with_kraft
             };

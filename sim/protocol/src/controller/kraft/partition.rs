@@ -224,6 +224,11 @@ impl PartitionState {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
 
+    /// Whether the only member of the ISR is no longer a replica (KAFKA-14424).
+    pub fn has_removed_last_member(&self) -> bool {
+        self.leader.is_none() && matches!(self.isr[..], [last] if !self.replicas.contains(&last))
+    }
+
     pub fn has_preferred_leader(&self) -> bool {
         self.leader.as_ref() == self.replicas.first()
     }

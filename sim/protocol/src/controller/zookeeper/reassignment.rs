@@ -18,8 +18,8 @@ impl Controller {
     /// in the ISR.
     ///
     /// # Errors
-    /// If the partition is unknown, a replica is not live, or, before 2.4, a reassignment is in
-    /// progress.
+    /// If the partition is unknown, or an added replica is not live. Before 2.4, if any of `replicas`
+    /// is not live, or a reassignment is in progress.
     pub fn reassign(
         &mut self,
         partition: PartitionIndex,
@@ -32,33 +32,18 @@ impl Controller {
         if self.reassigning.contains(&partition) && !self.rules.replaces_reassignments {
             return Err(ControllerError::ReassignmentInProgress);
         }
-        if replicas.is_empty() || !replicas.iter().all(|replica| self.is_live(*replica)) {
+        let original = without(&current.replicas, &current.adding);
+        let is_valid = |replica: &BrokerId| {
+            self.is_live(*replica)
+                || (self.rules.replaces_reassignments && original.contains(replica))
+        };
+        if replicas.is_empty() || !replicas.iter().all(is_valid) {
             return Err(ControllerError::InvalidReplicaAssignment);
         }
-        let (removing, adding) = (
-            without(&current.replicas, replicas),
-            without(replicas, &current.replicas),
-        );
-        let (leader, isr, recovery) = (current.leader, current.isr.clone(), current.recovery);
-        let waits_for_isr = !contains_all(&isr, replicas);
-        let Partition {
-            state, removal_ms, ..
-        } = &mut self.partitions[partition];
-        state.replicas = replicas.iter().chain(&removing).copied().collect();
-        (state.adding, state.removing, *removal_ms) = (adding, removing, None);
-        if waits_for_isr {
-            self.write(partition, leader, isr, recovery);
-        }
-        self.reassigning.retain(|other| *other != partition);
-        self.reassigning.push(partition);
-        Ok(())
+        self.set_target(partition, replicas)
     }
 
-    /// Restores the original replicas. The added ones leave the ISR and the assignment immediately
-    /// (`KafkaController.updateCurrentReassignment`).
-    ///
-    /// Unlike KRaft, this controller does not check whether they lead or are the last ISR members.
-    /// It elects another leader only when all original replicas are in the ISR.
+    /// Restores the original replicas.
     ///
     /// # Errors
     /// Before 2.4, or if no reassignment is in progress.
@@ -70,23 +55,52 @@ impl Controller {
             return Err(ControllerError::InvalidRequest);
         }
         self.finish_removals();
-        let state = &mut self.partitions[partition].state;
+        let state = &self.partitions[partition].state;
         if !state.is_reassigning() {
             return Err(ControllerError::NoReassignmentInProgress);
         }
-        let added = std::mem::take(&mut state.adding);
-        state.replicas = without(&state.replicas, &added);
-        state.removing.clear();
-        let mut isr = without(&state.isr, &added);
-        if isr.is_empty() {
-            isr.extend(state.isr.last().copied());
+        self.set_target(partition, &without(&state.replicas, &state.adding))
+    }
+
+    /// Starts a reassignment from the original replicas (`ReplicaAssignment.reassignTo`).
+    ///
+    /// Replicas that only an earlier reassignment needed leave the ISR and the assignment
+    /// immediately, even the leader (`KafkaController.updateCurrentReassignment`).
+    ///
+    /// # Errors
+    /// If KAFKA-14424 is fixed, and they include the leader or the whole ISR.
+    fn set_target(
+        &mut self,
+        partition: PartitionIndex,
+        target: &[BrokerId],
+    ) -> Result<(), ControllerError> {
+        let state = &mut self.partitions[partition].state;
+        let original = without(&state.replicas, &state.adding);
+        let unneeded = without(&state.adding, target);
+        let mut isr = without(&state.isr, &unneeded);
+        let leader = state.leader.filter(|leader| !unneeded.contains(leader));
+        let removes_all = isr.is_empty() && !state.isr.is_empty();
+        if (removes_all || leader != state.leader) && !self.rules.removes_added_leader {
+            return Err(ControllerError::InvalidReplicaAssignment);
         }
-        let (leader, recovery) = (
-            state.leader.filter(|leader| !added.contains(leader)),
-            state.recovery,
-        );
-        self.write(partition, leader, isr, recovery);
+        isr.extend(state.isr.last().copied().filter(|_| removes_all));
+        (state.adding, state.removing) = (without(target, &original), without(&original, target));
+        state.replicas = target.iter().chain(&state.removing).copied().collect();
+        let recovery = state.recovery;
+        if !unneeded.is_empty() || self.waits_for_isr(partition) {
+            self.write(partition, leader, isr, recovery);
+        }
+        self.reassigning.retain(|other| *other != partition);
+        self.reassigning.push(partition);
         Ok(())
+    }
+
+    /// Whether a reassignment waits for replicas to join the ISR. From 2.4 on it does not if it adds
+    /// and removes none, as after a cancellation (`KafkaController.isReassignmentComplete`).
+    fn waits_for_isr(&self, partition: PartitionIndex) -> bool {
+        let state = &self.partitions[partition].state;
+        (state.is_reassigning() || !self.rules.replaces_reassignments)
+            && !contains_all(&state.isr, &without(&state.replicas, &state.removing))
     }
 
     /// Completes all pending removals of replicas immediately. Kafka's controller has one thread,
@@ -135,9 +149,11 @@ impl Controller {
             return due_ms <= now_ms;
         }
         let (replicas, isr) = (without(&state.replicas, &state.removing), state.isr.clone());
-        let may_lead = |broker: &&BrokerId| replicas.contains(broker) && self.is_live(**broker);
+        let may_lead = |broker: &&BrokerId| {
+            replicas.contains(broker) && isr.contains(broker) && self.is_live(**broker)
+        };
         let leader = state.leader.iter().chain(&replicas).find(may_lead).copied();
-        if leader.is_none() || !contains_all(&isr, &replicas) {
+        if self.waits_for_isr(partition) || (leader.is_none() && state.is_reassigning()) {
             return false;
         }
         let Partition {

@@ -26,6 +26,8 @@ pub struct ControllerRules {
     /// A reassignment can replace one that has not ended, and can be cancelled (KIP-455, 2.4 on).
     /// Before, it is refused.
     pub replaces_reassignments: bool,
+    /// Cancelling or replacing a reassignment can remove the leader or the whole ISR (KAFKA-14424).
+    pub removes_added_leader: bool,
     /// An operator can request an unclean election (KIP-460, 2.4 on).
     pub elects_uncleanly_on_request: bool,
     /// The automatic preferred election skips a replica that is not in the controller's cached ISR
@@ -53,6 +55,7 @@ impl ControllerRules {
             shutdown_in_isr_order: version < 10,
             waits_for_old_session: version < 9,
             replaces_reassignments: version >= 204,
+            removes_added_leader: version >= 204,
             elects_uncleanly_on_request: version >= 204,
             balances_by_cached_isr: version >= 206,
         }

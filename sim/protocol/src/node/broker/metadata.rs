@@ -157,7 +157,9 @@ impl Broker {
             leader: state.leader_epoch,
             partition: state.partition_epoch,
         };
+        let is_last_member = state.has_removed_last_member() && state.isr.contains(&self.id);
         let assignment = match state.leader {
+            _ if is_last_member => Assignment::None,
             // With ZooKeeper a replica that is removed continues until it has also left the ISR.
             _ if !state.replicas.contains(&self.id) && !state.isr.contains(&self.id) => {
                 Assignment::None
@@ -172,7 +174,10 @@ impl Broker {
         match change {
             RoleChange::Stale => return,
             RoleChange::Ignore => return self.update_eligible(index, cx),
-            RoleChange::Delete => return self.delete_replica(index, cx),
+            RoleChange::Delete if is_last_member => {
+                return self.delete_replica(index, Removal::LastIsrMember, cx);
+            }
+            RoleChange::Delete => return self.delete_replica(index, Removal::Reassignment, cx),
             RoleChange::BecomeLeader | RoleChange::UpdateLeader if fails => {
                 cx.emit(Event::Stalled(partition, Defect::Kafka16452));
                 return self.stop_fetching(index, cx);
@@ -233,18 +238,19 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> bool {
         let replica = &self.replicas[index];
-        let has_missed_no_epoch =
-            cx.has(Defect::Kafka7164) || old_epoch + 1 >= replica.leader_epoch;
+        let has_missed_epoch = old_epoch + 1 < replica.leader_epoch;
+        let must_truncate =
+            cx.config.fences_followers() || (has_missed_epoch && !cx.has(Defect::Kafka7164));
         let same_leader = leader.filter(|&leader| self.fetches_from(index) == Some(leader));
-        let kept = same_leader.filter(|_| has_missed_no_epoch && !cx.config.fences_followers());
-        kept.inspect(|&leader| {
+        let kept = same_leader.filter(|_| !must_truncate);
+        if let Some(leader) = kept.filter(|_| has_missed_epoch) {
             cx.emit(Event::Reconciled {
                 replica,
                 leader,
                 rule: Defect::Kafka7164,
-            })
-        })
-        .is_some()
+            });
+        }
+        kept.is_some()
     }
 
     /// Begins to lead in the replica's epoch.
@@ -301,7 +307,7 @@ impl Broker {
     }
 
     /// Deletes a replica that a reassignment has removed.
-    fn delete_replica(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
+    fn delete_replica(&mut self, index: ReplicaIndex, reason: Removal, cx: &mut Context<'_>) {
         self.resign(index, cx);
         self.stop_fetching(index, cx);
         let replica = &mut self.replicas[index];
@@ -313,6 +319,6 @@ impl Broker {
             min_insync_replicas: replica.min_insync_replicas,
             ..Replica::new(replica.partition, replica.slot(), cx.config, cx.clock())
         };
-        cx.emit(Event::Deleted(replica, Removal::Reassignment));
+        cx.emit(Event::Deleted(replica, reason));
     }
 }

@@ -1,0 +1,114 @@
+//! Findings of `isrlab fuzz` in versions with ZooKeeper.
+
+use isrlab_sim::history::Recovery;
+
+use crate::fault_runs::{Run, run, run_text, text};
+
+/// Returns each violation as `PROPERTY:CAUSE`.
+fn findings(run: &Run) -> Vec<String> {
+    let violations = run.summary.history.violations.iter();
+    let mut names: Vec<_> = violations
+        .map(|violation| format!("{}:{}", violation.property.name(), violation.cause.name()))
+        .collect();
+    names.sort();
+    names.dedup();
+    names
+}
+
+/// The reassignment waits for broker 3. Meanwhile broker 4, which it adds, becomes the leader.
+const ADDED_REPLICA_LEADS: [&str; 3] = [
+    "kind = 'shutdown', broker = 3, at = '1s', restart.after = '40s'",
+    "kind = 'reassignment', replicas = [4, 2, 3], at = '5s'",
+    "kind = 'shutdown', broker = 1, at = '10s', restart.after = '30s'",
+];
+
+fn after_added_replica_leads(keys: &str, version: &str, faults: &[&str]) -> Run {
+    let cluster = text(&[&ADDED_REPLICA_LEADS, faults].concat());
+    run_text(
+        version,
+        &format!("{keys}\ncompare = 'kafka-{version}'\n{cluster}"),
+    )
+}
+
+#[test]
+fn a_cancellation_elects_a_leader_without_waiting_for_all_replicas() {
+    // Broker 3 never returns to the ISR.
+    let faults = [
+        "kind = 'link-stall', client.broker = 3, at = '15s', for = '200s'",
+        "kind = 'cancel-reassignment', at = '50s'",
+    ];
+    for version in ["2.4", "3.9-zk"] {
+        let run = after_added_replica_leads("", version, &faults);
+        assert_eq!(run.leaders, [Some(4), None, Some(2)], "{version}");
+    }
+}
+
+#[test]
+fn a_second_reassignment_starts_from_the_original_replicas() {
+    // Broker 4 stays an added replica, so the cancellation removes it.
+    let faults = [
+        "kind = 'link-stall', client.broker = 4, at = '1s', for = '200s'",
+        "kind = 'reassignment', replicas = [1, 2, 4], at = '5s'",
+        "kind = 'reassignment', replicas = [1, 4], at = '10s'",
+        "kind = 'cancel-reassignment', at = '15s'",
+    ];
+    let run = run("2.8", &faults);
+    assert!((1..4).all(|fault| run.had_effect(fault)));
+    assert_eq!(run.summary.history.health.unhealthy_at_end, 0);
+}
+
+#[test]
+fn kafka_14424_a_cancellation_deletes_the_only_copy() {
+    let faults = [
+        "kind = 'min-isr-change', min.insync.replicas = 1, at = '12s'",
+        "kind = 'shutdown', broker = 2, at = '15s', restart.after = '30s'",
+        "kind = 'cancel-reassignment', at = '25s'",
+    ];
+    for version in ["2.4", "3.9-zk"] {
+        assert_eq!(
+            findings(&after_added_replica_leads("", version, &faults)),
+            [
+                "committed-is-kept:KAFKA-14424",
+                "isr-within-replicas:KAFKA-14424",
+                "recovers:KAFKA-14424"
+            ],
+            "{version}"
+        );
+        let fixed = after_added_replica_leads("fixed = 'KAFKA-14424'", version, &faults);
+        assert_eq!(findings(&fixed), [""; 0], "{version}");
+        assert_eq!(fixed.summary.history.health.recovery, Recovery::Held);
+    }
+}
+
+#[test]
+fn kafka_14424_a_second_reassignment_removes_the_leader() {
+    let faults = [
+        "kind = 'link-stall', client.broker = 1, at = '39s', for = '20s'",
+        "kind = 'reassignment', replicas = [1, 2], at = '52s'",
+        "kind = 'link-stall', client.broker = 3, at = '39s', for = '20s'",
+    ];
+    let released = after_added_replica_leads("", "2.8", &faults);
+    assert_eq!(findings(&released), ["recovers:KAFKA-14424"]);
+    let fixed = after_added_replica_leads("fixed = 'KAFKA-14424'", "2.8", &faults);
+    assert_eq!(findings(&fixed), [""; 0]);
+}
+
+/// Broker 1 keeps a record that broker 3 has truncated. It then misses no epoch.
+#[test]
+fn a_new_epoch_of_the_same_leader_does_not_explain_an_older_divergence() {
+    let text = r#"title = "T"
+duration = "80s"
+brokers = 3
+topic = [{ name = "a", replicas = [1, 2, 3] }]
+producer = [{ name = "p1", rate = "2/s", acks = "all", request.timeout.ms = "5s" }]
+fault = [
+    { name = "a", kind = "pause", broker = 1, at = "10s", for = "20s" },
+    { name = "b", kind = "crash", broker = 2, at = "15s", restart.after = "5s" },
+    { name = "c", kind = "crash", broker = 2, at = "40s", restart.after = "10s" },
+    { name = "d", kind = "crash", broker = 3, at = "60s", restart.after = "10s" },
+]"#;
+    assert_eq!(
+        findings(&run_text("0.8.2", text)),
+        ["committed-is-kept:KAFKA-1211", "no-divergence:KAFKA-1211"]
+    );
+}
