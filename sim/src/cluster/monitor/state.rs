@@ -59,7 +59,9 @@ impl Monitor {
     ) {
         let (leader_host, _) = self.latest_leader(view, partition);
         let leader = view.replica_on(leader_host);
-        let is_leading = leader.state().is_leading();
+        // The ISR of a replaced leader says nothing about the current one.
+        let is_leading =
+            leader.state().is_leading() && leader.leader_epoch() == record.leader_epoch;
         let leaders_isr = leader.state().isr();
         let proposal = leader.state().proposed_isr().unwrap_or(leaders_isr);
         let record = &mut self.partitions[partition];
