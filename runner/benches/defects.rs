@@ -15,7 +15,6 @@ use isrlab_runner::{
 };
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::Named;
-use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 use rayon::prelude::*;
@@ -28,8 +27,11 @@ const TABLE_END: &str = "<!-- End of the table. -->\n";
 /// The first seeds of the three searches for each defect.
 const FIRST_SEEDS: [u64; 3] = [1, 10_000_001, 20_000_001];
 const CPU_TIME_MAX: Duration = Duration::from_secs(60);
-/// The limit for a loss of records by one of the two bugs of Kafka 4.4.
-const LOSS_CPU_TIME_MAX: Duration = Duration::from_secs(180);
+/// The limit for a guided search for one of [`DEEP`].
+const DEEP_CPU_TIME_MAX: Duration = Duration::from_secs(600);
+
+/// The first two bugs that isrlab found in Kafka 4.4.
+const DEEP: [Defect; 2] = [Defect::ForgottenProposal, Defect::RemovedReplicaElected];
 
 /// These defects only delay records or ISR changes. No property of a run is about that.
 const DELAYS: [Defect; 7] = [
@@ -48,25 +50,21 @@ struct Target {
     defect: Defect,
     /// The newest version in which the defect can be switched on.
     profile: Profile,
-    /// Only a loss of acknowledged records counts.
-    needs_loss: bool,
 }
 
 impl Target {
-    fn of(defect: Defect, needs_loss: bool) -> Self {
+    fn of(defect: Defect) -> Self {
         let mut versions = Profile::VERSIONS.into_iter();
         let profile = versions.rfind(|profile| defect.occurs_in(profile));
         Target {
             defect,
             profile: profile.expect("a defect occurs in some version"),
-            needs_loss,
         }
     }
 
     /// Whether the finding names the defect, or names no other and disappears without the defect.
     fn explains(&self, finding: &Finding, scenario: &Scenario) -> bool {
-        let is_loss = finding.property == Property::AcknowledgedIsKept.name();
-        if finding.kind != ViolationKind::Guarantee || self.needs_loss && !is_loss {
+        if finding.kind != ViolationKind::Guarantee {
             return false;
         }
         if finding.cause == self.defect.name() {
@@ -99,6 +97,7 @@ struct Search<'a> {
     target: Target,
     base: &'a Scenario,
     started: Duration,
+    limit: Duration,
     stop: &'a AtomicBool,
     hit: Option<Hit>,
 }
@@ -121,15 +120,15 @@ impl Output for Search<'_> {
                 scenario,
             });
         }
-        let is_over = self.hit.is_some() || cpu_time > limit(self.target);
+        let is_over = self.hit.is_some() || cpu_time > self.limit;
         self.stop.store(is_over, Ordering::Relaxed);
         Ok(())
     }
 }
 
-fn limit(target: Target) -> Duration {
-    match target.needs_loss {
-        true => LOSS_CPU_TIME_MAX,
+fn limit(target: Target, uniform: bool) -> Duration {
+    match DEEP.contains(&target.defect) && !uniform {
+        true => DEEP_CPU_TIME_MAX,
         false => CPU_TIME_MAX,
     }
 }
@@ -161,6 +160,7 @@ fn search(target: Target, first: u64, uniform: bool) -> Option<Hit> {
         target,
         base: &base,
         started: thread_cpu_time(),
+        limit: limit(target, uniform),
         stop,
         hit: None,
     };
@@ -193,9 +193,9 @@ fn median(target: Target, uniform: bool) -> Option<Hit> {
 
 fn row(target: Target) -> String {
     let (guided, uniform) = rayon::join(|| median(target, false), || median(target, true));
-    let effort = |hit: &Option<Hit>| match hit {
+    let effort = |hit: &Option<Hit>, uniform| match hit {
         Some(hit) => format!("{} | {:.1}", hit.runs, hit.cpu_time.as_secs_f64()),
-        None => format!("– | over {}", limit(target).as_secs()),
+        None => format!("– | over {}", limit(target, uniform).as_secs()),
     };
     let example = guided.as_ref().or(uniform.as_ref()).map(|hit| {
         let stop = &AtomicBool::new(false);
@@ -208,16 +208,11 @@ fn row(target: Target) -> String {
         )
     });
     let row = format!(
-        "| {}{} | {} | {} | {} | {} |\n",
+        "| {} | {} | {} | {} | {} |\n",
         target.defect,
-        if target.needs_loss {
-            ", with a loss"
-        } else {
-            ""
-        },
         target.profile.name.trim_start_matches("kafka-"),
-        effort(&guided),
-        effort(&uniform),
+        effort(&guided, false),
+        effort(&uniform, true),
         example.as_deref().unwrap_or("not found | – | –"),
     );
     print!("{row}");
@@ -234,9 +229,8 @@ fn main() {
     let any = Defect::ALL
         .into_iter()
         .filter(|defect| !DELAYS.contains(defect));
-    let losses = [Defect::ForgottenProposal, Defect::RemovedReplicaElected];
-    let targets: Vec<Target> = (any.map(|defect| Target::of(defect, false)))
-        .chain(losses.map(|defect| Target::of(defect, true)))
+    let targets: Vec<Target> = any
+        .map(Target::of)
         .filter(|target| named.is_empty() || named.contains(&target.defect))
         .collect();
     let rows: String = targets.into_par_iter().map(row).collect();

@@ -59,12 +59,12 @@ impl Monitor {
     ) {
         let (leader_host, _) = self.latest_leader(view, partition);
         let leader = view.replica_on(leader_host);
+        let record = &mut self.partitions[partition];
         // The ISR of a replaced leader says nothing about the current one.
         let is_leading =
             leader.state().is_leading() && leader.leader_epoch() == record.leader_epoch;
         let leaders_isr = leader.state().isr();
         let proposal = leader.state().proposed_isr().unwrap_or(leaders_isr);
-        let record = &mut self.partitions[partition];
         let proposed_at = record.proposed_at.or(Some(now));
         record.proposed_at = proposed_at.filter(|_| is_leading && proposal != leaders_isr);
         let has_slow_proposal = record.proposed_at.is_some_and(|at| now - at > DELAY_MIN);
