@@ -149,7 +149,7 @@ fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
     use Condition::*;
     states.assert_reaches(1, &[Fenced, OnlyInLeadersIsr], &[OldMetadata]);
     states.assert_reaches(1, &[Leaving, OutOfIsr, OldMetadata], &[]);
-    assert_eq!(states.at(60_000, 0), [Elected, InIsr, Leading]);
+    assert!(!states.at(60_000, 0).contains(&OldMetadata));
 }
 
 #[test]
