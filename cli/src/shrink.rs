@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_reports::document;
 use isrlab_reports::human::listed;
-use isrlab_reports::output::{ShrunkFiles, write_shrunk};
+use isrlab_reports::output::write_shrunk;
+use isrlab_reports::story::ShrunkFiles;
 use isrlab_runner::evaluate::ViolationKind;
 use isrlab_runner::shrink::{outcome, shrink_with};
 use isrlab_runner::{EXPECTATION, ExitCode, Finding, RunError};
@@ -22,7 +23,8 @@ pub const EXIT_CODES: &str = "\
 Exit codes:
   0  the shrunk scenario was written
   2  invalid options or input, or the scenario does not fail
-  3  interrupted (the best scenario so far was written), or a file could not be written";
+  3  interrupted (the best scenario so far was written), or a file could not be written
+  5  the simulator panicked on the scenario; this is a bug in isrlab";
 
 #[derive(Debug, clap::Args)]
 pub struct ShrinkArgs {

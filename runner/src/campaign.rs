@@ -4,23 +4,22 @@
 //! campaigns can run on different machines. Its seeds form *batches*. All runs of a batch see the
 //! corpus as it was at the end of the previous batch, so results do not depend on threads.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::panic::{self, AssertUnwindSafe};
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 
 use isrlab_scenarios::file::ScenarioFile;
-use isrlab_scenarios::{ExpectationObserver, LoadError, Scenario};
-use isrlab_sim::cluster::{RunSummary, Tee};
+use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Cause, Recovery};
 
-use crate::evaluate::{VerdictKind, ViolationKind, verdicts, violations};
+use crate::evaluate::{VerdictKind, ViolationKind};
 use crate::fuzz::{Corpus, Coverage, Generator, Visit};
+use crate::panic::{Panic, catch_panic};
 use crate::plan::{Cell, Plan};
 use crate::record::{FuzzRun, RunOutcome, RunRecord};
-use crate::simulate::{RunStop, Simulator};
+use crate::run::{Evaluated, run_cell};
+use crate::simulate::Simulator;
 use crate::{Finding, RunError};
 
 /// The number of seeds between two updates of the corpus.
@@ -199,35 +198,27 @@ impl Batch {
         let cell = (self.scenario(plan, seed))
             .and_then(|scenario| Cell::new(number, scenario, profile))
             .map_err(|error| describe(&error))?;
-        let mut expectations = ExpectationObserver::new(&cell.scenario, profile);
-        let mut coverage = Coverage::default();
-        let observer = &mut Tee {
-            checker: &mut expectations,
-            observer: &mut coverage,
+        let (seed, mut coverage) = (cell.scenario.seed(), Coverage::default());
+        let Some(evaluated) = run_cell(&cell, seed, simulator, &mut coverage, keep_going)? else {
+            return Ok(None);
         };
-        let (seed, sample_every) = (cell.scenario.seed(), cell.needed_sample_interval());
-        match simulator.run(&cell.spec, seed, sample_every, observer, keep_going) {
-            RunStop::Finished(summary) => {
-                let mut run = evaluate(&cell, &expectations, &summary);
-                run.discoveries = self.corpus.discoveries(&coverage);
-                if !run.discoveries.is_empty() {
-                    run.file = Some(cell.scenario.file().clone());
-                }
-                Ok(Some(run))
-            }
-            RunStop::Interrupted(_) => Ok(None),
-            RunStop::Refused(reason) => Err(reason),
+        let mut run = finished(&cell.scenario, evaluated);
+        run.discoveries = self.corpus.discoveries(&coverage);
+        if !run.discoveries.is_empty() {
+            run.file = Some(cell.scenario.file().clone());
         }
+        Ok(Some(run))
     }
 }
 
-fn evaluate(cell: &Cell, expectations: &ExpectationObserver, summary: &RunSummary) -> FuzzRun {
-    let (scenario, history) = (&cell.scenario, &summary.history);
+/// Returns the record of a run that reached its end.
+fn finished(scenario: &Scenario, run: Evaluated) -> FuzzRun {
+    let (summary, history) = (&run.summary, &run.summary.history);
     let outcome = RunOutcome::Finished {
         duration_ns: summary.duration_ns,
         metrics: Vec::new(),
-        verdicts: verdicts(cell, expectations, summary),
-        violations: violations(cell, history),
+        verdicts: run.verdicts,
+        violations: run.violations,
         details: Box::default(),
     };
     let faults = &scenario.file().faults;
@@ -265,39 +256,6 @@ fn aborted(property: &str, cause: &str, error: String) -> FuzzRun {
         error: Some(error),
         ..FuzzRun::default()
     }
-}
-
-#[derive(Default)]
-struct Panic {
-    /// `FILE:LINE`.
-    location: String,
-    message: String,
-}
-
-thread_local! {
-    /// Is `Some` while this thread is in [`catch_panic`].
-    static CAUGHT: RefCell<Option<Panic>> = const { RefCell::new(None) };
-}
-
-/// Returns a panic of `call` instead of printing it: thousands of runs may have the same one.
-fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, Panic> {
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
-        let print = panic::take_hook();
-        panic::set_hook(Box::new(move |info| {
-            CAUGHT.with_borrow_mut(|caught| match (caught, info.location()) {
-                (Some(caught), Some(at)) => {
-                    caught.location = format!("{}:{}", at.file(), at.line());
-                    caught.message = info.payload_as_str().unwrap_or_default().to_owned();
-                }
-                _ => print(info),
-            });
-        }));
-    });
-    CAUGHT.set(Some(Panic::default()));
-    let result = panic::catch_unwind(AssertUnwindSafe(call));
-    let caught = CAUGHT.take().unwrap_or_default();
-    result.map_err(|_| caught)
 }
 
 #[cfg(test)]

@@ -31,6 +31,8 @@ pub enum RunError {
     Incomplete(String),
     #[error("interrupted before there was a result")]
     Interrupted,
+    #[error("the simulator panicked at {location}: {message}; this is a bug in isrlab")]
+    Panicked { location: String, message: String },
     /// Slurm jobs were submitted, and the user chose not to wait for them.
     #[error(
         "Wait for the result with isrlab {command} --resume {folder} --on slurm\nCancel the jobs with scancel --name {job_name}"
@@ -88,6 +90,7 @@ impl RunError {
     pub fn exit_code(&self) -> ExitCode {
         match self {
             RunError::Input { .. } | RunError::Refused(_) => ExitCode::BadInput,
+            RunError::Panicked { .. } => ExitCode::Bug,
             _ => ExitCode::Inconclusive,
         }
     }

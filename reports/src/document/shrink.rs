@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{Block, Document, Section, Status, Verdict};
 use crate::human::{count, counted, duration};
-use crate::output::ShrunkFiles;
+use crate::story::ShrunkFiles;
 
 /// Shows what failed, the sizes, the story and the files.
 pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document {

@@ -212,10 +212,11 @@ impl FuzzReport {
         profiles.find_map(|name| Some((name.as_str(), self.results.untested_reason(name)?)))
     }
 
-    /// Whether a run did not reach its end, or an expectation was never tested.
+    /// Whether a run did not reach its end, or a property or an expectation was never tested.
     pub fn has_gaps(&self) -> bool {
         let results = &self.results;
         results.with_severity(Severity::NotTested).count() > 0
+            || !results.never_reached(Target::Property).is_empty()
             || !results.never_reached(Target::Expectation).is_empty()
     }
 

@@ -11,11 +11,11 @@ mod spool;
 mod sweep;
 
 pub use dataset::check_dataset;
-pub use examples::shrink_examples;
+pub use examples::record_shrunk_examples;
 use isrlab_runner::RunError;
 use isrlab_runner::folder::{FileEntry, Folder};
 pub use replay::{folder_page, record, replay};
-pub use shrunk::{ShrunkFiles, write_shrunk};
+pub use shrunk::write_shrunk;
 pub use sweep::SweepFiles;
 
 /// Writes each figure as SVG and, with the feature `png`, as PNG.

@@ -4,9 +4,11 @@
 //! changes of leader and ISR and the truncations.
 
 mod fault;
+mod files;
 mod recorder;
 
 use fault::describe_fault;
+pub use files::ShrunkFiles;
 use isrlab_runner::evaluate::RunViolation;
 use isrlab_runner::shrink::Shrunk;
 use isrlab_runner::{ClusterSimulator, RunError, Simulator};
@@ -25,7 +27,7 @@ const CLAUSES_MAX: usize = 3;
 const PARAGRAPHS_MAX: usize = 20;
 
 /// Steps that are closer together share a sentence.
-const MOMENT: SimDuration = SimDuration::from_millis(100);
+const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
 
 /// How a shrunk scenario fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,7 +126,8 @@ fn drop_aftermath(steps: &mut Vec<Step>, violation: &RunViolation) {
     let faults = steps.iter().filter(|step| step.kind == StepKind::Fault);
     let end = (faults.map(|step| step.at)).fold(SimTime::from_nanos(violation.at_ns), Ord::max);
     steps.retain(|step| {
-        step.at <= end + MOMENT || matches!(step.kind, StepKind::Truncation | StepKind::Detail)
+        step.at <= end + SENTENCE_WINDOW
+            || matches!(step.kind, StepKind::Truncation | StepKind::Detail)
     });
 }
 
@@ -176,7 +179,7 @@ fn paragraphs_of(steps: &[Step]) -> Vec<String> {
     let paragraph = |steps: &[Step]| {
         let shown = steps.iter().filter(|step| step.kind != StepKind::Detail);
         let shown = shown.collect_vec();
-        let moments = shown.chunk_by(|one, next| next.at - one.at < MOMENT);
+        let moments = shown.chunk_by(|one, next| next.at - one.at < SENTENCE_WINDOW);
         let mut sentences = moments.map(sentences_of).collect_vec();
         if sentences.len() > EFFECTS_MAX + 2 {
             let omitted = 1..sentences.len() - EFFECTS_MAX;

@@ -13,7 +13,7 @@ use isrlab_sim::history::{HistoryEvent, Removal};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 use itertools::Itertools;
 
-use super::{Actor, MOMENT, Step, StepKind, describe_fault};
+use super::{Actor, SENTENCE_WINDOW, Step, StepKind, describe_fault};
 use crate::human::listed;
 
 pub struct Recorder<'a> {
@@ -169,7 +169,7 @@ impl Observer for Recorder<'_> {
         // One change that both adds and removes members is reported twice.
         if (self.steps.len() > self.fault_position)
             && self.steps.last().is_some_and(|last| {
-                last.kind == StepKind::Isr && change.at - last.at < MOMENT / 100
+                last.kind == StepKind::Isr && change.at - last.at < SENTENCE_WINDOW / 100
             })
         {
             self.steps.pop();

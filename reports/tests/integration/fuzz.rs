@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use isrlab_reports::fuzz_report::Severity;
+use isrlab_reports::fuzz_report::{Severity, Target};
 use isrlab_reports::output::SweepFiles;
 use isrlab_reports::{FuzzReport, document};
 use isrlab_runner::folder::{FolderKind, Seeds};
@@ -164,6 +164,32 @@ fn a_budget_gives_the_files_of_a_number_of_seeds() {
 }
 
 #[test]
+fn a_search_that_never_tested_recovery_has_a_gap() {
+    let lab = tempfile::tempdir().unwrap();
+    let mut report = search(&plan(lab.path(), 5, 2), &ClusterSimulator);
+    assert!(!report.has_gaps());
+    let coverage = report.results.coverage.iter_mut();
+    for row in coverage.filter(|row| row.name == Property::Recovers.name()) {
+        row.count = 0;
+    }
+    assert!(report.has_gaps());
+}
+
+#[test]
+fn slow_starts_leave_time_to_test_recovery() {
+    let lab = tempfile::tempdir().unwrap();
+    let brokers = "broker = [{ id = 1, startup.time = \"90s\" }, { id = 2, recovery.time = \"90s\" }, { id = 3 }]";
+    let text = TEXT.replace("brokers = 3", brokers);
+    let plan = Plan {
+        scenario: Scenario::parse(&text, "small.toml").unwrap(),
+        ..plan(lab.path(), 10, 2)
+    };
+    let results = search(&plan, &ClusterSimulator).results;
+    let tested = results.count(Target::Property, Property::Recovers.name());
+    assert!(2 * tested > results.runs, "{tested}");
+}
+
+#[test]
 fn a_panic_and_an_overload_do_not_end_the_search() {
     let lab = tempfile::tempdir().unwrap();
     let simulator = script(|spec, seed, observer, keep_going| match seed {
@@ -187,6 +213,8 @@ fn a_panic_and_an_overload_do_not_end_the_search() {
     ] {
         assert!(text.contains(part), "{text}");
     }
+    let place = &report.results.found[0].finding.cause;
+    assert!(place.starts_with("tests/integration/fuzz.rs:"), "{place}");
     let saved = Scenario::from_path(lab.path().join("panic.found.toml")).unwrap();
     assert_eq!(saved.seed(), 6);
 }

@@ -1,19 +1,19 @@
 //! Runs a candidate, and decides whether it fails in the same way as the original.
 
 use std::cell::Cell as Counter;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use isrlab_scenarios::{ExpectationObserver, Scenario};
-use isrlab_sim::cluster::RunSummary;
+use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::{NoObserver, RunSummary};
 use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Profile;
 
 use super::{RUNS_MAX, Size, refused};
-use crate::evaluate::{ViolationKind, verdicts, violations};
+use crate::evaluate::ViolationKind;
+use crate::panic::{Panic, catch_panic};
+use crate::run::run_cell;
 use crate::{
-    Cell, ClusterSimulator, Control, EXPECTATION, Finding, Progress, RunError, RunOutcome, RunStop,
-    Simulator,
+    Cell, ClusterSimulator, Control, EXPECTATION, Finding, Progress, RunError, RunOutcome,
 };
 
 pub struct Oracle<'a> {
@@ -205,33 +205,26 @@ fn run(
     stop: &AtomicBool,
 ) -> Result<(RunOutcome, RunSummary), RunError> {
     let cell = Cell::new(0, scenario.clone(), profile).map_err(refused)?;
-    let mut observer = ExpectationObserver::new(scenario, profile);
-    let sample_every = cell.needed_sample_interval();
-    let simulate = AssertUnwindSafe(|| {
-        let mut keep_going = |_| !stop.load(Ordering::Relaxed);
-        ClusterSimulator.run(
-            &cell.spec,
+    let mut keep_going = |_| !stop.load(Ordering::Relaxed);
+    let simulate = || {
+        run_cell(
+            &cell,
             seed,
-            sample_every,
-            &mut observer,
+            &ClusterSimulator,
+            &mut NoObserver,
             &mut keep_going,
         )
-    });
-    let reason = match catch_unwind(simulate) {
-        Ok(RunStop::Finished(summary)) => {
-            let verdicts = verdicts(&cell, &observer, &summary);
-            let violations = violations(&cell, &summary.history);
-            return Ok((
-                RunOutcome::finished(&summary, verdicts, violations),
-                summary,
-            ));
-        }
-        Ok(RunStop::Interrupted(_)) => return Err(RunError::Interrupted),
-        Ok(RunStop::Refused(reason)) => reason,
-        Err(_) => "the simulator panicked; this is a bug in isrlab".to_owned(),
     };
-    Err(RunError::refused(format!(
-        "the scenario under {} cannot be run: {reason}",
-        profile.name
-    )))
+    match catch_panic(simulate) {
+        Ok(Ok(Some(run))) => {
+            let outcome = RunOutcome::finished(&run.summary, run.verdicts, run.violations);
+            Ok((outcome, run.summary))
+        }
+        Ok(Ok(None)) => Err(RunError::Interrupted),
+        Ok(Err(reason)) => Err(RunError::refused(format!(
+            "the scenario under {} cannot be run: {reason}",
+            profile.name
+        ))),
+        Err(Panic { location, message }) => Err(RunError::Panicked { location, message }),
+    }
 }

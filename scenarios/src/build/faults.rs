@@ -11,9 +11,7 @@ use super::mirror::client_names;
 use super::{Blueprint, check_replica, claim_name, find_or_only, or_millis};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{
-    BrokerRef, Duration, FailoverCause, Fault, FaultKind, FaultTrigger, MessageKind, Node,
-};
+use crate::file::{BrokerRef, Duration, FailoverCause, Fault, FaultKind, Node};
 
 pub(super) fn build(blueprint: &Blueprint) -> Result<Vec<FaultSpec>, Problem> {
     let (mut faults, mut names) = (Vec::new(), HashSet::new());
@@ -247,7 +245,9 @@ impl FaultBuilder<'_> {
                 min_insync_replicas: table.min_insync_replicas.unwrap_or(0),
             },
             FaultKind::Hold => Kind::Hold {
-                message: table.message.map_or(spec::MessageKind::Fetch, Into::into),
+                message: table
+                    .message
+                    .map_or(spec::MessageKind::Fetch, |named| named.0),
                 broker: self.broker()?,
                 length,
             },
@@ -264,7 +264,7 @@ impl FaultBuilder<'_> {
             );
         }
         Ok(after.map(|event| Trigger {
-            event: event.into(),
+            event: event.0,
             delay: or_millis(delay, 0),
         }))
     }
@@ -430,41 +430,5 @@ impl FaultBuilder<'_> {
                 .refuse("every", message, "longer than `for` and `spread` together");
         }
         Ok(())
-    }
-}
-
-impl From<FaultTrigger> for spec::FaultTrigger {
-    fn from(value: FaultTrigger) -> Self {
-        match value {
-            FaultTrigger::IsrProposal => Self::IsrProposal,
-            FaultTrigger::IsrShrink => Self::IsrShrink,
-            FaultTrigger::IsrExpand => Self::IsrExpand,
-            FaultTrigger::Election => Self::Election,
-            FaultTrigger::BecomeLeader => Self::BecomeLeader,
-            FaultTrigger::Truncation => Self::Truncation,
-            FaultTrigger::Append => Self::Append,
-            FaultTrigger::BrokerFenced => Self::BrokerFenced,
-            FaultTrigger::BrokerUnfenced => Self::BrokerUnfenced,
-            FaultTrigger::BrokerRegistered => Self::BrokerRegistered,
-            FaultTrigger::ReassignmentCompleted => Self::ReassignmentCompleted,
-        }
-    }
-}
-
-impl From<MessageKind> for spec::MessageKind {
-    fn from(value: MessageKind) -> Self {
-        match value {
-            MessageKind::AlterPartition => Self::AlterPartition,
-            MessageKind::AlterPartitionResponse => Self::AlterPartitionResponse,
-            MessageKind::Fetch => Self::Fetch,
-            MessageKind::FetchResponse => Self::FetchResponse,
-            MessageKind::OffsetForLeaderEpoch => Self::OffsetForLeaderEpoch,
-            MessageKind::OffsetForLeaderEpochResponse => Self::OffsetForLeaderEpochResponse,
-            MessageKind::Metadata => Self::Metadata,
-            MessageKind::Heartbeat => Self::Heartbeat,
-            MessageKind::HeartbeatResponse => Self::HeartbeatResponse,
-            MessageKind::Produce => Self::Produce,
-            MessageKind::ProduceResponse => Self::ProduceResponse,
-        }
     }
 }

@@ -41,7 +41,7 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
                 .and_then(|settings| settings.min_insync_replicas)
                 == Some(1)
         }
-        false => has_min_isr_of_one(spec),
+        false => spec.effective_min_isrs().any(|minimum| minimum < 2),
     };
     for (index, &kind) in table.kinds.iter().enumerate() {
         let loses_data = matches!(kind, FaultKind::DiskLoss | FaultKind::PowerLoss);
@@ -61,14 +61,6 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
         return Err(problem.help(format!("it needs {needed}")));
     }
     Ok(())
-}
-
-fn has_min_isr_of_one(spec: &ClusterSpec) -> bool {
-    let mut partitions = spec.topics.iter().flat_map(|topic| &topic.partitions);
-    partitions.any(|partition| {
-        let setting = partition.min_insync_replicas;
-        setting.unwrap_or(spec.replication.min_insync_replicas) < 2 || partition.replicas.len() < 2
-    })
 }
 
 impl ScenarioFile {

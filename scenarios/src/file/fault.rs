@@ -2,13 +2,13 @@
 
 use std::sync::LazyLock;
 
-use isrlab_sim::cluster::spec::REPLICAS_MAX;
+use isrlab_sim::cluster::spec::{FaultTrigger, MessageKind, REPLICAS_MAX};
 use isrlab_sim::engine::SimDuration;
 use schemars::JsonSchema;
 use serde::de::value::{Error, U32Deserializer};
 use serde::{Deserialize, Serialize};
 
-use super::{BrokerRef, Duration, NAME_PATTERN, Node, NonZeroDuration};
+use super::{BrokerRef, Duration, NAME_PATTERN, Named, Node, NonZeroDuration};
 
 /// A failure or an admin action. Its `kind` decides which other keys it has.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -26,7 +26,7 @@ pub struct Fault {
     /// an event it never happens. `broker = "subject"` names the broker that the event is about: the
     /// follower that joins or leaves, the new or appending leader, the truncating, fenced or
     /// registered broker, or an added (or else removed) replica. Default: no event.
-    pub after: Option<FaultTrigger>,
+    pub after: Option<Named<FaultTrigger>>,
     /// Time from the event in `after` to the fault. Default: no delay.
     pub delay: Option<Duration>,
     /// The fault begins up to this much later, at random; other seeds give other times. Default:
@@ -80,7 +80,7 @@ pub struct Fault {
     pub min_insync_replicas: Option<u32>,
     /// The kind of message that is held back. `fetch` is a follower's, and `metadata` goes from the
     /// controller to a broker. Default: none.
-    pub message: Option<MessageKind>,
+    pub message: Option<Named<MessageKind>>,
     /// How long the fault lasts. Default: none.
     #[serde(rename = "for")]
     pub length: Option<NonZeroDuration>,
@@ -260,40 +260,6 @@ pub enum FaultKind {
     /// message was due, and never if none comes before `until`.
     #[schemars(extend("x-requires" = ["message", "for"], "x-allows" = ["broker"]))]
     Hold,
-}
-
-/// The event that a fault follows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum FaultTrigger {
-    IsrProposal,
-    IsrShrink,
-    IsrExpand,
-    Election,
-    BecomeLeader,
-    Truncation,
-    Append,
-    BrokerFenced,
-    BrokerUnfenced,
-    BrokerRegistered,
-    ReassignmentCompleted,
-}
-
-/// The kind of message that a fault holds back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum MessageKind {
-    AlterPartition,
-    AlterPartitionResponse,
-    Fetch,
-    FetchResponse,
-    OffsetForLeaderEpoch,
-    OffsetForLeaderEpochResponse,
-    Metadata,
-    Heartbeat,
-    HeartbeatResponse,
-    Produce,
-    ProduceResponse,
 }
 
 impl FaultKind {

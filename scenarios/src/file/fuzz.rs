@@ -28,7 +28,8 @@ pub struct Fuzz {
     pub triggers: Option<bool>,
     /// Whether to stay where Kafka promises safety. Then nobody asks for an unclean election, and
     /// random clusters use `acks=all`. If a broker loses data, fewer than `min.insync.replicas`
-    /// brokers crash in that run. Default: `true`.
+    /// brokers crash in that run, and no reassignment is cancelled. No broker loses data if the
+    /// settings switch off the eligible leader replicas that the version has by default. Default: `true`.
     pub safe: Option<bool>,
     /// Whether to draw brokers, topics, clients and links too, in place of those in the file.
     /// `[settings]` in the file take precedence over random ones. Default: `false`.

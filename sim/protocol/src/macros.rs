@@ -3,6 +3,7 @@
 /// Declares an enum whose variants have a name, with `ALL`, `NAMES`, `name`, `Display` and `FromStr`.
 ///
 /// The literal after the enum's name describes it in errors. A variant can have aliases after `|`.
+#[macro_export]
 macro_rules! named_enum {
     ($(#[$meta:meta])* pub enum $enum:ident: $kind:literal {
         $($(#[$doc:meta])* $variant:ident = $name:literal $(| $alias:literal)*,)*
@@ -33,12 +34,12 @@ macro_rules! named_enum {
         }
 
         impl std::str::FromStr for $enum {
-            type Err = crate::UnknownName;
+            type Err = $crate::UnknownName;
 
             fn from_str(name: &str) -> Result<Self, Self::Err> {
                 match name {
                     $($name $(| $alias)* => Ok($enum::$variant),)*
-                    _ => Err(crate::UnknownName { kind: $kind, name: name.into(), expected: &Self::NAMES }),
+                    _ => Err($crate::UnknownName { kind: $kind, name: name.into(), expected: &Self::NAMES }),
                 }
             }
         }

@@ -18,7 +18,8 @@ pub const UNKNOWN_OFFSET: Offset = -1;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown {kind} '{name}'; expected one of {}", expected.join(", "))]
 pub struct UnknownName {
-    pub(crate) kind: &'static str,
-    pub(crate) name: String,
-    pub(crate) expected: &'static [&'static str],
+    /// What the enum is called in messages.
+    pub kind: &'static str,
+    pub name: String,
+    pub expected: &'static [&'static str],
 }

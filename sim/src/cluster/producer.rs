@@ -20,7 +20,6 @@ use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
     Arena, Body, ConnectionId, Generation, Message, ProduceBatch, ProduceRequest,
 };
-use crate::protocol::profile::Defect;
 use crate::protocol::{Acks, ProduceError};
 
 #[derive(Clone, Debug)]
@@ -77,8 +76,7 @@ impl Producer {
         let spec = &cluster.producers[producer as usize];
         let (partitions, brokers) = (cluster.partitions_written_by(spec), cluster.brokers.len());
         let (acks, is_idempotent) = (spec.settings.acks, spec.settings.enable_idempotence);
-        let (mut settings, defects) = (spec.settings, cluster.profile.defects);
-        settings.rules.forgets_leader_epochs = defects.contains(Defect::RebootstrapDuplicates);
+        let settings = cluster.profile.with_client_defects(spec.settings);
         Producer {
             arrivals: ArrivalSchedule::new(&spec.arrivals, streams, &spec.name),
             records_per_arrival: spec.records_per_arrival,

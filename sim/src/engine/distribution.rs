@@ -57,6 +57,18 @@ impl Distribution {
         }
     }
 
+    /// Returns a duration that at most one sample in a thousand exceeds.
+    pub fn likely_max(&self) -> SimDuration {
+        /// The quantile 0.999 of the standard normal distribution, rounded up.
+        const Z: f64 = 3.1;
+        match *self {
+            Self::Constant(duration) => duration,
+            Self::Uniform { min, max } => min.max(max),
+            Self::Exponential { mean } => scaled(mean, libm::log(1_000.0)),
+            Self::LogNormal { median, sigma } => scaled(median, libm::exp(sigma * Z)),
+        }
+    }
+
     /// Draws a duration, rounded to the nearest nanosecond. It saturates at [`SimDuration::MAX`].
     #[inline]
     pub fn sample(&self, stream: &mut Stream) -> SimDuration {

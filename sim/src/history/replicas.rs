@@ -63,7 +63,7 @@ struct Removed {
 
 /// Records that existed when `min.insync.replicas` changed.
 #[derive(Clone, Copy, Debug)]
-struct Guarantee {
+struct MinIsrSpan {
     step: Step,
     span: Span,
     /// The lower of the old and the new value.
@@ -111,7 +111,7 @@ pub(super) struct Explanation {
 pub(super) struct Replicas {
     logs: Vec<ReplicaLog>,
     min_insync_replicas: u32,
-    guarantees: Vec<Guarantee>,
+    min_isr_spans: Vec<MinIsrSpan>,
     pub replication_factor: u32,
     step: Step,
     leader: Option<LatestLeader>,
@@ -285,8 +285,8 @@ impl Replicas {
     /// Changes the setting. A higher value adds no copies of the records that are already `written`.
     pub fn set_min_insync_replicas(&mut self, value: u32, written: impl Iterator<Item = Span>) {
         let (step, copies) = (self.step, self.min_insync_replicas.min(value));
-        self.guarantees
-            .extend(written.map(|span| Guarantee { step, span, copies }));
+        self.min_isr_spans
+            .extend(written.map(|span| MinIsrSpan { step, span, copies }));
         self.min_insync_replicas = value;
     }
 
@@ -388,7 +388,7 @@ impl Replicas {
         let evidence = self.assumed_replicated.iter().chain(&self.kept_wrongly);
         let others = others
             .chain(held)
-            .chain(self.guarantees.iter().map(|guarantee| guarantee.span))
+            .chain(self.min_isr_spans.iter().map(|old| old.span))
             .chain(evidence.map(|evidence| evidence.span));
         let mut bounds: Vec<Offset> = others
             .chain([span])
@@ -446,12 +446,12 @@ impl Replicas {
                 .any(|removed| removed.broker == replica.broker)
         };
         let copies = self.logs.iter().filter(was_destroyed).count() as u32;
-        let earlier_guarantees = self
-            .guarantees
+        let earlier_spans = self
+            .min_isr_spans
             .iter()
-            .filter(|guarantee| guarantee.step < until && guarantee.span.intersect(span).is_some());
+            .filter(|old| old.step < until && old.span.intersect(span).is_some());
         let guaranteed_copies = (destroyed.clone().map(|removed| removed.copies))
-            .chain(earlier_guarantees.map(|guarantee| guarantee.copies))
+            .chain(earlier_spans.map(|old| old.copies))
             .min();
         let (unclean, by_election) = elections
             .iter()

@@ -26,7 +26,7 @@ pub const PHASE_SHIFT_MS: i64 = 250;
 
 /// The head of the table whose rows [`OutcomeComparison::row`] returns.
 pub const TABLE_HEAD: &str = "\
-| scenario | Kafka | faults | violated | lost | acknowledged | failed | recovered | result |
+| scenario | Kafka | fault starts | violated | lost | acknowledged | failed | recovered | result |
 | --- | --- | --- | --- | --- | --- | --- | --- | --- |
 ";
 

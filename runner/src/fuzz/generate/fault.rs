@@ -2,8 +2,7 @@
 
 use isrlab_scenarios::file::*;
 use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::cluster::spec::REPLICAS_MAX;
-
+use isrlab_sim::cluster::spec::{FaultTrigger, MessageKind, REPLICAS_MAX};
 use isrlab_sim::engine::SimDuration;
 
 use super::Random;
@@ -34,40 +33,6 @@ pub fn weight(kind: FaultKind) -> usize {
     }
 }
 
-const MESSAGES: [MessageKind; 11] = {
-    use MessageKind::*;
-    [
-        AlterPartition,
-        AlterPartitionResponse,
-        Fetch,
-        FetchResponse,
-        OffsetForLeaderEpoch,
-        OffsetForLeaderEpochResponse,
-        Metadata,
-        Heartbeat,
-        HeartbeatResponse,
-        Produce,
-        ProduceResponse,
-    ]
-};
-
-const TRIGGERS: [FaultTrigger; 11] = {
-    use FaultTrigger::*;
-    [
-        IsrProposal,
-        IsrShrink,
-        IsrExpand,
-        Election,
-        BecomeLeader,
-        Truncation,
-        Append,
-        BrokerFenced,
-        BrokerUnfenced,
-        BrokerRegistered,
-        ReassignmentCompleted,
-    ]
-};
-
 /// The cluster that gets the faults, and their limits.
 pub struct Target<'a> {
     pub spec: &'a ClusterSpec,
@@ -91,7 +56,7 @@ impl Target<'_> {
         use FaultKind::*;
         let spec = self.spec;
         let topic = &spec.topics[random.between(0, spec.topics.len() - 1)];
-        // Most faults aim at the first partition, so that they meet.
+        // Most faults aim at the first partition, so that they interact.
         let partition = random.between(0, topic.partitions.len() - 1) * random.between(0, 1);
         let mut replicas = topic.partitions[partition].replicas.clone();
         let is_about_partition = |fault: &&Fault| {
@@ -169,7 +134,8 @@ impl Target<'_> {
                 fault.min_insync_replicas = Some(random.between(1, highest) as u32);
             }
             Hold => {
-                (fault.message, fault.length) = (Some(random.pick(&MESSAGES)), length);
+                fault.message = Some(Named(random.pick(&MessageKind::ALL)));
+                fault.length = length;
                 fault.broker = random.maybe(2, &[broker]);
             }
             DeleteCheckpoints | MetadataRefresh | IsrRemoval => fault.broker = Some(broker),
@@ -187,7 +153,7 @@ impl Target<'_> {
         use FaultKind::*;
         let until = fault.at.0 + SimDuration::from_millis(random.magnitude(8_000, 40_000));
         if self.has_triggers && random.one_in(4) {
-            fault.after = Some(random.pick(&TRIGGERS));
+            fault.after = Some(Named(random.pick(&FaultTrigger::ALL)));
             fault.delay = random
                 .one_in(2)
                 .then(|| Duration::from_millis(random.magnitude(1, 500)));
@@ -248,7 +214,12 @@ impl Target<'_> {
             candidates.push(new);
         }
         let fewest = match self.is_safe {
-            true => self.min_isrs().max().unwrap_or(1).min(first.len()),
+            true => self
+                .spec
+                .effective_min_isrs()
+                .max()
+                .unwrap_or(1)
+                .min(first.len()),
             false => 1,
         };
         let count = match random.one_in(3) {
@@ -256,17 +227,6 @@ impl Target<'_> {
             false => first.len(),
         };
         random.subset(&candidates, count)
-    }
-
-    /// Returns the effective `min.insync.replicas` of each partition.
-    fn min_isrs(&self) -> impl Iterator<Item = usize> {
-        let partitions = self.spec.topics.iter().flat_map(|topic| &topic.partitions);
-        partitions.map(|partition| {
-            let setting = partition
-                .min_insync_replicas
-                .unwrap_or(self.spec.replication.min_insync_replicas);
-            partition.replicas.len().min(setting as usize)
-        })
     }
 
     /// Whether Kafka still promises to keep every record. If a broker loses data, fewer than
@@ -289,13 +249,16 @@ impl Target<'_> {
         let mut stopped = Vec::new();
         for fault in faults().filter(|fault| matches!(fault.kind, Crash | DiskLoss | PowerLoss)) {
             // A role can stand for another broker each time.
-            if !matches!(fault.broker, Some(BrokerRef::Id(_))) || !stopped.contains(&&fault.broker)
-            {
+            let is_role = !matches!(fault.broker, Some(BrokerRef::Id(_)));
+            if is_role && fault.every.is_some() {
+                return false;
+            }
+            if is_role || !stopped.contains(&&fault.broker) {
                 stopped.push(&fault.broker);
             }
         }
         let changed = faults().filter_map(|fault| Some(fault.min_insync_replicas? as usize));
-        let mut minimums = self.min_isrs().chain(changed);
+        let mut minimums = self.spec.effective_min_isrs().chain(changed);
         !self.has_elr_disabled && minimums.all(|minimum| stopped.len() < minimum)
     }
 }

@@ -20,8 +20,8 @@ use super::Corpus;
 const FAULTS_MAX: usize = 16;
 const LENGTH_MAX: SimDuration = SimDuration::from_secs(60);
 
-/// Time before the quiet phase, in which a broker can shut down and start.
-const RESTART_TIME: SimDuration = SimDuration::from_secs(10);
+/// Time before the quiet phase, in which a broker can shut down and register again. Its start comes on top.
+const RESTART_TIME: SimDuration = SimDuration::from_secs(7);
 
 /// Returns the scenario that `isrlab fuzz` uses without a file.
 pub fn random_cluster() -> Scenario {
@@ -169,7 +169,7 @@ impl Generator {
             .collect()
     }
 
-    /// Adds faults from `start_ms` on, until there are `count` or the time is over.
+    /// Adds faults from `start_ms` on, until there are `count` or the window ends.
     fn add_faults(
         &self,
         faults: &mut Vec<Fault>,
@@ -204,7 +204,10 @@ impl Generator {
         });
         let written = (!self.has_random_cluster()).then_some(self.template.duration.0);
         let end = ends.chain(written).max().unwrap_or_default();
-        SimDuration::from_secs((end + RESTART_TIME + spec.quiet_time()).as_secs())
+        let starts = (spec.brokers.iter())
+            .map(|broker| broker.startup_time.likely_max() + broker.recovery_time.likely_max());
+        let restart = RESTART_TIME + starts.max().unwrap_or_default();
+        SimDuration::from_secs((end + restart + spec.quiet_time()).as_secs())
     }
 }
 

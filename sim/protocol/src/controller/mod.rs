@@ -52,6 +52,18 @@ impl ControllerRules {
     pub const fn checks_members(&self) -> bool {
         matches!(self.alter_partition_version(), Some(2..))
     }
+
+    /// Whether a change of `min.insync.replicas` empties an ELR although the ISR is still too small.
+    pub const fn clears_elr_below_min_isr(&self) -> bool {
+        matches!(self, ControllerRules::Kraft(rules) if rules.clears_elr_below_min_isr)
+    }
+
+    /// Whether a leader can commit with its old `min.insync.replicas` while the controller fills
+    /// the ELR by the new one.
+    pub const fn allows_stale_min_isr(&self) -> bool {
+        matches!(self, ControllerRules::Kraft(rules)
+            if rules.min_isr_change_clears_elr && !rules.min_isr_change_fences_leaders)
+    }
 }
 
 /// The controller of a cluster. Both kinds write [`MetadataRecord`]s. The methods delegate to

@@ -11,6 +11,7 @@ use std::str::FromStr;
 pub use client::{ClientProfile, ConsumerSettings, OffsetReset, UnknownClientVersion};
 pub use defect::{Defect, Defects};
 
+use super::client::ProducerSettings;
 use super::controller::ControllerRules;
 use super::controller::kraft::{RestartRule, ShrinkRule};
 use super::criterion::{IsrCriterion, NewLeaderReset};
@@ -242,6 +243,12 @@ impl Profile {
             follower_truncation: self.truncation_with(defects),
             ..self
         }
+    }
+
+    /// Returns a producer's settings with the client defects of this profile.
+    pub fn with_client_defects(&self, mut settings: ProducerSettings) -> ProducerSettings {
+        settings.rules.forgets_leader_epochs = self.defects.contains(Defect::RebootstrapDuplicates);
+        settings
     }
 
     /// Returns the truncation rule that has these defects.

@@ -47,6 +47,8 @@ pub(super) struct PartitionRecord {
     pub min_isr: u32,
     /// The lowest `min.insync.replicas` of the controller and of the brokers that act as leader.
     lowest_min_isr: u32,
+    /// The controller has raised `min.insync.replicas` in this run.
+    has_raised_min_isr: bool,
     pub isr: ReplicaSet,
     /// The eligible leader replicas (KIP-966).
     pub elr: ReplicaSet,
@@ -260,11 +262,14 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         self.count_isr_time(partition, out);
-        self.partitions[partition].min_isr = value;
+        let record = &mut self.partitions[partition];
+        record.has_raised_min_isr |= value > record.min_isr;
+        record.min_isr = value;
         self.changed_partitions.push(partition);
         let min_isr = self.min_insync_replicas(out.config, partition);
         let (record, defect) = (&mut self.partitions[partition], Defect::ClearedElr);
-        if out.config.profile.defects.contains(defect) && (record.isr.len() as u32) < min_isr {
+        let rules = &out.config.profile.controller;
+        if rules.clears_elr_below_min_isr() && (record.isr.len() as u32) < min_isr {
             record.cleared_elr = record.cleared_elr.union(record.elr);
             if record.isr.is_empty() {
                 let (partition, cause) = (partition.0, Cause::Defect(defect));
@@ -274,15 +279,22 @@ impl Monitor {
     }
 
     /// Reports the records from offset `from` on that a leader has committed without a member of
-    /// the ELR. The controller saw an ISR below `min.insync.replicas`, and the leader did not.
-    pub(super) fn report_outrun_elr(&self, leader: &Replica, from: Offset, out: &mut Reporter<'_>) {
+    /// the ELR. The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
+    pub(super) fn report_commit_without_elr(
+        &self,
+        leader: &Replica,
+        from: Offset,
+        out: &mut Reporter<'_>,
+    ) {
         let (config, state, defect) = (out.config, leader.state(), Defect::StaleMinIsr);
         let (term, end) = (leader.term(), state.high_watermark());
-        let elr_epochs = &self.partitions[leader.partition()].elr_epochs;
+        let record = &self.partitions[leader.partition()];
+        if !record.has_raised_min_isr || !config.profile.controller.allows_stale_min_isr() {
+            return;
+        }
         for slot in state.replicas().without(state.isr()).iter() {
             if from < end
-                && elr_epochs[slot].contains(&leader.partition_epoch())
-                && config.profile.defects.contains(defect)
+                && record.elr_epochs[slot].contains(&leader.partition_epoch())
                 && !state.is_under_min_isr(&leader.settings(config))
             {
                 out.history(HistoryEvent::AssumedReplicated {

@@ -19,7 +19,7 @@ use crate::protocol::controller::{BrokerId, PartitionIndex};
 pub use crate::protocol::node::ReplicationSettings;
 use crate::protocol::profile::ClientProfile;
 use crate::protocol::timestamp::{Compression, TimestampPolicy};
-use crate::protocol::{Acks, Offset, Profile, ReplicaSet};
+use crate::protocol::{Acks, Offset, Profile, ReplicaSet, named_enum};
 
 /// The input of a run, except for the seed.
 #[derive(Clone, Debug, PartialEq)]
@@ -69,6 +69,17 @@ impl ClusterSpec {
         ];
         let longest = request_timeouts.chain(delays).chain(timeouts).max();
         longest.unwrap_or_default() * 2
+    }
+
+    /// Returns the `min.insync.replicas` of each partition at the start, capped by its number of replicas.
+    pub fn effective_min_isrs(&self) -> impl Iterator<Item = usize> {
+        let partitions = self.topics.iter().flat_map(|topic| &topic.partitions);
+        partitions.map(|partition| {
+            let setting = partition
+                .min_insync_replicas
+                .unwrap_or(self.replication.min_insync_replicas);
+            partition.replicas.len().min(setting as usize)
+        })
     }
 
     /// Broker ids of all replicas that a partition has at some time of the run.
@@ -498,49 +509,51 @@ pub struct Trigger {
     pub delay: SimDuration,
 }
 
-/// A kind of protocol event, in any partition. Each has a subject ([`BrokerRef::Subject`]). If an
-/// event concerns several replicas, the subject is the one with the lowest slot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FaultTrigger {
-    /// A leader asks for another ISR. The subject is the follower that would join or leave.
-    IsrProposal,
-    /// The controller or ZooKeeper stores an ISR without the subject.
-    IsrShrink,
-    /// The controller or ZooKeeper stores an ISR that adds the subject.
-    IsrExpand,
-    /// The controller moves the leadership to the subject.
-    Election,
-    /// The subject begins to lead in a new epoch.
-    BecomeLeader,
-    /// The subject removes records to follow its leader.
-    Truncation,
-    /// The subject appends records as a leader.
-    Append,
-    BrokerFenced,
-    BrokerUnfenced,
-    BrokerRegistered,
-    /// A partition has other replicas than before its reassignment. The subject is an added
-    /// replica, or else a removed one.
-    ReassignmentCompleted,
+named_enum! {
+    /// A kind of protocol event, in any partition. Each has a subject ([`BrokerRef::Subject`]). If an
+    /// event concerns several replicas, the subject is the one with the lowest slot.
+    pub enum FaultTrigger: "event" {
+        /// A leader asks for another ISR. The subject is the follower that would join or leave.
+        IsrProposal = "isr-proposal",
+        /// The controller or ZooKeeper stores an ISR without the subject.
+        IsrShrink = "isr-shrink",
+        /// The controller or ZooKeeper stores an ISR that adds the subject.
+        IsrExpand = "isr-expand",
+        /// The controller moves the leadership to the subject.
+        Election = "election",
+        /// The subject begins to lead in a new epoch.
+        BecomeLeader = "become-leader",
+        /// The subject removes records to follow its leader.
+        Truncation = "truncation",
+        /// The subject appends records as a leader.
+        Append = "append",
+        BrokerFenced = "broker-fenced",
+        BrokerUnfenced = "broker-unfenced",
+        BrokerRegistered = "broker-registered",
+        /// A partition has other replicas than before its reassignment. The subject is an added
+        /// replica, or else a removed one.
+        ReassignmentCompleted = "reassignment-completed",
+    }
 }
 
-/// A kind of message that a fault can hold back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MessageKind {
-    AlterPartition,
-    AlterPartitionResponse,
-    /// A follower's fetch.
-    Fetch,
-    FetchResponse,
-    OffsetForLeaderEpoch,
-    OffsetForLeaderEpochResponse,
-    /// LeaderAndIsr or metadata records, from the controller to a broker.
-    Metadata,
-    /// With ZooKeeper, the ping of a session.
-    Heartbeat,
-    HeartbeatResponse,
-    Produce,
-    ProduceResponse,
+named_enum! {
+    /// A kind of message that a fault can hold back.
+    pub enum MessageKind: "kind of message" {
+        AlterPartition = "alter-partition",
+        AlterPartitionResponse = "alter-partition-response",
+        /// A follower's fetch.
+        Fetch = "fetch",
+        FetchResponse = "fetch-response",
+        OffsetForLeaderEpoch = "offset-for-leader-epoch",
+        OffsetForLeaderEpochResponse = "offset-for-leader-epoch-response",
+        /// LeaderAndIsr or metadata records, from the controller to a broker.
+        Metadata = "metadata",
+        /// With ZooKeeper, the ping of a session.
+        Heartbeat = "heartbeat",
+        HeartbeatResponse = "heartbeat-response",
+        Produce = "produce",
+        ProduceResponse = "produce-response",
+    }
 }
 
 /// The broker that a fault affects.

@@ -1,5 +1,7 @@
 //! `isrlab fuzz`.
 
+mod examples;
+
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,7 +9,7 @@ use std::time::Instant;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use isrlab_reports::output::shrink_examples;
+use examples::shrink_examples;
 use isrlab_reports::{FuzzReport, document, human};
 use isrlab_runner::folder::{FolderKind, FuzzOptions, Replace};
 use isrlab_runner::fuzz::random_cluster;
@@ -67,7 +69,7 @@ pub struct FuzzArgs {
     /// Replace an unfinished search in the output folder
     #[arg(long)]
     restart: bool,
-    /// Exit with 1 on a loss that the settings allow, and with 3 if a run or an expectation was not tested
+    /// Exit with 1 on a loss that the settings allow, and with 3 if a run, recovery or an expectation was not tested
     #[arg(long)]
     strict: bool,
     #[command(flatten)]
