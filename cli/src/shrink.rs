@@ -45,7 +45,7 @@ pub struct ShrinkArgs {
     /// A file that ends in .toml, or a folder [default: isrlab-out/SCENARIO-shrunk.toml]
     #[arg(long, value_name = "FILE-or-DIR")]
     out: Option<PathBuf>,
-    /// Make the result expect its violations, so that its replay exits with 0
+    /// Make the result expect its violations, so that its replay exits with 0; not for a failed expectation
     #[arg(long)]
     expect: bool,
     /// Output format
@@ -67,6 +67,14 @@ pub fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     }
     let path = output_path(args, &scenario)?;
     let (profile, finding) = choose_finding(&scenario, args.finding.as_deref())?;
+    if args.expect && finding.property == EXPECTATION {
+        return Err(RunError::refused(format!(
+            "--expect is for violated properties, but the failure is the expectation \"{}\"; leave \
+             out --expect, or choose a property with --finding",
+            finding.cause
+        ))
+        .into());
+    }
     let shrunk = with_progress(!args.quiet, |control| {
         shrink_with(&scenario, &profile, &finding, control)
     })?;

@@ -575,7 +575,7 @@ impl Plan {
             let path = folder.join(&input.file);
             if std::fs::read(&path).is_ok_and(|content| digest(&content) != input.sha256) {
                 let problem =
-                    "was changed since the sweep began: restore it, or start again with --restart";
+                    "was changed since the runs began: restore it, or start again with --restart";
                 return Err(RunError::input(&path, None, problem));
             }
         }

@@ -49,12 +49,9 @@ pub fn shrink_examples(
     let work = || {
         while let Some((finding, example)) = next().filter(|_| !stop.load(Ordering::Relaxed)) {
             note(&format!("shrinking {}", example.as_found.file));
-            match shrink_example(&folder, manifest, finding, example, stop) {
-                Ok(shrunk) => example.shrunk = shrunk,
-                Err(error) => note(&format!(
-                    "note: {} is not shrunk: {error}",
-                    example.as_found.file
-                )),
+            if let Err(error) = shrink_example(&folder, manifest, finding, example, stop) {
+                let file = &example.as_found.file;
+                note(&format!("note: {file} is not shrunk: {error}"));
             }
         }
     };
@@ -62,14 +59,14 @@ pub fn shrink_examples(
     record_shrunk_examples(&folder, manifest, results)
 }
 
-/// Returns `None` after an interrupt.
+/// Leaves the example as it is after an interrupt.
 fn shrink_example(
     folder: &Folder,
     manifest: &Manifest,
     finding: &Finding,
-    example: &Example,
+    example: &mut Example,
     stop: &AtomicBool,
-) -> Result<Option<SavedScenario>, RunError> {
+) -> Result<(), RunError> {
     let name = &example.as_found.file;
     let path = folder.file(name);
     if !is_plain_name(name) {
@@ -86,10 +83,13 @@ fn shrink_example(
         .map_err(|error| RunError::refused(error.to_string()))?;
     let shrunk = shrink(&scenario, &scenario.variants()[0], finding, stop)?;
     if stop.load(Ordering::Relaxed) {
-        return Ok(None);
+        return Ok(());
     }
     let file = name.replace(".found.toml", ".toml");
     write_shrunk(&shrunk, &folder.file(&file), false)?;
     let faults = shrunk.after.faults;
-    Ok(Some(SavedScenario { file, faults }))
+    example.shrunk = Some(SavedScenario { file, faults });
+    example.other_seeds = shrunk.other_seeds;
+    example.fails_without_faults = shrunk.fails_without_faults;
+    Ok(())
 }

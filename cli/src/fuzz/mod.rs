@@ -11,7 +11,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use examples::shrink_examples;
 use isrlab_reports::{FuzzReport, document, human};
-use isrlab_runner::folder::{FolderKind, FuzzOptions, Replace};
+use isrlab_runner::folder::{FolderKind, FuzzOptions, Manifest, Replace};
 use isrlab_runner::fuzz::random_cluster;
 use isrlab_runner::remote::Sweep;
 use isrlab_runner::{Control, ExitCode, Plan, Progress, RunError, SweepResult};
@@ -19,7 +19,7 @@ use isrlab_scenarios::Selection;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 
-use crate::args::{OutputOptions, RunOptions};
+use crate::args::{Format, OutputOptions, RunOptions};
 use crate::output::{self, Error};
 use crate::progress::with_progress;
 use crate::scenario::{Changes, apply, default_folder, load_for, print_notes};
@@ -27,8 +27,9 @@ use crate::scenario::{Changes, apply, default_folder, load_for, print_notes};
 #[derive(Debug, Args)]
 #[command(
     mut_arg("dataset", |arg| arg.hide(true)),
-    mut_arg("duration", |arg| arg.help("Virtual time in which faults start; a quiet phase follows [default: the scenario's]")),
-    mut_arg("junit", |arg| arg.help("Write a JUnit report with a test case for each finding")),
+    mut_arg("duration", |arg| arg.help("Virtual time in which faults are scheduled; those that follow events or repeat can start later [default: the scenario's]")),
+    mut_arg("junit", |arg| arg.help("Write a JUnit report with a test case for each finding and expectation")),
+    mut_arg("force", |arg| arg.help("Replace the results of another search or command in the output folder")),
 )]
 pub struct FuzzArgs {
     /// Keep the cluster of this built-in scenario or file, and draw only faults [default: draw
@@ -104,7 +105,10 @@ pub fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
             note("note: shrinking was interrupted; --resume finishes it");
         }
     }
-    let (document, cases) = (document::fuzz(&report), report.cases());
+    let (mut document, cases) = (document::fuzz(&report), report.cases());
+    if args.output.quiet && args.output.format == Format::Text {
+        document.sections.retain(|section| section.id == "findings");
+    }
     Ok(args.output.report(&document, Ok(cases), report.exit_code()))
 }
 
@@ -175,6 +179,27 @@ fn plan(args: &FuzzArgs) -> Result<Plan, Error> {
     if args.seeds.is_none() {
         plan.set_budget(args.budget.as_millis());
     }
+    if !args.run.force {
+        protect_examples(&plan)?;
+    }
     print_notes(&plan);
     Ok(plan)
+}
+
+/// Refuses to replace a finished search with examples that the new one may not find again.
+fn protect_examples(plan: &Plan) -> Result<(), RunError> {
+    if let Some(folder) = &plan.out
+        && let Ok(Some(earlier)) = Manifest::find(folder)
+        && earlier.is_finished()
+        && (earlier.files.iter()).any(|entry| entry.file.ends_with(".found.toml"))
+        && !earlier.is_same_search(&plan.manifest(Vec::new()))
+    {
+        return Err(RunError::refused(format!(
+            "{} holds the examples of another search ({}); nothing was changed: choose another \
+             folder with --out, or replace them with --force",
+            folder.display(),
+            earlier.command
+        )));
+    }
+    Ok(())
 }

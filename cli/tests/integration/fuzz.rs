@@ -1,5 +1,7 @@
 //! `isrlab fuzz` as a command. `reports/tests/integration/fuzz.rs` tests threads, resuming and workers.
 
+use isrlab_sim::cluster::Condition;
+
 use crate::common::*;
 
 const CLUSTER: &str = r#"title = "three brokers"
@@ -108,10 +110,18 @@ fn a_failed_expectation_is_a_finding_and_a_resume_shrinks_it() {
     lab.run_line("isrlab replay f/expectation.toml").code(1);
     lab.run_line("isrlab report f").code(0);
     assert!(lab.read("f/report.html").contains("expectation.toml"));
-    // A new search removes all files of the old one.
-    lab.run_line(
-        "isrlab fuzz c.toml --seeds 1 --no-shrink --set fuzz.kinds=delete-records --out f",
-    );
+    lab.run_line("isrlab fuzz --resume f")
+        .out_has("isrlab replay f/expectation.found.toml");
+    let quiet = lab.run_line("isrlab fuzz --resume f -q").code(1);
+    assert!(quiet.out.contains("expectation.toml") && !quiet.out.contains("Coverage"));
+    // Another search needs --force, and then removes all files of the old one.
+    let other = "isrlab fuzz c.toml --seeds 1 --no-shrink --set fuzz.kinds=delete-records --out f";
+    for option in ["", " --restart"] {
+        lab.run_line(&format!("{other}{option}"))
+            .code(2)
+            .err_has("f holds the examples of another search");
+    }
+    lab.run_line(&format!("{other} --force"));
     assert!(!lab.names("f").concat().contains("expectation"));
 }
 
@@ -121,7 +131,42 @@ fn a_search_without_records_gets_no_green_tick() {
     lab.write("c.toml", CLUSTER.split_once("[[producer]]").unwrap().0);
     lab.run_line("isrlab fuzz c.toml --seeds 2")
         .code(3)
-        .out_has("? Nothing was tested under kafka-4.4: no record was acknowledged");
+        .out_has("? Nothing was tested under kafka-4.4: no record was acknowledged")
+        .out_has("add a [[producer]]");
+}
+
+#[test]
+fn junit_has_a_case_for_each_expectation() {
+    let lab = lab_with(
+        "[[expect]]\nthat = 'holds'\nmetric = 'records_acked'\nat.least = 1\n\
+         [[expect]]\nthat = 'dropped'\nviolates = 'committed-is-kept'\n\
+         [[expect]]\nthat = 'never'\nmetric = 'records_acked'\nequals = 0\n",
+    );
+    lab.run_line(
+        "isrlab fuzz c.toml --seeds 1 --set fuzz.kinds=pause --set fuzz.faults.max=1 --junit j.xml",
+    )
+    .code(1)
+    .out_has("\"never\" also fails without faults");
+    let junit = lab.read("j.xml");
+    for (name, wanted) in [
+        ("holds", (false, false)),
+        ("dropped", (true, false)),
+        ("never", (false, true)),
+    ] {
+        let name = format!("name=\"expectation:{name}\"");
+        let cases = junit.split("<testcase").filter(|case| case.contains(&name));
+        let outcomes = cases.map(|case| (case.contains("<skipped"), case.contains("<failure")));
+        assert_eq!(Vec::from_iter(outcomes), [wanted], "{junit}");
+    }
+}
+
+#[test]
+fn the_guide_lists_every_condition() {
+    let rows = Condition::ALL.iter();
+    let rows = rows.map(|it| format!("| `{}` | {} |\n", it.name(), it.description()));
+    let table = format!("| --- |\n{}\n", String::from_iter(rows));
+    let guide = include_str!("../../../docs/guides/fuzzing.md");
+    assert!(guide.contains(&table), "{table}");
 }
 
 #[test]
@@ -155,6 +200,8 @@ fn bad_options_are_refused_before_the_first_run() {
     let lab = Lab::new();
     for (options, wanted) in [
         ("--allow KAFKA-1212", "did you mean \"KAFKA-1211\"?"),
+        ("--allow zzzz", "forgotten-proposal"),
+        ("--resume nowhere", "holds no runs to continue"),
         ("--duration 10ms", "leaves no time for the faults"),
         ("--seeds 1 --budget 1s", "cannot be used with"),
         ("--budget 1s --on slurm", "needs --seeds N"),

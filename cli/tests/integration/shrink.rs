@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use isrlab_reports::story::Story;
 use isrlab_runner::shrink::{Shrunk, findings, shrink, shrink_with};
 use isrlab_runner::{Control, Finding};
 use isrlab_scenarios::Scenario;
@@ -48,6 +49,10 @@ fn shrunk(text: &str) -> Shrunk {
         findings(&reloaded, profile).unwrap().contains(&finding),
         "{text}"
     );
+    for fault in &shrunk.scenario.file().faults {
+        let mut times = fault.end().into_iter().chain([fault.at.0]);
+        assert!(times.all(|time| time.as_nanos() % 1_000_000 == 0), "{text}");
+    }
     assert!(
         shrunk.is_complete && shrunk.runs < 2_000,
         "{} runs",
@@ -173,16 +178,57 @@ fn a_failed_expectation_still_needs_a_fault() {
     assert_eq!((result.after.faults, result.after.clients), (1, 1));
 }
 
+/// With two replicas, or with a longer crash, it would fail more easily.
+const WAITS: &str = r#"
+title = "Waits"
+duration = "40s"
+compare = "kafka-3.9"
+brokers = 4
+settings = { min.insync.replicas = 2, num.replica.fetchers = 2 }
+topic = [{ name = "a", partitions = 2, replication.factor = 3 }]
+producer = [{ name = "p", acks = "all", rate = "2/s", linger.ms = 7 }]
+fault = [
+  { name = "x", kind = "crash", broker = 2, at = "5123ms", restart.after = "10s" },
+  { name = "y", kind = "crash", broker = 3, at = "12345ms", restart.after = "9876ms" },
+]
+expect = [{ that = "waits are short", metric = "produce_wait_ms_max", at.most = "15s" }]
+"#;
+
+#[test]
+fn a_failed_expectation_keeps_its_question() {
+    let result = shrunk(WAITS);
+    let (file, text) = (result.scenario.file(), result.scenario.source_text());
+    assert_eq!(file.topics[0].replicas, [[1, 2, 3]], "{text}");
+    assert!(
+        result.after.settings == 2 && text.contains("linger.ms"),
+        "{text}"
+    );
+    for fault in &file.faults {
+        let length_ms = (fault.end().unwrap() - fault.at.0).as_millis();
+        assert!(length_ms <= 10_000 && length_ms % 1_000 == 0, "{text}");
+    }
+    let story = Story::of(&result).unwrap().paragraphs.concat();
+    for part in [
+        "and should be at most 15000 ms",
+        "(leader stopped)",
+        "broker 1 is unfenced",
+    ] {
+        assert!(story.contains(part), "{story}");
+    }
+}
+
 #[test]
 fn bad_requests_are_refused() {
     let lab = Lab::new();
     lab.write("healthy.toml", SMALL);
     lab.write("noisy.toml", NOISY);
+    lab.write("waits.toml", WAITS);
     let expects = "[[expect]]\nthat = 'it loses'\nviolates = 'committed-is-kept'";
     lab.write("missing.toml", format!("{SMALL}\n{expects}"));
     for (line, message) in [
         ("healthy.toml", "healthy does not fail under"),
         ("missing.toml", "expects a violation that does not happen"),
+        ("waits.toml --expect", "--expect is for violated properties"),
         ("noisy.toml --finding recovers", "it has committed-is-kept:"),
         ("noisy.toml --out ./noisy.toml", "would replace the input"),
         (

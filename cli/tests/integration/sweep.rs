@@ -180,7 +180,7 @@ fn the_command_line_is_checked() {
         ),
         (
             &["sweep", "--resume", "nowhere"],
-            "holds no sweep to continue: it has no manifest.json",
+            "holds no runs to continue: it has no manifest.json",
         ),
         (
             &["sweep", "healthy", "--seeds", "2", "--on", "ray"],
@@ -224,7 +224,7 @@ fn the_command_line_is_checked() {
         ),
         (
             &["merge", "nowhere", "--out", "m"],
-            "holds no sweep to continue",
+            "holds no runs to continue",
         ),
         (&["merge", "nowhere"], "--out"),
     ] {

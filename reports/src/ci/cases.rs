@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::folder::Skipped;
-use isrlab_runner::{ExitCode, RunError, quoted};
+use isrlab_runner::{EXPECTATION, ExitCode, RunError};
 
 use crate::SweepReport;
-use crate::fuzz_report::{FuzzReport, Severity};
+use crate::fuzz_report::{FuzzReport, Severity, Target};
 use crate::results::{CellViolation, Report, violation_facts};
 
 /// A test case in a CI report.
@@ -223,7 +223,7 @@ impl SweepReport {
 }
 
 impl FuzzReport {
-    /// Returns a test case for each finding under each profile, and one for each profile without a failure.
+    /// Returns a test case for each finding and expectation under each profile, and one for each profile without a failure.
     pub fn cases(&self) -> Vec<Case> {
         let mut cases = Vec::new();
         for found in &self.results.found {
@@ -231,8 +231,7 @@ impl FuzzReport {
                 .examples
                 .first()
                 .map_or(self.manifest.command.clone(), |example| {
-                    let path = self.folder.join(&example.smallest().file);
-                    format!("isrlab replay {}", quoted(&path.to_string_lossy()))
+                    self.replay_command(example.smallest())
                 });
             for it in &found.occurrences {
                 let (severity, runs) =
@@ -248,6 +247,21 @@ impl FuzzReport {
                 };
                 cases.push(Case::new(&it.criterion, found.finding.to_string(), outcome));
             }
+        }
+        for row in (self.results.coverage.iter()).filter(|row| row.kind == Target::Expectation) {
+            let (suite, name) = (&row.criterion, format!("{EXPECTATION}:{}", row.name));
+            let outcome = match row.count {
+                _ if cases
+                    .iter()
+                    .any(|case| case.suite == *suite && case.name == name) =>
+                {
+                    continue;
+                }
+                0 => Outcome::Skipped("no run tested it".to_owned()),
+                _ if !self.manifest.is_finished() => Outcome::Skipped("interrupted".to_owned()),
+                _ => Outcome::Passed,
+            };
+            cases.push(Case::new(suite, name, outcome));
         }
         for profile in &self.manifest.profiles {
             let fails = |case: &Case| {

@@ -84,6 +84,8 @@ fn verdict(report: &FuzzReport) -> Verdict {
         let runs = counted(found.runs(), "run");
         findings.extend((found.error.iter()).map(|error| format!("{subject} {runs}: {error}")));
     }
+    findings.extend(results.found.iter().filter_map(caveat));
+    findings.extend(untested(results));
     if !results.allowed_but_not_found.is_empty() {
         let names = results.allowed_but_not_found.join(", ");
         findings.push(format!("Allowed, but never found: {names}."));
@@ -93,6 +95,41 @@ fn verdict(report: &FuzzReport) -> Verdict {
         headline,
         findings,
     }
+}
+
+/// Returns a warning if the first example of a finding says little about its faults.
+fn caveat(found: &Found) -> Option<String> {
+    let example = found.examples.first()?;
+    if example.fails_without_faults {
+        let that = &found.finding.cause;
+        return Some(format!(
+            "The expectation \"{that}\" also fails without faults."
+        ));
+    }
+    let seeds = example.other_seeds.filter(|seeds| seeds.needs_luck())?;
+    Some(format!(
+        "{} needs lucky timing: it fails with {} of {} other seeds.",
+        example.smallest().file,
+        seeds.failed,
+        seeds.tried
+    ))
+}
+
+/// Explains a search that had no records, or that never tested an expectation.
+fn untested(results: &SearchResults) -> Option<String> {
+    if results.lacks_producer {
+        return Some("Nothing writes to the cluster: add a [[producer]].".to_owned());
+    }
+    let expectations = results.never_reached(Target::Expectation);
+    let (first, others) = expectations.split_first()?;
+    let others = match others.len() {
+        0 => String::new(),
+        more => format!(" and {}", counted(more, "other")),
+    };
+    Some(format!(
+        "No run tested the expectation \"{first}\"{others}. Random runs drop the expectations \
+         about the scenario's own faults, violations and sweeps."
+    ))
 }
 
 fn findings(report: &FuzzReport) -> Vec<Block> {
@@ -148,16 +185,6 @@ fn coverage(results: &SearchResults) -> Vec<Block> {
             "Random faults replaced the scenario's {faults}."
         )));
     }
-    if let [first, others @ ..] = &results.never_reached(Target::Expectation)[..] {
-        let others = match others.len() {
-            0 => String::new(),
-            more => format!(" and {}", counted(more, "other")),
-        };
-        blocks.push(Block::Text(format!(
-            "No run tested the expectation \"{first}\"{others}. Random runs drop the expectations \
-             about the scenario's own faults, violations and sweeps."
-        )));
-    }
     blocks
 }
 
@@ -165,9 +192,15 @@ fn commands(report: &FuzzReport) -> Vec<Block> {
     let (manifest, results) = (&report.manifest, &report.results);
     let mut commands = Vec::new();
     if let Some(example) = results.found.iter().find_map(|it| it.examples.first()) {
-        let path = report.folder.join(&example.smallest().file);
-        let command = format!("isrlab replay {}", quoted(&path.to_string_lossy()));
-        commands.push(("Replay an example:", command));
+        commands.push((
+            "Replay an example:",
+            report.replay_command(example.smallest()),
+        ));
+        if example.shrunk.is_some() {
+            let label =
+                "Shrinking also changes the cluster. Replay the example in the original one:";
+            commands.push((label, report.replay_command(&example.as_found)));
+        }
     }
     let strict = if manifest.strict { " --strict" } else { "" };
     commands.push(match manifest.is_finished() {

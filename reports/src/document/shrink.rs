@@ -13,13 +13,15 @@ use crate::story::ShrunkFiles;
 pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document {
     let ShrunkFiles { story, .. } = files;
     let (scenario, page) = (files.scenario.display(), files.page.display());
-    let seeds = shrunk.other_seeds.map(|SeedCount { failed, tried }| {
-        let warning = match 2 * failed <= tried {
-            true => " The failure needs lucky timing.",
-            false => "",
-        };
-        format!("It also fails with {failed} of {tried} other seeds.{warning}")
-    });
+    let seeds = shrunk
+        .other_seeds
+        .map(|seeds @ SeedCount { failed, tried }| {
+            let warning = match seeds.needs_luck() {
+                true => " The failure needs lucky timing.",
+                false => "",
+            };
+            format!("It also fails with {failed} of {tried} other seeds.{warning}")
+        });
     let cut = (!shrunk.is_complete)
         .then(|| "The search ended early. Shrink the result again to continue.".to_owned());
     let findings = [Some(sizes(shrunk.before, shrunk.after)), seeds, cut];

@@ -5,7 +5,8 @@ mod tally;
 use std::path::{Path, PathBuf};
 
 use isrlab_runner::folder::{Manifest, Source};
-use isrlab_runner::{ExitCode, Finding, RunError};
+use isrlab_runner::shrink::SeedCount;
+use isrlab_runner::{ExitCode, Finding, RunError, quoted};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
@@ -26,6 +27,8 @@ pub struct SearchResults {
     pub allowed_but_not_found: Vec<String>,
     /// The number of `[[fault]]` tables that random faults have replaced.
     pub faults_replaced: usize,
+    /// Whether the cluster is the scenario's own, and has no producer.
+    pub lacks_producer: bool,
     pub coverage: Vec<Reached>,
 }
 
@@ -84,6 +87,10 @@ pub struct Example {
     pub seed: u64,
     pub as_found: SavedScenario,
     pub shrunk: Option<SavedScenario>,
+    /// How often the shrunk scenario fails with other seeds of the simulation.
+    pub other_seeds: Option<SeedCount>,
+    /// Whether shrinking showed that the expectation also fails without faults.
+    pub fails_without_faults: bool,
 }
 
 impl Example {
@@ -204,6 +211,11 @@ impl FuzzReport {
             manifest: source.manifest()?,
             results: source.json(RESULTS_FILE)?.ok_or_else(missing)?,
         })
+    }
+
+    pub(crate) fn replay_command(&self, saved: &SavedScenario) -> String {
+        let path = self.folder.join(&saved.file);
+        format!("isrlab replay {}", quoted(&path.to_string_lossy()))
     }
 
     /// Returns the first profile under which nothing could be tested, with the reason.

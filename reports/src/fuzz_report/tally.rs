@@ -132,6 +132,8 @@ impl<'a> Tally<'a> {
                     seed,
                     as_found: SavedScenario { file, faults },
                     shrunk: None,
+                    other_seeds: None,
+                    fails_without_faults: false,
                 }
             });
             found.push(Found {
@@ -145,13 +147,16 @@ impl<'a> Tally<'a> {
         let is_unused = |name: &&String| !self.groups.keys().any(|it| it.is_named(name));
         let states = self.profiles.iter().flat_map(|counts| &counts.states);
         let cells = 0..self.profiles.len();
+        let file = self.plan.scenario.file();
+        let is_random = (file.fuzz.iter()).any(|table| table.random_cluster == Some(true));
         let results = SearchResults {
             runs: self.runs,
             states: states.unique().count(),
             found,
             allowed_but_not_found: (self.allowed_names().filter(is_unused).unique().cloned())
                 .collect(),
-            faults_replaced: self.plan.scenario.file().faults.len(),
+            faults_replaced: file.faults.len(),
+            lacks_producer: !is_random && file.producers.is_empty(),
             coverage: cells.flat_map(|cell| self.coverage(cell)).collect(),
         };
         (results, files)

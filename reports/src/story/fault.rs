@@ -57,6 +57,12 @@ pub fn describe_fault(fault: &Fault, broker: Option<i32>, followed: &PartitionNa
     let length = |length: NonZeroDuration| human::duration(human::ms(length.0.as_nanos()));
     match (fault.length, fault.restart_after) {
         (Some(lasts), _) => format!("{action} for {}", length(lasts)),
+        (_, Some(down)) if fault.kind == Shutdown => {
+            format!(
+                "{action}, and starts again {} after it has stopped",
+                length(down)
+            )
+        }
         (_, Some(down)) => format!("{action} and stays down for {}", length(down)),
         _ => action,
     }

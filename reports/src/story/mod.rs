@@ -9,14 +9,17 @@ mod recorder;
 
 use fault::describe_fault;
 pub use files::ShrunkFiles;
-use isrlab_runner::evaluate::RunViolation;
+use isrlab_runner::evaluate::{RunVerdict, RunViolation};
+use isrlab_runner::layout::Layout;
 use isrlab_runner::shrink::Shrunk;
-use isrlab_runner::{ClusterSimulator, RunError, Simulator};
+use isrlab_runner::{ClusterSimulator, RunError, RunStop, Simulator};
+use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use itertools::Itertools;
 use recorder::Recorder;
 
 use crate::human::{self, capitalized, counted, listed};
+use crate::recording::{Episode, IncidentRecorder};
 
 /// Of the sentences between two faults, only the last ones are kept.
 const EFFECTS_MAX: usize = 4;
@@ -52,7 +55,8 @@ enum StepKind {
     Fault,
     Election,
     Isr,
-    Truncation,
+    /// A truncation, or a write to a replaced leader.
+    Loss,
     Other,
     /// Only the diagram shows it.
     Detail,
@@ -68,7 +72,7 @@ struct Step {
 }
 
 impl Story {
-    /// Runs the scenario once.
+    /// Runs the scenario again.
     ///
     /// # Errors
     /// If the scenario is invalid under its profile, which shrinking rules out.
@@ -82,7 +86,12 @@ impl Story {
             (violation.kind, &violation.property, &violation.cause)
                 == (finding.kind, &finding.property, &finding.cause)
         });
-        let partition = violation.map(|violation| violation.partition.as_str());
+        let wait = violation
+            .is_none()
+            .then(|| longest_wait(&spec, scenario.seed()))
+            .flatten();
+        let partition = (violation.map(|violation| violation.partition.as_str()))
+            .or(wait.as_ref().map(|episode| episode.partition.as_str()));
         let mut recorder = Recorder::new(scenario.file(), &spec, partition);
         ClusterSimulator.run(&spec, scenario.seed(), None, &mut recorder, &mut |_| true);
         let (opening, mut steps) = (recorder.opening(), recorder.steps);
@@ -91,7 +100,7 @@ impl Story {
                 drop_aftermath(&mut steps, violation);
                 describe_violation(violation)
             }
-            None => describe_expectation(shrunk),
+            None => describe_expectation(shrunk, wait.as_ref()),
         };
         let mut paragraphs = vec![opening];
         paragraphs.extend(paragraphs_of(&steps));
@@ -117,8 +126,8 @@ impl Story {
     }
 }
 
-/// Drops the steps that follow the violation and the last fault. Truncations stay, because they
-/// complete a loss. A partition that does not recover has no aftermath.
+/// Drops the steps that follow the violation and the last fault. Those that complete a loss
+/// stay. A partition that does not recover has no aftermath.
 fn drop_aftermath(steps: &mut Vec<Step>, violation: &RunViolation) {
     if violation.property == isrlab_sim::properties::Property::Recovers.name() {
         return;
@@ -126,8 +135,7 @@ fn drop_aftermath(steps: &mut Vec<Step>, violation: &RunViolation) {
     let faults = steps.iter().filter(|step| step.kind == StepKind::Fault);
     let end = (faults.map(|step| step.at)).fold(SimTime::from_nanos(violation.at_ns), Ord::max);
     steps.retain(|step| {
-        step.at <= end + SENTENCE_WINDOW
-            || matches!(step.kind, StepKind::Truncation | StepKind::Detail)
+        step.at <= end + SENTENCE_WINDOW || matches!(step.kind, StepKind::Loss | StepKind::Detail)
     });
 }
 
@@ -156,16 +164,54 @@ fn describe_violation(violation: &RunViolation) -> (String, String) {
     )
 }
 
-fn describe_expectation(shrunk: &Shrunk) -> (String, String) {
-    let mut results = (shrunk.outcome.verdicts().iter()).map(|verdict| {
-        format!(
-            "It expects {}; the run has {}.",
-            verdict.wanted, verdict.got
-        )
-    });
+/// Returns the episode in which a record waited longest; `None` if no record was delayed.
+fn longest_wait(spec: &ClusterSpec, seed: u64) -> Option<Episode> {
+    let layout = Layout::of(spec);
+    let mut recorder = IncidentRecorder::new(spec, &layout);
+    let stop = ClusterSimulator.run(spec, seed, None, &mut recorder, &mut |_| true);
+    let RunStop::Finished(summary) = stop else {
+        return None;
+    };
+    let incidents = recorder.finish(&layout, &summary.history).incidents;
+    (incidents.into_iter().flat_map(|incident| incident.episodes))
+        .filter(|episode| episode.impact.wait_ns > 0)
+        .max_by_key(|episode| episode.impact.wait_ns)
+}
+
+fn describe_expectation(shrunk: &Shrunk, wait: Option<&Episode>) -> (String, String) {
     let headline = format!("The expectation \"{}\" fails", shrunk.finding.cause);
-    let ending = format!("{headline}. {}", results.join(" "));
+    let results = shrunk
+        .outcome
+        .verdicts()
+        .iter()
+        .map(describe_verdict)
+        .join("; ");
+    let mut ending = format!("{headline}: {results}.");
+    if shrunk.fails_without_faults {
+        ending += " It also fails without faults.";
+    }
+    if let Some(Episode {
+        partition, impact, ..
+    }) = wait
+    {
+        let longest = human::duration(human::ms(impact.wait_ns));
+        let reasons = match impact.reasons.join(", ") {
+            reasons if reasons.is_empty() => reasons,
+            reasons => format!(" ({reasons})"),
+        };
+        ending += &format!(" Records for {partition} waited for up to {longest}{reasons}.");
+    }
     (headline, ending)
+}
+
+/// The texts of a metric have the form `NAME = VALUE`.
+fn describe_verdict(RunVerdict { got, wanted, .. }: &RunVerdict) -> String {
+    match (got.split_once(" = "), wanted.split_once(" = ")) {
+        (Some((name, value)), Some((same, range))) if name == same => {
+            format!("{name} is {value}, and should be {range}")
+        }
+        _ => format!("expected {wanted}, got {got}"),
+    }
 }
 
 /// Splits the steps before each fault, and keeps the last parts. Also returns whether it dropped any.

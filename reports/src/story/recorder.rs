@@ -26,9 +26,13 @@ pub struct Recorder<'a> {
     /// The brokers whose replica has had records since it was created.
     holders: BTreeSet<i32>,
     fenced: BTreeSet<i32>,
+    /// The brokers that have accepted records since another leader replaced them.
+    stale_writers: BTreeSet<i32>,
     /// Where the fault that is beginning belongs. The simulator reports it after its effects.
     fault_position: usize,
     fault_broker: Option<i32>,
+    /// The number of steps after the last change of a broker. Its effects are among those.
+    explained: usize,
     pub steps: Vec<Step>,
 }
 
@@ -48,8 +52,10 @@ impl<'a> Recorder<'a> {
             first_replicas,
             holders: BTreeSet::new(),
             fenced: BTreeSet::new(),
+            stale_writers: BTreeSet::new(),
             fault_position: 0,
             fault_broker: None,
+            explained: 0,
             steps: Vec::new(),
         }
     }
@@ -104,7 +110,15 @@ impl Observer for Recorder<'_> {
             HistoryEvent::Appended { replica, .. } | HistoryEvent::Replicated { replica, .. }
                 if replica.partition as usize == self.index =>
             {
-                self.holders.insert(replica.broker);
+                let id = replica.broker;
+                self.holders.insert(id);
+                if matches!(event, HistoryEvent::Appended { .. })
+                    && self.leader != Some(id)
+                    && self.stale_writers.insert(id)
+                {
+                    let text = format!("the replaced leader {id} still accepts records");
+                    self.push(at, StepKind::Loss, &[Actor::Broker(id)], text);
+                }
             }
             HistoryEvent::Truncated {
                 replica,
@@ -126,9 +140,8 @@ impl Observer for Recorder<'_> {
             BrokerChangeKind::Fenced if self.fenced.insert(id) => {
                 (StepKind::Other, Actor::Controller, "is fenced")
             }
-            BrokerChangeKind::Unfenced | BrokerChangeKind::Registered => {
-                self.fenced.remove(&id);
-                return;
+            BrokerChangeKind::Unfenced if self.fenced.remove(&id) => {
+                (StepKind::Other, Actor::Controller, "is unfenced")
             }
             BrokerChangeKind::Halted => (StepKind::Other, broker, "halts"),
             BrokerChangeKind::Started => (StepKind::Detail, broker, "starts"),
@@ -136,14 +149,19 @@ impl Observer for Recorder<'_> {
             _ => return,
         };
         if self.name.brokers.contains(&id) {
-            // The controller reports a fencing after the changes that it causes.
-            let effects = self.steps[self.fault_position..].iter().rev();
+            // The controller reports a fencing or unfencing after the changes that it causes.
+            let effects = self
+                .steps
+                .iter()
+                .skip(self.fault_position.max(self.explained))
+                .rev();
             let effects = effects.take_while(|step| {
                 step.at == change.at && matches!(step.kind, StepKind::Isr | StepKind::Election)
             });
             let first = self.steps.len() - effects.count();
             self.push(change.at, kind, &[actor], format!("broker {id} {verb}"));
             self.steps[first..].rotate_right(1);
+            self.explained = self.steps.len();
         }
     }
 
@@ -152,6 +170,7 @@ impl Observer for Recorder<'_> {
             return;
         }
         self.leader = change.to;
+        self.stale_writers.retain(|&id| Some(id) != change.to);
         let how = if change.unclean { " uncleanly" } else { "" };
         let text = match change.to {
             Some(id) => format!("broker {id} is elected{how}"),
@@ -184,7 +203,8 @@ impl Observer for Recorder<'_> {
 
     fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, _: ControllerError) {
         let text = format!("the controller rejects an ISR from broker {leader}");
-        if partition == self.index && self.steps.last().is_none_or(|last| last.text != text) {
+        let last = self.steps.iter().rfind(|step| step.kind != StepKind::Loss);
+        if partition == self.index && last.is_none_or(|last| last.text != text) {
             let actors = [Actor::Controller, Actor::Broker(leader)];
             self.push(at, StepKind::Other, &actors, text);
         }
@@ -200,7 +220,7 @@ impl Observer for Recorder<'_> {
         } = *truncation;
         if partition == self.index {
             let text = format!("broker {broker} truncates its log from offset {from} to {to}");
-            self.push(at, StepKind::Truncation, &[Actor::Broker(broker)], text);
+            self.push(at, StepKind::Loss, &[Actor::Broker(broker)], text);
         }
     }
 

@@ -982,7 +982,7 @@ fn a_moved_folder_is_finished_from_its_manifest_alone() {
     std::fs::write(lab.path().join("mine/requests.csv"), "time_ms\n1\n").unwrap();
     let message = resume(&moved, &ClusterSimulator).err().unwrap().to_string();
     assert!(
-        message.contains("requests.csv: was changed since the sweep began"),
+        message.contains("requests.csv: was changed since the runs began"),
         "{message}"
     );
     std::fs::remove_dir_all(lab.path().join("mine")).unwrap();

@@ -275,7 +275,7 @@ impl Manifest {
     pub fn of_sweep(folder: &Path) -> Result<Self, RunError> {
         let no_sweep = |reason: &str| {
             RunError::refused(format!(
-                "{} holds no sweep to continue: {reason}",
+                "{} holds no runs to continue: {reason}",
                 folder.display()
             ))
         };
@@ -292,6 +292,16 @@ impl Manifest {
                 Ok(manifest) => Ok(manifest),
             },
         }
+    }
+
+    /// Whether both searches draw the same scenarios, and save the same examples.
+    pub fn is_same_search(&self, other: &Manifest) -> bool {
+        let options = |it: &Manifest| it.fuzz.as_ref().map(|fuzz| (fuzz.uniform, fuzz.examples));
+        self.scenario_reference == other.scenario_reference
+            && self.overrides == other.overrides
+            && self.profiles == other.profiles
+            && self.seeds == other.seeds
+            && options(self) == options(other)
     }
 
     /// Checks that a new result may replace this one.

@@ -106,8 +106,8 @@ pub fn pin(search: &mut Search<'_>) {
         if occurrences.len() <= OCCURRENCES_MAX {
             // At the same instant a timed fault precedes the event that triggered it, so later times
             // are tried too. A hold must be ready before its message is sent.
-            for micros in [0, 1, 1_000, 1_000_000, 3_000_000, -1_000, -100_000] {
-                replacements.push(single_faults(&fault, occurrences, micros));
+            for millis in [0, 1, 1_000, 3_000, -1, -100] {
+                replacements.push(single_faults(&fault, occurrences, millis));
             }
         }
         if let [(_, Some(id))] = occurrences[..] {
@@ -122,15 +122,15 @@ pub fn pin(search: &mut Search<'_>) {
     }
 }
 
-/// Returns a timed fault for each occurrence, `micros` later.
+/// Returns a timed fault for each occurrence, `millis` later and at a whole millisecond.
 fn single_faults(
     fault: &Fault,
     occurrences: &[(SimDuration, Option<i32>)],
-    micros: i64,
+    millis: i64,
 ) -> Vec<Fault> {
     let single = |(number, &(at, broker)): (usize, &(SimDuration, Option<i32>))| Fault {
         name: format!("{}.{number}", fault.name),
-        at: SimDuration::from_nanos(at.as_nanos().saturating_add_signed(micros * 1_000)).into(),
+        at: SimDuration::from_millis(at.as_millis().saturating_add_signed(millis)).into(),
         broker: broker.map(BrokerRef::Id).or(fault.broker.clone()),
         after: None,
         delay: None,

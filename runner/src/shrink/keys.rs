@@ -42,7 +42,8 @@ fn remove_within(search: &mut Search<'_>, path: Path) {
         Some(Value::Table(table)) => {
             for (key, value) in &*table {
                 let is_kept = KEPT.contains(&key.as_str())
-                    || search.keeps_promises && PROMISES.contains(&key.as_str());
+                    || search.keeps_promises && PROMISES.contains(&key.as_str())
+                    || search.keeps_settings && is_setting(&path, key);
                 let has_promise = search.keeps_promises && key == "settings";
                 if !is_kept
                     && (has_promise || !remove_key(search, &path, key))
@@ -64,6 +65,14 @@ fn remove_within(search: &mut Search<'_>, path: Path) {
             }
         }
         _ => {}
+    }
+}
+
+/// Whole topics and clients are no settings. A fault without `for` may never end.
+fn is_setting(path: &[Step], key: &str) -> bool {
+    match path.first() {
+        Some(Step::Key(section)) => section != "fault" || key == "for",
+        _ => ["settings", "defects", "broker", "link"].contains(&key),
     }
 }
 

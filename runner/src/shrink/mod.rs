@@ -21,7 +21,7 @@ use isrlab_sim::protocol::Profile;
 use oracle::Oracle;
 pub use oracle::outcome;
 use search::{Margin, Search};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::{Control, EXPECTATION, Finding, RunError, RunOutcome};
 
@@ -69,15 +69,24 @@ pub struct Shrunk {
     pub after: Size,
     /// `None` after an interrupt.
     pub other_seeds: Option<SeedCount>,
+    /// Whether the finding is an expectation that the input also fails without its faults.
+    pub fails_without_faults: bool,
     /// False if an interrupt or [`RUNS_MAX`] ended the search.
     pub is_complete: bool,
 }
 
 /// How many seeds give the same finding. A low count means that the failure needs lucky timing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeedCount {
     pub failed: usize,
     pub tried: usize,
+}
+
+impl SeedCount {
+    /// Whether at most half of the seeds fail.
+    pub fn needs_luck(self) -> bool {
+        2 * self.failed <= self.tried
+    }
 }
 
 /// The size of a scenario.
@@ -151,13 +160,20 @@ pub fn shrink_with(
     let fails = |candidate: &Scenario, seed| oracle.fails(candidate, seed);
     let mut search = Search::new(start, &fails, SEARCH_SEEDS, control.stop);
     search.keeps_promises = oracle.has_unknown_cause();
+    search.keeps_settings = finding.property == EXPECTATION;
     if finding.property != EXPECTATION {
         times::add_slack(&mut search);
     }
     search.repeat(&PASSES);
     let is_complete = !search.is_exhausted();
     search.extend_budget();
-    for pass in [cluster::renumber, name_faults, times::cut, lower_seed] {
+    for pass in [
+        times::round_lengths,
+        cluster::renumber,
+        name_faults,
+        times::cut,
+        lower_seed,
+    ] {
         pass(&mut search);
     }
     let scenario = search.best;
@@ -176,6 +192,7 @@ pub fn shrink_with(
         before: oracle.size,
         after,
         other_seeds,
+        fails_without_faults: oracle.fails_without_faults,
         is_complete: is_complete && other_seeds.is_some(),
     })
 }

@@ -1,10 +1,12 @@
 //! Runs a candidate, and decides whether it fails in the same way as the original.
 
 use std::cell::Cell as Counter;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::{NoObserver, RunSummary};
+use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Profile;
 
@@ -20,6 +22,9 @@ pub struct Oracle<'a> {
     profile: &'a Profile,
     finding: &'a Finding,
     control: Control<'a>,
+    original: Scenario,
+    /// Whether the finding is an expectation that the original also fails without its faults.
+    pub fails_without_faults: bool,
     /// The size of the original.
     pub size: Size,
     /// All findings of the original.
@@ -67,6 +72,8 @@ impl<'a> Oracle<'a> {
             profile,
             finding,
             control,
+            original: original.clone(),
+            fails_without_faults: false,
             size,
             findings,
             replicas_min: fewest_replicas(original).min(min_isr as usize),
@@ -75,9 +82,11 @@ impl<'a> Oracle<'a> {
             virtual_ns: Counter::new(0),
         };
         if finding.property == EXPECTATION {
-            oracle.guard = match oracle.holds_without_faults(original, original.seed()) {
-                true => Guard::HoldsWithoutFaults,
-                false => Guard::SameValues(values(&outcome)),
+            let holds = oracle.holds_without_faults(original, original.seed());
+            oracle.fails_without_faults = holds == Some(false);
+            oracle.guard = match holds {
+                Some(true) => Guard::HoldsWithoutFaults,
+                _ => Guard::SameValues(values(&outcome)),
             };
         } else if finding.cause == Cause::Unknown.name() {
             oracle.guard = Guard::UnknownCause;
@@ -99,7 +108,7 @@ impl<'a> Oracle<'a> {
 
     /// A candidate that cannot be run, or that panics, does not fail in the same way.
     pub fn fails(&self, candidate: &Scenario, seed: u64) -> bool {
-        if fewest_replicas(candidate) < self.replicas_min {
+        if fewest_replicas(candidate) < self.replicas_min || self.is_easier_to_fail(candidate) {
             return false;
         }
         let Some(outcome) = self.run(candidate, seed) else {
@@ -114,18 +123,28 @@ impl<'a> Oracle<'a> {
                 Guard::UnknownCause => {
                     new.all(|one| self.findings.iter().any(|old| old.cause == one.cause))
                 }
-                Guard::HoldsWithoutFaults => self.holds_without_faults(candidate, seed),
+                Guard::HoldsWithoutFaults => {
+                    self.holds_without_faults(candidate, seed) == Some(true)
+                }
                 Guard::SameValues(original) => values(&outcome) == *original,
             }
     }
 
-    fn holds_without_faults(&self, scenario: &Scenario, seed: u64) -> bool {
+    /// Fewer replicas or a longer fault would fail an expectation that the user's cluster may meet.
+    fn is_easier_to_fail(&self, candidate: &Scenario) -> bool {
+        self.finding.property == EXPECTATION
+            && (longest_fault(candidate) > longest_fault(&self.original)
+                || fewest_replicas(candidate) < fewest_replicas(&self.original)
+                || !factors(candidate).is_subset(&factors(&self.original)))
+    }
+
+    /// Returns `None` if the scenario cannot be run without its faults.
+    fn holds_without_faults(&self, scenario: &Scenario, seed: u64) -> Option<bool> {
         let mut file = scenario.file().clone();
         file.faults.clear();
-        scenario.with_file(file).is_ok_and(|healthy| {
-            self.run(&healthy, seed)
-                .is_some_and(|outcome| !Finding::all_in(&healthy, &outcome).contains(self.finding))
-        })
+        let healthy = scenario.with_file(file).ok()?;
+        let outcome = self.run(&healthy, seed)?;
+        Some(!Finding::all_in(&healthy, &outcome).contains(self.finding))
     }
 
     fn run(&self, scenario: &Scenario, seed: u64) -> Option<RunOutcome> {
@@ -154,17 +173,32 @@ fn values(outcome: &RunOutcome) -> Vec<String> {
     verdicts.map(|verdict| verdict.got.clone()).collect()
 }
 
+fn longest_fault(scenario: &Scenario) -> Option<SimDuration> {
+    let faults = scenario.file().faults.iter();
+    faults
+        .filter_map(|fault| Some(fault.end()? - fault.at.0))
+        .max()
+}
+
+/// Returns the name of each topic with each of its replication factors.
+fn factors(scenario: &Scenario) -> BTreeSet<(&str, usize)> {
+    let factors = scenario.file().topics.iter().flat_map(|topic| {
+        let lengths = topic
+            .replicas
+            .iter()
+            .map(Vec::len)
+            .chain(topic.replication_factor);
+        lengths.map(|length| (topic.name.as_str(), length))
+    });
+    factors.collect()
+}
+
 /// Returns the length of the shortest assignment, including the targets of reassignments.
 fn fewest_replicas(scenario: &Scenario) -> usize {
     let file = scenario.file();
-    let listed = file.topics.iter().flat_map(|topic| &topic.replicas);
     let targets = file.faults.iter().flat_map(|fault| &fault.replicas);
-    let factors = file
-        .topics
-        .iter()
-        .flat_map(|topic| topic.replication_factor);
-    let lengths = listed.chain(targets).map(Vec::len).chain(factors);
-    lengths.min().unwrap_or(0)
+    let factors = factors(scenario).into_iter().map(|(_, factor)| factor);
+    targets.map(Vec::len).chain(factors).min().unwrap_or(0)
 }
 
 /// Runs a scenario with its own seed.

@@ -30,6 +30,8 @@ pub struct Search<'a> {
     pub best: Scenario,
     /// Whether the settings that decide what Kafka promises must stay.
     pub keeps_promises: bool,
+    /// Whether all settings of the brokers, links, topics and clients must stay.
+    pub keeps_settings: bool,
     /// Whether a scenario fails in the wanted way with a seed.
     fails: &'a dyn Fn(&Scenario, u64) -> bool,
     other_seeds: Range<u64>,
@@ -56,6 +58,7 @@ impl<'a> Search<'a> {
             score: failing.count(),
             best: start,
             keeps_promises: false,
+            keeps_settings: false,
             fails,
             other_seeds,
             tried: HashSet::new(),

@@ -43,8 +43,9 @@ pub fn end_earlier(search: &mut Search<'_>) {
             at <= gap[0] && Some(gap[1]) < end && faults.iter().any(|other| other.at.0 == gap[1])
         });
         gaps.any(|gap| {
-            let length = (gap[0] + gap[1]) / 2 - at;
-            search.attempt(Margin::Same, |file| file.faults[index].set_length(length))
+            let length = SimDuration::from_millis(((gap[0] + gap[1]) / 2 - at).as_millis());
+            length > SimDuration::ZERO
+                && search.attempt(Margin::Same, |file| file.faults[index].set_length(length))
         });
     }
 }
@@ -90,31 +91,44 @@ fn round_step(search: &mut Search<'_>, index: usize) -> bool {
     })
 }
 
+/// Selects a duration of a fault.
+type Key = fn(&mut Fault) -> Option<&mut SimDuration>;
+
 /// Rounds the other durations of faults.
 pub fn round_delays(search: &mut Search<'_>) {
-    let keys: [fn(&mut Fault) -> Option<&mut SimDuration>; 3] = [
+    let keys: [Key; 3] = [
         |fault| Some(&mut fault.extra.as_mut()?.0),
         |fault| Some(&mut fault.unflushed.as_mut()?.0),
         |fault| Some(&mut fault.delay.as_mut()?.0),
     ];
+    for key in keys {
+        round_key(search, key, &UNITS_MS);
+    }
+}
+
+/// Rounds the lengths of faults to seconds or less. It runs last, because [`round_steps`] would undo it.
+pub fn round_lengths(search: &mut Search<'_>) {
+    let key: Key = |fault| Some(&mut fault.length.as_mut().or(fault.restart_after.as_mut())?.0);
+    round_key(search, key, &UNITS_MS[2..]);
+}
+
+fn round_key(search: &mut Search<'_>, key: Key, units_ms: &[u64]) {
     for index in 0..search.file().faults.len() {
-        for key in keys {
-            let Some(&mut value) = key(&mut search.file().faults[index].clone()) else {
-                continue;
-            };
-            let units = UNITS_MS.map(SimDuration::from_millis).into_iter();
-            units
-                .filter(|&unit| unit < value * 2)
-                .take_while(|&unit| round_down(value, unit) != value)
-                .flat_map(|unit| [round_down(value, unit), round_down(value, unit) + unit])
-                .any(|rounded| {
-                    search.attempt(Margin::Same, |file| {
-                        if let Some(value) = key(&mut file.faults[index]) {
-                            *value = rounded;
-                        }
-                    })
-                });
-        }
+        let Some(&mut value) = key(&mut search.file().faults[index].clone()) else {
+            continue;
+        };
+        let units = units_ms.iter().copied().map(SimDuration::from_millis);
+        units
+            .filter(|&unit| unit < value * 2)
+            .take_while(|&unit| round_down(value, unit) != value)
+            .flat_map(|unit| [round_down(value, unit), round_down(value, unit) + unit])
+            .any(|rounded| {
+                search.attempt(Margin::Same, |file| {
+                    if let Some(value) = key(&mut file.faults[index]) {
+                        *value = rounded;
+                    }
+                })
+            });
     }
 }
 

@@ -13,9 +13,6 @@ use crate::suggest::{did_you_mean, excerpt};
 /// The shortest time in which random faults can start.
 const DURATION_MIN: SimDuration = SimDuration::from_secs(1);
 
-const FINDING_NAMES: &str = "a cause or property of docs/reference/verdicts.md, PROPERTY:CAUSE, or \
-                             the sentence of an expectation";
-
 pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Problem> {
     let (file, root) = (&blueprint.file, &blueprint.root);
     let Some(table) = &file.fuzz else {
@@ -29,7 +26,7 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
     for (index, name) in table.allow.iter().enumerate() {
         if let Some((message, help)) = unknown_finding(file, name) {
             let problem = at.entry("allow").element(index).problem(message);
-            return Err(problem.help(help).accepted(FINDING_NAMES));
+            return Err(problem.help(help).accepted(finding_names()));
         }
     }
     let is_random = table.random_cluster == Some(true);
@@ -71,18 +68,34 @@ impl ScenarioFile {
     pub fn check_allowed_name(&self, name: &str) -> Result<(), LoadError> {
         unknown_finding(self, name).map_or(Ok(()), |(message, help)| {
             let mut error = LoadError::in_file("--allow", message, help);
-            error.0.accepted = Some(FINDING_NAMES.to_owned());
+            error.0.accepted = Some(finding_names());
             Err(error)
         })
     }
 }
 
-/// Returns a message and a suggestion if no finding can have the name. Self-checks cannot be allowed.
-fn unknown_finding(file: &ScenarioFile, name: &str) -> Option<(String, Option<String>)> {
+/// Returns the properties and the causes that can be allowed. Self-checks cannot.
+fn properties_and_causes<'a>() -> (Vec<&'a str>, Vec<&'a str>) {
     let guarantees = Property::ALL.iter().filter(|it| !it.is_self_check());
-    let mut properties: Vec<&str> = guarantees.map(|property| property.name()).collect();
-    properties.push("expectation");
-    let mut causes: Vec<&str> = Cause::all().map(|cause| cause.name()).collect();
+    let properties = guarantees
+        .map(|property| property.name())
+        .chain(["expectation"]);
+    let causes = Cause::all().map(|cause| cause.name());
+    (properties.collect(), causes.collect())
+}
+
+fn finding_names() -> String {
+    let (properties, causes) = properties_and_causes();
+    format!(
+        "a property ({}), a cause ({}), PROPERTY:CAUSE, or the sentence of an expectation",
+        properties.join(", "),
+        causes.join(", ")
+    )
+}
+
+/// Returns a message and a suggestion if no finding can have the name.
+fn unknown_finding(file: &ScenarioFile, name: &str) -> Option<(String, Option<String>)> {
+    let (properties, mut causes) = properties_and_causes();
     causes.extend(file.expectations.iter().map(|table| table.that.as_str()));
     let all = [&properties[..], &causes[..]].concat();
     let (part, names) = match name.split_once(':') {

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::{FaultKind, NonZeroDuration};
 
 /// Limits for `isrlab fuzz`; other commands ignore them. Each run gets random faults in place of the
-/// `[[fault]]` tables. Their times `at` are within `duration`. The run goes on after the last fault,
-/// until recovery can be checked.
+/// `[[fault]]` tables. Their times `at` are within `duration`. A fault that follows an event or
+/// repeats can start later. The run goes on after the last fault, until recovery can be checked.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[fuzz]")]
