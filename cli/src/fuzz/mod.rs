@@ -161,7 +161,11 @@ fn plan(args: &FuzzArgs) -> Result<Plan, Error> {
     let replay = args.run.plan(scenario, &reference, args.seeds.unwrap_or(1));
     let mut plan = Plan {
         kind: FolderKind::Fuzz,
-        out: Some(args.out.clone().unwrap_or_else(|| default_folder.into())),
+        out: Some(
+            args.out
+                .clone()
+                .unwrap_or_else(|| default_folder.clone().into()),
+        ),
         replace: if args.restart {
             Replace::Unfinished
         } else {
@@ -179,8 +183,20 @@ fn plan(args: &FuzzArgs) -> Result<Plan, Error> {
     if args.seeds.is_none() {
         plan.set_budget(args.budget.as_millis());
     }
-    if !args.run.force {
-        protect_examples(&plan)?;
+    // The default folder gets a number, so that the same command can be given twice.
+    for number in 2.. {
+        match protect_examples(&plan) {
+            Err(_) if args.run.force => break,
+            Err(_) if args.out.is_none() => {
+                let mut numbered = default_folder.clone();
+                numbered.push(format!("-{number}"));
+                plan.out = Some(numbered.into());
+            }
+            checked => {
+                checked?;
+                break;
+            }
+        }
     }
     print_notes(&plan);
     Ok(plan)

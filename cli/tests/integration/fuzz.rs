@@ -123,6 +123,11 @@ fn a_failed_expectation_is_a_finding_and_a_resume_shrinks_it() {
     }
     lab.run_line(&format!("{other} --force"));
     assert!(!lab.names("f").concat().contains("expectation"));
+    // Without --out, another search gets the next free folder.
+    let failing = "isrlab fuzz c.toml --no-shrink --set fuzz.kinds=crash --seeds";
+    lab.run_line(&format!("{failing} 5")).code(1);
+    lab.run_line(&format!("{failing} 6")).code(1);
+    assert_eq!(lab.names("isrlab-out"), ["c-fuzz", "c-fuzz-2"]);
 }
 
 #[test]
