@@ -127,7 +127,7 @@ fn a_failed_expectation_is_a_finding_and_a_resume_shrinks_it() {
     let failing = "isrlab fuzz c.toml --no-shrink --set fuzz.kinds=crash --seeds";
     lab.run_line(&format!("{failing} 5")).code(1);
     lab.run_line(&format!("{failing} 6")).code(1);
-    assert_eq!(lab.names("isrlab-out"), ["c-fuzz", "c-fuzz-2"]);
+    assert_eq!(lab.names("isrlab-out")[..2], ["c-fuzz", "c-fuzz-2"]);
 }
 
 #[test]

@@ -90,7 +90,7 @@ impl PartitionMetadata {
                 ..metadata.state().clone()
             };
             if let Some(change) = changes.clone().rfind(|change| change.at == at) {
-                state.isr = change.new_isr.iter().copied().collect();
+                state.isr = change.new_isr.to_vec();
             }
             if let Some(election) = elections.clone().rfind(|election| election.at == at) {
                 (state.leader, state.leader_epoch) = (election.to, election.epoch);

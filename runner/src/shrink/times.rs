@@ -150,10 +150,10 @@ fn shift(file: &mut ScenarioFile, step: SimDuration, target: SimDuration) {
         true => time,
         false => target + (time - step),
     };
-    file.duration.0 = moved(file.duration.0);
     for fault in &mut file.faults {
         fault.map_times(moved);
     }
+    file.duration.0 = moved(file.duration.0);
 }
 
 /// Returns the steps in ascending order.

@@ -44,10 +44,12 @@ pub fn draw(
         start: random.maybe(8, &[TopicStart::Elected]),
         ..topic("a", assignments)
     }];
-    file.links = ["follower", "producer", "controller"]
-        .into_iter()
-        .filter_map(|name| random.one_in(3).then(|| (name.to_owned(), link(random))))
-        .collect();
+    file.links.clear();
+    for name in ["follower", "producer", "controller"] {
+        if random.one_in(3) {
+            file.links.insert(name.to_owned(), link(random));
+        }
+    }
     file.producers = (0..random.pick(&[1, 1, 1, 2]))
         .map(|index| producer(index, has_short_timeouts, is_safe, has_slow_commits, random))
         .collect();
