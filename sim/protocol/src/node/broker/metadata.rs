@@ -217,10 +217,10 @@ impl Broker {
             {
                 self.resign(index, cx);
                 self.stop_fetching(index, cx);
-                if let Some(leader) = state
-                    .leader
-                    .filter(|&leader| self.process.metadata.active[leader].is_some())
-                {
+                // With KRaft it also follows a fenced leader (`applyLocalFollowersDelta`).
+                if let Some(leader) = state.leader.filter(|&leader| {
+                    !cx.has_zookeeper() || self.process.metadata.active[leader].is_some()
+                }) {
                     self.follow(index, leader, cx);
                 }
             }
