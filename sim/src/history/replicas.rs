@@ -411,6 +411,21 @@ impl Replicas {
             .map(|removed| removed.step)
     }
 
+    /// Whether a removed replica deleted the records after its `election`, but before it led. It
+    /// read of its removal late.
+    fn deleted_before_leading(&self, election: Tenure, span: Span) -> bool {
+        let Tenure { step, broker, .. } = election;
+        let led = self.tenures.iter().find(|tenure| {
+            tenure.step > step && tenure.broker == broker && tenure.kind == TenureKind::Led
+        });
+        let steps = step..led.map_or(Step::MAX, |tenure| tenure.step);
+        election.eligible_by == Some(Defect::RemovedReplicaElected)
+            && self.removals(span).any(|removed| {
+                (removed.broker, removed.reason) == (broker, Removal::Reassignment)
+                    && steps.contains(&removed.step)
+            })
+    }
+
     /// Explains the loss of records with the same history, which were sent with `acks`.
     ///
     /// `end` is reported as the time of the loss if no election or removal gives one.
@@ -469,8 +484,9 @@ impl Replicas {
             Acks::All => None,
         };
         let applies = |evidence: &&Evidence| {
+            // A replaced leader can commit with a stale minimum after its successor began to lead.
             Some(evidence.broker) == leader
-                && evidence.step < until
+                && (evidence.step < until || evidence.cause == Cause::Defect(Defect::StaleMinIsr))
                 && span.clip(evidence.span.start, evidence.span.end).is_some()
         };
         let assumed_replicated = self
@@ -534,9 +550,11 @@ impl Replicas {
                 // An earlier election put a broker without the records into the ISR. It or its
                 // followers can be elected again, even after a leader that had them.
                 let lacked_them = |&&WrongElection { tenure, term }: &&WrongElection| {
-                    tenure.step < until
-                        && span.term <= term
-                        && held[self.index(tenure.broker)] < Some(tenure.step)
+                    let is_lacking =
+                        span.term <= term && held[self.index(tenure.broker)] < Some(tenure.step);
+                    let deleted_late =
+                        Some(tenure.broker) == leader && self.deleted_before_leading(tenure, span);
+                    tenure.step < until && (is_lacking || deleted_late)
                 };
                 let wrong = self.wrong_elections.iter().rfind(lacked_them)?;
                 wrong.tenure.eligible_by.map(Cause::Defect)
