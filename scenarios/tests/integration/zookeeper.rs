@@ -112,3 +112,71 @@ fault = [
         ["committed-is-kept:KAFKA-1211", "no-divergence:KAFKA-1211"]
     );
 }
+
+/// Broker 3 never learns that broker 1 truncated its log and leads again.
+#[test]
+fn kafka_7395_a_follower_fetches_across_epochs_that_it_missed() {
+    let faults = [
+        "kind = 'partition', from = ['controller'], to = [3], at = '10s', for = '200s'",
+        "kind = 'partition', from = ['controller'], to = [1], at = '20s', for = '20s'",
+        "kind = 'link-stall', client.broker = 3, at = '35s', for = '35s'",
+        "kind = 'preferred-election', at = '65s'",
+    ];
+    for version in ["0.10.2", "1.0"] {
+        let found = findings(&run(version, &faults));
+        assert_eq!(found, ["no-divergence:KAFKA-7395"], "{version}");
+    }
+    assert_eq!(findings(&run("2.1", &faults)), [""; 0]);
+}
+
+/// Broker 2 leads with an empty disk. Broker 3 is elected with all records, but it still follows
+/// broker 2 and truncates.
+#[test]
+fn a_truncation_to_a_leader_that_lost_its_disk_is_a_disk_loss() {
+    let text = r#"title = "T"
+duration = "70s"
+brokers = 3
+settings = { min.insync.replicas = 2 }
+topic = [{ name = "a", replicas = [1, 2] }]
+producer = [{ name = "p1", rate = "1/s", acks = "all" }]
+link.controller.latency = "20ms"
+fault = [
+    { name = "a", kind = "partition", from = ["controller"], to = [3], at = "5s", for = "31s" },
+    { name = "b", kind = "reassignment", replicas = [3, 2], at = "10s" },
+    { name = "c", kind = "partition", from = [1], at = "35s", for = "1.1s" },
+    { name = "d", kind = "disk-loss", broker = 2, at = "37s", restart.after = "1s" },
+    { name = "e", kind = "controller-failover", at = "40s", for = "24.48s" },
+    { name = "f", kind = "shutdown", broker = 2, at = "50s", restart.after = "10s" },
+]"#;
+    for version in ["1.0", "2.1"] {
+        let found = findings(&run_text(version, text));
+        assert_eq!(found, ["committed-is-kept:disk-loss"], "{version}");
+    }
+}
+
+#[test]
+fn a_lost_disk_loses_the_high_watermark_checkpoint() {
+    for (kind, has_checkpoint) in [("crash", true), ("disk-loss", false)] {
+        let stop = format!("kind = '{kind}', broker = 3, at = '20s', restart.after = '10s'");
+        let delete = "kind = 'delete-checkpoints', broker = 3, at = '25s'";
+        let run = run("2.3", &[&stop, delete]);
+        assert_eq!(run.had_effect(1), has_checkpoint, "{kind}");
+    }
+}
+
+/// The controller dies just before it takes brokers 2 and 3 out of the ISR.
+#[test]
+fn a_new_controller_can_elect_a_replica_that_its_predecessor_began_to_remove() {
+    let faults = [
+        "kind = 'reassignment', replicas = [1, 4], at = '10s'",
+        "kind = 'controller-failover', at = '10s', after = 'isr-expand', delay = '4ms', for = '40s'",
+        "kind = 'link-stall', client.broker = 2, at = '11s', for = '10s'",
+        "kind = 'crash', broker = 1, at = '15s', restart.after = '45s'",
+        "kind = 'crash', broker = 4, at = '15s', restart.after = '45s'",
+    ];
+    let run = run("3.6-zk", &faults);
+    assert_eq!(run.leaders, [Some(2), Some(1)]);
+    // Broker 1 had stopped waiting for broker 2. This loss has no defect switch yet.
+    assert_eq!(findings(&run), ["committed-is-kept:unknown"]);
+    assert_eq!(run.summary.history.health.recovery, Recovery::Held);
+}

@@ -57,6 +57,8 @@ struct Removed {
     broker: i32,
     span: Span,
     reason: Removal,
+    /// The broker that led in the highest epoch at that time, unless it had resigned.
+    leader: Option<i32>,
     /// The number of copies that Kafka guaranteed at that time.
     copies: u32,
 }
@@ -207,6 +209,8 @@ impl Replicas {
         self.set_high_watermark(at, broker, to.min(self.logs[index].high_watermark));
         self.kept_ahead.retain(|kept| kept.broker != broker);
         let copies = self.min_insync_replicas.min(self.replication_factor);
+        let leading = (self.leader.as_ref()).filter(|latest| latest.final_log.is_none());
+        let leader = leading.map(|latest| latest.broker);
         for span in self.logs[index].log.truncate(to) {
             self.removed.entry(span.term).or_default().push(Removed {
                 step,
@@ -214,6 +218,7 @@ impl Replicas {
                 broker,
                 span,
                 reason,
+                leader,
                 copies,
             });
         }
@@ -426,6 +431,19 @@ impl Replicas {
             })
     }
 
+    /// Returns the fault behind a follower's truncation, if its leader had lost the records.
+    fn fault_at_leader(&self, truncated: &Removed, span: Span) -> Option<Cause> {
+        let leader = truncated.leader?;
+        let lost = self
+            .removals(span)
+            .rfind(|removed| removed.broker == leader)?;
+        let applies = matches!(truncated.reason, Removal::Truncation(_))
+            && matches!(lost.reason, Removal::PowerLoss | Removal::DiskLoss)
+            && lost.step < truncated.step
+            && !self.log(leader).overlaps(span);
+        lost.cause().filter(|_| applies)
+    }
+
     /// Explains the loss of records with the same history, which were sent with `acks`.
     ///
     /// `end` is reported as the time of the loss if no election or removal gives one.
@@ -501,10 +519,11 @@ impl Replicas {
                     .map(Cause::Defect)
             })
             .or_else(|| {
-                removals
+                let removed = removals
                     .clone()
-                    .rfind(|removed| Some(removed.broker) == leader)?
-                    .cause()
+                    .rfind(|removed| leader.is_none_or(|leader| removed.broker == leader))?;
+                self.fault_at_leader(removed, span)
+                    .or(leader.and(removed.cause()))
             })
             .or(by_acks.map(|(cause, _)| cause).filter(|_| leader.is_some()))
             .or_else(|| {

@@ -89,6 +89,8 @@ struct Partition {
     is_offline: bool,
     /// When the replicas that a reassignment removed also leave the ISR.
     removal_ms: Option<TimeMs>,
+    /// The replicas that the reassignment added. ZooKeeper lists them until `removal_ms`.
+    added: BrokerList,
 }
 
 impl Controller {
@@ -336,9 +338,15 @@ impl Controller {
         self.brokers
             .iter_mut()
             .for_each(|broker| broker.shutdown = None);
-        self.partitions
-            .iter_mut()
-            .for_each(|partition| (partition.is_written, partition.cached_isr) = (false, None));
+        for partition in &mut self.partitions {
+            (partition.is_written, partition.cached_isr) = (false, None);
+            // ZooKeeper gets the new assignment last, so the new controller reads the old one.
+            if partition.removal_ms.take().is_some() {
+                let state = &mut partition.state;
+                state.replicas.extend_from_slice(&state.removing);
+                state.adding = std::mem::take(&mut partition.added);
+            }
+        }
     }
 
     /// Resumes a replaced controller, which then handles the broker failures from before its own

@@ -157,12 +157,15 @@ impl Controller {
             return false;
         }
         let Partition {
-            state, removal_ms, ..
+            state,
+            removal_ms,
+            added,
+            ..
         } = &mut self.partitions[partition];
         let is_finished = state.removing.is_empty();
         *removal_ms = (!is_finished).then_some(now_ms + REMOVAL_MS);
         state.replicas = replicas;
-        state.adding.clear();
+        *added = std::mem::take(&mut state.adding);
         self.write(partition, leader, isr, recovery);
         is_finished
     }

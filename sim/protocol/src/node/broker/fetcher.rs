@@ -99,6 +99,17 @@ impl Replica {
         }
     }
 
+    /// Whether a response begins a new epoch in the log of a follower that has missed a whole epoch.
+    /// Its leader may have truncated meanwhile, and no leader epoch fences the fetch (KAFKA-7395).
+    fn skips_truncation(&self, result: &FetchResult, cx: &Context<'_>) -> bool {
+        let history = &cx.arena.records.history;
+        let end = self.state.log_end_offset() + result.records();
+        cx.config.profile.follower_truncation < FollowerTruncation::SharedEpochEndFenced
+            && result.records() > 0
+            && history.epoch(result.term) > self.leader_epoch + 1
+            && history.epoch(history.at(result.term, end)) > history.epoch(self.term)
+    }
+
     /// Restarts the log at the leader's log start offset if it ends before that
     /// (`truncateFullyAndStartAt`).
     fn skip_deleted(&mut self, leader: &OffsetResult, cx: &mut Context<'_>) {
@@ -496,6 +507,13 @@ impl Broker {
         {
             let index = self.index_of(result.partition, cx);
             if self.replicas[index].is_at(id, FetchStage::Fetching) {
+                if self.replicas[index].skips_truncation(result, cx) {
+                    cx.emit(Event::Reconciled {
+                        replica: &self.replicas[index],
+                        leader: self.process.fetchers[id].leader,
+                        rule: Defect::Kafka7395,
+                    });
+                }
                 self.replicas[index].replicate(
                     result.term,
                     result.records(),

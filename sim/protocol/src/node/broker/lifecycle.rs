@@ -362,7 +362,10 @@ impl Broker {
             let (kept, reason) = match disk {
                 Disk::Kept => (Offset::MAX, Removal::PowerLoss),
                 Disk::Flushed(ends) => (ends[index.index()], Removal::PowerLoss),
-                Disk::Empty => (0, Removal::DiskLoss),
+                Disk::Empty => {
+                    self.replicas[index].checkpoint = 0;
+                    (0, Removal::DiskLoss)
+                }
             };
             self.truncate(index, kept, reason, cx);
             self.replicas[index].reload(cx);
