@@ -180,7 +180,7 @@ impl Batch {
         let unknown = Cause::Unknown.name();
         match catch_panic(|| self.simulate(plan, run, simulator, keep_going)) {
             Ok(Ok(run)) => run,
-            Ok(Err(reason)) => Some(aborted(CANNOT_RUN, unknown, reason)),
+            Ok(Err(reason)) => Some(aborted(CANNOT_RUN, unknown, reason.to_string())),
             Err(Panic { location, message }) => Some(aborted(PANIC, &location, message)),
         }
     }
@@ -192,12 +192,12 @@ impl Batch {
         run: usize,
         simulator: &dyn Simulator,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
-    ) -> Result<Option<FuzzRun>, String> {
+    ) -> Result<Option<FuzzRun>, RunError> {
         let (number, seed) = plan.run(run);
         let profile = plan.profile(number);
         let cell = (self.scenario(plan, seed))
             .and_then(|scenario| Cell::new(number, scenario, profile))
-            .map_err(|error| describe(&error))?;
+            .map_err(|error| RunError::refused(describe(&error)))?;
         let (seed, mut coverage) = (cell.scenario.seed(), Coverage::default());
         let Some(evaluated) = run_cell(&cell, seed, simulator, &mut coverage, keep_going)? else {
             return Ok(None);

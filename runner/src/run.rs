@@ -4,6 +4,7 @@ use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{Observer, RunSummary, Tee};
 use isrlab_sim::engine::SimTime;
 
+use crate::RunError;
 use crate::evaluate::{RunVerdict, RunViolation, verdicts, violations};
 use crate::plan::Cell;
 use crate::simulate::{RunStop, Simulator};
@@ -15,14 +16,17 @@ pub struct Evaluated {
     pub violations: Vec<RunViolation>,
 }
 
-/// Returns `None` if `keep_going` interrupted the run. The error is the reason why the cell cannot run.
+/// Returns `None` if `keep_going` interrupted the run.
+///
+/// # Errors
+/// If the cell is invalid or overloads the simulator.
 pub fn run_cell(
     cell: &Cell,
     seed: u64,
     simulator: &dyn Simulator,
     observer: &mut dyn Observer,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
-) -> Result<Option<Evaluated>, String> {
+) -> Result<Option<Evaluated>, RunError> {
     let mut expectations = ExpectationObserver::new(&cell.scenario, &cell.spec.profile);
     let observer = &mut Tee {
         checker: &mut expectations,
@@ -36,6 +40,6 @@ pub fn run_cell(
             summary,
         })),
         RunStop::Interrupted(_) => Ok(None),
-        RunStop::Refused(reason) => Err(reason),
+        RunStop::Refused(reason) => Err(RunError::refused(reason)),
     }
 }

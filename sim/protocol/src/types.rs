@@ -18,7 +18,7 @@ pub const UNKNOWN_OFFSET: Offset = -1;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown {kind} '{name}'; expected one of {}", expected.join(", "))]
 pub struct UnknownName {
-    /// What the enum is called in messages.
+    /// The name of the enum in messages.
     pub kind: &'static str,
     pub name: String,
     pub expected: &'static [&'static str],

@@ -21,7 +21,7 @@ pub(super) struct Hold {
     messages: Vec<MessageId>,
 }
 
-/// What the holds do with a message that is due.
+/// The effect of the holds on a message that is due.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::cluster) enum HoldOutcome {
     Passes,
