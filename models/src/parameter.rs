@@ -237,8 +237,11 @@ pub enum ParameterError {
     StateTooLarge { bits: u32, max: u32 },
     #[error("--grid chooses the settings; leave out --{0}")]
     ConflictsWithGrid(&'static str),
-    #[error("--fixed does not apply to --variant {0}; accepted is --variant as-released")]
-    NothingToFix(&'static str),
+    #[error("--{name} does not apply to --variant {variant}; accepted is --variant as-released")]
+    OnlyAsReleased {
+        name: &'static str,
+        variant: &'static str,
+    },
 }
 
 /// Checks the value of the parameter `name`.

@@ -135,6 +135,8 @@ fn counterexample_command(args: &CheckArgs, results: &Results) -> Option<String>
         (cell.property, cell.variant.as_str(), cell.verdict)
             == (property, variant, Verdict::Violated)
     });
+    // `--fixed` adds a suffix that `--variant` does not accept.
+    let variant = variant.trim_end_matches("-fixed");
     let mut command = format!(
         "isrlab check {} --{} {variant}",
         results.check, args.check.parameters[0].name

@@ -84,6 +84,14 @@ pub enum Action {
         removing: BrokerSet,
         leader: Id,
     },
+    /// An administrator changes `min.insync.replicas`.
+    ChangeMinIsr {
+        min_isr: u8,
+    },
+    /// A broker reads the next change of `min.insync.replicas`, and no change of the partition.
+    ReadMinIsr {
+        broker: Id,
+    },
 }
 
 /// The order of steps in a search without delays. Only the enabled steps of the first such class happen.
@@ -104,13 +112,13 @@ impl Action {
             | Self::HandleAlterResponse(_)
             | Self::HandleRegistration { .. }
             | Self::HandleRegistrationResponse(_) => Priority::Message,
-            Self::ReadMetadata { .. } => Priority::Metadata,
+            Self::ReadMetadata { .. } | Self::ReadMinIsr { .. } => Priority::Metadata,
             Self::SendFetch { .. } => Priority::Fetch,
             _ => Priority::Other,
         }
     }
 
-    /// Returns the broker that acts, or that the controller acts on. `None` for a reassignment.
+    /// Returns the broker that acts, or that the controller acts on. `None` for an administrator's step.
     pub fn broker(&self) -> Option<Id> {
         Some(match *self {
             Self::Write { broker, .. }
@@ -119,6 +127,7 @@ impl Action {
             | Self::KeepWaiting { broker }
             | Self::StopWaiting { broker, .. }
             | Self::ReadMetadata { broker, .. }
+            | Self::ReadMinIsr { broker }
             | Self::Stop { broker, .. }
             | Self::Wipe { broker, .. }
             | Self::Start { broker }
@@ -130,7 +139,7 @@ impl Action {
             | Self::HandleAlterResponse(AlterPartitionResponse { request, .. }) => request.broker,
             Self::HandleRegistration { request, .. } => request.broker,
             Self::HandleRegistrationResponse(response) => response.broker,
-            Self::Reassign { .. } => return None,
+            Self::Reassign { .. } | Self::ChangeMinIsr { .. } => return None,
         })
     }
 }

@@ -148,6 +148,7 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         broker.incarnation = incarnation;
         if self.released.is_some() {
             (broker.metadata, broker.metadata_read) = (Metadata::default(), state.metadata_len - 1);
+            broker.min_isr_read = state.min_isr_changes;
         }
         let request = RegistrationRequest {
             broker: id,
@@ -192,9 +193,18 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             role,
             metadata,
             metadata_read,
+            min_isr_read,
             active,
             ..
         } = *state.broker(id);
+        if min_isr_read < state.min_isr_changes {
+            let mut before = metadata_read + 1..=state.min_isr_log[usize::from(min_isr_read)].after;
+            if !before.any(|number| must_apply(state, id, number)) {
+                let mut next = *state;
+                next.broker_mut(id).min_isr_read += 1;
+                visit(Action::ReadMinIsr { broker: id }, next);
+            }
+        }
         if self.released.is_some() && role == Role::Leader && active != state.unfenced {
             let mut next = *state;
             next.broker_mut(id).active = state.unfenced;
@@ -212,7 +222,7 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
                 let mut next = *state;
                 next.broker_mut(id).metadata_read = number;
                 if let Some(released) = &self.released {
-                    released.apply_metadata(&mut next, id, new);
+                    released.apply_update(&mut next, id, number);
                 } else if new.partition_epoch > metadata.partition_epoch {
                     self.apply_metadata(&mut next, id, new);
                 }

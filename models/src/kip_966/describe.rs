@@ -13,7 +13,7 @@ use super::message::{
     RegistrationRequest, RegistrationResponse,
 };
 use super::model::Kip966;
-use super::properties::{NOT_LOST, PROPERTIES, WITHOUT_ELR};
+use super::properties::{NOT_LOST, PROPERTIES};
 use super::set::{BrokerSet, Id, NO_BROKER};
 use super::state::{ALL_MESSAGES, Broker, Partition, Role, State, Status};
 use super::symmetry;
@@ -161,12 +161,7 @@ fn outcome(partition: &Partition) -> String {
 
 impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
     fn property_info(&self) -> Vec<PropertyInfo> {
-        PROPERTIES[..if self.rules.elr {
-            PROPERTIES.len()
-        } else {
-            WITHOUT_ELR
-        }]
-            .to_vec()
+        PROPERTIES[..self.property_count()].to_vec()
     }
 
     fn evaluate(&self, state: &State<PROCESSED>) -> PropertyResults {
@@ -194,6 +189,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             "stop-waiting" => is_released && !self.limits.no_delays,
             "keep-waiting" => is_released && self.limits.replicas > self.limits.min_isr,
             "reassign" => self.limits.reassignments > 0,
+            "change-min-isr" | "read-min-isr" => self.limits.min_isr_changes > 0,
             _ => true,
         }
     }
@@ -246,10 +242,12 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             }
             Action::HandleAlterResponse(_)
             | Action::HandleRegistrationResponse(_)
-            | Action::ReadMetadata { .. } => (CONTROLLER, broker_column),
-            Action::Fence { .. } | Action::Unfence { .. } | Action::Reassign { .. } => {
-                (CONTROLLER, CONTROLLER)
-            }
+            | Action::ReadMetadata { .. }
+            | Action::ReadMinIsr { .. } => (CONTROLLER, broker_column),
+            Action::Fence { .. }
+            | Action::Unfence { .. }
+            | Action::Reassign { .. }
+            | Action::ChangeMinIsr { .. } => (CONTROLLER, CONTROLLER),
             _ => (broker_column, broker_column),
         })
     }
@@ -276,6 +274,10 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             next.acknowledged & !from.acknowledged,
             next.refused & !from.refused,
         );
+        let setting = |broker| {
+            let min_isr = next.min_isr_after(next.broker(broker).min_isr_read, self.limits.min_isr);
+            format!("min.insync.replicas {min_isr}")
+        };
         let label = match *action {
             Action::Write { broker, value } => format!("broker {broker} appends {}", record(value)),
             Action::SendFetch { broker, leader } => {
@@ -359,11 +361,18 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 )
             }
             Action::ReadMetadata { broker, record } => {
-                format!(
-                    "broker {broker} learns of {}",
-                    outcome(&from.metadata_record(record))
-                )
+                let mut news = outcome(&from.metadata_record(record));
+                if next.broker(broker).min_isr_read > from.broker(broker).min_isr_read {
+                    news += &format!(", and of {}", setting(broker));
+                }
+                format!("broker {broker} learns of {news}")
             }
+            Action::ReadMinIsr { broker } => {
+                format!("broker {broker} learns of {}", setting(broker))
+            }
+            Action::ChangeMinIsr { min_isr } => with_outcome(format!(
+                "an administrator sets min.insync.replicas to {min_isr}"
+            )),
             Action::KeepWaiting { broker } => {
                 format!(
                     "broker {broker} still waits for a follower that is behind and not in the ISR"
@@ -445,6 +454,12 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             Variable::new("consumers: can read", records(&state.consumed)),
             Variable::new("network", Value::seq(network)),
         ];
+        let setting = |node: &str, changes| {
+            let min_isr = state.min_isr_after(changes, self.limits.min_isr) as u8;
+            (self.limits.min_isr_changes > 0)
+                .then(|| Variable::new(format!("{node}: min.insync.replicas"), min_isr))
+        };
+        variables.extend(setting("controller", state.min_isr_changes));
         for id in state.ids() {
             let Broker {
                 status,
@@ -470,6 +485,7 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
             variables.extend(
                 parts.map(|(part, value)| Variable::new(format!("broker {id}: {part}"), value)),
             );
+            variables.extend(setting(&name(id), state.broker(id).min_isr_read));
         }
         variables
     }
@@ -549,6 +565,14 @@ impl<const PROCESSED: usize> Describe for Kip966<PROCESSED> {
                 "The controller remembers {}.",
                 ids(partition.last_known_elr)
             )],
+            "has-leader" => vec![
+                "Every replica is unfenced, but the controller has elected none.".to_owned(),
+                format!(
+                    "The ELR is {}, and the last known leader is {}.",
+                    ids(partition.elr),
+                    name(partition.last_known_elr.ids().next().unwrap_or(NO_BROKER))
+                ),
+            ],
             _ => vec![format!(
                 "The ISR is {}, and the ELR is {}.",
                 ids(partition.isr),

@@ -2,7 +2,7 @@
 
 use super::log::VALUES_MAX;
 use super::set::BROKERS_MAX;
-use super::state::METADATA_MAX;
+use super::state::{METADATA_MAX, MIN_ISR_CHANGES_MAX};
 use crate::parameter::{ParameterError, counted, in_range};
 
 /// The bound of a search. Each field is the option of `isrlab check kip-966` with the same name.
@@ -13,7 +13,7 @@ pub struct Limits {
     pub replicas: u32,
     /// Records that the producer writes, each once.
     pub records: u32,
-    /// `min.insync.replicas`
+    /// Initial value of `min.insync.replicas`.
     pub min_isr: u32,
     /// Initial size of the ISR.
     pub isr: u32,
@@ -26,6 +26,8 @@ pub struct Limits {
     /// Times a leader removes members from the ISR.
     pub shrinks: u32,
     pub reassignments: u32,
+    /// Changes of `min.insync.replicas`. Only `as-released` has them.
+    pub min_isr_changes: u32,
     /// The last member of the ISR never loses its log.
     pub spare_last: bool,
     /// Messages and metadata arrive, and followers catch up, before anything else happens.
@@ -41,6 +43,7 @@ impl Limits {
             (self.fencings, "fencing"),
             (self.shrinks, "ISR shrink"),
             (self.reassignments, "reassignment"),
+            (self.min_isr_changes, "min.insync.replicas change"),
         ])
     }
 
@@ -55,6 +58,7 @@ impl Limits {
             fencings,
             shrinks,
             reassignments,
+            min_isr_changes,
             ..
         } = self;
         in_range("replicas", replicas, 1..=BROKERS_MAX as u32)?;
@@ -65,6 +69,11 @@ impl Limits {
         in_range("fencings", fencings, 0..=9)?;
         in_range("shrinks", shrinks, 0..=9)?;
         in_range("reassignments", reassignments, 0..=9)?;
+        in_range(
+            "min-isr-changes",
+            min_isr_changes,
+            0..=MIN_ISR_CHANGES_MAX as u32,
+        )?;
         let upper_bounds = [
             ("replicas", replicas, "brokers", brokers),
             ("isr", isr, "replicas", replicas),
@@ -84,7 +93,8 @@ impl Limits {
             + (replicas - isr)
             + changes_per_fencing * (stops + wipes + fencings)
             + brokers * shrinks
-            + (brokers + 2) * reassignments;
+            + (brokers + 2) * reassignments
+            + min_isr_changes;
         if changes > METADATA_MAX as u32 {
             return Err(ParameterError::TooManyChanges {
                 changes,

@@ -37,8 +37,13 @@ pub use model::Kip966;
 pub use state::{ALL_MESSAGES, ALTER_REQUESTS, State};
 pub use variant::Variant;
 
-/// The defects of Kafka 4.4 that `as-released` finds, and that have a proposed fix.
-const DEFECTS: [Defect; 2] = [Defect::ForgottenProposal, Defect::RemovedReplicaElected];
+/// The defects of Kafka 4.4 that `as-released` finds, and that have a proposed fix. [`default_bounds`] has the same order.
+const DEFECTS: [Defect; 4] = [
+    Defect::ForgottenProposal,
+    Defect::RemovedReplicaElected,
+    Defect::StaleMinIsr,
+    Defect::ClearedElr,
+];
 
 pub static CHECK: Check = Check {
     name: "kip-966",
@@ -60,7 +65,7 @@ pub static CHECK: Check = Check {
             "fixed",
             || DEFECTS.map(Defect::name).to_vec(),
             "Search as-released with the proposed fix for this defect. Repeatable. Without any of the bounds below, \
-             it is searched at the bounds that show these two defects",
+             it is searched at the bounds that show the fixed defects",
         ),
         Parameter::number("replicas", 2, "Initial number of replicas (1 to 4)"),
         Parameter::optional(
@@ -83,6 +88,11 @@ pub static CHECK: Check = Check {
             "How often a leader may remove members from the ISR",
         ),
         Parameter::number("reassignments", 0, "How often replicas may be reassigned"),
+        Parameter::number(
+            "min-isr-changes",
+            0,
+            "How often min.insync.replicas may change (0 to 4); only for as-released",
+        ),
         Parameter::flag(
             "spare-last",
             "Never let the last member of the ISR lose its log",
@@ -116,20 +126,21 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         fencings: values.number("fencings"),
         shrinks: values.number("shrinks"),
         reassignments: values.number("reassignments"),
+        min_isr_changes: values.number("min-isr-changes"),
         spare_last: values.is_given("spare-last"),
         no_delays: values.is_given("no-delays"),
     };
     let has_bound = CHECK.parameters[2..]
         .iter()
         .any(|parameter| parameter.selects && values.is_given(parameter.name));
-    let (variants, fixed) = variants_and_fixes(values)?;
+    let (variants, fixed) = variants_and_fixes(values, &limits)?;
     let mut models = Vec::new();
     for variant in variants {
         let name = variant.name().to_owned() + if fixed.is_empty() { "" } else { "-fixed" };
         for limits in if has_bound {
             vec![limits]
         } else {
-            default_bounds(variant, limits, !fixed.is_empty())
+            default_bounds(variant, limits, &fixed)
         } {
             let space = if values.is_given("all-messages") {
                 StateSpace::new(
@@ -159,54 +170,74 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     Ok(models)
 }
 
-/// Returns the variants to search, and the defects to fix in them. A fix selects `as-released`.
-fn variants_and_fixes(values: &Values) -> Result<(Vec<Variant>, Vec<Defect>), ParameterError> {
-    let variants = values.chosen("variant", Variant::VARIANTS, Variant::name);
+/// Returns the variants to search, and the defects to fix in them. A fix or a change of `min.insync.replicas`
+/// selects `as-released`.
+fn variants_and_fixes(
+    values: &Values,
+    limits: &Limits,
+) -> Result<(Vec<Variant>, Vec<Defect>), ParameterError> {
+    let mut fixed = values.chosen("fixed", &DEFECTS, Defect::name);
     if !values.is_given("fixed") {
-        return Ok((variants, Vec::new()));
+        fixed.clear();
     }
+    if !values.is_given("variant") && (!fixed.is_empty() || limits.min_isr_changes > 0) {
+        return Ok((vec![Variant::AsReleased], fixed));
+    }
+    let variants = values.chosen("variant", Variant::VARIANTS, Variant::name);
     match variants
-        .into_iter()
-        .find(|&variant| variant != Variant::AsReleased)
+        .iter()
+        .find(|&&variant| variant != Variant::AsReleased)
     {
-        Some(other) if values.is_given("variant") => {
-            Err(ParameterError::NothingToFix(other.name()))
-        }
-        _ => Ok((
-            vec![Variant::AsReleased],
-            values.chosen("fixed", &DEFECTS, Defect::name),
-        )),
+        Some(other) if !fixed.is_empty() => Err(ParameterError::OnlyAsReleased {
+            name: "fixed",
+            variant: other.name(),
+        }),
+        _ => Ok((variants, fixed)),
     }
 }
 
-/// Returns the bounds at which a variant shows its flaws. `common` is enough for most of them. With
-/// `has_fixes`, these are only the flaws in [`DEFECTS`].
-fn default_bounds(variant: Variant, common: Limits, has_fixes: bool) -> Vec<Limits> {
+/// Returns the bounds at which a variant shows its flaws. `common` is enough for most of them. If some defects are
+/// `fixed`, these are only the bounds that show those defects.
+fn default_bounds(variant: Variant, common: Limits, fixed: &[Defect]) -> Vec<Limits> {
     let shrink = Limits {
         min_isr: 1,
         wipes: 0,
         shrinks: 1,
         ..common
     };
-    let reassign = Limits {
+    let outage = Limits {
         wipes: 0,
         fencings: 2,
-        reassignments: 2,
         no_delays: true,
+        ..common
+    };
+    let of_defects = [
+        shrink,
+        Limits {
+            reassignments: 2,
+            ..outage
+        },
+        Limits {
+            shrinks: 0,
+            min_isr_changes: 1,
+            ..shrink
+        },
+        Limits {
+            min_isr_changes: 1,
+            ..outage
+        },
+    ];
+    let crash = Limits {
+        fencings: 0,
+        stops: 1,
         ..common
     };
     match variant {
         Variant::Elr => vec![common, shrink],
-        Variant::AsReleased if has_fixes => vec![shrink, reassign],
-        Variant::AsReleased => vec![
-            shrink,
-            reassign,
-            Limits {
-                fencings: 0,
-                stops: 1,
-                ..common
-            },
-        ],
+        Variant::AsReleased if fixed.is_empty() => [&of_defects[..], &[crash]].concat(),
+        Variant::AsReleased => (DEFECTS.iter().zip(of_defects))
+            .filter_map(|(defect, limits)| fixed.contains(defect).then_some(limits))
+            .collect(),
         Variant::NoPartitionEpoch => vec![shrink],
         _ => vec![common],
     }

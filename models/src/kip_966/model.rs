@@ -34,9 +34,16 @@ pub struct Kip966<const PROCESSED: usize> {
 
 impl<const PROCESSED: usize> Kip966<PROCESSED> {
     /// # Errors
-    /// If a limit is out of range, or the limits allow more changes than the metadata log holds.
+    /// If a limit is out of range or does not apply to the variant, or the limits allow more changes than the
+    /// metadata log holds.
     pub fn new(variant: Variant, limits: Limits) -> Result<Self, ParameterError> {
         let is_released = variant == Variant::AsReleased;
+        if limits.min_isr_changes > 0 && !is_released {
+            return Err(ParameterError::OnlyAsReleased {
+                name: "min-isr-changes",
+                variant: variant.name(),
+            });
+        }
         // A fenced broker leaves the ISR, returns, and rejoins. Kafka also removes it from the ELR when it registers.
         limits.validate(if is_released { 4 } else { 3 })?;
         let released = is_released.then(|| Released::new(limits, &[]));
@@ -97,6 +104,9 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         }
         self.fencings(state, visit);
         self.reassignments(state, visit);
+        if let Some(released) = &self.released {
+            released.min_isr_changes(state, visit);
+        }
     }
 
     /// Delivers the message at `index` in the network, if its receiver can handle it now.

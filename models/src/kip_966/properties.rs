@@ -3,14 +3,13 @@
 use isrlab_checker::{PropertyInfo, PropertyResults};
 
 use super::model::Kip966;
-use super::set::NO_BROKER;
+use super::set::{BrokerSet, NO_BROKER};
 use super::state::{Broker, State, Status};
 
 pub const NOT_LOST: &str = "not-lost-globally";
 
-/// The properties, in the order of their result bits. A variant without an ELR has only the first
-/// [`WITHOUT_ELR`].
-pub(super) const PROPERTIES: [PropertyInfo; 8] = [
+/// The properties, in the order of their result bits. See [`Kip966::property_count`].
+pub(super) const PROPERTIES: [PropertyInfo; 9] = [
     PropertyInfo::guarantee(
         NOT_LOST,
         "every acknowledged record is in the log of some broker",
@@ -52,17 +51,30 @@ pub(super) const PROPERTIES: [PropertyInfo; 8] = [
                     smaller than min.insync.replicas",
         "the ELR has a member",
     ),
+    PropertyInfo::guarantee(
+        "has-leader",
+        "the partition has a leader when none of its replicas is fenced",
+        "no replica is fenced, and the first leader epoch has ended",
+    ),
 ];
 
-/// Number of properties of a variant without an ELR.
-pub(super) const WITHOUT_ELR: usize = 6;
-
 impl<const PROCESSED: usize> Kip966<PROCESSED> {
+    /// Returns how many of [`PROPERTIES`] apply. Two need an ELR, and the last a change of `min.insync.replicas`.
+    pub(super) fn property_count(&self) -> usize {
+        match (self.rules.elr, self.limits.min_isr_changes) {
+            (false, _) => PROPERTIES.len() - 3,
+            (true, 0) => PROPERTIES.len() - 1,
+            (true, _) => PROPERTIES.len(),
+        }
+    }
+
     #[inline]
     pub(super) fn evaluate_all(&self, state: &State<PROCESSED>) -> PropertyResults {
         let partition = state.partition();
         let consumed_end = state.consumed.end();
         let has_committed = consumed_end > 1;
+        let min_isr_after = |changes| state.min_isr_after(changes, self.limits.min_isr);
+        let is_under = |isr: BrokerSet, changes| u32::from(isr.len()) < min_isr_after(changes);
         let is_running = |id| state.broker(id).status == Status::Running;
         let lacks_acknowledged = |broker: &Broker| state.acknowledged & !broker.log.values() != 0;
         let lacks_committed = |broker: &Broker| broker.log.end() < consumed_end;
@@ -93,7 +105,7 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         let waits_for_all = |broker: &Broker| {
             let metadata = &broker.metadata;
             (broker.pending_proposal().is_some() || metadata.maximal_isr == metadata.isr)
-                && (self.rules.elr && self.is_under_min_isr(metadata.isr)
+                && (self.rules.elr && is_under(metadata.isr, broker.min_isr_read)
                     || candidates.is_subset(metadata.maximal_isr))
         };
 
@@ -114,7 +126,11 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
         let has_no_candidate = self.rules.elr && candidates.is_empty();
         let is_valid = candidates.is_subset(partition.replicas)
             && (partition.isr & partition.elr).is_empty()
-            && (partition.elr.is_empty() || self.is_under_min_isr(partition.isr));
+            && (partition.elr.is_empty() || is_under(partition.isr, state.min_isr_changes));
+        // The controller elects when it unfences a broker. After the last one, only an unclean election is left.
+        let are_all_back = self.limits.min_isr_changes > 0
+            && partition.leader_epoch > 1
+            && partition.replicas.is_subset(state.unfenced);
         // The premise and the violation of each property.
         PropertyResults::of([
             (state.acknowledged != 0, state.lost_values() != 0),
@@ -138,9 +154,11 @@ impl<const PROCESSED: usize> Kip966<PROCESSED> {
             (
                 has_no_candidate,
                 has_no_candidate
-                    && u32::from(partition.last_known_elr.len()) != self.limits.min_isr,
+                    && u32::from(partition.last_known_elr.len())
+                        != min_isr_after(state.min_isr_changes),
             ),
             (!partition.elr.is_empty(), !is_valid),
+            (are_all_back, are_all_back && partition.leader == NO_BROKER),
         ])
     }
 }

@@ -7,9 +7,9 @@
 use isrlab_sim::protocol::controller::kraft::{
     BrokerHeartbeat, BrokerList, BrokerRegistration, BrokerState, Controller, ControllerRules,
     ControllerSettings, IsrChange, IsrMember, LastKnownLeader, LeaderRecovery, MetadataChange,
-    PartitionState,
+    PartitionState, TopicSetting,
 };
-use isrlab_sim::protocol::controller::{self, BrokerId, PartitionIndex};
+use isrlab_sim::protocol::controller::{self, BrokerId, PartitionIndex, TopicIndex};
 use isrlab_sim::protocol::log::NO_EPOCH;
 use isrlab_sim::protocol::partition::{
     Assignment, Epochs, FetchError, ProposalOutcome, RoleChange, check_leader, check_position,
@@ -29,7 +29,9 @@ use super::message::{
     RegistrationRequest,
 };
 use super::set::{BROKERS_MAX, BrokerSet, Id, NO_BROKER};
-use super::state::{Broker, Metadata, Partition, Registration, Role, State, Status, Visit};
+use super::state::{
+    Broker, Metadata, MinIsrChange, Partition, Registration, Role, State, Status, Visit,
+};
 
 const PROFILE: &str = "kafka-4.4";
 
@@ -45,6 +47,7 @@ type Leader = PartitionLeader<BROKERS_MAX>;
 #[derive(Clone, Debug)]
 pub(super) struct Released<const PROCESSED: usize> {
     controller: ControllerRules,
+    /// [`Self::settings`] adds `min.insync.replicas`.
     leader: LeaderSettings,
     profile: Profile,
     limits: Limits,
@@ -57,15 +60,20 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         let controller::ControllerRules::Kraft(controller) = profile.controller else {
             unreachable!("{PROFILE} has a KRaft controller");
         };
-        let leader = LeaderSettings {
-            min_insync_replicas: limits.min_isr,
-            ..LeaderSettings::with_controller(&profile)
-        };
         Self {
             controller,
-            leader,
+            leader: LeaderSettings::with_controller(&profile),
             profile,
             limits,
+        }
+    }
+
+    /// Returns the settings of a leader, with the `min.insync.replicas` that it has read.
+    fn settings(&self, state: &State<PROCESSED>, id: Id) -> LeaderSettings {
+        let changes = state.broker(id).min_isr_read;
+        LeaderSettings {
+            min_insync_replicas: state.min_isr_after(changes, self.limits.min_isr),
+            ..self.leader
         }
     }
 
@@ -89,7 +97,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         });
         let partition = to_protocol(state.partition(), state.partition_epoch());
         let next_epoch = Offset::from(state.last_broker_epoch) + 1;
-        let min_isr = self.leader.min_insync_replicas;
+        let min_isr = state.min_isr_after(state.min_isr_changes, self.limits.min_isr);
         Controller::restored(
             self.controller,
             settings,
@@ -369,6 +377,30 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         store_controller(&mut next, controller);
         Some(next)
     }
+
+    /// Visits a step for each other value of `min.insync.replicas`, up to the number of brokers.
+    pub fn min_isr_changes(&self, state: &State<PROCESSED>, visit: Visit<'_, PROCESSED>) {
+        if u32::from(state.min_isr_changes) >= self.limits.min_isr_changes {
+            return;
+        }
+        let current = state.min_isr_after(state.min_isr_changes, self.limits.min_isr);
+        // A value below the initial one need not survive a lost log.
+        let lowest = if self.limits.wipes == 0 {
+            1
+        } else {
+            self.limits.min_isr
+        };
+        for value in (lowest..=self.limits.brokers).filter(|&value| value != current) {
+            let mut controller = self.restore_controller(state, 1);
+            let setting = TopicSetting::MinInsyncReplicas(Some(value));
+            controller.change_setting(Some(TopicIndex(0)), setting);
+            let (mut next, after, min_isr) = (*state, state.metadata_len, value as u8);
+            next.min_isr_log[usize::from(state.min_isr_changes)] = MinIsrChange { after, min_isr };
+            next.min_isr_changes += 1;
+            store_controller(&mut next, controller);
+            visit(Action::ChangeMinIsr { min_isr }, next);
+        }
+    }
 }
 
 fn heartbeat(id: Id, epoch: u8, want_shut_down: bool) -> BrokerHeartbeat {
@@ -464,11 +496,8 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         }
         let high_watermark = model_offset(leader.high_watermark());
         if high_watermark > old || high_watermark > next.consumed.end() {
-            next.advance_high_watermark(
-                id,
-                high_watermark,
-                !leader.is_maximal_isr_under_min(&self.leader),
-            );
+            let is_refused = leader.is_maximal_isr_under_min(&self.settings(next, id));
+            next.advance_high_watermark(id, high_watermark, !is_refused);
         }
     }
 
@@ -489,7 +518,9 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
     /// Appends a producer's record. Returns false if the leader rejects it.
     pub fn append(&self, next: &mut State<PROCESSED>, id: Id, record: Record) -> bool {
         let mut leader = self.restore_leader(next.broker(id), id);
-        let appended = leader.append(&self.leader, 1, Acks::All, NOW).is_ok();
+        let appended = leader
+            .append(&self.settings(next, id), 1, Acks::All, NOW)
+            .is_ok();
         if appended {
             next.broker_mut(id).append_as_leader(record);
             self.store_leader(next, id, &leader);
@@ -502,7 +533,8 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         let broker = next.broker_mut(fetch.to);
         broker.peer_mut(fetch.from).broker_epoch = fetch.broker_epoch;
         let mut leader = self.restore_leader(broker, fetch.to);
-        let effect = leader.fetch(&self.leader, slot(fetch.from), offset(fetch.offset), NOW);
+        let settings = self.settings(next, fetch.to);
+        let effect = leader.fetch(&settings, slot(fetch.from), offset(fetch.offset), NOW);
         self.store_leader(next, fetch.to, &leader);
         if effect.proposed {
             Self::send_proposal(next, fetch.to, &leader);
@@ -642,15 +674,29 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         };
         !leader.keeps_waiting
             && u32::from(leader.high_watermark) <= self.limits.records
-            && u32::from(replicas.len()) > self.limits.min_isr
+            && u32::from(replicas.len()) > self.settings(state, id).min_insync_replicas
             && outside
                 .ids()
                 .filter(may_be_caught_up)
                 .any(|other| leader.peer(other).end < leader.high_watermark)
     }
 
-    /// A broker applies a record of the metadata log.
-    pub fn apply_metadata(&self, next: &mut State<PROCESSED>, id: Id, new: Metadata) {
+    /// A broker applies the metadata log up to record `number` as one update. Like the simulator's broker, it applies
+    /// the partition before the settings, unless `stale-min-isr` is fixed and the new value is higher.
+    pub fn apply_update(&self, next: &mut State<PROCESSED>, id: Id, number: u8) {
+        let read = next.broker(id).min_isr_read;
+        let unread = &next.min_isr_log[read.into()..next.min_isr_changes.into()];
+        let last = read + unread.partition_point(|change| change.after < number) as u8;
+        if self.controller.min_isr_change_fences_leaders {
+            let highest = (read..=last)
+                .max_by_key(|&changes| next.min_isr_after(changes, self.limits.min_isr));
+            next.broker_mut(id).min_isr_read = highest.unwrap_or(read);
+        }
+        self.apply_partition(next, id, next.metadata_at(number));
+        next.broker_mut(id).min_isr_read = last;
+    }
+
+    fn apply_partition(&self, next: &mut State<PROCESSED>, id: Id, new: Metadata) {
         let old = next.broker(id).metadata;
         let assignment = match new.replicas.contains(id) {
             true if new.leader == id => Assignment::Leader,
@@ -666,13 +712,13 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
                 next.become_follower(id, new);
             }
             RoleChange::BecomeLeader | RoleChange::UpdateLeader => {
-                let active = next.unfenced;
+                let (active, settings) = (next.unfenced, self.settings(next, id));
                 let broker = next.broker_mut(id);
                 (broker.metadata, broker.active) = (new, active);
                 broker.forget_peers_outside(new.replicas);
                 let mut leader = self.restore_leader(broker, id);
                 if change == RoleChange::UpdateLeader {
-                    leader.commit_isr(&self.leader, slots(new.isr), NOW);
+                    leader.commit_isr(&settings, slots(new.isr), NOW);
                 } else {
                     if broker.role != Role::Leader {
                         leader.become_follower();
@@ -680,7 +726,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
                     }
                     broker.role = Role::Leader;
                     broker.stop_fetchers();
-                    leader.become_leader(&self.leader, slots(new.isr), NOW);
+                    leader.become_leader(&settings, slots(new.isr), NOW);
                 }
                 self.store_leader(next, id, &leader);
             }
@@ -707,7 +753,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
             partition_epoch => {
                 let new = state.metadata_at(partition_epoch + 1 - state.first_epoch);
                 next.broker_mut(id).metadata.partition_epoch = partition_epoch;
-                leader.commit_isr(&self.leader, slots(new.isr), NOW);
+                leader.commit_isr(&self.settings(state, id), slots(new.isr), NOW);
             }
         }
         self.store_leader(&mut next, id, &leader);

@@ -104,6 +104,11 @@ fn proposer<const PROCESSED: usize>(step: &Step<PROCESSED>) -> Option<Id> {
     (Some(proposal) != step.before.broker(broker).pending_proposal()).then_some(broker)
 }
 
+/// Numbers a record of the metadata log for a [`Script`]. A change of `min.insync.replicas` after it gets the next number.
+fn decision(record: u8) -> usize {
+    2 * usize::from(record)
+}
+
 /// Translates the model's steps into a script.
 #[derive(Default)]
 struct Writer {
@@ -122,12 +127,18 @@ impl Writer {
     /// immediately, so the hold starts with the proposal.
     fn hold_metadata<const PROCESSED: usize>(&mut self, step: &Step<PROCESSED>) {
         let Transition { before, after, .. } = step;
+        if after.min_isr_changes > before.min_isr_changes {
+            let change = decision(before.metadata_len) + 1;
+            before
+                .ids()
+                .for_each(|broker| self.script.hold(broker, change));
+        }
         let record = before.metadata_len + 1;
         if (proposer(step).is_some() || after.metadata_len >= record) && self.held_record < record {
             self.held_record = record;
             before
                 .ids()
-                .for_each(|broker| self.script.hold(broker, record.into()));
+                .for_each(|broker| self.script.hold(broker, decision(record)));
         }
     }
 
@@ -173,7 +184,17 @@ impl Writer {
                 }
             }
             Action::StopWaiting { broker, follower } => self.script.time_out(broker, follower),
-            Action::ReadMetadata { broker, record } => self.script.learn(broker, record.into()),
+            Action::ReadMetadata { broker, record } => self.script.learn(broker, decision(record)),
+            Action::ReadMinIsr { broker } => {
+                let change =
+                    step.before.min_isr_log[usize::from(step.before.broker(broker).min_isr_read)];
+                self.script.learn(broker, decision(change.after) + 1);
+            }
+            Action::ChangeMinIsr { min_isr } => self.script.fault(Fault {
+                kind: FaultKind::MinIsrChange,
+                min_insync_replicas: Some(min_isr.into()),
+                ..Fault::default()
+            }),
             Action::Wipe { broker, .. } => self.stop(FaultKind::DiskLoss, broker),
             Action::Stop { broker, clean, .. } => self.stop(
                 if clean {

@@ -16,6 +16,8 @@ pub const ALTER_REQUESTS: usize = 24;
 /// Capacity of [`State::processed`] when it keeps all messages. This gives more states with the same behaviour.
 pub const ALL_MESSAGES: usize = 120;
 const MESSAGES_MAX: usize = 24;
+/// This many changes of `min.insync.replicas` fit into one word.
+pub const MIN_ISR_CHANGES_MAX: usize = 4;
 
 /// Callback for each enabled action and its next state.
 pub type Visit<'a, const PROCESSED: usize> = &'a mut dyn FnMut(Action, State<PROCESSED>);
@@ -73,6 +75,14 @@ impl Partition {
             leader_epoch: (word & 31) as u8,
         }
     }
+}
+
+/// A change of `min.insync.replicas`. It has no number in the metadata log, because it has no partition epoch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MinIsrChange {
+    /// Number of the metadata record before it.
+    pub after: u8,
+    pub min_isr: u8,
 }
 
 /// A broker's view of the partition.
@@ -172,6 +182,8 @@ pub struct Broker {
     pub keeps_waiting: bool,
     /// Number of the last metadata record that it has read.
     pub metadata_read: u8,
+    /// How many changes of `min.insync.replicas` it has read.
+    pub min_isr_read: u8,
     /// The packed AlterPartition request in flight; 0 if none.
     pub proposal: u64,
     /// By source broker, at index `id - 1`.
@@ -303,7 +315,7 @@ impl Broker {
             leader_epoch,
             &mut flags,
             &mut self.active.0,
-            &mut 0,
+            &mut self.min_isr_read,
         ]);
         for (index, fetcher) in self.fetchers.iter_mut().enumerate() {
             let flags = flags >> (2 * index);
@@ -398,13 +410,14 @@ pub struct State<const PROCESSED: usize> {
     pub last_broker_epoch: u8,
     /// The number that identifies the next broker process to start.
     pub next_incarnation: u8,
-    /// The number of stops that kept the log. The next four fields also count events so far.
+    /// The number of stops that kept the log. The next five fields also count events so far.
     pub stops: u8,
     /// Stops that lost the log.
     pub wipes: u8,
     pub fencings: u8,
     pub shrinks: u8,
     pub reassignments: u8,
+    pub min_isr_changes: u8,
     pub unfenced: BrokerSet,
     /// Record values that the producer has sent, as a bit set.
     pub sent: u8,
@@ -419,6 +432,8 @@ pub struct State<const PROCESSED: usize> {
     /// The metadata log, each record packed. The capacity is even, because two records share a word.
     pub(super) metadata: [u32; METADATA_MAX],
     pub(super) metadata_len: u8,
+    /// The first `min_isr_changes` entries are used.
+    pub(super) min_isr_log: [MinIsrChange; MIN_ISR_CHANGES_MAX],
     /// The partition epoch of the first metadata record.
     pub first_epoch: u8,
     /// The messages in flight.
@@ -514,8 +529,18 @@ impl<const PROCESSED: usize> State<PROCESSED> {
         }
     }
 
+    /// Returns `min.insync.replicas` after this many changes.
+    #[inline]
+    pub(super) fn min_isr_after(&self, changes: u8, initial: u32) -> u32 {
+        match usize::from(changes).checked_sub(1) {
+            Some(last) => self.min_isr_log[last].min_isr.into(),
+            None => initial,
+        }
+    }
+
     /// Visits the whole state, to hash, write or read it.
     fn visit_fields(&mut self, visitor: &mut impl WordVisitor) {
+        let mut admin_steps = self.reassignments | self.min_isr_changes << 4;
         visitor.bytes([
             &mut self.broker_count,
             &mut self.last_broker_epoch,
@@ -524,8 +549,14 @@ impl<const PROCESSED: usize> State<PROCESSED> {
             &mut self.wipes,
             &mut self.fencings,
             &mut self.shrinks,
-            &mut self.reassignments,
+            &mut admin_steps,
         ]);
+        (self.reassignments, self.min_isr_changes) = (admin_steps & 15, admin_steps >> 4);
+        if self.min_isr_changes > 0 {
+            visitor.pairs(&mut self.min_isr_log, |change| {
+                (&mut change.after, &mut change.min_isr)
+            });
+        }
         visitor.bytes([
             &mut self.unfenced.0,
             &mut self.sent,

@@ -233,6 +233,7 @@ mod tests {
             fencings: 0,
             shrinks: 0,
             reassignments: 0,
+            min_isr_changes: 0,
             spare_last: false,
             no_delays: false,
         };

@@ -190,4 +190,6 @@ fn kip_966() {
 fn bugs_of_kafka() {
     assert_up_to_date("forgotten-proposal.md", |_| true);
     assert_up_to_date("removed-replica-elected.md", |_| true);
+    assert_up_to_date("stale-min-isr.md", |_| true);
+    assert_up_to_date("cleared-elr.md", |_| true);
 }

@@ -152,6 +152,7 @@ fn engines_agree_on_kip_966() {
         fencings: 0,
         shrinks: 0,
         reassignments: 0,
+        min_isr_changes: 0,
         spare_last: false,
         no_delays: false,
     };

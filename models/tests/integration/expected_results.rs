@@ -40,7 +40,7 @@ const SHARE: usize = 6 * 8 * 8;
 
 /// Checks with millions of states.
 const LARGE: [(&str, usize); 8] = [
-    ("kip-966", 94),
+    ("kip-966", 112),
     (
         "kip-966 --wipes 1 --variant as-released --variant no-partition-epoch",
         16,

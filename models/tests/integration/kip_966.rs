@@ -2,7 +2,7 @@
 //! length of every counterexample.
 
 use isrlab_checker::{Describe, Verdict};
-use isrlab_models::check::Comparison;
+use isrlab_models::check::{Cell, Comparison};
 use isrlab_models::kip_966::{ALTER_REQUESTS, Action, CHECK, Kip966, Limits, Variant};
 use isrlab_models::parameter::{Argument, ParameterError, Values};
 use stateright::Model;
@@ -211,9 +211,10 @@ fn kafka_can_elect_a_replica_that_a_reassignment_removed() {
 #[test]
 fn the_proposed_fixes_pass_at_the_bounds_that_show_their_defects() {
     let results = results(
-        "kip-966 --fixed forgotten-proposal --fixed removed-replica-elected --max-states 110000",
+        "kip-966 --fixed forgotten-proposal --fixed removed-replica-elected --fixed stale-min-isr --fixed cleared-elr \
+         --max-states 110000",
     );
-    assert_eq!(results.reports.len(), 2);
+    assert_eq!(results.reports.len(), 4);
     for cell in results
         .matrix
         .iter()
@@ -229,6 +230,50 @@ fn the_proposed_fixes_pass_at_the_bounds_that_show_their_defects() {
     }
 }
 
+/// Each defect needs its own fix. The first two bounds are defaults of `as-released`. The third has the second path
+/// to `stale-min-isr`, through an AlterPartition response.
+#[test]
+fn a_change_of_min_isr_shows_two_defects() {
+    let (stale, cleared) = ("stale-min-isr", "cleared-elr");
+    let shrink = "--min-isr 1 --fencings 0 --shrinks 1 --fixed forgotten-proposal";
+    for (bound, property, defect, other) in [
+        ("--min-isr 1", "candidates-complete", stale, cleared),
+        ("--fencings 2 --no-delays", "has-leader", cleared, stale),
+        (shrink, "candidates-complete", stale, cleared),
+    ] {
+        let line = format!("kip-966 --min-isr-changes 1 --wipes 0 {bound}");
+        for (fixed, verdict) in [(defect, Verdict::Holds), (other, Verdict::Violated)] {
+            let results = results(&format!("{line} --fixed {fixed}"));
+            assert_eq!(
+                results.reports[0].property(property).unwrap().verdict,
+                verdict,
+                "{line}, {fixed} fixed"
+            );
+        }
+        let results = results(&line);
+        let cell = results
+            .matrix
+            .iter()
+            .find(|cell| cell.property == property)
+            .unwrap();
+        match results.scenario(cell) {
+            Ok(scenario) => assert!(
+                defect == stale && scenario.unwrap().contains("min-isr-change\""),
+                "{line}"
+            ),
+            Err(error) => assert!(
+                error.to_string().contains("does not show has-leader"),
+                "{line}: {error}"
+            ),
+        }
+        let is_expected = |cell: &Cell| cell.comparison == Comparison::AsExpected;
+        assert!(
+            bound == shrink || results.matrix.iter().all(is_expected),
+            "{line}"
+        );
+    }
+}
+
 #[test]
 fn a_fix_leaves_the_other_defect() {
     let results = results(
@@ -239,15 +284,29 @@ fn a_fix_leaves_the_other_defect() {
 }
 
 #[test]
-fn only_as_released_has_fixes() {
-    let mut values = Values::new(CHECK.parameters);
-    for (parameter, name) in CHECK.parameters.iter().zip(["elr", "forgotten-proposal"]) {
-        values.push(parameter, Argument::Name(name.into()));
+fn only_as_released_has_fixes_and_changes_of_min_isr() {
+    for (name, argument) in [
+        ("fixed", Argument::Name("forgotten-proposal".into())),
+        ("min-isr-changes", Argument::Number(1)),
+    ] {
+        let mut values = Values::new(CHECK.parameters);
+        values.push(&CHECK.parameters[0], Argument::Name("elr".into()));
+        values.push(
+            CHECK
+                .parameters
+                .iter()
+                .find(|one| one.name == name)
+                .unwrap(),
+            argument,
+        );
+        assert_eq!(
+            CHECK.state_spaces(&values).err(),
+            Some(ParameterError::OnlyAsReleased {
+                name,
+                variant: "elr"
+            })
+        );
     }
-    assert_eq!(
-        CHECK.state_spaces(&values).err(),
-        Some(ParameterError::NothingToFix("elr"))
-    );
 }
 
 /// Maps an action's name in TLC's traces to the model's, where they differ.
@@ -288,6 +347,7 @@ fn the_counterexamples_of_the_specification_are_possible() {
             fencings: number(8),
             shrinks: number(9),
             reassignments: number(10),
+            min_isr_changes: 0,
             spare_last: columns[11] == "TRUE",
             no_delays: false,
         };

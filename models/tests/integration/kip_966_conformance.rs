@@ -410,6 +410,7 @@ impl TestRun {
             fencings: 2,
             shrinks: 0,
             reassignments: 0,
+            min_isr_changes: 0,
             spare_last: false,
             no_delays: false,
         };
