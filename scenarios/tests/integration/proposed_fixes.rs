@@ -75,3 +75,19 @@ fn a_producer_that_keeps_the_leader_epoch_writes_no_duplicates() {
     let text = include_str!("../../library/rebootstrap-duplicates.toml");
     assert_fixed(text, "rebootstrap-duplicates", "stale-min-isr");
 }
+
+#[test]
+fn a_producer_that_fails_possibly_stored_batches_writes_no_duplicates() {
+    for text in [
+        include_str!("../../library/renumbered-duplicates.toml"),
+        include_str!("../../library/evicted-batches.toml"),
+    ] {
+        assert_fixed(text, "renumbered-duplicates", "rebootstrap-duplicates");
+    }
+}
+
+#[test]
+fn a_leader_that_insists_on_the_first_batch_keeps_the_order() {
+    let text = include_str!("../../library/kafka-14359.toml");
+    assert_fixed(text, "KAFKA-14359", "renumbered-duplicates");
+}

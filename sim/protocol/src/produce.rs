@@ -65,6 +65,14 @@ impl ProduceError {
             )
     }
 
+    /// Whether a broker only sends it before it appends the batch.
+    pub(crate) fn means_not_appended(self) -> bool {
+        matches!(
+            self,
+            ProduceError::NotEnoughReplicas | ProduceError::OutOfOrderSequenceNumber
+        )
+    }
+
     /// Whether it is an `InvalidMetadataException`, after which a client refreshes its metadata.
     pub(crate) fn means_stale_metadata(self) -> bool {
         matches!(

@@ -474,6 +474,12 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.trace(batch, |request| TraceEvent::RequestRetries { request, due });
     }
 
+    fn renumbered(&mut self, batch: &ProducerBatch) {
+        let batch = self.records(batch);
+        let event = HistoryEvent::Renumbered { batch };
+        self.cx.observer.history(self.now, &event);
+    }
+
     fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
         self.call_back(batch, Some(error));
         self.count_failure();

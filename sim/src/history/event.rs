@@ -45,6 +45,10 @@ pub enum HistoryEvent {
     LeaderEpochFell {
         stream: Stream,
     },
+    /// The producer gave a batch the sequence numbers of a new producer epoch.
+    Renumbered {
+        batch: Batch,
+    },
     /// The producer reported success. With acks=0 it does so when it sends the batch.
     Acknowledged {
         batch: Batch,
@@ -81,6 +85,11 @@ pub enum HistoryEvent {
     Appended {
         replica: Replica,
         span: Span,
+        batch: Batch,
+    },
+    /// The leader had no state of the producer, and accepted a batch that is not the producer's
+    /// first. Follows its `Appended`.
+    SequenceUnchecked {
         batch: Batch,
     },
     /// A replica appended records that a leader wrote.

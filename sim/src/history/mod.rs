@@ -44,7 +44,6 @@ pub use waits::{DELAY_THRESHOLD, Stall};
 use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
 use crate::protocol::Acks;
-use crate::protocol::profile::Defect;
 
 /// Discarded batches of one partition are reported as one entry if they come within this time of
 /// the first. So are duplicates.
@@ -199,6 +198,10 @@ impl HistoryChecker {
                 }
             }
             HistoryEvent::LeaderEpochFell { stream } => self.stream(stream).mark_misrouted(),
+            HistoryEvent::Renumbered { batch } => self.stream(batch.stream).mark_renumbered(batch),
+            HistoryEvent::SequenceUnchecked { batch } => {
+                self.stream(batch.stream).mark_unchecked(batch)
+            }
             HistoryEvent::Acknowledged { batch } => self.complete(batch, Outcome::Acknowledged),
             HistoryEvent::Failed {
                 batch,
@@ -525,10 +528,7 @@ impl HistoryChecker {
             } else {
                 Property::NoReordering
             };
-            let cause = match anomalies.was_misrouted {
-                true => Cause::Defect(Defect::RebootstrapDuplicates),
-                false => Cause::Unknown,
-            };
+            let cause = anomalies.defect.map_or(Cause::Unknown, Cause::Defect);
             self.findings.add(Violation {
                 records,
                 ..Violation::new(property, cause, self.now, partition)

@@ -11,6 +11,7 @@ use super::deque::InlineDeque;
 use super::log::{Log, Span};
 use super::{Batch, Contradiction};
 use crate::engine::SimTime;
+use crate::protocol::profile::Defect;
 
 /// Records that the application passed to the producer together.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +40,8 @@ pub(super) struct Copies {
     pub outcome: Outcome,
     /// A broker may append it after the producer has its outcome.
     is_uncertain: bool,
+    /// The producer has given it new sequence numbers.
+    is_renumbered: bool,
     /// The term and offsets of each append of the batch, oldest first.
     pub spans: SmallVec<[Span; 1]>,
 }
@@ -52,8 +55,8 @@ pub(super) struct AppendAnomalies {
     pub is_duplicate: bool,
     /// The log already has a later batch.
     pub is_out_of_order: bool,
-    /// The batch existed when the producer returned to a former leader.
-    pub was_misrouted: bool,
+    /// The defect that explains the duplicate or the wrong order.
+    pub defect: Option<Defect>,
 }
 
 /// The parts of a stream that are empty in a healthy cluster.
@@ -66,6 +69,8 @@ struct Irregularities {
     irregular: BTreeMap<u64, Copies>,
     /// The number of the next record when the producer last returned to a former leader.
     misrouted_end: u64,
+    /// Appends without a check of the sequence number: the number of the first record, and the offsets.
+    unchecked: Vec<(u64, Span)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -192,6 +197,37 @@ impl StreamHistory {
         self.irregularities.get_or_insert_default().misrouted_end = self.next;
     }
 
+    pub fn mark_renumbered(&mut self, batch: Batch) {
+        self.copies(batch).is_renumbered = true;
+    }
+
+    pub fn mark_unchecked(&mut self, batch: Batch) {
+        let append = self
+            .copies(batch)
+            .spans
+            .last()
+            .map(|&span| (batch.first, span));
+        self.irregularities
+            .get_or_insert_default()
+            .unchecked
+            .extend(append);
+    }
+
+    /// Returns the defect that made a leader append a batch twice, or else after a later one.
+    #[cold]
+    fn defect(&mut self, batch: Batch, is_duplicate: bool, log: &Log) -> Option<Defect> {
+        let is_renumbered = self.copies(batch).is_renumbered;
+        let state = self.irregularities.get_or_insert_default();
+        let overtook = |&(first, span): &(u64, Span)| first > batch.first && log.overlaps(span);
+        if !is_duplicate && state.unchecked.iter().any(overtook) {
+            Some(Defect::Kafka14359)
+        } else if batch.first < state.misrouted_end {
+            Some(Defect::RebootstrapDuplicates)
+        } else {
+            (is_duplicate && is_renumbered).then_some(Defect::RenumberedDuplicates)
+        }
+    }
+
     /// A leader whose log is `log` appends a batch.
     #[inline]
     pub fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
@@ -214,8 +250,10 @@ impl StreamHistory {
             is_retry,
             is_duplicate,
             is_out_of_order: is_out_of_order && !is_duplicate,
-            was_misrouted: (self.irregularities.as_ref())
-                .is_some_and(|state| batch.first < state.misrouted_end),
+            defect: match is_duplicate || is_out_of_order {
+                true => self.defect(batch, is_duplicate, log),
+                false => None,
+            },
         }
     }
 
@@ -264,6 +302,7 @@ impl Copies {
             records,
             outcome: Outcome::Pending,
             is_uncertain: false,
+            is_renumbered: false,
             spans: SmallVec::new(),
         }
     }

@@ -241,6 +241,46 @@ fn idempotent_records_are_appended_once_and_in_order() {
 }
 
 #[test]
+fn a_new_producer_epoch_explains_only_duplicates_of_its_batches() {
+    let blamed = Cause::Defect(Defect::RenumberedDuplicates);
+    for (order, renumbered, property, cause) in [
+        ([0, 0], 0, Property::NoDuplicates, blamed),
+        ([0, 0], 1, Property::NoDuplicates, Cause::Unknown),
+        ([1, 0], 0, Property::NoReordering, Cause::Unknown),
+    ] {
+        let (mut script, term) = Script::new();
+        let batches = [script.send(0), script.send(0)];
+        script.append(batches[order[0]], term, 0, &[1]);
+        let batch = batches[renumbered];
+        script.event(HistoryEvent::Renumbered { batch });
+        script.append(batches[order[1]], term, 1, &[1]);
+        assert_eq!(script.violations(), [(property, cause, None)]);
+    }
+}
+
+#[test]
+fn an_unchecked_sequence_explains_only_earlier_batches_in_the_same_log() {
+    let blamed = Cause::Defect(Defect::Kafka14359);
+    // Broker 1 appends batch 1 unchecked. Broker 2 may copy it, and then leads.
+    for (brokers, order, property, cause) in [
+        (&[1, 2][..], &[0][..], Property::NoReordering, blamed),
+        (&[1, 2], &[3, 2], Property::NoReordering, Cause::Unknown),
+        (&[1, 2], &[1], Property::NoDuplicates, Cause::Unknown),
+        (&[1], &[2, 0], Property::NoReordering, Cause::Unknown),
+    ] {
+        let (mut script, term) = Script::new();
+        let batches = [0; 4].map(|producer| script.send(producer));
+        script.append(batches[1], term, 0, brokers);
+        script.event(HistoryEvent::SequenceUnchecked { batch: batches[1] });
+        let term = script.elect(2, false);
+        for (offset, &batch) in (brokers.len() as Offset - 1..).zip(order) {
+            script.append(batches[batch], term, offset, &[2]);
+        }
+        assert_eq!(script.violations(), [(property, cause, None)]);
+    }
+}
+
+#[test]
 fn logs_that_differ_below_both_high_watermarks_are_found() {
     let (mut script, term) = Script::new();
     let unacknowledged = script.send(0);

@@ -11,6 +11,11 @@ const FOLDER: &str = "kafka/validation/outcomes";
 /// The runs that differ from their simulations, as `NAME-RELEASE`, and why.
 const DISAGREEMENTS: &[(&str, &str)] = &[
     (
+        "first-batch-overtaken-4.4.0",
+        "The scenario needs a leader without state of the producer. The harness warms up each producer, so the real leader had that \
+         state, and refused the later batches. In overtaken-after-disk-loss the brokers lose it first, and the run agrees.",
+    ),
+    (
         "random-016-4.4.0",
         "The simulator has no batch header, and the harness adds Kafka's overhead to `record.bytes`. So a full batch of 300 bytes has \
          three records in the simulator, but two records and 295 bytes on the real disks. That is just below \
@@ -105,6 +110,18 @@ fn real_brokers_lose_the_partition_of_a_removed_replica() {
 fn real_brokers_lose_records_after_a_forgotten_proposal() {
     let outcome = recording("forgotten-proposal").outcome;
     assert!(outcome.lost_with_acks_all > 0);
+}
+
+#[test]
+fn real_idempotent_producers_write_twice_and_out_of_order() {
+    for (name, property) in [
+        ("stale-leader-duplicates", "no-duplicates"),
+        ("evicted-batches", "no-duplicates"),
+        ("overtaken-after-disk-loss", "no-reordering"),
+    ] {
+        let violated = recording(name).outcome.violated;
+        assert!(violated.contains_key(property), "{name}");
+    }
 }
 
 #[test]

@@ -55,6 +55,8 @@ pub struct ProducerBatch {
     pub(super) kind: RequestKind,
     /// It begins a new producer epoch, in which Kafka counts from sequence number 0.
     pub is_first_of_epoch: bool,
+    /// A leader may have appended it in an attempt that failed.
+    pub(super) may_be_stored: bool,
     /// It expired or was aborted while in flight, and was already reported as failed.
     pub expired_in_flight: bool,
 }
@@ -79,6 +81,7 @@ impl ProducerBatch {
             error: None,
             kind,
             is_first_of_epoch: false,
+            may_be_stored: false,
             expired_in_flight: false,
         }
     }

@@ -19,6 +19,9 @@ pub struct ClientRules {
     pub rebootstrap: bool,
     /// After that it accepts a leader of an older epoch (the defect `rebootstrap-duplicates`).
     pub forgets_leader_epochs: bool,
+    /// A new producer epoch also takes over batches that may be in the log (the defect
+    /// `renumbered-duplicates`). Otherwise they fail.
+    pub renumbers_stored_batches: bool,
 }
 
 /// A producer's settings, named after Kafka's keys. Sizes are in bytes. Fields that every

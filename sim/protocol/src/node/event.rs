@@ -40,6 +40,8 @@ pub enum Event<'a> {
         bytes: u64,
         batch: &'a ProduceBatch,
     },
+    /// The leader had no state of the producer, so it appended the batch without its predecessors.
+    SequenceUnchecked(&'a ProduceBatch),
 
     BecameLeader(&'a Replica),
     Resigned(&'a Replica),

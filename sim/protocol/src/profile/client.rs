@@ -55,6 +55,7 @@ const OLDEST: ClientProfile = ClientProfile {
             leader_discovery: false,
             rebootstrap: false,
             forgets_leader_epochs: false,
+            renumbers_stored_batches: false,
         },
         acks: Acks::Leader,
         enable_idempotence: false,

@@ -80,6 +80,9 @@ defects! {
     Kafka14154, "KAFKA-14154",
         "A controller that was replaced during a pause refuses an ISR change with a newer leader epoch. The \
          leader does not ask the new controller (ZooKeeper, during the development of 3.3).";
+    Kafka14359, "KAFKA-14359",
+        "A leader without state of an idempotent producer accepts any sequence number. If it has refused earlier \
+         batches, the first of them expires, and the others are written out of order.";
     Kafka14424, "KAFKA-14424",
         "Cancelling or replacing a reassignment deletes the replicas that it added, even the leader or the \
          whole ISR. The partition can then stay without a leader, and lose records (ZooKeeper, 2.4 to 3.9).";
@@ -124,6 +127,9 @@ defects! {
     RebootstrapDuplicates, "rebootstrap-duplicates",
         "A producer that could reach no broker forgets the leader epochs, and returns to a former leader. That \
          broker refuses its sequence numbers, so it sends stored batches again with new ones (clients from 4.0 on).";
+    RenumberedDuplicates, "renumbered-duplicates",
+        "After a sequence error, an idempotent producer gives new sequence numbers to batches that a leader may \
+         have stored. The leader then takes them for new ones.";
     // Unsafe variants for the model checks.
     Kip320FirstTry, "kip-320-first-try",
         "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
@@ -151,9 +157,11 @@ impl Defect {
             | Defect::Kafka7395
             | Defect::Kafka7415
             | Defect::Kafka8733
+            | Defect::Kafka14359
             | Defect::Kafka16452
             | Defect::Kafka19476
-            | Defect::RebootstrapDuplicates => true,
+            | Defect::RebootstrapDuplicates
+            | Defect::RenumberedDuplicates => true,
             Defect::StaleMinIsr | Defect::ClearedElr => {
                 matches!(profile.controller, ControllerRules::Kraft(rules) if rules.min_isr_change_clears_elr)
             }

@@ -248,6 +248,8 @@ impl Profile {
     /// Returns a producer's settings with the client defects of this profile.
     pub fn with_client_defects(&self, mut settings: ProducerSettings) -> ProducerSettings {
         settings.rules.forgets_leader_epochs = self.defects.contains(Defect::RebootstrapDuplicates);
+        settings.rules.renumbers_stored_batches =
+            self.defects.contains(Defect::RenumberedDuplicates);
         settings
     }
 
@@ -405,11 +407,13 @@ mod tests {
             has(profile),
             [
                 "KAFKA-8733",
+                "KAFKA-14359",
                 "KAFKA-15021",
                 "KAFKA-15221",
                 "produce-stall",
                 "forgotten-proposal",
-                "rebootstrap-duplicates"
+                "rebootstrap-duplicates",
+                "renumbered-duplicates"
             ]
         );
         let changed = profile.with_defects(
@@ -421,10 +425,12 @@ mod tests {
             [
                 "KAFKA-8733",
                 "KAFKA-13141",
+                "KAFKA-14359",
                 "KAFKA-15221",
                 "produce-stall",
                 "forgotten-proposal",
-                "rebootstrap-duplicates"
+                "rebootstrap-duplicates",
+                "renumbered-duplicates"
             ]
         );
         let ControllerRules::Kraft(rules) = changed.controller else {

@@ -144,7 +144,8 @@ impl Profile {
                 defects = profile.defects.with(&[Kafka9672, Kafka14424]);
             }
             "kafka-2.5", "replica.lag.time.max.ms rises from 10 s to 30 s, the ZooKeeper session from 6 s to 18 s \
-                          (KIP-537).", {
+                          (KIP-537). An idempotent producer continues after a sequence error (KIP-360).", {
+                defects = profile.defects.with(&[Kafka14359, RenumberedDuplicates]);
                 defaults.replica_lag_time_max_ms = 30_000;
                 defaults.zookeeper_session_timeout_ms = 18_000;
                 timestamp_rules = Some(TimestampRules::V2_5);

@@ -77,6 +77,8 @@ impl Sequences {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SequenceCheck {
     Append,
+    /// The log has no retained batch of the producer, and this is not the producer's first one.
+    UnknownProducer,
     /// The batch is in the log already, and ends at this offset.
     Duplicate {
         end: Offset,
@@ -87,8 +89,6 @@ pub(crate) enum SequenceCheck {
 
 impl Records {
     /// Checks the sequence number of a batch against a log, which is given by its term and its end.
-    ///
-    /// Any number is accepted if the log has no retained batch of the producer.
     pub(crate) fn check_sequence(
         &self,
         term: TermId,
@@ -122,8 +122,10 @@ impl Records {
                 break;
             }
         }
-        if seen == 0 || is_new_epoch {
+        if is_new_epoch || (seen == 0 && sequence == 0) {
             SequenceCheck::Append
+        } else if seen == 0 {
+            SequenceCheck::UnknownProducer
         } else {
             SequenceCheck::OutOfOrder
         }
@@ -221,11 +223,11 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_log_or_a_new_epoch_takes_any_number() {
+    fn only_a_new_epoch_may_skip_numbers() {
         let (records, term) = twelve_batches();
         assert_eq!(
             records.check_sequence(term, 0, batch(40)),
-            SequenceCheck::Append
+            SequenceCheck::UnknownProducer
         );
         let first = BatchSequence {
             is_first_of_epoch: true,

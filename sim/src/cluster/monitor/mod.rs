@@ -491,6 +491,9 @@ impl Monitor {
             Event::ProduceDropped(request) => {
                 request.batches.iter().for_each(|batch| discard(batch, out))
             }
+            Event::SequenceUnchecked(batch) => out.history(HistoryEvent::SequenceUnchecked {
+                batch: records_of(batch),
+            }),
             Event::BatchRejected(batch) => discard(batch, out),
             Event::Read {
                 consumer,

@@ -143,7 +143,7 @@ impl Producer {
     fn enqueue(&mut self, partition: u32, id: BatchId, effects: &mut impl ProducerEffects) {
         let was_empty = self.queues[partition].state == QueueState::Empty;
         if was_empty {
-            self.resolve_sequences(partition);
+            self.resolve_sequences(partition, effects);
         }
         self.queues[partition]
             .batches

@@ -72,7 +72,7 @@ impl Producer {
         }
         self.batches.release(id);
         if queue.state == QueueState::Blocked && !self.needs_rebuild {
-            self.resolve_sequences(partition);
+            self.resolve_sequences(partition, effects);
             if let Some(broker) = self.make_ready(partition, effects) {
                 self.send_ready(broker, effects);
             }
@@ -121,6 +121,7 @@ impl Producer {
         if is_out_of_order && batch.sequence == expected_sequence {
             (queue.needs_new_epoch, queue.unresolved_sequence) = (true, batch.sequence);
         }
+        self.batches[id].may_be_stored |= !error.means_not_appended();
         self.requeue(id, effects);
         let has_leader_hint =
             settings.rules.leader_discovery && error == ProduceError::NotLeaderOrFollower;
@@ -159,12 +160,12 @@ impl Producer {
 
     /// Begins a new producer epoch if the log lacks a batch (KIP-360). That is only certain when
     /// nothing of the partition is in flight.
-    pub(super) fn resolve_sequences(&mut self, partition: u32) {
+    pub(super) fn resolve_sequences(&mut self, partition: u32, effects: &mut impl ProducerEffects) {
         let queue = &mut self.queues[partition];
         if queue.unresolved_sequence == NONE || queue.in_flight > 0 {
             return;
         }
-        let retries: Vec<_> = queue.batches.retries(&self.batches).collect();
+        let mut retries: Vec<_> = queue.batches.retries(&self.batches).collect();
         if !queue.needs_new_epoch && !retries.is_empty() {
             return;
         }
@@ -174,12 +175,24 @@ impl Producer {
         {
             return;
         }
+        if !self.settings.rules.renumbers_stored_batches {
+            let last_stored = retries
+                .iter()
+                .rposition(|&id| self.batches[id].may_be_stored);
+            for id in retries.drain(..last_stored.map_or(0, |last| last + 1)) {
+                self.queues[partition].batches.pop_front(&self.batches);
+                self.fail(id, ProduceError::OutOfOrderSequenceNumber, effects);
+                self.batches.release(id);
+            }
+        }
+        let queue = &mut self.queues[partition];
         queue.begins_epoch = retries.is_empty();
         queue.acked_sequence = queue.next_sequence;
         for (position, id) in retries.into_iter().enumerate() {
             let batch = &mut self.batches[id];
             (batch.sequence, batch.is_first_of_epoch) = (queue.next_sequence, position == 0);
             queue.next_sequence = sequence_after(queue.next_sequence, batch.records);
+            effects.renumbered(batch);
         }
     }
 }

@@ -181,7 +181,7 @@ impl Producer {
         }
         let (partitions, first) = (self.queues.partitions.clone(), self.next_partition);
         for partition in (first..partitions.end).chain(partitions.start..first) {
-            self.resolve_sequences(partition);
+            self.resolve_sequences(partition, effects);
             self.make_ready(partition, effects);
         }
         (0..self.connections.len()).for_each(|broker| self.send_ready(broker, effects));

@@ -16,7 +16,7 @@ use crate::node::{
     Body, ConnectionId, Context, Event, Generation, Message, ProduceBatch, ProduceRequest,
     ReplicaIndex, Socket,
 };
-use crate::profile::FetchSizeRule;
+use crate::profile::{Defect, FetchSizeRule};
 use crate::records::{BatchSequence, BatchSize, SequenceCheck};
 use crate::time::SimTime;
 use crate::{Acks, Offset, ProduceError};
@@ -278,13 +278,19 @@ impl Broker {
             records: batch.records,
             is_first_of_epoch: batch.is_first_of_epoch,
         });
-        match sequence.map(|sequence| {
+        let check = sequence.map(|sequence| {
             cx.arena
                 .records
                 .check_sequence(replica.term, base, sequence)
-        }) {
+        });
+        match check {
             None | Some(SequenceCheck::Append) => {}
-            Some(SequenceCheck::OutOfOrder) => return Err(ProduceError::OutOfOrderSequenceNumber),
+            Some(SequenceCheck::UnknownProducer)
+                if cx.config.profile.defects.contains(Defect::Kafka14359) => {}
+            // Before 2.5 Kafka responds with UNKNOWN_PRODUCER_ID to the first case.
+            Some(SequenceCheck::UnknownProducer | SequenceCheck::OutOfOrder) => {
+                return Err(ProduceError::OutOfOrderSequenceNumber);
+            }
             Some(SequenceCheck::Duplicate { end }) => {
                 self.await_duplicate(index, Waiter { batch: id, end }, cx);
                 return Ok(());
@@ -301,6 +307,9 @@ impl Broker {
             );
         }
         self.append(index, batch, cx);
+        if check == Some(SequenceCheck::UnknownProducer) {
+            cx.emit(Event::SequenceUnchecked(batch));
+        }
         if batch.acks == Acks::All {
             self.replicas[index]
                 .waiters
