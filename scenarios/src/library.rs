@@ -42,6 +42,7 @@ const LIBRARY: &[LibraryEntry] = entries![
     "forgotten-proposal",
     "stale-min-isr",
     "cleared-elr",
+    "stuck-reassignment",
     "rebootstrap-duplicates",
     "renumbered-duplicates",
     "evicted-batches",

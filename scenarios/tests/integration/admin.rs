@@ -2,7 +2,7 @@
 
 use isrlab_sim::history::{Allowance, Recovery};
 
-use crate::fault_runs::{Run, run};
+use crate::fault_runs::{Run, run, run_text, text};
 
 fn allowances(run: &Run) -> Vec<Option<Allowance>> {
     let mut all: Vec<_> = run
@@ -166,4 +166,33 @@ fn a_broker_that_shuts_down_while_it_starts_has_not_restarted() {
     ];
     let recovery = run("4.4", &faults).summary.history.health.recovery;
     assert_eq!(recovery, Recovery::FaultActive);
+}
+
+#[test]
+fn a_reassignment_that_waits_for_a_stopped_broker_or_a_slow_copy_is_not_stuck() {
+    let reassign = "kind = 'reassignment', replicas = [1, 4, 5], at = '40s'";
+    let recovery = |keys: &str, faults: &[&str]| {
+        let cluster = text(faults).replace("brokers = 4", "brokers = 5");
+        let run = run_text("4.4", &format!("{cluster}\n{keys}"));
+        run.summary.history.health.recovery
+    };
+    assert_eq!(recovery("", &[reassign]), Recovery::Held);
+    let stop = "kind = 'shutdown', broker = 5, at = '1s'";
+    assert_eq!(recovery("", &[stop, reassign]), Recovery::FaultActive);
+    // Broker 4 joins the ISR. Broker 5 copies more slowly than the producer writes.
+    let slow = "link.slow = { client.broker = 5, bandwidth = '100B' }";
+    assert_eq!(recovery(slow, &[reassign]), Recovery::CatchingUp);
+}
+
+#[test]
+fn a_second_reassignment_can_keep_the_first_ones_removals() {
+    let cluster = text(&[
+        "kind = 'shutdown', broker = 4, at = '1s', restart.after = '20s'",
+        "kind = 'reassignment', replicas = [4, 2, 3], at = '5s'",
+        "kind = 'reassignment', replicas = [1, 2, 3, 4], at = '10s'",
+    ]);
+    // Broker 1 leads until it is removed.
+    assert_eq!(run_text("4.4", &cluster).leaders, [Some(2)]);
+    let fixed = format!("fixed = 'stuck-reassignment'\ncompare = 'kafka-4.4'\n{cluster}");
+    assert_eq!(run_text("4.4", &fixed).leaders, []);
 }

@@ -91,3 +91,9 @@ fn a_leader_that_insists_on_the_first_batch_keeps_the_order() {
     let text = include_str!("../../library/kafka-14359.toml");
     assert_fixed(text, "KAFKA-14359", "renumbered-duplicates");
 }
+
+#[test]
+fn a_reassignment_that_replaces_both_lists_completes() {
+    let text = include_str!("../../library/stuck-reassignment.toml");
+    assert_fixed(text, "stuck-reassignment", "cleared-elr");
+}

@@ -174,9 +174,57 @@ fn a_new_controller_can_elect_a_replica_that_its_predecessor_began_to_remove() {
         "kind = 'crash', broker = 1, at = '15s', restart.after = '45s'",
         "kind = 'crash', broker = 4, at = '15s', restart.after = '45s'",
     ];
-    let run = run("3.6-zk", &faults);
-    assert_eq!(run.leaders, [Some(2), Some(1)]);
-    // Broker 1 had stopped waiting for broker 2. This loss has no defect switch yet.
-    assert_eq!(findings(&run), ["committed-is-kept:unknown"]);
-    assert_eq!(run.summary.history.health.recovery, Recovery::Held);
+    let released = run("3.6-zk", &faults);
+    assert_eq!(released.leaders, [Some(2), Some(1)]);
+    // Broker 1 had stopped waiting for broker 2.
+    assert_eq!(
+        findings(&released),
+        ["committed-is-kept:unassigned-isr-member"]
+    );
+    assert_eq!(released.summary.history.health.recovery, Recovery::Held);
+
+    let keys = "fixed = 'unassigned-isr-member'\ncompare = 'kafka-3.6-zk'";
+    let fixed = run_text("3.6-zk", &format!("{keys}\n{}", text(&faults)));
+    assert_eq!(fixed.leaders, released.leaders);
+    assert_eq!(findings(&fixed), [""; 0]);
+}
+
+#[test]
+fn from_0_10_1_to_2_3_a_reassignment_can_name_a_dead_broker() {
+    let faults = [
+        "kind = 'shutdown', broker = 4, at = '1s', restart.after = '20s'",
+        "kind = 'reassignment', replicas = [4, 2, 3], at = '10s'",
+    ];
+    for (version, leaders) in [
+        ("0.10.0", &[][..]),
+        ("0.10.1", &[Some(4)]),
+        ("2.3", &[Some(4)]),
+        ("2.4", &[]),
+    ] {
+        assert_eq!(run(version, &faults).leaders, leaders, "{version}");
+    }
+}
+
+/// The second reassignment removes the leader, and waits for broker 3.
+#[test]
+fn kafka_14424_only_a_failure_triggers_the_next_election() {
+    let replace = "kind = 'reassignment', replicas = [2, 3], at = '20s'";
+    let after_starts = after_added_replica_leads("", "2.8", &[replace]);
+    assert_eq!(after_starts.leaders, [Some(4), None]);
+    for kind in [
+        "kind = 'shutdown', broker = 4",
+        "kind = 'controller-failover', for = '5s'",
+    ] {
+        let run = after_added_replica_leads("", "2.8", &[replace, &format!("{kind}, at = '60s'")]);
+        assert_eq!(run.leaders, [Some(4), None, Some(2)], "{kind}");
+    }
+}
+
+#[test]
+fn a_partition_whose_replicas_fail_together_gets_a_leader_again() {
+    let crashes = [1, 2, 3]
+        .map(|id| format!("kind = 'crash', broker = {id}, at = '10s', restart.after = '40s'"));
+    let faults = crashes.each_ref().map(String::as_str);
+    let recovery = run("2.8", &faults).summary.history.health.recovery;
+    assert_eq!(recovery, Recovery::Held);
 }

@@ -37,6 +37,9 @@ pub struct LeaderSettings {
     /// KAFKA-15021: the high watermark also waits for caught-up replicas that the controller would
     /// not accept into the ISR, such as fenced ones.
     pub waits_for_ineligible: bool,
+    /// The high watermark also waits for members of the ISR that a reassignment has removed (up to
+    /// 0.10.1, and the fix for `unassigned-isr-member`).
+    pub waits_for_unassigned: bool,
     /// The fix for KAFKA-19996: below `min.insync.replicas` only a caught-up follower may join.
     pub joins_caught_up_below_min_isr: bool,
 }
@@ -59,6 +62,7 @@ impl LeaderSettings {
             uses_alter_partition: false,
             approval_keeps_high_watermark: false,
             waits_for_ineligible: false,
+            waits_for_unassigned: false,
             joins_caught_up_below_min_isr: false,
         }
     }
@@ -84,6 +88,8 @@ impl LeaderSettings {
             approval_keeps_high_watermark: defects.contains(Defect::Kafka13091),
             waits_for_ineligible: defects.contains(Defect::Kafka15021)
                 || !controller.checks_members(),
+            waits_for_unassigned: controller.has_zookeeper()
+                && !defects.contains(Defect::UnassignedIsrMember),
             joins_caught_up_below_min_isr: !defects.contains(Defect::Kafka19996),
             ..LeaderSettings::of_profile(profile)
         }
@@ -312,7 +318,8 @@ impl<const R: usize> PartitionLeader<R> {
         self.isr = isr;
         self.drop_proposal();
         self.epoch_start_offset = self.log_end_offset;
-        for slot in self.follower_slots() {
+        let tracked = self.replicas.union(self.awaited_members(settings));
+        for slot in tracked.without(ReplicaSet::only(self.slot())).iter() {
             let in_isr = isr.contains(slot);
             let follower = &mut self.followers[slot];
             settings
@@ -547,10 +554,19 @@ impl<const R: usize> PartitionLeader<R> {
         rises
     }
 
+    /// Returns the members of the ISR that the high watermark waits for.
+    pub fn awaited_members(&self, settings: &LeaderSettings) -> ReplicaSet {
+        if settings.waits_for_unassigned {
+            self.isr
+        } else {
+            self.isr.intersection(self.replicas)
+        }
+    }
+
     /// The replicas that the high watermark waits for.
     #[inline(never)]
     fn awaited(&self, settings: &LeaderSettings, now: TimeMs) -> ReplicaSet {
-        let mut awaited = self.replicas.intersection(self.isr);
+        let mut awaited = self.awaited_members(settings);
         for slot in self.replicas.without(self.isr).iter() {
             let (follower, joins) = (&self.followers[slot], self.joining.contains(slot));
             if (joins || settings.waits_for_ineligible || self.eligible.contains(slot))

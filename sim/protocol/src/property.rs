@@ -36,7 +36,8 @@ properties! {
     NoDuplicates, false, "no-duplicates", "no record of an idempotent producer is in a log twice";
     NoReordering, false, "no-reordering", "the records of an idempotent producer are appended in order";
     LogsAgree, false, "no-divergence", "two replicas have the same records below the high watermarks of both";
-    Recovers, false, "recovers", "every partition has a leader and a full ISR again after the last fault";
+    Recovers, false, "recovers",
+        "every partition has a leader, a full ISR and no open reassignment after the last fault";
     HighWatermarkMonotonic, false, "high-watermark-holds", "the high watermark never falls under one leader";
     HighWatermarkWithinIsr, false, "high-watermark-within-isr",
         "the high watermark does not pass an ISR member, and no replica joins below it, as far as the leader knows";

@@ -237,4 +237,8 @@ pub struct Status {
     pub is_offline: bool,
     /// A failure keeps it from committing records.
     pub is_unavailable: bool,
+    /// During a reassignment, the number of old and new replicas outside the ISR.
+    pub reassignment_backlog: Option<u8>,
+    /// The reassignment lists a replica as both added and removed.
+    pub removes_added_replica: bool,
 }

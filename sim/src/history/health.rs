@@ -1,7 +1,7 @@
 //! The health of the cluster over time, and whether it recovers after the last fault.
 //!
 //! A partition is unhealthy if it is under-replicated, offline or unavailable. The quiet time is
-//! the time without faults after which every partition must be healthy.
+//! the time without faults after which every partition must be healthy, and every reassignment complete.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ pub enum Recovery {
     CatchingUp,
     /// Every partition recovered.
     Held,
-    /// A partition stayed unhealthy for the whole quiet time after the last fault.
+    /// A partition stayed unhealthy, or in a reassignment, for the whole quiet time after the last fault.
     Violated,
 }
 
@@ -62,12 +62,24 @@ pub struct HealthSummary {
 struct PartitionHealth {
     status: Status,
     unhealthy_since: Option<SimTime>,
+    reassigning_since: Option<SimTime>,
     /// The latest fetch from outside the ISR that was too far behind to join.
     behind_at: Option<SimTime>,
     /// The first fetch from outside the ISR that could have joined, since the status last changed.
     caught_up_at: Option<SimTime>,
     /// The defect that keeps the partition from making progress, if one was reported.
     stalled_by: Option<Cause>,
+}
+
+impl PartitionHealth {
+    /// Returns why the partition does not recover.
+    fn cause(&self) -> Cause {
+        if self.status.removes_added_replica && self.status.reassignment_backlog == Some(0) {
+            Cause::Defect(Defect::StuckReassignment)
+        } else {
+            self.stalled_by.unwrap_or(Cause::Unknown)
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -126,11 +138,16 @@ impl HealthTracker {
             _ => {}
         }
         health.unhealthy_since = health.unhealthy_since.or(Some(at)).filter(|_| is_unhealthy);
+        let is_reassigning = status.reassignment_backlog.is_some();
+        health.reassigning_since = health
+            .reassigning_since
+            .or(Some(at))
+            .filter(|_| is_reassigning);
         health.caught_up_at = None;
         // A halted broker stays down, although its partitions look healthy until its session ends.
-        health.stalled_by = health
-            .stalled_by
-            .filter(|&cause| is_unhealthy || cause == Cause::Defect(Defect::Kafka3410));
+        health.stalled_by = health.stalled_by.filter(|&cause| {
+            is_unhealthy || is_reassigning || cause == Cause::Defect(Defect::Kafka3410)
+        });
     }
 
     /// The times with any under-replicated partition, and with any below `min.insync.replicas`.
@@ -177,8 +194,8 @@ impl HealthTracker {
 
     /// Returns the summary, and the partitions that did not recover, each with the cause.
     ///
-    /// A partition did not recover if it was unhealthy for all of the last `quiet_time`, with no
-    /// fault in that time.
+    /// A partition did not recover if it was unhealthy, or in a reassignment, for all of the last
+    /// `quiet_time`, with no fault in that time.
     pub fn finish(
         &self,
         end: SimTime,
@@ -189,13 +206,15 @@ impl HealthTracker {
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
         let (mut unrecovered, mut is_catching_up) = (Vec::new(), false);
         for (partition, health) in self.partitions.iter().enumerate() {
-            if is_older(quiet_since, quiet_time) && is_older(health.unhealthy_since, quiet_time) {
+            let is_overdue = is_older(health.unhealthy_since, quiet_time)
+                || is_older(health.reassigning_since, quiet_time);
+            if is_older(quiet_since, quiet_time) && is_overdue {
                 let is_fetching =
                     health.behind_at.is_some() && !is_older(health.behind_at, quiet_time);
                 if is_fetching && !is_older(health.caught_up_at, quiet_time / 2) {
                     is_catching_up = true;
                 } else {
-                    unrecovered.push((partition, health.stalled_by.unwrap_or(Cause::Unknown)));
+                    unrecovered.push((partition, health.cause()));
                 }
             }
         }

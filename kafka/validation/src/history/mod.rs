@@ -469,7 +469,11 @@ impl<'a> PartitionHistory<'a> {
 
     fn report_status(&mut self, state: &PartitionState) {
         let replication_factor = state.replicas.len() - state.adding.len();
+        let is_reassigning = !(state.adding.is_empty() && state.removing.is_empty());
+        let outside_isr = state.replicas.len().saturating_sub(state.isr.len());
         let status = Status {
+            reassignment_backlog: is_reassigning.then_some(outside_isr as u8),
+            removes_added_replica: state.adding.iter().any(|id| state.removing.contains(id)),
             replication_factor: replication_factor as u8,
             missing_replicas: replication_factor.saturating_sub(state.isr.len()) as u8,
             is_offline: state.leader.is_none(),

@@ -16,6 +16,12 @@ const DISAGREEMENTS: &[(&str, &str)] = &[
          state, and refused the later batches. In overtaken-after-disk-loss the brokers lose it first, and the run agrees.",
     ),
     (
+        "last-replica-3.9.2",
+        "The real partition stayed offline. Broker 1 was unfenced 75 ms before it reported the directory id of its new disk, so the \
+         controller did not elect it, and nothing triggered another election. The simulator has no directory ids. In \
+         last-replica-elected another broker starts later, and the records are lost as simulated.",
+    ),
+    (
         "random-016-4.4.0",
         "The simulator has no batch header, and the harness adds Kafka's overhead to `record.bytes`. So a full batch of 300 bytes has \
          three records in the simulator, but two records and 295 bytes on the real disks. That is just below \

@@ -179,7 +179,7 @@ impl Controller {
                 let Some(state) = controller.partition(partition) else {
                     return false;
                 };
-                let mut replicas = state.replicas.clone();
+                let mut replicas = kraft::without(&state.replicas, &state.removing);
                 replicas.sort_by_key(|replica| *replica != leader);
                 let _ = controller.reassign(partition, &replicas);
                 controller

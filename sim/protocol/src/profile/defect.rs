@@ -111,7 +111,7 @@ defects! {
         "The high watermark waits for a caught-up follower outside the ISR. If that follower stops, only the \
          next record or fetch ends the wait, so a request with acks=all can time out. Without this defect \
          the high watermark waits only for the ISR, as before KAFKA-4485.";
-    // Found with isrlab. docs/findings has a page for each, with the fix that the switch applies.
+    // Found with isrlab. docs/findings describes each, with the fix that the switch applies.
     ForgottenProposal, "forgotten-proposal",
         "A leader reads metadata that it already knows, and stops waiting for a follower that it has proposed \
          for the ISR. The controller then adds that follower, and can elect it without the latest records (KRaft).";
@@ -130,6 +130,12 @@ defects! {
     RenumberedDuplicates, "renumbered-duplicates",
         "After a sequence error, an idempotent producer gives new sequence numbers to batches that a leader may \
          have stored. The leader then takes them for new ones.";
+    StuckReassignment, "stuck-reassignment",
+        "A reassignment that replaces another can keep its list of added or of removed replicas. It then never \
+         completes (KRaft, except 3.8 to 4.2), or it removes a replica that it should keep (KRaft).";
+    UnassignedIsrMember, "unassigned-isr-member",
+        "At the end of a reassignment the leader stops waiting for the old replicas before they leave the ISR. If \
+         the controller dies in between, its successor can elect one without the latest records (ZooKeeper).";
     // Unsafe variants for the model checks.
     Kip320FirstTry, "kip-320-first-try",
         "Fetches show a follower where to truncate, but carry no leader epoch. Never released.";
@@ -177,7 +183,7 @@ impl Defect {
             }
             Defect::Kip320FirstTry => profile.controller.alter_partition_version().is_none(),
             Defect::ShrinkImmediately => profile.controller.alter_partition_version().is_some(),
-            Defect::Kafka9672 => profile.controller.has_zookeeper(),
+            Defect::Kafka9672 | Defect::UnassignedIsrMember => profile.controller.has_zookeeper(),
             Defect::Kafka14424 => {
                 matches!(profile.controller, ControllerRules::ZooKeeper(rules) if rules.replaces_reassignments)
             }
@@ -195,6 +201,7 @@ impl Defect {
             | Defect::Kafka19522
             | Defect::ForgottenProposal
             | Defect::RemovedReplicaElected
+            | Defect::StuckReassignment
             | Defect::NoMinIsrGuard
             | Defect::NoUncleanCheck
             | Defect::NoHighWatermarkCheck

@@ -221,6 +221,7 @@ impl Profile {
                 rules.elects_dead_last_known_leader = defects.contains(Defect::Kafka19522);
                 rules.removed_replicas_stay_eligible =
                     defects.contains(Defect::RemovedReplicaElected);
+                rules.keeps_replaced_lists = defects.contains(Defect::StuckReassignment);
                 rules.clears_elr_below_min_isr = defects.contains(Defect::ClearedElr);
                 rules.min_isr_change_fences_leaders =
                     rules.min_isr_change_clears_elr && !defects.contains(Defect::StaleMinIsr);
@@ -413,7 +414,8 @@ mod tests {
                 "produce-stall",
                 "forgotten-proposal",
                 "rebootstrap-duplicates",
-                "renumbered-duplicates"
+                "renumbered-duplicates",
+                "stuck-reassignment"
             ]
         );
         let changed = profile.with_defects(
@@ -430,7 +432,8 @@ mod tests {
                 "produce-stall",
                 "forgotten-proposal",
                 "rebootstrap-duplicates",
-                "renumbered-duplicates"
+                "renumbered-duplicates",
+                "stuck-reassignment"
             ]
         );
         let ControllerRules::Kraft(rules) = changed.controller else {

@@ -85,7 +85,12 @@ impl Profile {
                 timestamp_rules = Some(TimestampRules::V0_10);
             }
             "kafka-0.10.1", "A record larger than replica.fetch.max.bytes no longer blocks a follower, and \
-                             partitions take turns in a fetch (KIP-74).", {
+                             partitions take turns in a fetch (KIP-74). A reassignment can name a dead broker \
+                             (KAFKA-4214).", {
+                controller = ControllerRules::ZooKeeper(zookeeper::ControllerRules {
+                    assigns_dead_brokers: true,
+                    ..zookeeper::ControllerRules::of(0, 10)
+                });
                 fetch_size_rule = FetchSizeRule::FirstRecordAlways;
                 defaults.replica_fetch_response_max_bytes = 10 * 1024 * 1024;
             }
@@ -94,7 +99,7 @@ impl Profile {
                              watermark also waits for caught-up replicas outside the ISR.", {
                 criterion = IsrCriterion::Post4485;
                 new_leader_reset = NewLeaderReset::IsrNow;
-                defects = profile.defects.with(&[ProduceStall]);
+                defects = profile.defects.with(&[ProduceStall, UnassignedIsrMember]);
             }
             "kafka-0.11.0", "A follower truncates to the end of its latest leader epoch instead of its high \
                              watermark (KIP-101), and receives whole batches. Unclean leader election is off by \
@@ -179,7 +184,8 @@ impl Profile {
                           (KIP-841).", {
                 controller = kraft(3, 3);
                 new_leader_reset = NewLeaderReset::IsrNowOthersNever;
-                defects = profile.defects.with(&[Kafka14139, Kafka15021, ForgottenProposal]).without(&[Kafka14424]);
+                defects = profile.defects.with(&[Kafka14139, Kafka15021, ForgottenProposal, StuckReassignment])
+                    .without(&[Kafka14424, UnassignedIsrMember]);
             }
             "kafka-3.4", "A follower truncates before it takes over the high watermark (KAFKA-14704, since \
                           3.4.1).", {
@@ -277,8 +283,8 @@ impl Profile {
                 opens_ports_when_unfenced: false,
                 defects: with_kraft
                     .defects
-                    .with(&[Kafka14424])
-                    .without(&[ForgottenProposal, RemovedReplicaElected]),
+                    .with(&[Kafka14424, UnassignedIsrMember])
+                    .without(&[ForgottenProposal, StuckReassignment, RemovedReplicaElected]),
                 ..with_kraft
             };
             index += 1;

@@ -233,7 +233,12 @@ impl Monitor {
             outage.ends == SimTime::MAX
                 && (outage.reason != Unavailability::UnderMinIsr || missing_replicas > 0)
         };
+        let (adding, removing) = (partition_state.adding, partition_state.removing);
+        let outside_isr = partition_state.replicas.without(partition_state.isr);
         let status = Status {
+            reassignment_backlog: (!adding.union(removing).is_empty())
+                .then_some(outside_isr.len() as u8),
+            removes_added_replica: !adding.intersection(removing).is_empty(),
             replication_factor: partition_state.replication_factor as u8,
             missing_replicas,
             is_under_min_isr: (partition_state.isr.len() as u32) < minimum,

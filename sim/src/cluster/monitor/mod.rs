@@ -310,7 +310,7 @@ impl Monitor {
                     replica: id(replica),
                     offset: log.high_watermark,
                 });
-                self.report_commit_without_elr(replica, from, out);
+                self.report_commit_without_candidates(replica, from, out);
             }
             Event::FetchRead {
                 partition,

@@ -278,34 +278,46 @@ impl Monitor {
         }
     }
 
-    /// Reports the records from offset `from` on that a leader has committed without a member of
-    /// the ELR. The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
-    pub(super) fn report_commit_without_elr(
+    /// Reports the records from offset `from` on that a leader has committed without a replica that
+    /// the controller can elect.
+    pub(super) fn report_commit_without_candidates(
         &self,
         leader: &Replica,
         from: Offset,
         out: &mut Reporter<'_>,
     ) {
-        let (config, state, defect) = (out.config, leader.state(), Defect::StaleMinIsr);
-        let (term, end) = (leader.term(), state.high_watermark());
-        let record = &self.partitions[leader.partition()];
-        if !record.has_raised_min_isr || !config.profile.controller.allows_stale_min_isr() {
+        let (config, state) = (out.config, leader.state());
+        let span = Span {
+            term: leader.term(),
+            start: from,
+            end: state.high_watermark(),
+        };
+        if state.isr() == state.replicas() || span.start >= span.end {
             return;
         }
-        for slot in state.replicas().without(state.isr()).iter() {
-            if from < end
-                && record.elr_epochs[slot].contains(&leader.partition_epoch())
-                && !state.is_under_min_isr(&leader.settings(config))
-            {
-                out.history(HistoryEvent::AssumedReplicated {
-                    replica: self.id_of(config, leader.partition(), slot),
-                    span: Span {
-                        term,
-                        start: from,
-                        end,
-                    },
-                    cause: Cause::Defect(defect),
-                });
+        let mut report = |slot, defect| {
+            out.history(HistoryEvent::AssumedReplicated {
+                replica: self.id_of(config, leader.partition(), slot),
+                span,
+                cause: Cause::Defect(defect),
+            });
+        };
+        let (record, settings) = (
+            &self.partitions[leader.partition()],
+            leader.settings(config),
+        );
+        for slot in state.isr().without(state.awaited_members(&settings)).iter() {
+            report(slot, Defect::UnassignedIsrMember);
+        }
+        // The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
+        if record.has_raised_min_isr
+            && config.profile.controller.allows_stale_min_isr()
+            && !state.is_under_min_isr(&settings)
+        {
+            for slot in state.replicas().without(state.isr()).iter() {
+                if record.elr_epochs[slot].contains(&leader.partition_epoch()) {
+                    report(slot, Defect::StaleMinIsr);
+                }
             }
         }
     }

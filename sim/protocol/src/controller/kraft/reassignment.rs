@@ -20,15 +20,19 @@ impl Controller {
         self.check_assignment(replicas)?;
         let mut wanted = state.clone();
         let mut removing = without(&state.replicas, replicas);
-        let mut adding = without(replicas, &state.replicas);
+        let keeps_lists = self.rules.keeps_replaced_lists;
+        let mut adding = if keeps_lists {
+            without(replicas, &state.replicas)
+        } else {
+            without(replicas, &without(&state.replicas, &state.adding))
+        };
         removing.sort_unstable();
         adding.sort_unstable();
         wanted.replicas = replicas.iter().chain(&removing).copied().collect();
-        // If a list is empty, the list from an earlier reassignment stays.
-        if !removing.is_empty() {
+        if !(keeps_lists && removing.is_empty()) {
             wanted.removing = removing;
         }
-        if !adding.is_empty() {
+        if !(keeps_lists && adding.is_empty()) {
             wanted.adding = adding;
         }
         // Kafka looks up the new leader's log directory among the old replicas, so it fails if an

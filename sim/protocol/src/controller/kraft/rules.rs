@@ -72,6 +72,9 @@ pub struct ControllerRules {
     pub min_isr_change_fences_leaders: bool,
     pub shrink: ShrinkRule,
     pub reassignment: ReassignmentRule,
+    /// A reassignment that adds or removes no replica keeps that list from the one that it replaces
+    /// (the defect `stuck-reassignment`).
+    pub keeps_replaced_lists: bool,
     pub sessions: SessionRule,
     /// `unclean.leader.election.enable` has an effect. Before 3.9 only a manual election was unclean.
     pub unclean_election_setting: bool,
@@ -116,6 +119,7 @@ const V3_3: ControllerRules = ControllerRules {
     min_isr_change_fences_leaders: false,
     shrink: ShrinkRule::RaisesEpochIfWanted,
     reassignment: ReassignmentRule::Added,
+    keeps_replaced_lists: true,
     sessions: SessionRule::Unfenced,
     unclean_election_setting: false,
     registration_change_forgets_offset: false,

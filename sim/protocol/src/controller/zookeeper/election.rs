@@ -25,6 +25,7 @@ impl Controller {
         recovery: LeaderRecovery,
     ) {
         self.store(partition, leader, isr);
+        let has_live_leader = leader.is_some_and(|leader| self.is_live(leader));
         let Partition {
             state,
             is_written,
@@ -32,7 +33,8 @@ impl Controller {
             cached_isr,
             ..
         } = &mut self.partitions[partition];
-        (state.recovery, *is_written, *is_offline, *cached_isr) = (recovery, true, false, None);
+        (state.recovery, *is_written, *cached_isr) = (recovery, true, None);
+        *is_offline &= !has_live_leader;
         let state = state.clone();
         self.log(MetadataChange::PartitionChanged(partition, state));
     }
@@ -45,10 +47,15 @@ impl Controller {
         state.partition_epoch += 1;
     }
 
-    /// Elects leaders for all partitions without a live leader.
-    pub(super) fn elect_offline(&mut self) {
+    /// Elects leaders for the offline partitions (`triggerOnlinePartitionStateChange`).
+    ///
+    /// Only after the failure of a broker or a controller do all partitions without a live leader
+    /// count as offline. So a broker's start does not replace a leader that a reassignment removed.
+    pub(super) fn elect_offline(&mut self, after_failure: bool) {
         for partition in self.partition_indexes() {
-            if self.needs_leader(partition) {
+            if self.partitions[partition].is_offline
+                || (after_failure && self.needs_leader(partition))
+            {
                 self.elect(partition, self.partitions[partition].allows_unclean);
             }
         }

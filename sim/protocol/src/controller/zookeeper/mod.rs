@@ -396,7 +396,7 @@ impl Controller {
         }
         for broker in bounced {
             self.log(MetadataChange::BrokerFenced(broker));
-            self.elect_offline();
+            self.elect_offline(true);
             self.leave_isrs(broker);
         }
     }
@@ -422,8 +422,8 @@ impl Controller {
                 self.log(MetadataChange::BrokerFenced(id));
             }
         }
-        if has_changes {
-            self.elect_offline();
+        if has_changes || self.is_new {
+            self.elect_offline(self.is_new || !dead.is_empty());
         }
         if std::mem::take(&mut self.is_new) && !self.rules.removes_dead_at_start {
             self.dead_before = dead;

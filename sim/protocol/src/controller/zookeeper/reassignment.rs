@@ -18,8 +18,8 @@ impl Controller {
     /// in the ISR.
     ///
     /// # Errors
-    /// If the partition is unknown, or an added replica is not live. Before 2.4, if any of `replicas`
-    /// is not live, or a reassignment is in progress.
+    /// If the partition is unknown. From 2.4 on, if an added replica is not live. Before, if a
+    /// reassignment is in progress; up to 0.10.0 also if any of `replicas` is not live.
     pub fn reassign(
         &mut self,
         partition: PartitionIndex,
@@ -35,6 +35,7 @@ impl Controller {
         let original = without(&current.replicas, &current.adding);
         let is_valid = |replica: &BrokerId| {
             self.is_live(*replica)
+                || self.rules.assigns_dead_brokers
                 || (self.rules.replaces_reassignments && original.contains(replica))
         };
         if replicas.is_empty() || !replicas.iter().all(is_valid) {

@@ -26,6 +26,8 @@ pub struct ControllerRules {
     /// A reassignment can replace one that has not ended, and can be cancelled (KIP-455, 2.4 on).
     /// Before, it is refused.
     pub replaces_reassignments: bool,
+    /// A reassignment can name brokers that are not live (KAFKA-4214, 0.10.1 to 2.3).
+    pub assigns_dead_brokers: bool,
     /// Cancelling or replacing a reassignment can remove the leader or the whole ISR (KAFKA-14424).
     pub removes_added_leader: bool,
     /// An operator can request an unclean election (KIP-460, 2.4 on).
@@ -36,7 +38,7 @@ pub struct ControllerRules {
 }
 
 impl ControllerRules {
-    /// The rules of a version, such as `(0, 10)` or `(3, 9)`.
+    /// The rules of a version, such as `(0, 10)` for 0.10.0 or `(3, 9)`.
     pub const fn of(major: u8, minor: u8) -> ControllerRules {
         // 2.6 becomes 206, and 0.10 becomes 10.
         let version = 100 * major as u32 + minor as u32;
@@ -55,6 +57,7 @@ impl ControllerRules {
             shutdown_in_isr_order: version < 10,
             waits_for_old_session: version < 9,
             replaces_reassignments: version >= 204,
+            assigns_dead_brokers: matches!(version, 11..=203),
             removes_added_leader: version >= 204,
             elects_uncleanly_on_request: version >= 204,
             balances_by_cached_isr: version >= 206,
