@@ -27,14 +27,20 @@ const TABLE_END: &str = "<!-- End of the table. -->\n";
 /// The first seeds of the three searches for each defect.
 const FIRST_SEEDS: [u64; 3] = [1, 10_000_001, 20_000_001];
 const CPU_TIME_MAX: Duration = Duration::from_secs(60);
+/// The limit without guidance. It is lower, so that the table takes less than one CPU hour.
+const UNIFORM_CPU_TIME_MAX: Duration = Duration::from_secs(20);
 /// The limit for a guided search for one of [`DEEP`].
 const DEEP_CPU_TIME_MAX: Duration = Duration::from_secs(600);
 
 /// The first two bugs that isrlab found in Kafka 4.4.
 const DEEP: [Defect; 2] = [Defect::ForgottenProposal, Defect::RemovedReplicaElected];
 
-/// These defects only delay records or ISR changes. No property of a run is about that.
-const DELAYS: [Defect; 7] = [
+/// No real fault makes these defects violate a property. Most only delay records or ISR changes.
+const WITHOUT_VIOLATION: [Defect; 9] = [
+    // It needs an ISR change that changes nothing, which no known event causes.
+    Defect::Kafka12751,
+    // Only a consumer that reads from a follower could see it.
+    Defect::Kafka14704,
     Defect::Kafka8733,
     Defect::Kafka9672,
     Defect::Kafka13091,
@@ -48,14 +54,19 @@ const DELAYS: [Defect; 7] = [
 #[derive(Clone, Copy)]
 struct Target {
     defect: Defect,
-    /// The newest version in which the defect can be switched on.
+    /// The last version that has the defect. If none has, the last in which it can be switched on.
     profile: Profile,
 }
 
 impl Target {
     fn of(defect: Defect) -> Self {
-        let mut versions = Profile::VERSIONS.into_iter();
-        let profile = versions.rfind(|profile| defect.occurs_in(profile));
+        let versions = Profile::VERSIONS.into_iter();
+        let possible = versions.filter(|profile| defect.occurs_in(profile));
+        // The last of equal elements wins.
+        let profile = possible.max_by_key(|profile| {
+            let has_zookeeper = profile.controller.has_zookeeper();
+            (profile.defects.contains(defect), !has_zookeeper)
+        });
         Target {
             defect,
             profile: profile.expect("a defect occurs in some version"),
@@ -70,15 +81,15 @@ impl Target {
         if finding.cause == self.defect.name() {
             return true;
         }
-        // A version with its own defect has findings of other origin, which any change of timing can hide.
+        // These findings are frequent, and any change of timing can hide them.
         let mut own = self.profile.defects.iter();
-        if own.any(|own| own == self.defect || own.name() == finding.cause)
+        if own.any(|own| own.name() == finding.cause)
             || self.profile.controller.has_zookeeper() && finding.cause.ends_with("-loss")
         {
             return false;
         }
         let mut file = scenario.file().clone();
-        file.defects.clear();
+        file.fixed = std::mem::take(&mut file.defects);
         let without = scenario.with_file(file).expect("a valid scenario");
         findings(&without, &self.profile).is_ok_and(|found| !found.contains(finding))
     }
@@ -127,9 +138,10 @@ impl Output for Search<'_> {
 }
 
 fn limit(target: Target, uniform: bool) -> Duration {
-    match DEEP.contains(&target.defect) && !uniform {
-        true => DEEP_CPU_TIME_MAX,
-        false => CPU_TIME_MAX,
+    match (uniform, DEEP.contains(&target.defect)) {
+        (true, _) => UNIFORM_CPU_TIME_MAX,
+        (false, true) => DEEP_CPU_TIME_MAX,
+        (false, false) => CPU_TIME_MAX,
     }
 }
 
@@ -138,7 +150,7 @@ fn thread_cpu_time() -> Duration {
 }
 
 /// Does what `isrlab fuzz --profile P --set defects=D --seed FIRST --threads 1` does.
-fn search(target: Target, first: u64, uniform: bool) -> Option<Hit> {
+fn search(target: Target, first: u64, uniform: bool, limit: Duration) -> Option<Hit> {
     let mut file = random_cluster().file().clone();
     (file.compare, file.defects) = (vec![Named(target.profile)], vec![Named(target.defect)]);
     let base = Scenario::from_values(file, "random").expect("the defect occurs in the version");
@@ -160,7 +172,7 @@ fn search(target: Target, first: u64, uniform: bool) -> Option<Hit> {
         target,
         base: &base,
         started: thread_cpu_time(),
-        limit: limit(target, uniform),
+        limit,
         stop,
         hit: None,
     };
@@ -179,15 +191,16 @@ fn search(target: Target, first: u64, uniform: bool) -> Option<Hit> {
 
 /// Returns the search with the median CPU time; `None` if two of the three reach the limit.
 fn median(target: Target, uniform: bool) -> Option<Hit> {
-    let (mut hits, mut misses) = (Vec::new(), 0);
-    for first in FIRST_SEEDS {
-        match search(target, first, uniform) {
-            Some(hit) => hits.push(hit),
-            None if misses == 1 => return None,
-            None => misses += 1,
+    let mut hits: Vec<Hit> = Vec::new();
+    for (done, first) in FIRST_SEEDS.into_iter().enumerate() {
+        if done - hits.len() == 2 {
+            break;
         }
+        // A third search that takes longer than both others does not change the median.
+        let limit = (hits.get(1)).map_or(limit(target, uniform), |slower| slower.cpu_time);
+        hits.extend(search(target, first, uniform, limit));
+        hits.sort_by_key(|hit| hit.cpu_time);
     }
-    hits.sort_by_key(|hit| hit.cpu_time);
     hits.into_iter().nth(1)
 }
 
@@ -228,7 +241,7 @@ fn main() {
         .collect();
     let any = Defect::ALL
         .into_iter()
-        .filter(|defect| !DELAYS.contains(defect));
+        .filter(|defect| !WITHOUT_VIOLATION.contains(defect));
     let targets: Vec<Target> = any
         .map(Target::of)
         .filter(|target| named.is_empty() || named.contains(&target.defect))

@@ -283,8 +283,7 @@ mod tests {
         let mut campaigns = Campaigns::new(&plan(2 * CAMPAIGN_SEEDS));
         let visit = Visit {
             state: 1,
-            faults: 0,
-            at_ns: 0,
+            ..Visit::default()
         };
         for run in 0..=CAMPAIGN_SEEDS {
             let is_known = (BATCH_SEEDS..CAMPAIGN_SEEDS).contains(&run);

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 const NEWEST_MIN: u64 = 8;
 
 /// The first time that a run reached a combination of conditions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Visit {
     /// The bits of an [`AbstractState`].
     pub state: u32,
@@ -27,6 +27,10 @@ pub struct Visit {
     pub faults: u32,
     /// The virtual time, in nanoseconds.
     pub at_ns: u64,
+    /// The index of the replica's partition, counted over all topics.
+    pub partition: usize,
+    /// The slot of the replica.
+    pub slot: usize,
 }
 
 impl Visit {
@@ -56,12 +60,14 @@ impl Observer for Coverage {
         self.faults = self.faults.max(fault as u32 + 1);
     }
 
-    fn states_changed(&mut self, at: SimTime, _: usize, replicas: &[AbstractState]) {
-        for &state in replicas {
+    fn states_changed(&mut self, at: SimTime, partition: usize, replicas: &[AbstractState]) {
+        for (slot, &state) in replicas.iter().enumerate() {
             self.visits.entry(state).or_insert(Visit {
                 state: state.0,
                 faults: self.faults,
                 at_ns: at.as_nanos(),
+                partition,
+                slot,
             });
         }
     }
@@ -136,15 +142,15 @@ impl Corpus {
             .map(|entry| AbstractState(entry.0.state))
     }
 
-    /// Draws a combination to continue from. Returns its scenario and time; `None` if there is none.
+    /// Draws a combination to continue from. Returns its scenario and visit; `None` if there is none.
     ///
     /// Half of the draws prefer the combinations that were reached last. Those are rare, and have had
     /// few mutations.
-    pub fn choose(&self, random: &mut Stream) -> Option<(&ScenarioFile, SimTime)> {
+    pub fn choose(&self, random: &mut Stream) -> Option<(&ScenarioFile, Visit)> {
         let count = self.entries.len() as u64;
         let halvings = random.below(2) * random.below(u64::from(count.checked_ilog2()?) + 1);
         let newest = (count >> halvings).max(NEWEST_MIN).min(count);
         let (visit, scenario) = &self.entries[(count - 1 - random.below(newest)) as usize];
-        Some((scenario, SimTime::from_nanos(visit.at_ns)))
+        Some((scenario, *visit))
     }
 }

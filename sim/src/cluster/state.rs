@@ -46,6 +46,9 @@ conditions! {
     OnlyInLeadersIsr, "only-in-leaders-isr", "a replica is in the leader's ISR, but not in the controller's";
     OnlyInControllersIsr, "only-in-controllers-isr", "a replica is in the controller's ISR, but not in the leader's";
     LacksCommitted, "lacks-committed", "a log lacks committed records";
+    IncompleteCandidate, "incomplete-candidate", "a live replica lacks committed records, but is in the ISR, the ELR or a proposal";
+    Trimmed, "trimmed", "a replica has deleted or offloaded its first records";
+    BeforeLogStart, "before-log-start", "a high watermark is below the leader's log start offset";
     HasUncommitted, "has-uncommitted", "a log has records that are not committed";
     OldHighWatermark, "old-high-watermark", "a replica has committed records above its own high watermark";
     Diverged, "diverged", "a log has records that the leader's log lacks";

@@ -6,6 +6,7 @@ use isrlab_sim::cluster::spec::{FaultTrigger, MessageKind, REPLICAS_MAX};
 use isrlab_sim::engine::SimDuration;
 
 use super::Random;
+use crate::fuzz::Visit;
 
 /// Returns how often a kind is drawn by default, relative to the others. Scripted steps, which
 /// cannot happen to a real cluster, have the weight 0.
@@ -36,6 +37,8 @@ pub fn weight(kind: FaultKind) -> usize {
 /// The cluster that gets the faults, and their limits.
 pub struct Target<'a> {
     pub spec: &'a ClusterSpec,
+    /// The visit that a mutation continues from. Most new faults aim at its partition, and many at its replica.
+    pub focus: Option<Visit>,
     pub is_safe: bool,
     /// The version protects against a lost disk by default, but the settings switch that off.
     pub has_elr_disabled: bool,
@@ -55,9 +58,16 @@ impl Target<'_> {
     ) -> Option<Fault> {
         use FaultKind::*;
         let spec = self.spec;
-        let topic = &spec.topics[random.between(0, spec.topics.len() - 1)];
-        // Most faults aim at the first partition, so that they interact.
-        let partition = random.between(0, topic.partitions.len() - 1) * random.between(0, 1);
+        let focus = self.focus.filter(|_| !random.one_in(5));
+        let mut partitions = (spec.topics.iter())
+            .flat_map(|topic| (0..topic.partitions.len()).map(move |number| (topic, number)));
+        let focused = focus.and_then(|visit| partitions.nth(visit.partition));
+        let (topic, partition) = focused.unwrap_or_else(|| {
+            let topic = &spec.topics[random.between(0, spec.topics.len() - 1)];
+            // Most faults aim at the first partition, so that they interact.
+            let number = random.between(0, topic.partitions.len() - 1) * random.between(0, 1);
+            (topic, number)
+        });
         let mut replicas = topic.partitions[partition].replicas.clone();
         let is_about_partition = |fault: &&Fault| {
             fault.topic.as_ref() == Some(&topic.name) && fault.partition == Some(partition)
@@ -66,7 +76,10 @@ impl Target<'_> {
         for id in assigned.flat_map(|fault| fault.replicas.iter().flatten()) {
             replicas.extend((!replicas.contains(id)).then_some(id));
         }
-        let id = random.pick(&replicas);
+        let id = match focus.and_then(|visit| replicas.get(visit.slot)) {
+            Some(&id) if random.one_in(2) => id,
+            _ => random.pick(&replicas),
+        };
         let broker = match random.one_in(3) {
             true => BrokerRef::LeaderOf {
                 topic: topic.name.clone(),

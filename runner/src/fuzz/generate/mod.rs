@@ -116,6 +116,7 @@ impl Generator {
         };
         let target = Target {
             spec: &spec,
+            focus: parent.map(|parent| parent.1),
             is_safe: self.is_safe(),
             has_triggers: self.limits.triggers.unwrap_or(true),
             has_elr_disabled: has_elr(&self.profile) && !has_elr(&spec.profile),
@@ -128,7 +129,8 @@ impl Generator {
         };
         let faults_max = self.limits.faults_max.unwrap_or(FAULTS_MAX);
         let (start_ms, count) = match parent {
-            Some((_, at)) => {
+            Some((_, visit)) => {
+                let at = SimTime::from_nanos(visit.at_ns);
                 rewind(&mut faults, at, &target, random);
                 // A fault just before the state can catch the messages of its step.
                 let start_ms = at.as_millis() + random.pick(&[0, 1]);
@@ -160,9 +162,12 @@ impl Generator {
     }
 
     /// Draws the few kinds that one seed uses (Groce and others, "Swarm Testing", 2012).
+    ///
+    /// Some seeds ignore the weights, so that two rare kinds also meet.
     fn swarm(&self, random: &mut Random) -> Vec<FaultKind> {
+        let weight_max = random.pick(&[1, usize::MAX, usize::MAX, usize::MAX]);
         let weighted: Vec<FaultKind> = (self.kinds().into_iter())
-            .flat_map(|kind| std::iter::repeat_n(kind, weight(kind).max(1)))
+            .flat_map(|kind| std::iter::repeat_n(kind, weight(kind).clamp(1, weight_max)))
             .collect();
         (0..random.between(1, 6))
             .map(|_| random.pick(&weighted))

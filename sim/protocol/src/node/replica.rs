@@ -232,6 +232,11 @@ impl Replica {
         }
     }
 
+    /// Returns the first offset that is neither deleted nor only in tiered storage.
+    pub fn local_start_offset(&self) -> Offset {
+        self.local_start_offset.max(self.log_start_offset())
+    }
+
     /// Returns the offset of the last DeleteRecords, or 0 if this log ends before that offset and
     /// so has missed the deletion.
     pub fn log_start_offset(&self) -> Offset {

@@ -91,6 +91,9 @@ impl Monitor {
             let in_isr = record.isr.contains(slot);
             let [is_member, is_proposed] =
                 [leaders_isr, proposal].map(|isr| is_leading && isr.contains(slot));
+            let lacks_committed = log.log_end_offset < record.committed;
+            let is_candidate = in_isr || is_proposed || record.elr.contains(slot);
+            let is_live = is_up && !self.is_fenced[broker];
             use Condition::*;
             AbstractState::from_iter([
                 (Elected, record.leader == Some(slot)),
@@ -115,7 +118,16 @@ impl Monitor {
                     OnlyInControllersIsr,
                     is_leading && !is_proposed && !is_member && in_isr,
                 ),
-                (LacksCommitted, log.log_end_offset < record.committed),
+                (LacksCommitted, lacks_committed),
+                (
+                    IncompleteCandidate,
+                    is_live && is_candidate && lacks_committed,
+                ),
+                (Trimmed, replica.local_start_offset() > 0),
+                (
+                    BeforeLogStart,
+                    is_assigned && log.high_watermark < leader.log_start_offset(),
+                ),
                 (HasUncommitted, log.log_end_offset > record.committed),
                 (
                     OldHighWatermark,
