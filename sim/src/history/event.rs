@@ -102,6 +102,12 @@ pub enum HistoryEvent {
         replica: Replica,
         offset: Offset,
     },
+    /// A crash raises the high watermark of a replica to `offset`, because it has fallen since the
+    /// last checkpoint. Precedes its `HighWatermark`.
+    StaleCheckpoint {
+        replica: Replica,
+        offset: Offset,
+    },
     /// A replica lost the records from offset `to` on.
     Truncated {
         replica: Replica,

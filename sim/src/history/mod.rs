@@ -236,6 +236,9 @@ impl HistoryChecker {
                 let is_contiguous = self.replicas(replica).append(replica.broker, span);
                 self.check_consistent(is_contiguous, replica.partition);
             }
+            HistoryEvent::StaleCheckpoint { replica, offset } => self
+                .replicas(replica)
+                .restore_checkpoint(replica.broker, offset),
             HistoryEvent::HighWatermark { replica, offset } => {
                 self.replicas(replica)
                     .set_high_watermark(now, replica.broker, offset);

@@ -129,6 +129,11 @@ pub(super) struct Replicas {
     /// Records that a follower kept beyond the end of its leader's log. The leader can write
     /// other records at those offsets before the next fetch.
     kept_ahead: Vec<Evidence>,
+    /// Records that a broker removed from below its high watermark.
+    rolled_back: Vec<(i32, Span)>,
+    /// Those of them that its checkpoint still covered at a crash. Its high watermark then covers
+    /// the records that replaced them, which may not be committed.
+    checkpointed: Vec<Span>,
     divergences: Vec<Divergence>,
 }
 
@@ -204,8 +209,20 @@ impl Replicas {
         self.logs[index].high_watermark = offset;
     }
 
+    /// Handles a stopped broker whose high watermark is about to become its `checkpoint`.
+    pub fn restore_checkpoint(&mut self, broker: i32, checkpoint: Offset) {
+        let from = self.logs[self.index(broker)].high_watermark;
+        let own = self.rolled_back.iter().filter(|(by, _)| *by == broker);
+        self.checkpointed
+            .extend(own.filter_map(|(_, span)| span.clip(from, checkpoint)));
+    }
+
     pub fn truncate(&mut self, at: SimTime, broker: i32, to: Offset, reason: Removal) {
         let (index, step) = (self.index(broker), self.next_step());
+        let replica = &self.logs[index];
+        let committed = replica.log.between(to, replica.high_watermark);
+        self.rolled_back
+            .extend(committed.map(|span| (broker, span)));
         self.set_high_watermark(at, broker, to.min(self.logs[index].high_watermark));
         self.kept_ahead.retain(|kept| kept.broker != broker);
         let copies = self.min_insync_replicas.min(self.replication_factor);
@@ -502,9 +519,14 @@ impl Replicas {
             Acks::All => None,
         };
         let applies = |evidence: &&Evidence| {
-            // A replaced leader can commit with a stale minimum after its successor began to lead.
+            // A replaced leader can still commit after its successor began to lead.
+            let can_be_late = match evidence.cause {
+                Cause::Defect(Defect::StaleMinIsr) => true,
+                Cause::Defect(Defect::ForgottenProposal) => evidence.span.term == span.term,
+                _ => false,
+            };
             Some(evidence.broker) == leader
-                && (evidence.step < until || evidence.cause == Cause::Defect(Defect::StaleMinIsr))
+                && (evidence.step < until || can_be_late)
                 && span.clip(evidence.span.start, evidence.span.end).is_some()
         };
         let assumed_replicated = self
@@ -649,7 +671,14 @@ impl Replicas {
                     end: dropped.start + 1,
                     ..dropped
                 };
-                let loss = self.explain(first, acks_of(first), at);
+                let mut loss = self.explain(first, acks_of(first), at);
+                if (loss.cause, loss.allowed_by) == (Cause::Unknown, None) {
+                    // A stale checkpoint makes it a consequence of an earlier loss at this offset.
+                    let at_offset = |span: &Span| span.clip(first.start, first.end);
+                    if let Some(former) = self.checkpointed.iter().rev().find_map(at_offset) {
+                        loss = self.explain(former, acks_of(former), at);
+                    }
+                }
                 let is_kept =
                     |kept: &&Evidence| spans.iter().any(|span| span.intersect(kept.span).is_some());
                 let cause = match self.kept_wrongly.iter().find(is_kept) {

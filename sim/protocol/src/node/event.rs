@@ -105,6 +105,9 @@ pub enum Event<'a> {
 
     /// A follower has appended these records.
     Replicated(&'a Replica, Span),
+    /// A replica's checkpoint is above the high watermark that it had when its broker stopped.
+    /// Precedes its `FollowerLog`.
+    StaleCheckpoint(&'a Replica),
     /// A follower has processed a response, or restarted. Its log was `before`.
     FollowerLog {
         replica: &'a Replica,

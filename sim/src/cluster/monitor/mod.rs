@@ -349,6 +349,10 @@ impl Monitor {
                 replica: id(replica),
                 span,
             }),
+            Event::StaleCheckpoint(replica) => out.history(HistoryEvent::StaleCheckpoint {
+                replica: id(replica),
+                offset: replica.log().high_watermark,
+            }),
             Event::FollowerLog { replica, before } => {
                 let offset = replica.log().high_watermark;
                 if offset != before.high_watermark {

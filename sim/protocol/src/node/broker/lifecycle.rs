@@ -398,6 +398,9 @@ impl Replica {
             high_watermark: self.checkpoint.min(before.log_end_offset),
             ..before
         });
+        if self.state.high_watermark() > before.high_watermark {
+            cx.emit(Event::StaleCheckpoint(self));
+        }
         cx.emit(Event::FollowerLog {
             replica: self,
             before,
