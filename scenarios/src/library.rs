@@ -43,6 +43,7 @@ const LIBRARY: &[LibraryEntry] = entries![
     "stale-min-isr",
     "cleared-elr",
     "stuck-reassignment",
+    "reassigned-below-min-isr",
     "rebootstrap-duplicates",
     "renumbered-duplicates",
     "evicted-batches",

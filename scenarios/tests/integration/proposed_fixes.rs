@@ -97,3 +97,21 @@ fn a_reassignment_that_replaces_both_lists_completes() {
     let text = include_str!("../../library/stuck-reassignment.toml");
     assert_fixed(text, "stuck-reassignment", "cleared-elr");
 }
+
+#[test]
+fn a_reassignment_that_waits_for_min_isr_keeps_enough_copies() {
+    for text in [
+        include_str!("../../library/reassigned-below-min-isr.toml"),
+        include_str!("../cases/reassigned-below-min-isr-3.toml"),
+    ] {
+        assert_fixed(text, "reassigned-below-min-isr", "removed-replica-elected");
+    }
+}
+
+#[test]
+fn a_copy_that_a_cancellation_deletes_is_not_blamed_on_a_completed_reassignment() {
+    let text = include_str!("../../../kafka/validation/outcomes/cancel-then-disk-loss.toml");
+    let mut causes = causes(text);
+    causes.dedup();
+    assert_eq!(causes, ["disk-loss"]);
+}

@@ -162,6 +162,11 @@ pub enum HistoryEvent {
         replica: Replica,
         defect: Defect,
     },
+    /// A reassignment completed, and reduced the replicas in the ISR and the ELR to fewer than
+    /// `min.insync.replicas`. Precedes the election in the same change.
+    ReassignedBelowMinIsr {
+        partition: u32,
+    },
     StatusChanged {
         partition: u32,
         status: Status,

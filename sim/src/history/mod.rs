@@ -295,10 +295,16 @@ impl HistoryChecker {
             HistoryEvent::ElectedByDefect { replica, defect } => {
                 self.replicas(replica).blame_election(defect)
             }
+            HistoryEvent::ReassignedBelowMinIsr { partition } => {
+                let replicas = &mut self.partitions[partition as usize].replicas;
+                replicas.begin_shortage();
+            }
             HistoryEvent::StatusChanged { partition, status } => {
-                self.partitions[partition as usize]
-                    .replicas
-                    .replication_factor = status.replication_factor.into();
+                let replicas = &mut self.partitions[partition as usize].replicas;
+                replicas.replication_factor = status.replication_factor.into();
+                if !status.is_under_min_isr {
+                    replicas.end_shortages();
+                }
                 self.health.set_status(now, partition as usize, status);
                 self.findings.overview.add_counts(self.health.counts);
             }

@@ -4,6 +4,7 @@
 //! appended in one epoch; see [`crate::protocol::log`].
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::event::Removal;
 use super::log::{Log, Span};
@@ -120,6 +121,8 @@ pub(super) struct Replicas {
     /// Every election and every start of leadership, oldest first.
     tenures: Vec<Tenure>,
     wrong_elections: Vec<WrongElection>,
+    /// The periods from a reassignment that left too few copies until the ISR was large enough again.
+    shortages: Vec<Range<Step>>,
     /// The records that brokers truncated or lost, by their term, oldest removal first.
     removed: BTreeMap<TermId, Vec<Removed>>,
     /// Records that a leader treated as replicated although the broker may have lacked them.
@@ -320,6 +323,19 @@ impl Replicas {
             let (tenure, term) = (*election, terms.map(|span| span.term).max());
             self.wrong_elections
                 .extend(term.map(|term| WrongElection { tenure, term }));
+        }
+    }
+
+    /// Records that a reassignment has left fewer electable replicas than `min.insync.replicas`.
+    pub fn begin_shortage(&mut self) {
+        let step = self.next_step();
+        self.shortages.push(step..Step::MAX);
+    }
+
+    /// Records that the ISR has `min.insync.replicas` members.
+    pub fn end_shortages(&mut self) {
+        for steps in &mut self.shortages {
+            steps.end = steps.end.min(self.step + 1);
         }
     }
 
@@ -606,6 +622,18 @@ impl Replicas {
                 .or(guaranteed_copies
                     .filter(|&guaranteed_copies| copies >= guaranteed_copies)
                     .map(Allowance::DestroyedCopies));
+        // Kafka promises to survive these faults, but a reassignment had deleted the spare copy.
+        let lost_at = (elections.first().map(|tenure| tenure.step))
+            .or(destroyed.clone().next_back().map(|removed| removed.step));
+        let in_shortage = |step| self.shortages.iter().any(|steps| steps.contains(&step));
+        let cause = match cause {
+            Some(Cause::DiskLoss | Cause::PowerLoss)
+                if allowed_by.is_none() && lost_at.is_some_and(in_shortage) =>
+            {
+                Some(Cause::Defect(Defect::ReassignedBelowMinIsr))
+            }
+            other => other,
+        };
         let election = unclean
             .or(elections
                 .iter()

@@ -194,6 +194,35 @@ fn a_loss_is_allowed_only_by_the_three_rules() {
 }
 
 #[test]
+fn a_reassignment_is_blamed_only_for_a_forbidden_loss_before_the_isr_recovers() {
+    let defect = Cause::Defect(Defect::ReassignedBelowMinIsr);
+    let allowed = Some(Allowance::DestroyedCopies(2));
+    for (recovers, lost_disks, cause, allowed_by) in [
+        (false, &[2][..], defect, None),
+        (true, &[2], Cause::DiskLoss, None),
+        (false, &[1, 2], Cause::DiskLoss, allowed),
+        (false, &[], Cause::Unknown, None),
+    ] {
+        let (mut script, term) = Script::new();
+        script.write(0, term, 0, &[1, 2]);
+        script.event(HistoryEvent::ReassignedBelowMinIsr { partition: 0 });
+        let status = Status {
+            replication_factor: 3,
+            is_under_min_isr: !recovers,
+            ..Status::default()
+        };
+        let partition = 0;
+        script.event(HistoryEvent::StatusChanged { partition, status });
+        for &broker in lost_disks {
+            script.remove(broker, Removal::DiskLoss);
+        }
+        script.elect(lost_disks.last().copied().unwrap_or(3), false);
+        let expected = (Property::AcknowledgedIsKept, cause, allowed_by);
+        assert_eq!(script.violations(), [expected], "{recovers} {lost_disks:?}");
+    }
+}
+
+#[test]
 fn a_cause_is_named_only_for_the_records_that_it_affected() {
     let (mut script, term) = Script::new();
     let first = script.write(0, term, 0, &[1, 2]);

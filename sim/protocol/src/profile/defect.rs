@@ -1,6 +1,7 @@
 //! Known defects of Kafka, as switches.
 
 use super::{ControllerRules, FollowerTruncation, Profile};
+use crate::controller::kraft::ReassignmentRule;
 use crate::criterion::HighWatermarkRule;
 
 /// Declares [`Defect`] from rows of `variant, name, description;`.
@@ -133,6 +134,9 @@ defects! {
     StuckReassignment, "stuck-reassignment",
         "A reassignment that replaces another can keep its list of added or of removed replicas. It then never \
          completes (KRaft, except 3.8 to 4.2), or it removes a replica that it should keep (KRaft).";
+    ReassignedBelowMinIsr, "reassigned-below-min-isr",
+        "A reassignment completes although fewer than min.insync.replicas members of the ISR remain, and deletes a \
+         complete replica. Fewer lost disks than that setting can then destroy acknowledged records.";
     UnassignedIsrMember, "unassigned-isr-member",
         "At the end of a reassignment the leader stops waiting for the old replicas before they leave the ISR. If \
          the controller dies in between, its successor can elect one without the latest records (ZooKeeper).";
@@ -170,6 +174,9 @@ impl Defect {
             | Defect::RenumberedDuplicates => true,
             Defect::StaleMinIsr | Defect::ClearedElr => {
                 matches!(profile.controller, ControllerRules::Kraft(rules) if rules.min_isr_change_clears_elr)
+            }
+            Defect::ReassignedBelowMinIsr => {
+                matches!(profile.controller, ControllerRules::Kraft(rules) if rules.reassignment == ReassignmentRule::AddedUnlessFewer)
             }
             Defect::Kafka1097 => {
                 profile.controller.has_zookeeper()

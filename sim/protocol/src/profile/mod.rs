@@ -222,6 +222,8 @@ impl Profile {
                 rules.removed_replicas_stay_eligible =
                     defects.contains(Defect::RemovedReplicaElected);
                 rules.keeps_replaced_lists = defects.contains(Defect::StuckReassignment);
+                rules.reassignment_awaits_min_isr = Defect::ReassignedBelowMinIsr.occurs_in(&self)
+                    && !defects.contains(Defect::ReassignedBelowMinIsr);
                 rules.clears_elr_below_min_isr = defects.contains(Defect::ClearedElr);
                 rules.min_isr_change_fences_leaders =
                     rules.min_isr_change_clears_elr && !defects.contains(Defect::StaleMinIsr);

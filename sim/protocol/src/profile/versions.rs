@@ -250,6 +250,7 @@ impl Profile {
                           replicas than it adds. A share group can have its own delivery limit and lock limit.", {
                 controller = kraft(4, 3);
                 share = Some(ShareRules::Kafka43);
+                defects = profile.defects.with(&[ReassignedBelowMinIsr]);
             }
             "kafka-4.4", "No change to replication. A write can no longer lower the persisted start offset of a share \
                           group.", {

@@ -118,6 +118,16 @@ impl PartitionRecord {
         record
     }
 
+    /// Whether a change to `replicas` completes a reassignment, and reduces the replicas that can be
+    /// elected to fewer than `min.insync.replicas`. `eligible` holds the new ISR and ELR.
+    fn completes_below_min_isr(&self, replicas: ReplicaSet, eligible: ReplicaSet) -> bool {
+        // A cancellation removes only added replicas.
+        let is_completion = !self.replicas.without(replicas).is_subset_of(self.adding);
+        let before = self.isr.union(self.elr).intersection(self.replicas).len();
+        let required = replicas.len().min(self.min_isr as usize);
+        is_completion && eligible.intersection(replicas).len() < before.min(required)
+    }
+
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
     pub fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
         let length = self.behind_since[slot]
@@ -181,6 +191,14 @@ impl Monitor {
             && !isr.is_empty()
             && isr.intersection(old_isr.union(record.elr)).is_empty();
         unclean |= elected.is_some() && std::mem::take(&mut record.has_unclean_isr);
+        let defects = config.profile.defects;
+        if defects.contains(Defect::ReassignedBelowMinIsr)
+            && record.completes_below_min_isr(replicas, isr.union(elr))
+        {
+            out.history(HistoryEvent::ReassignedBelowMinIsr {
+                partition: partition.0,
+            });
+        }
         (record.leader, record.leader_epoch, record.replicas) =
             (leader, state.leader_epoch, replicas);
         let defect = elected.and_then(|slot| {

@@ -84,7 +84,7 @@ impl PartitionChangeBuilder<'_> {
         may_lead: impl Fn(BrokerId) -> bool,
     ) -> Option<PartitionState> {
         let PartitionChangeBuilder { rules, old, .. } = *self;
-        new.end_reassignment(rules.reassignment);
+        new.end_reassignment(rules, self.min_isr);
         let wanted_isr_shrinks = !contains_all(&new.isr, &old.isr);
         new.elr = self.target_elr(&new);
 
@@ -244,14 +244,17 @@ impl PartitionState {
                 .all(|member| !self.replicas.contains(member))
     }
 
-    /// Completes the reassignment if the ISR has the replicas that `rule` requires.
-    fn end_reassignment(&mut self, rule: ReassignmentRule) {
+    /// Completes the reassignment if the ISR has the replicas that `rules` require.
+    fn end_reassignment(&mut self, rules: &ControllerRules, min_isr: usize) {
         if !self.is_reassigning() {
             return;
         }
         let isr = without(&self.isr, &self.removing);
         let replicas = without(&self.replicas, &self.removing);
-        let is_complete = match rule {
+        if rules.reassignment_awaits_min_isr && isr.len() < min_isr.min(replicas.len()) {
+            return;
+        }
+        let is_complete = match rules.reassignment {
             ReassignmentRule::Added => contains_all(&isr, &self.adding),
             ReassignmentRule::AllThatStay => contains_all(&isr, &replicas),
             ReassignmentRule::AddedUnlessFewer => {

@@ -72,6 +72,9 @@ pub struct ControllerRules {
     pub min_isr_change_fences_leaders: bool,
     pub shrink: ShrinkRule,
     pub reassignment: ReassignmentRule,
+    /// A reassignment also waits until `min.insync.replicas` of the target replicas, or all of them,
+    /// are in the ISR. This is the proposed fix for `reassigned-below-min-isr`.
+    pub reassignment_awaits_min_isr: bool,
     /// A reassignment that adds or removes no replica keeps that list from the one that it replaces
     /// (the defect `stuck-reassignment`).
     pub keeps_replaced_lists: bool,
@@ -119,6 +122,7 @@ const V3_3: ControllerRules = ControllerRules {
     min_isr_change_fences_leaders: false,
     shrink: ShrinkRule::RaisesEpochIfWanted,
     reassignment: ReassignmentRule::Added,
+    reassignment_awaits_min_isr: false,
     keeps_replaced_lists: true,
     sessions: SessionRule::Unfenced,
     unclean_election_setting: false,
