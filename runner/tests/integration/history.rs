@@ -272,7 +272,11 @@ fn broken_rules_violate_guarantees() {
         (NoUncleanCheck, LogsAgree, &[PowerLoss, DiskLoss]),
         (NoMinIsrGuard, ReadIsKept, &[Crash, Partition]),
         (Kafka13173, FencedNotInIsr, &[Crash, ControllerFailover]),
-        (Kafka13173, Recovers, &[Crash, ControllerFailover]),
+        (
+            Kafka16452,
+            Recovers,
+            &[Crash, OffloadRecords, DeleteCheckpoints],
+        ),
     ];
     let profile = "kafka-4.4".parse().unwrap();
     // Small fetches over slow links keep a follower behind for longer.
