@@ -1,4 +1,4 @@
-"""Sweeps on a real Slurm and a real Dask cluster.
+"""Sweeps and searches on a real Slurm and a real Dask cluster.
 
 ISRLAB_MILLION=1 makes the sweep a million runs long.
 """
@@ -102,6 +102,15 @@ class EngineTests:
         self.assertEqual(
             dataset.aggregate(checksum).fetchall(), table.aggregate(checksum).fetchall()
         )
+
+    def test_a_search_gives_the_same_files(self):
+        search = [PROGRAM, "fuzz", "--profile=kafka-0.10.2", "--profile=kafka-4.4", "--seeds=300"]
+        local = WORK_DIR / f"{self.id()}.local"
+        for options in (["--out", local], ["--out", self.out, *self.on]):
+            process = subprocess.run(search + options, capture_output=True, text=True, timeout=300)
+            self.assertEqual(process.returncode, 1, process.stderr)
+        self.assertIn("KAFKA-1211.toml", digests(local))
+        self.assertEqual(digests(self.out), digests(local))
 
     def test_ctrl_c_cancels_the_workers(self):
         sweep = self.submit(*ENDLESS)

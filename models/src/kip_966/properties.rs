@@ -58,12 +58,16 @@ pub(super) const PROPERTIES: [PropertyInfo; 9] = [
     ),
 ];
 
+/// The number of properties without and with an ELR, if `min.insync.replicas` does not change.
+const WITHOUT_ELR: usize = 6;
+const WITH_ELR: usize = 8;
+
 impl<const PROCESSED: usize> Kip966<PROCESSED> {
     /// Returns how many of [`PROPERTIES`] apply. Two need an ELR, and the last a change of `min.insync.replicas`.
     pub(super) fn property_count(&self) -> usize {
         match (self.rules.elr, self.limits.min_isr_changes) {
-            (false, _) => PROPERTIES.len() - 3,
-            (true, 0) => PROPERTIES.len() - 1,
+            (false, _) => WITHOUT_ELR,
+            (true, 0) => WITH_ELR,
             (true, _) => PROPERTIES.len(),
         }
     }

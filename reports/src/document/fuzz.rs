@@ -179,6 +179,14 @@ fn coverage(results: &SearchResults) -> Vec<Block> {
         ("faults that never had an effect", never(Target::Fault)),
         ("runs that did not test recovery", untested),
     ])];
+    if results.is_safe {
+        blocks.push(Block::Text(
+            "Not tried: unclean elections, and lost data in a run in which min.insync.replicas \
+             brokers stop uncleanly or a reassignment is cancelled. Kafka can lose records then. \
+             --set fuzz.safe=false includes them."
+                .to_owned(),
+        ));
+    }
     if results.faults_replaced > 0 {
         let faults = counted(results.faults_replaced, "fault");
         blocks.push(Block::Text(format!(

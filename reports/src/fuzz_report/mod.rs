@@ -27,6 +27,8 @@ pub struct SearchResults {
     pub allowed_but_not_found: Vec<String>,
     /// The number of `[[fault]]` tables that random faults have replaced.
     pub faults_replaced: usize,
+    /// Whether the search left out the faults under which Kafka promises nothing (`fuzz.safe`).
+    pub is_safe: bool,
     /// Whether the cluster is the scenario's own, and has no producer.
     pub lacks_producer: bool,
     pub coverage: Vec<Reached>,

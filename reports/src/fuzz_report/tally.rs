@@ -156,6 +156,7 @@ impl<'a> Tally<'a> {
             allowed_but_not_found: (self.allowed_names().filter(is_unused).unique().cloned())
                 .collect(),
             faults_replaced: file.faults.len(),
+            is_safe: (file.fuzz.as_ref()).is_none_or(|limits| limits.safe != Some(false)),
             lacks_producer: !is_random && file.producers.is_empty(),
             coverage: cells.flat_map(|cell| self.coverage(cell)).collect(),
         };

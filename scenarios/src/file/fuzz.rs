@@ -17,7 +17,7 @@ pub struct Fuzz {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1), extend("x-one-or-many" = true))]
     pub kinds: Vec<FaultKind>,
-    /// Maximum number of faults in a run. Default: `16`.
+    /// Maximum number of faults in a run. A fault that repeats counts once. Default: `16`.
     #[serde(rename = "faults.max")]
     #[schemars(range(min = 1, max = 1_000))]
     pub faults_max: Option<usize>,

@@ -45,7 +45,7 @@ pub enum HistoryEvent {
     LeaderEpochFell {
         stream: Stream,
     },
-    /// The producer gave a batch the sequence numbers of a new producer epoch.
+    /// The producer gave the sequence numbers of a new epoch to a batch that may already be stored.
     Renumbered {
         batch: Batch,
     },

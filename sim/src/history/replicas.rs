@@ -134,9 +134,9 @@ pub(super) struct Replicas {
     kept_ahead: Vec<Evidence>,
     /// Records that a broker removed from below its high watermark.
     rolled_back: Vec<(i32, Span)>,
-    /// Those of them that its checkpoint still covered at a crash. Its high watermark then covers
-    /// the records that replaced them, which may not be committed.
-    checkpointed: Vec<Span>,
+    /// Those of them that its checkpoint still covered at a crash, each with the records that replaced
+    /// them. Its high watermark then covers the replacements, which may not be committed.
+    checkpointed: Vec<(Span, Span)>,
     divergences: Vec<Divergence>,
 }
 
@@ -214,10 +214,13 @@ impl Replicas {
 
     /// Handles a stopped broker whose high watermark is about to become its `checkpoint`.
     pub fn restore_checkpoint(&mut self, broker: i32, checkpoint: Offset) {
-        let from = self.logs[self.index(broker)].high_watermark;
+        let replica = &self.logs[self.index(broker)];
         let own = self.rolled_back.iter().filter(|(by, _)| *by == broker);
-        self.checkpointed
-            .extend(own.filter_map(|(_, span)| span.clip(from, checkpoint)));
+        for former in own.filter_map(|(_, span)| span.clip(replica.high_watermark, checkpoint)) {
+            let replacements = replica.log.between(former.start, former.end);
+            self.checkpointed
+                .extend(replacements.map(|new| (former, new)));
+        }
     }
 
     pub fn truncate(&mut self, at: SimTime, broker: i32, to: Offset, reason: Removal) {
@@ -702,8 +705,11 @@ impl Replicas {
                 let mut loss = self.explain(first, acks_of(first), at);
                 if (loss.cause, loss.allowed_by) == (Cause::Unknown, None) {
                     // A stale checkpoint makes it a consequence of an earlier loss at this offset.
-                    let at_offset = |span: &Span| span.clip(first.start, first.end);
-                    if let Some(former) = self.checkpointed.iter().rev().find_map(at_offset) {
+                    let replaced = |&(former, new): &(Span, Span)| {
+                        let diverges = spans.iter().any(|span| span.intersect(new).is_some());
+                        former.clip(first.start, first.end).filter(|_| diverges)
+                    };
+                    if let Some(former) = self.checkpointed.iter().rev().find_map(replaced) {
                         loss = self.explain(former, acks_of(former), at);
                     }
                 }

@@ -101,7 +101,7 @@ pub trait ProducerEffects {
     /// A batch will be sent again, at `at` or later.
     fn retries(&mut self, batch: &ProducerBatch, at: SimTime);
 
-    /// A batch has got sequence numbers of a new producer epoch.
+    /// A batch that may already be stored has got the sequence numbers of a new producer epoch.
     fn renumbered(&mut self, batch: &ProducerBatch);
 
     /// A batch has failed permanently.

@@ -192,7 +192,9 @@ impl Producer {
             let batch = &mut self.batches[id];
             (batch.sequence, batch.is_first_of_epoch) = (queue.next_sequence, position == 0);
             queue.next_sequence = sequence_after(queue.next_sequence, batch.records);
-            effects.renumbered(batch);
+            if batch.may_be_stored {
+                effects.renumbered(batch);
+            }
         }
     }
 }
