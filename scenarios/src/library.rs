@@ -40,6 +40,7 @@ const LIBRARY: &[LibraryEntry] = entries![
     "kip-966-last-replica",
     "removed-replica-elected",
     "forgotten-proposal",
+    "stale-fetch-offset",
     "stale-min-isr",
     "cleared-elr",
     "stuck-reassignment",

@@ -115,3 +115,9 @@ fn a_copy_that_a_cancellation_deletes_is_not_blamed_on_a_completed_reassignment(
     causes.dedup();
     assert_eq!(causes, ["disk-loss"]);
 }
+
+#[test]
+fn a_leader_that_forgets_old_fetch_offsets_loses_nothing() {
+    let text = include_str!("../../library/stale-fetch-offset.toml");
+    assert_fixed(text, "stale-fetch-offset", "forgotten-proposal");
+}

@@ -216,6 +216,13 @@ impl<const R: usize> PartitionLeader<R> {
         &self.followers
     }
 
+    /// Makes the high watermark wait for the next fetch of each follower.
+    pub fn forget_fetch_offsets(&mut self) {
+        for follower in &mut self.followers {
+            follower.log_end_offset = FollowerState::UNKNOWN.log_end_offset;
+        }
+    }
+
     /// The slots of all other replicas.
     #[inline]
     pub fn follower_slots(&self) -> impl Iterator<Item = ReplicaSlot> + use<R> {

@@ -2,7 +2,7 @@
 
 use super::{ControllerRules, FollowerTruncation, Profile};
 use crate::controller::kraft::ReassignmentRule;
-use crate::criterion::HighWatermarkRule;
+use crate::criterion::{HighWatermarkRule, NewLeaderReset};
 
 /// Declares [`Defect`] from rows of `variant, name, description;`.
 macro_rules! defects {
@@ -119,6 +119,9 @@ defects! {
     RemovedReplicaElected, "removed-replica-elected",
         "A reassignment removes a replica, which deletes its log but stays an eligible leader replica. If it is \
          added again, the controller can elect it without the records.";
+    StaleFetchOffset, "stale-fetch-offset",
+        "A leader misses the epoch of another leader, and keeps its followers' fetch offsets. They may have \
+         truncated since, so it commits records that they no longer have.";
     StaleMinIsr, "stale-min-isr",
         "After min.insync.replicas is raised, a leader commits records with the old value. The controller uses \
          the new value, keeps a replica without those records eligible, and can elect it.";
@@ -172,6 +175,7 @@ impl Defect {
             | Defect::Kafka19476
             | Defect::RebootstrapDuplicates
             | Defect::RenumberedDuplicates => true,
+            Defect::StaleFetchOffset => profile.new_leader_reset != NewLeaderReset::FetchTimeNow,
             Defect::StaleMinIsr | Defect::ClearedElr => {
                 matches!(profile.controller, ControllerRules::Kraft(rules) if rules.min_isr_change_clears_elr)
             }

@@ -415,6 +415,7 @@ mod tests {
                 "KAFKA-15221",
                 "produce-stall",
                 "forgotten-proposal",
+                "stale-fetch-offset",
                 "rebootstrap-duplicates",
                 "renumbered-duplicates",
                 "stuck-reassignment"
@@ -433,6 +434,7 @@ mod tests {
                 "KAFKA-15221",
                 "produce-stall",
                 "forgotten-proposal",
+                "stale-fetch-offset",
                 "rebootstrap-duplicates",
                 "renumbered-duplicates",
                 "stuck-reassignment"

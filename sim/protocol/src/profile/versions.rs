@@ -78,7 +78,7 @@ impl Profile {
                 controller = zookeeper(0, 9);
                 criterion = IsrCriterion::Pre4485;
                 new_leader_reset = NewLeaderReset::KeepTimes;
-                defects = profile.defects.without(&[Kafka2143]);
+                defects = profile.defects.with(&[StaleFetchOffset]).without(&[Kafka2143]);
             }
             "kafka-0.10.0", "No change to replication.", {
                 controller = zookeeper(0, 10);

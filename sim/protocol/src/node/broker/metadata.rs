@@ -190,6 +190,9 @@ impl Broker {
             [&state.isr, &state.replicas].map(|list| cx.config.partitions[partition].slots(list));
         match change {
             RoleChange::BecomeLeader => {
+                if replica.state.is_leading() && old.leader + 1 < new.leader {
+                    self.on_missed_epoch(index, cx);
+                }
                 self.stop_fetching(index, cx);
                 self.lead(index, isr, replicas, cx);
             }
@@ -251,6 +254,29 @@ impl Broker {
             });
         }
         kept.is_some()
+    }
+
+    /// Handles a leader that has skipped an epoch, in which another broker may have led.
+    ///
+    /// Kafka keeps the followers' fetch offsets, because `Partition.makeLeader` sees no new leader (4.3).
+    fn on_missed_epoch(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
+        let replica = &mut self.replicas[index];
+        if !cx.has(Defect::StaleFetchOffset) {
+            return replica.state.forget_fetch_offsets();
+        }
+        let from = replica.state.high_watermark();
+        for slot in replica.state.follower_slots() {
+            let to = replica.state.follower(slot).log_end_offset;
+            if to > from {
+                cx.emit(Event::AssumedReplicated {
+                    replica,
+                    slot,
+                    from,
+                    to,
+                    known_cause: KnownCause::Defect(Defect::StaleFetchOffset),
+                });
+            }
+        }
     }
 
     /// Begins to lead in the replica's epoch.
