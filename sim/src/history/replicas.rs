@@ -467,6 +467,22 @@ impl Replicas {
             })
     }
 
+    /// Returns the defect that made the first leader without the records truncate them. A broker
+    /// that still has them can be elected later, and never lead.
+    fn truncated_before_leading(&self, span: Span, until: Step) -> Option<Defect> {
+        let first = (self.tenures.iter().rev())
+            .filter(|tenure| tenure.kind == TenureKind::Led && tenure.step <= until)
+            .take_while(|tenure| self.held_until(tenure.broker, span) < Some(tenure.step))
+            .last()?;
+        let removed = self
+            .removals(span)
+            .rfind(|removed| removed.broker == first.broker)?;
+        match removed.reason {
+            Removal::Truncation(defect) => defect,
+            _ => None,
+        }
+    }
+
     /// Returns the fault behind a follower's truncation, if its leader had lost the records.
     fn fault_at_leader(&self, truncated: &Removed, span: Span) -> Option<Cause> {
         let leader = truncated.leader?;
@@ -618,6 +634,10 @@ impl Replicas {
                 };
                 let wrong = self.wrong_elections.iter().rfind(lacked_them)?;
                 wrong.tenure.eligible_by.map(Cause::Defect)
+            })
+            .or_else(|| {
+                self.truncated_before_leading(span, until)
+                    .map(Cause::Defect)
             });
         let allowed_by =
             by_election
