@@ -285,8 +285,7 @@ impl Broker {
         });
         match check {
             None | Some(SequenceCheck::Append) => {}
-            Some(SequenceCheck::UnknownProducer)
-                if cx.config.profile.defects.contains(Defect::Kafka14359) => {}
+            Some(SequenceCheck::UnknownProducer) if cx.has(Defect::Kafka14359) => {}
             // Before 2.5 Kafka responds with UNKNOWN_PRODUCER_ID to the first case.
             Some(SequenceCheck::UnknownProducer | SequenceCheck::OutOfOrder) => {
                 return Err(ProduceError::OutOfOrderSequenceNumber);
