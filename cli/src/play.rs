@@ -76,7 +76,8 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
         ExitCode::Held,
     );
     output::note("Press Ctrl-C to stop.");
-    let runs = Runs::default();
+    // Clips have their own slot, so that they never stop the run of a scenario.
+    let (runs, clips) = (Runs::default(), Runs::default());
     let handler = move |Request {
                             method,
                             path,
@@ -90,10 +91,15 @@ fn serve(port: u16, page: String) -> Result<ExitCode, RunError> {
             ("GET", Some("")) => {
                 return http::response(StatusCode::OK, "text/html; charset=utf-8", page.clone());
             }
-            ("POST", Some("request")) => runs.respond(&String::from_utf8_lossy(&body)),
+            ("POST", Some("request")) => {
+                clips.stop_current();
+                runs.respond(&String::from_utf8_lossy(&body))
+            }
+            ("POST", Some("clip")) => clips.respond(&String::from_utf8_lossy(&body)),
             ("POST", Some("progress")) => runs.percent_done.load(Ordering::Relaxed).to_string(),
             ("POST", Some("stop")) => {
                 runs.stop_current();
+                clips.stop_current();
                 "{}".to_owned()
             }
             _ => {

@@ -91,6 +91,7 @@ impl FaultTiming {
         };
         let (length_key, default_length) = match text("kind") {
             "crash" | "shutdown" | "power-loss" | "disk-loss" => ("restart.after", None),
+            "broker-replacement" => ("restart.after", Some(0.0)),
             _ => ("for", Some(0.0)),
         };
         let length = millis(length_key).or(default_length);

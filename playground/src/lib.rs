@@ -5,6 +5,7 @@
 
 mod edit;
 mod events;
+mod frames;
 mod page;
 mod playback;
 #[cfg(target_family = "wasm")]
@@ -13,11 +14,15 @@ mod wasm;
 use std::collections::BTreeMap;
 
 use edit::{Edit, Outline, SETTING_TABLES};
+use frames::{Clip, RecordingSimulator};
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::output;
-use isrlab_runner::{ClusterSimulator, Control, Plan, Progress, RunError};
+use isrlab_reports::recording::Recording;
+use isrlab_reports::results::Report;
+use isrlab_runner::{Control, Plan, Progress, RunError};
 use isrlab_scenarios::{Scenario, keys_of, library};
+use isrlab_sim::history::DELAY_THRESHOLD;
 use isrlab_sim::protocol::Profile;
 pub use page::{Backend, WORKER, page};
 use playback::Playback;
@@ -51,6 +56,12 @@ enum Request {
         /// If empty, the first and the last built-in profile of the scenario are run, and its own rules.
         profiles: Vec<String>,
     },
+    /// Simulates a part of one run again, and returns its frames and messages.
+    Clip {
+        text: String,
+        profile: String,
+        clip: Clip,
+    },
 }
 
 #[derive(Serialize)]
@@ -68,15 +79,16 @@ struct RunResponse {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     fault_starts_ms: BTreeMap<String, f64>,
     timeline: Option<Figure>,
-    /// Only for machines with limits, because it shows their utilisation.
-    #[serde(skip_serializing_if = "Option::is_none")]
     overview: Option<Figure>,
+    /// The small overview behind the time slider.
+    slider: Figure,
     /// The names of the scenario's own ISR rules, alone and on top of each profile that runs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rules: Vec<&'static str>,
+    /// Whether the profiles' results differ enough to draw them side by side.
+    results_differ: bool,
     /// One for each profile.
     playbacks: Vec<Playback>,
-    #[serde(flatten)]
     outline: Outline,
 }
 
@@ -134,7 +146,19 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
             json!({ "text": entry.text })
         }
         Request::Edit { text, edit } => json!({ "text": edit.apply(&text)? }),
-        // This response can be large, so it is not built as a tree first.
+        // These responses can be large, so they are not built as trees first.
+        Request::Clip {
+            text,
+            profile,
+            clip,
+        } => {
+            let scenario = Scenario::parse(&text, "mine.toml")?;
+            let profile = scenario
+                .profile(&profile)
+                .map_err(|_| Error::NoSuchProfile(profile))?;
+            let frames = clip.record(scenario.cluster_spec(&profile)?, scenario.seed(), control)?;
+            return Ok(serde_json::to_string(&frames)?);
+        }
         Request::Run {
             text,
             name,
@@ -188,8 +212,9 @@ fn run_scenario(
             .collect::<Result<_, _>>()?;
     }
     plan.threads = threads;
+    let simulator = RecordingSimulator::default();
     let (report, recording) =
-        output::record(&plan, &ClusterSimulator, control).map_err(|error| match error {
+        output::record(&plan, &simulator, control).map_err(|error| match error {
             RunError::Interrupted => Error::Stopped,
             error => Error::Run(error),
         })?;
@@ -216,7 +241,12 @@ fn run_scenario(
         .zip(&recording.runs)
         .map(|(profile, run)| {
             let spec = plan.scenario.cluster_spec(profile)?;
-            Ok(Playback::of(&spec, &recording, run))
+            Ok(Playback::of(
+                &spec,
+                &recording,
+                run,
+                simulator.take(profile.name),
+            ))
         });
     let faults = report.cells.iter().flat_map(|cell| &cell.exercised.faults);
     let spec = plan.scenario.cluster_spec(&plan.profiles[0])?;
@@ -236,6 +266,7 @@ fn run_scenario(
     let mut figures = figure::figures(&report, &recording);
     let mut take = |name| figures.extract_if(.., |figure| figure.name == name).next();
     Ok(RunResponse {
+        results_differ: !rules.is_empty() || results_differ(&report, &recording),
         rules,
         fault_starts_ms,
         outline: Outline::of(text)?,
@@ -255,8 +286,23 @@ fn run_scenario(
             .collect(),
         playbacks: playbacks.collect::<Result<_, Error>>()?,
         timeline: take("timeline"),
-        overview: take("overview").filter(|_| spec.has_shared_limits()),
+        overview: take("overview"),
+        slider: figure::slider(&report, &recording),
     })
+}
+
+/// Returns whether only some runs have a violation or an ISR change, or their longest waits differ
+/// by more than a factor of two.
+fn results_differ(report: &Report, recording: &Recording) -> bool {
+    let results = report.cells.iter().zip(&recording.runs).map(|(cell, run)| {
+        let waits = run.overview.iter().map(|(_, totals)| totals.wait_max);
+        let wait = waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos();
+        ((cell.violations.len(), run.changes.is_empty()), wait)
+    });
+    let results = Vec::from_iter(results);
+    let differs =
+        |(kind, wait): &(_, u64)| results.iter().any(|it| it.0 != *kind || it.1 / 2 > *wait);
+    results.iter().any(differs)
 }
 
 /// Lengthens the sampling interval of a large cluster, in which sampling would take most of the time.
@@ -416,6 +462,69 @@ mod tests {
             (37e3..41e3).contains(&from) && (90e3..91e3).contains(&until) && broker == 1.0,
             "{from} {until}"
         );
+    }
+
+    #[test]
+    fn a_clip_has_the_offsets_of_the_run_and_the_messages_of_its_trace() {
+        let (name, profile) = ("kafka-4485", "pre-4485");
+        let clip = json!({ "from": 7000, "until": 7060, "brokers": [1, 2], "partitions": [0] });
+        let clip = send(
+            json!({ "type": "clip", "text": text_of(name), "profile": profile, "clip": clip }),
+        );
+        let whole = run(name, &[profile])["playbacks"][0]["frames"].take();
+        let logs_at_7s = |frames: &Value| {
+            let times = frames["times"].as_array().unwrap();
+            let index = times.iter().position(|at| at == 7000.0).unwrap();
+            frames["logs"]["0"].as_array().unwrap()[3 * index..][..3].to_vec()
+        };
+        assert_eq!(logs_at_7s(&clip), logs_at_7s(&whole));
+
+        type Message = (f64, Option<f64>, Value, Value, String);
+        let messages: Vec<Message> = serde_json::from_value(clip["messages"].clone()).unwrap();
+        assert!(messages.iter().all(|it| it.2 != 3 && it.3 != 3));
+        assert!(
+            messages
+                .iter()
+                .any(|it| it.2 == "clients" && it.4 == "records")
+        );
+        // A fetch and its response take about 2.5 ms each, and each follows the other.
+        let exchange = Vec::from_iter(messages.iter().filter(|it| it.2.is_i64() && it.3.is_i64()));
+        assert!((20..28).contains(&exchange.len()), "{exchange:?}");
+        for [one, next] in exchange.array_windows() {
+            assert_eq!(one.3, next.2);
+            assert!(
+                (0.0..0.5).contains(&(next.0 - one.1.unwrap())),
+                "{one:?} {next:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_session_runs_down_only_while_its_broker_is_silent() {
+        for (profile, heartbeat_ms) in [("kafka-2.6", 6_000), ("kafka-4.4", 2_000)] {
+            let sessions =
+                run("zombie-leader", &[profile])["playbacks"][0]["frames"]["sessions"].take();
+            let longest = |broker: &str| {
+                let silences = sessions[broker][1].as_array().unwrap();
+                silences.iter().filter_map(Value::as_i64).max().unwrap()
+            };
+            assert!(longest("1") >= 60_000, "{profile}");
+            assert!(
+                (heartbeat_ms - 200..heartbeat_ms + 100).contains(&longest("2")),
+                "{profile}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_different_results_are_drawn_side_by_side() {
+        for (name, differ) in [
+            ("kafka-4485", true),
+            ("removed-replica-elected", true),
+            ("broker-killed", false),
+        ] {
+            assert_eq!(run(name, &[])["results_differ"], differ, "{name}");
+        }
     }
 
     #[test]

@@ -31,6 +31,10 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
         title: "isrlab play".to_owned(),
         header: html! {
             label.scenario { "Scenario " select #scenario {} }
+            span #comparison {
+                span #versions {}
+                label { input #side-by-side type="checkbox"; "side by side" }
+            }
             button #undo type="button" title="Undo (Ctrl+Z)" { "Undo" }
             button #redo type="button" title="Redo (Ctrl+Shift+Z)" { "Redo" }
         },
@@ -38,14 +42,19 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
             div #start data-backend=(backend) data-name=(name) data-text=(text) {}
             (PreEscaped(include_str!("../web/play.html")))
         },
-        style: include_str!("../web/play.css"),
+        style: concat!(
+            include_str!("../web/play.css"),
+            include_str!("../web/drawing.css")
+        ),
         scripts: &[
             PAGE_SCRIPT,
             FIGURE_SCRIPT,
             include_str!("../web/format.js"),
             include_str!("../web/backend.js"),
             include_str!("../web/fault-actions.js"),
-            include_str!("../web/cluster.js"),
+            include_str!("../web/cluster-state.js"),
+            include_str!("../web/layout.js"),
+            include_str!("../web/drawing.js"),
             include_str!("../web/play.js"),
         ],
         extra_policy,

@@ -1,22 +1,26 @@
-//! The data from which the page draws the cluster at any time of a run (`web/cluster.js`).
+//! The data from which the page draws the cluster at any time of a run (`web/cluster-state.js`).
 
-use isrlab_reports::recording::{PartitionRecording, Recording, RunRecording};
+use isrlab_reports::recording::{LagLimit, PartitionRecording, Recording, RunRecording};
 use isrlab_runner::layout::Layout;
-use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
+use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector};
+use isrlab_sim::cluster::{ClusterSpec, Resource};
 use serde::Serialize;
 
 use crate::events::{Event, broker_events, describe_outage, events};
+use crate::frames::{End, FrameRecorder, Frames};
 use crate::ms;
 
-/// Limits the samples that the page gets, summed over all partitions.
-const SAMPLES_MAX: usize = 20_000;
+/// Start and end, in milliseconds.
+type Window = (f64, f64);
 
-/// One run. All times are milliseconds, and intervals are (from, until).
+/// One run. All times are milliseconds.
 #[derive(Serialize)]
 pub struct Playback {
     profile: &'static str,
     has_zookeeper: bool,
+    session_timeout: f64,
+    /// `replica.lag.time.max.ms`; `None` if the ISR rule counts records.
+    lag_time_max: Option<f64>,
     brokers: Vec<Broker>,
     partitions: Vec<Partition>,
     producers: Vec<String>,
@@ -24,8 +28,12 @@ pub struct Playback {
     /// Length of each interval of `traffic`.
     interval: f64,
     traffic: Vec<Traffic>,
-    controller_outages: Vec<(f64, f64)>,
-    link_faults: Vec<LinkFault>,
+    controller_outages: Vec<Window>,
+    link_states: Vec<LinkState>,
+    /// The time, the partition's index and the number of acknowledged records.
+    losses: Vec<(f64, usize, u64)>,
+    /// Large clusters only keep the logs of the partitions with the most changes.
+    frames: Frames,
     events: Vec<Event>,
 }
 
@@ -34,7 +42,7 @@ pub struct Playback {
 struct Traffic {
     acknowledged: u64,
     errors: u64,
-    /// The longest wait of a record offered in this interval, in milliseconds.
+    /// The longest wait of a record offered in this interval.
     wait_max: f64,
     consumed: u64,
 }
@@ -42,8 +50,11 @@ struct Traffic {
 #[derive(Serialize)]
 struct Broker {
     id: i32,
+    rack: Option<String>,
     /// Times and names of its state changes, such as `fenced`.
     changes: Vec<(f64, &'static str)>,
+    /// Start, end and name of each problem that leaves it running, such as `slow disk`.
+    troubles: Vec<(f64, f64, &'static str)>,
 }
 
 #[derive(Serialize)]
@@ -64,125 +75,153 @@ struct History {
     stale_leaders: Vec<(f64, f64, i32)>,
     /// Intervals in which producers could not write, with the reason.
     outages: Vec<(f64, f64, String)>,
-    /// Large clusters only keep the samples of the partitions with the most changes.
-    sample_times: Vec<f64>,
-    /// In the order of [`Partition::brokers`].
-    replicas: Vec<Replica>,
+    /// For each of [`Partition::brokers`]: its ISR membership from each time on; `None` while it
+    /// has no replica.
+    isr: Vec<Vec<(f64, Option<bool>)>>,
 }
 
+/// An abnormal state of the links from one group of nodes to another.
 #[derive(Serialize)]
-struct Replica {
-    /// ISR membership from each time on; `None` while the broker has no replica.
-    isr: Vec<(f64, Option<bool>)>,
-    /// Log end offset and high watermark at each sampling time.
-    offsets: Vec<(i64, i64)>,
-}
-
-/// A fault of the links between two groups of nodes. An empty group is every broker and client.
-#[derive(Serialize)]
-struct LinkFault {
-    /// Each node is a broker id, `clients` or `controller`.
-    ends: [Vec<String>; 2],
-    /// `cut`, `stalled`, `slow` or `lossy`.
+struct LinkState {
+    from: Vec<End>,
+    to: Vec<End>,
+    both_ways: bool,
+    /// `cut`, `slow`, `lossy` or `saturated`.
     state: &'static str,
-    /// The intervals in which the fault is active.
-    windows: Vec<(f64, f64)>,
+    windows: Vec<Window>,
+}
+
+fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Window> {
+    let windows = windows_ns.iter();
+    windows
+        .map(|&(from, until)| (ms(from), ms(until)))
+        .collect()
 }
 
 impl Playback {
-    pub fn of(spec: &ClusterSpec, recording: &Recording, run: &RunRecording) -> Playback {
-        let changes: Vec<_> = broker_events(run).collect();
-        let broker = |id: i32| {
-            let changes = changes.iter().filter(|(_, broker, _)| *broker == id);
-            Broker {
-                id,
-                changes: changes.map(|(at, _, change)| (ms(*at), *change)).collect(),
-            }
-        };
+    pub fn of(
+        spec: &ClusterSpec,
+        recording: &Recording,
+        run: &RunRecording,
+        mut recorder: FrameRecorder<'_>,
+    ) -> Playback {
         let layout = Layout::of(spec);
         let recorded = recording.all_partitions(run);
-        let samples: usize = recorded
-            .iter()
-            .map(|partition| partition.samples.at.len())
-            .sum();
-        let partitions = layout
-            .partitions
-            .iter()
-            .zip(&recorded)
-            .map(|(name, partition)| Partition {
-                name: name.to_string(),
-                brokers: name.brokers.clone(),
-                history: History::of(partition, samples / SAMPLES_MAX + 1),
-            });
-        let faults = spec
-            .faults
-            .iter()
-            .zip(&run.faults)
-            .map(|(fault, recorded)| {
-                (
-                    fault,
-                    recorded
-                        .windows
-                        .iter()
-                        .map(|&(from, until)| (ms(from), ms(until)))
-                        .collect(),
-                )
-            });
+        let partitions = layout.partitions.iter().zip(&recorded);
+        let partitions = partitions.map(|(name, partition)| Partition {
+            name: name.to_string(),
+            brokers: name.brokers.clone(),
+            history: History::of(partition),
+        });
+        (recorder.frames.logs).retain(|&index, _| !recorded[index].samples.at.is_empty());
+        let faults = spec.faults.iter().zip(&run.faults);
+        let faults = faults.map(|(fault, recorded)| (fault, windows_ms(&recorded.windows)));
         let failovers = faults
             .clone()
             .filter(|(fault, _)| matches!(fault.kind, FaultKind::ControllerFailover { .. }));
+        let saturations = (run.utilisation.iter()).filter_map(|series| {
+            LinkState::of_resource(spec, &series.resource, windows_ms(&series.full_spans()))
+        });
+        let link_faults =
+            faults.filter_map(|(fault, windows)| LinkState::of_fault(spec, fault, windows));
+        let traffic = run.overview.iter().map(|(_, totals)| Traffic {
+            acknowledged: totals.acknowledged,
+            errors: totals.errors,
+            wait_max: ms(totals.wait_max.as_nanos()),
+            consumed: totals.read,
+        });
+        let losses = run.losses.iter();
         Playback {
             profile: spec.profile.name,
             has_zookeeper: spec.profile.controller.has_zookeeper(),
-            brokers: spec.brokers.iter().map(|spec| broker(spec.id)).collect(),
+            session_timeout: ms(spec.replication.session_timeout(&spec.profile).as_nanos()),
+            lag_time_max: match run.limit {
+                LagLimit::Milliseconds(limit) => Some(limit),
+                LagLimit::Records(_) => None,
+            },
+            brokers: brokers(spec, run, &recorder),
             partitions: partitions.collect(),
-            producers: spec
-                .producers
-                .iter()
-                .map(|producer| producer.name.clone())
-                .collect(),
-            consumers: spec
-                .consumers
-                .iter()
-                .map(|consumer| consumer.name.clone())
-                .collect(),
+            producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
+            consumers: spec.consumers.iter().map(|it| it.name.clone()).collect(),
             interval: ms(run.overview.interval.as_nanos()),
-            traffic: run
-                .overview
-                .iter()
-                .map(|(_, totals)| Traffic {
-                    acknowledged: totals.acknowledged,
-                    errors: totals.errors,
-                    wait_max: ms(totals.wait_max.as_nanos()),
-                    consumed: totals.read,
-                })
-                .collect(),
-            link_faults: faults
-                .filter_map(|(fault, windows)| LinkFault::of(fault, windows))
-                .collect(),
+            traffic: traffic.collect(),
+            link_states: link_faults.chain(saturations).collect(),
             controller_outages: failovers.flat_map(|(_, windows)| windows).collect(),
+            losses: losses
+                .map(|it| (ms(it.at.as_nanos()), it.partition, it.records))
+                .collect(),
             events: events(spec, run, &layout, &recorded),
+            frames: recorder.frames,
         }
     }
 }
 
+fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>) -> Vec<Broker> {
+    let mut troubles = Vec::new();
+    for (index, (fault, recorded)) in spec.faults.iter().zip(&run.faults).enumerate() {
+        let name = match fault.kind {
+            FaultKind::SlowDisk { .. }
+            | FaultKind::Degrade {
+                device: Device::Disk,
+                ..
+            } => "slow disk",
+            FaultKind::Degrade { .. } => "slow network",
+            FaultKind::MetadataDelay { .. } => "late metadata",
+            FaultKind::Hold { .. } => "late message",
+            FaultKind::FetcherStall { .. } => "stalled fetcher",
+            _ => continue,
+        };
+        for (occurrence, &window) in recorded.windows.iter().enumerate() {
+            let resolved = recorder.fault_brokers.get(&index);
+            let resolved = resolved.and_then(|brokers| brokers.get(occurrence));
+            let brokers = resolved.into_iter().chain(&fault.brokers);
+            troubles.extend(brokers.map(|&id| (id, window, name)));
+        }
+    }
+    for series in &run.utilisation {
+        let (end, name) = match &series.resource {
+            Resource::Inbound(node) | Resource::Outbound(node) => {
+                (node.into(), "network saturated")
+            }
+            Resource::Disk(id) => (End::Broker(*id), "disk saturated"),
+            _ => continue,
+        };
+        if let End::Broker(id) = end {
+            troubles.extend(
+                series
+                    .full_spans()
+                    .into_iter()
+                    .map(|window| (id, window, name)),
+            );
+        }
+    }
+    let changes = Vec::from_iter(broker_events(run));
+    let brokers = spec.brokers.iter().map(|broker| Broker {
+        id: broker.id,
+        rack: broker.rack.clone(),
+        changes: (changes.iter().filter(|it| it.1 == broker.id))
+            .map(|&&(at, _, change)| (ms(at), change))
+            .collect(),
+        troubles: (troubles.iter().filter(|it| it.0 == broker.id))
+            .map(|&(_, (from, until), name)| (ms(from), ms(until), name))
+            .collect(),
+    });
+    brokers.collect()
+}
+
 impl History {
-    /// Keeps every `stride`th sample. Returns `None` if no replica was recorded.
-    fn of(partition: &PartitionRecording, stride: usize) -> Option<History> {
+    /// Returns `None` if no replica was recorded.
+    fn of(partition: &PartitionRecording) -> Option<History> {
         let PartitionRecording {
             samples,
             timeline,
             stale_leaders,
             ..
         } = partition;
-        let replicas = samples.replicas.iter().map(|replica| Replica {
-            isr: replica
-                .isr
-                .iter()
-                .map(|&(at, is_in)| (ms(at), is_in))
-                .collect(),
-            offsets: replica.log.iter().copied().step_by(stride).collect(),
-        });
+        let isr = samples
+            .replicas
+            .iter()
+            .map(|replica| Vec::from_iter(replica.isr.iter().map(|&(at, is_in)| (ms(at), is_in))));
         let outages = timeline
             .unwritable
             .iter()
@@ -198,45 +237,83 @@ impl History {
                 .map(|&(from, to, broker)| (ms(from), ms(to), broker))
                 .collect(),
             outages: outages.collect(),
-            sample_times: samples.at.iter().copied().step_by(stride).map(ms).collect(),
-            replicas: replicas.collect(),
+            isr: isr.collect(),
         })
     }
 }
 
-impl LinkFault {
-    fn of(fault: &FaultSpec, windows: Vec<(f64, f64)>) -> Option<LinkFault> {
-        let name = |node: &Node| match node {
-            Node::Broker(id) => id.to_string(),
-            Node::Client(_) => "clients".to_owned(),
-            Node::Controller => "controller".to_owned(),
-        };
+/// Returns the brokers of a rack, or all of them.
+fn broker_ends(spec: &ClusterSpec, rack: Option<&String>) -> Vec<End> {
+    let brokers = spec.brokers.iter();
+    let brokers = brokers.filter(|broker| rack.is_none() || broker.rack.as_ref() == rack);
+    brokers.map(|broker| End::Broker(broker.id)).collect()
+}
+
+/// Returns the nodes that send or receive records.
+fn brokers_and_clients(spec: &ClusterSpec) -> Vec<End> {
+    [broker_ends(spec, None), vec![End::Clients]].concat()
+}
+
+impl LinkState {
+    fn of_fault(spec: &ClusterSpec, fault: &FaultSpec, windows: Vec<Window>) -> Option<LinkState> {
         let ends = |link: &LinkSelector| {
-            let client = link.client.iter().map(|client| match client {
-                LinkEnd::Broker(id) => id.to_string(),
-                LinkEnd::Client(_) => "clients".to_owned(),
-            });
-            [
-                client.collect(),
+            let clients = match &link.client {
+                Some(LinkEnd::Broker(id)) => vec![End::Broker(*id)],
+                Some(LinkEnd::Client(_)) => vec![End::Clients],
+                None => brokers_and_clients(spec),
+            };
+            match Vec::from_iter(
                 link.broker
                     .iter()
                     .chain(&fault.brokers)
-                    .map(i32::to_string)
-                    .collect(),
-            ]
-        };
-        let (ends, state) = match &fault.kind {
-            FaultKind::Partition { from, to, .. } => {
-                ([from, to].map(|end| end.iter().map(name).collect()), "cut")
+                    .map(|&id| End::Broker(id)),
+            ) {
+                servers if servers.is_empty() => [clients, broker_ends(spec, None)],
+                servers => [clients, servers],
             }
-            FaultKind::LinkStall { link, .. } => (ends(link), "stalled"),
-            FaultKind::LinkDelay { link, .. } => (ends(link), "slow"),
-            FaultKind::LinkLoss { link, .. } => (ends(link), "lossy"),
+        };
+        let ([from, to], both_ways, state) = match &fault.kind {
+            FaultKind::Partition {
+                from,
+                to,
+                both_ways,
+                ..
+            } => {
+                let ends = [from, to].map(|nodes| nodes.iter().map(End::from).collect());
+                (ends, *both_ways, "cut")
+            }
+            FaultKind::LinkStall { link, .. } => (ends(link), true, "cut"),
+            FaultKind::LinkDelay { link, .. } => (ends(link), true, "slow"),
+            FaultKind::LinkLoss { link, .. } => (ends(link), true, "lossy"),
             _ => return None,
         };
-        Some(LinkFault {
-            ends,
+        Some(LinkState {
+            from,
+            to,
+            both_ways,
             state,
+            windows,
+        })
+    }
+
+    /// `windows` are the times in which the resource is full. `from` sends the records.
+    fn of_resource(
+        spec: &ClusterSpec,
+        resource: &Resource,
+        windows: Vec<Window>,
+    ) -> Option<LinkState> {
+        windows.first()?;
+        let [from, to] = match resource {
+            Resource::Inbound(node) => [brokers_and_clients(spec), vec![node.into()]],
+            Resource::Outbound(node) => [vec![node.into()], brokers_and_clients(spec)],
+            Resource::RackLink { from, to } => [from, to].map(|rack| broker_ends(spec, Some(rack))),
+            Resource::Disk(_) | Resource::SocketBuffer { .. } => return None,
+        };
+        Some(LinkState {
+            from,
+            to,
+            both_ways: false,
+            state: "saturated",
             windows,
         })
     }

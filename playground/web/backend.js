@@ -1,5 +1,6 @@
 // The two ways to reach the simulator. Both have the same methods:
-//   send(request)  resolves to the response (see src/lib.rs), or to { problem }
+//   send(request)  resolves to the response (see src/lib.rs), or to { problem }; it cancels a clip
+//   clip(request)  does the same for a clip, and never delays another request
 //   stop()         cancels the current run
 //   progress()     resolves to the percentage of the current run that is done
 "use strict";
@@ -12,39 +13,52 @@ isrlab.backends = {
     });
     return {
       send: (request) => post("request", JSON.stringify(request)).catch(unreachable),
+      clip: (request) => post("clip", JSON.stringify(request)).catch(unreachable),
       stop: () => post("stop"),
       progress: () => post("progress").catch(() => 0),
     };
   },
 
-  /** Uses the WebAssembly module in a web worker. */
+  /** Uses the WebAssembly module in two web workers: one for clips, and one for all other requests. */
   wasm() {
-    let worker = null;
-    let percent = 0;
-    /** One callback for each request in flight, oldest first. */
-    const callbacks = [];
-    const failAll = (problem) => callbacks.splice(0).forEach((resolve) => resolve({ problem }));
-    function startWorker() {
-      worker = new Worker("worker.js");
-      worker.onmessage = ({ data }) => {
-        if (typeof data === "number") percent = data;
-        else callbacks.shift()(JSON.parse(data));
-      };
-      worker.onerror = () => failAll("The simulator does not run in this browser.");
+    class Simulator {
+      percent = 0;
+      #worker = null;
+      /** One callback for each request in flight, oldest first. */
+      #callbacks = [];
+
+      send(request) {
+        this.percent = 0;
+        (this.#worker ??= this.#start()).postMessage(JSON.stringify(request));
+        return new Promise((resolve) => this.#callbacks.push(resolve));
+      }
+
+      stop(problem = "The run was stopped.") {
+        if (this.#callbacks.length === 0) return;
+        this.#worker.terminate();
+        this.#worker = null;
+        this.#callbacks.splice(0).forEach((resolve) => resolve({ problem }));
+      }
+
+      #start() {
+        const worker = new Worker("worker.js");
+        worker.onmessage = ({ data }) => {
+          if (typeof data === "number") this.percent = data;
+          else this.#callbacks.shift()(JSON.parse(data));
+        };
+        worker.onerror = () => this.stop("The simulator does not run in this browser.");
+        return worker;
+      }
     }
-    startWorker();
+    const [runs, clips] = [new Simulator(), new Simulator()];
     return {
       send(request) {
-        percent = 0;
-        worker.postMessage(JSON.stringify(request));
-        return new Promise((resolve) => callbacks.push(resolve));
+        clips.stop();
+        return runs.send(request);
       },
-      stop() {
-        worker.terminate();
-        startWorker();
-        failAll("The run was stopped.");
-      },
-      progress: async () => percent,
+      clip: (request) => clips.send(request),
+      stop: () => runs.stop(),
+      progress: async () => runs.percent,
     };
   },
 };

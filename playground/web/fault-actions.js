@@ -3,7 +3,7 @@
 isrlab.faultActions = (() => {
   const action = (label, description, fault) => ({ label, description, fault });
 
-  /** The first four are buttons on the broker's card, and apply to the leader of a partition, too. */
+  /** The first four apply to the leader of a partition, too. */
   function ofBroker(broker) {
     const stop = (kind, downtime = "30s") => ({ kind, broker, "restart.after": downtime });
     const delay = { extra: "200ms", for: "20s" };
@@ -80,5 +80,30 @@ isrlab.faultActions = (() => {
     ];
   }
 
-  return { ofBroker, ofController, ofLink, ofPartition };
+  function ofRack(rack) {
+    const stop = (kind) => ({ kind, rack, "restart.after": "30s" });
+    return [
+      action("Cut off", "No other node can reach its brokers and clients for 30 s", {
+        kind: "partition",
+        from: [`rack ${rack}`],
+        for: "30s",
+      }),
+      action("Kill", "kill -9 of all its brokers; they start again after 30 s", stop("crash")),
+      action("Power loss", "Its brokers lose unflushed records too", stop("power-loss")),
+    ];
+  }
+
+  /** For each kind of target: its name and its actions. `clients` has the names of all clients. */
+  const TARGETS = {
+    broker: (_, id) => [`broker ${id}`, ofBroker(id)],
+    controller: () => ["controller", ofController],
+    rack: (_, name) => [`rack ${name}`, ofRack(name)],
+    link: (clients, from, to) => [
+      `link ${from} to ${to}`,
+      ofLink(from, { clients, controller: [to] }[to] ?? to),
+    ],
+    partition: (_, name, ...rest) => [name, ofPartition(name, ...rest)],
+  };
+
+  return { of: (clients, kind, ...target) => TARGETS[kind](clients, ...target) };
 })();

@@ -4,15 +4,21 @@
 // (src/playback.rs).
 "use strict";
 (() => {
-  const { el, button, select, drawCluster } = isrlab;
-  const { Figure, decodeFigure, duration } = isrlab.figure;
+  const { el, button, select, drawing, faultActions, ClusterState } = isrlab;
+  const { duration } = isrlab.figure;
   const { seconds, tomlDuration } = isrlab.format;
 
   const VERSIONS_MAX = 4;
+  /** A larger cluster opens with one drawing, because two would not show all its brokers. */
+  const SIDE_BY_SIDE_BROKERS_MAX = 4;
   /** An entry in the lists of versions that compares with the run before the last change. */
   const PREVIOUS_RUN = "before the last change";
   /** Times that differ by fewer milliseconds than this count as equal. */
   const EPSILON = 1e-6;
+  /** The milliseconds of real time in which a clip (src/frames.rs) or the whole run is played. */
+  const CLIP_LENGTH = 30_000;
+  /** A run that took longer than this many milliseconds is traced only while it plays. */
+  const QUICK_RUN = 2000;
 
   const $ = (id) => document.getElementById(id);
   const initial = $("start").dataset;
@@ -31,8 +37,12 @@
     run: null,
     /** The time that the cluster shows; null until the scenario has run. */
     time: null,
-    /** Index into `run.faults`. */
+    /** Index into `run.outline.faults`. */
     selectedFault: null,
+    /** The id of the broker that was clicked last. */
+    selectedBroker: null,
+    /** Whether each version has a drawing, and not only the last one. */
+    isSideBySide: false,
     /** Start of a fault that was just added. */
     newFaultTime: null,
     /** The first version's playback for the current scenario, and for the one before the edit. */
@@ -43,7 +53,7 @@
 
   const showProblem = (problem) =>
     Object.assign($("problem"), { hidden: !problem, textContent: problem ?? "" });
-  const eventTimes = () => state.run.playbacks.flatMap(({ events }) => events.map(({ at }) => at));
+  const eventTimes = () => drawnPlaybacks().flatMap(({ events }) => events.map(({ at }) => at));
 
   // ---- Editing and running
 
@@ -107,11 +117,8 @@
   /** Opens a scenario. Without `text`, it loads the scenario from the library. */
   async function open(name, text) {
     state.originalText = text ?? (await backend.send({ type: "open", name })).text;
-    Object.assign(state, { name, time: null, selectedFault: null });
-    figure?.close();
-    figure = null;
-    overviewFigure?.close();
-    overviewFigure = null;
+    Object.assign(state, { name, time: null, selectedFault: null, selectedBroker: null });
+    pause();
     await replaceText(state.originalText);
   }
 
@@ -127,6 +134,7 @@
     }
     isRunning = false;
     document.body.ariaBusy = "false";
+    loadClips();
   }
 
   async function runOnce() {
@@ -136,17 +144,22 @@
       $("progress").value = await backend.progress();
     }, 300);
     const { text, name, profiles } = state;
+    const startedAt = performance.now();
     const response = await backend.send({ type: "run", text, name: name || "mine", profiles });
     clearInterval(progressTimer);
     $("busy").hidden = true;
     $("progress").value = 0;
     showProblem(response.problem ?? editProblem);
-    $("cluster").hidden = Boolean(response.problem) && !state.run;
+    if (response.problem && !state.run) showTab("scenario");
     $("undo").disabled = undoStack.length < 2;
     $("redo").disabled = redoStack.length === 0;
     if (document.activeElement !== $("text")) $("text").value = state.text;
     // Showing an outdated response would reset the versions that the user has chosen since.
     if (response.problem || profiles !== state.profiles) return;
+    const isQuick = performance.now() - startedAt < QUICK_RUN;
+    // A playback remembers how to request its clips.
+    for (const playback of response.playbacks)
+      playback.source = { text, profile: playback.profile, isQuick };
     if (text === undoStack.at(-1)?.text) state.currentPlayback = response.playbacks[0];
     state.profiles = response.playbacks.map(({ profile }) => profile);
     if (state.showsPreviousRun && state.previousPlayback) {
@@ -155,35 +168,51 @@
     await showRun(response);
   }
 
-  /** Handles clicks on the cluster. */
-  const controls = {
-    selectedBroker: null,
-    selectBroker(id) {
-      controls.selectedBroker = id;
-      seek(state.time);
-    },
-    /** Adds the action's fault at the current time. */
-    addFault({ label, fault }, target) {
-      const name = `${label} ${target}`.toLowerCase().replaceAll(" ", "-");
-      state.selectedFault = state.run.faults.length;
-      state.newFaultTime = Math.min(Math.ceil(state.time), state.run.duration_ms - 1);
-      edit({ type: "add_fault", fault: { name, at: tomlDuration(state.newFaultTime), ...fault } });
-    },
-    openMenu(target, actions) {
-      const row = (action) => [
-        el("button", { text: action.label, onclick: () => controls.addFault(action, target) }),
-        el("span", { text: action.description }),
-      ];
-      $("menu-title").textContent = `At ${seconds(state.time)}: ${target}`;
-      $("menu-actions").replaceChildren(...actions.flatMap(row));
-      $("menu").showModal();
-    },
-  };
+  /** Adds the action's fault at the current time. */
+  function addFault({ label, fault }, target) {
+    const name = `${label} ${target}`.toLowerCase().replaceAll(" ", "-");
+    state.selectedFault = state.run.outline.faults.length;
+    state.newFaultTime = Math.min(Math.ceil(state.time), state.run.duration_ms - 1);
+    edit({ type: "add_fault", fault: { name, at: tomlDuration(state.newFaultTime), ...fault } });
+  }
+
+  /** Offers the faults of the broker, link, rack or partition that was clicked. */
+  function openMenu(event) {
+    const element = event.target.closest("[data-target]");
+    if (!element) return;
+    const target = JSON.parse(element.dataset.target);
+    const { producers, consumers } = state.run.playbacks[0];
+    const [name, actions] = faultActions.of([...producers, ...consumers], ...target);
+    const row = (action) => [
+      el("button", { text: action.label, onclick: () => addFault(action, name) }),
+      el("span", { text: action.description }),
+    ];
+    const { left, top } = event.target.getBoundingClientRect();
+    pause();
+    if (target[0] === "broker") selectBroker(target[1]);
+    $("menu-title").textContent = `At ${seconds(state.time)}: ${name}`;
+    $("menu-actions").replaceChildren(...actions.flatMap(row));
+    const menu = $("menu");
+    menu.showModal();
+    const clamp = (at, space) => `${Math.max(0, Math.min(at, space - 8))}px`;
+    menu.style.left = clamp(event.clientX || left, innerWidth - menu.offsetWidth);
+    menu.style.top = clamp(event.clientY || top, innerHeight - menu.offsetHeight);
+  }
+
+  function selectBroker(id) {
+    $("broker").value = state.selectedBroker = id;
+    showCluster();
+  }
+
+  function showTab(name) {
+    for (const tab of $("side").querySelectorAll("[data-tab]"))
+      tab.hidden = tab.dataset.tab !== name;
+    $("tabs").querySelector(`[value=${name}]`).checked = true;
+    showCluster();
+  }
 
   // ---- Showing a run
 
-  let figure = null;
-  let overviewFigure = null;
   // The id of the timeout that will save the scenario in the URL.
   let linkTimer = 0;
 
@@ -192,17 +221,26 @@
     const isFirstRun = state.time === null;
     const earlierProfiles = isFirstRun ? [] : state.run.playbacks.map(({ profile }) => profile);
     state.run = response;
+    if (isFirstRun)
+      state.isSideBySide =
+        response.results_differ && playbacks[0].brokers.length <= SIDE_BY_SIDE_BROKERS_MAX;
     showVersions();
     showSetting();
     $("title").textContent = response.title;
-    $("verdict").innerHTML = response.verdict;
+    $("verdict").innerHTML = $("findings").innerHTML = response.verdict;
+    $("verdict").title = $("verdict").querySelector(".headline span:last-child").textContent;
     $("time").max = duration_ms;
     $("difference").replaceChildren(
       ...playbacks.slice(1).map((other) => el("p", { text: firstDifference(playbacks[0], other) })),
     );
+    $("broker").replaceChildren(
+      ...playbacks[0].brokers.map(({ id }) =>
+        el("option", { text: id, selected: id === state.selectedBroker }),
+      ),
+    );
     buildStory();
     showFaults();
-    if (isFirstRun) state.time = eventTimes()[0] ?? duration_ms / 4;
+    if (isFirstRun) state.time = eventTimes().sort((a, b) => a - b)[0] ?? duration_ms / 4;
     // Jump to the first effect of a new fault, if that comes within a second.
     const start = state.newFaultTime;
     if (start !== null)
@@ -212,16 +250,93 @@
     showCommand();
     clearTimeout(linkTimer);
     linkTimer = setTimeout(saveLink, 500);
-    // Paint the cluster before the parts further down. The timeout is for hidden tabs, which get no frames.
+    // Paint the cluster before the other parts. The timeout is for hidden tabs, which get no frames.
     await new Promise((resolve) => {
       requestAnimationFrame(() => setTimeout(resolve));
       setTimeout(resolve, 100);
     });
     showEvents();
     showTables(earlierProfiles);
-    showOverview();
-    showTimeline();
-    highlightCurrentEvent();
+    showFigure("slider", { isCompact: true });
+    showLargeFigures();
+  }
+
+  const drawnPlaybacks = () => state.run.playbacks.slice(state.isSideBySide ? 0 : -1);
+
+  /** Draws the cluster at the current time, and fills its tables if they are visible. */
+  function showCluster() {
+    if (!state.run || state.time === null) return;
+    // Intervals exclude their end, so the end of the run is drawn as the moment before it.
+    const time = Math.min(state.time, state.run.duration_ms - 1e-3);
+    const playbacks = drawnPlaybacks();
+    const hosts = $("drawings").children;
+    while (hosts.length > playbacks.length) hosts[0].remove();
+    while (hosts.length < playbacks.length)
+      $("drawings").append(el("div", {}, el("h2"), el("div", { class: "drawing" })));
+    const window = clipWindow();
+    wantedClips = [];
+    const states = playbacks.map((playback, index) => {
+      const [heading, canvas] = hosts[index].children;
+      const { clip } = playback;
+      const cluster = new ClusterState(playback, time, clip?.window === `${window}` ? clip : null);
+      const { clientWidth, clientHeight } = canvas;
+      const layout = isrlab.layout.of(cluster, clientWidth, clientHeight, state.selectedBroker);
+      drawing.morph(heading, drawing.heading(cluster));
+      drawing.morph(canvas, drawing.draw(cluster, layout, speed()));
+      wantClip(playback, window, layout);
+      return cluster;
+    });
+    if ($("replicas").offsetParent) {
+      const tables = (index) => drawing.tables(states[index], state.selectedBroker);
+      drawing.morph(
+        $("replicas"),
+        perPlayback((_, index) => tables(index)),
+      );
+    }
+    loadClips();
+  }
+
+  // ---- Clips: the messages and the fine frames around the current time
+
+  /** Returns the virtual time that passes per real time. */
+  const speed = () => Number($("speed").value) || state.run.duration_ms / CLIP_LENGTH;
+
+  /** Returns the start and the end of the clip that contains the current time. */
+  function clipWindow() {
+    const length = CLIP_LENGTH * speed();
+    if (length > state.run.duration_ms - EPSILON) return [0, state.run.duration_ms];
+    const start = Math.floor(state.time / length) * length;
+    // The margins hold the messages that are in flight at either end.
+    return [Math.max(0, start - length / 20), start + length + length / 20];
+  }
+
+  /** The clips that the drawings lack, each with its playback. */
+  let wantedClips = [];
+  let isLoadingClips = false;
+
+  function wantClip(playback, [from, until], { cards, rows }) {
+    const brokers = cards.map(({ broker }) => broker.id);
+    const key = `${from} ${until} ${brokers}`;
+    const isWhole = from === 0 && until === state.run.duration_ms;
+    if (playback.clip?.key === key || (isWhole && !playback.source.isQuick && !animation)) return;
+    const shown = cards.flatMap(({ broker }) => drawing.mostAffected(broker, 4 * rows));
+    const clip = { from, until, brokers, partitions: shown.map(({ index }) => index) };
+    wantedClips.push({ playback, clip, key, isWhole, window: `${[from, until]}` });
+  }
+
+  async function loadClips() {
+    if (isLoadingClips || isRunning || wantedClips.length === 0) return;
+    const { playback, clip, ...description } = wantedClips[0];
+    const { text, profile } = playback.source;
+    isLoadingClips = true;
+    $("tracing").hidden = false;
+    const frames = await backend.clip({ type: "clip", text, profile, clip });
+    isLoadingClips = false;
+    $("tracing").hidden = true;
+    // A new run cancels a clip. Other failures are stored, so that the request is not repeated.
+    if (!frames.problem) playback.clip = { ...description, frames };
+    else if (!isRunning) playback.clip = { key: description.key };
+    showCluster();
   }
 
   function showCommand() {
@@ -252,31 +367,36 @@
     }
   }
 
-  function showOverview() {
-    const { overview } = state.run;
-    overviewFigure?.close();
-    const host = el("div", { class: "figure" });
-    $("overview-figure").replaceChildren(host);
-    $("overview").hidden = !overview;
-    overviewFigure = overview ? new Figure(host, decodeFigure(overview)) : null;
-    host.addEventListener("timeselected", ({ detail }) => seek(detail));
-    overviewFigure?.pinCursor(state.time);
+  /** The figures on the page, by the name of their element and of their field in the response. */
+  const figures = new Map();
+  let areLargeFiguresVisible = false;
+
+  function showFigure(name, options) {
+    const json = state.run[name];
+    const old = figures.get(name);
+    if (old?.json === json) return;
+    old?.figure.close();
+    figures.delete(name);
+    const host = el("div", { class: "figure", ontimeselected: ({ detail }) => seek(detail) });
+    $(name).replaceChildren(host);
+    if (!json) return;
+    const figure = isrlab.figure.show(host, json, options);
+    figures.set(name, { figure, json });
+    if (old && !old.figure.showsFullRange && old.json.x.high === json.x.high)
+      figure.set(old.figure.from, old.figure.to);
+    figure.pinCursor(state.time);
+    if (name !== "slider") return;
+    for (const side of ["--plot-left", "--plot-right"])
+      $("track").style.setProperty(side, host.style.getPropertyValue(side));
   }
 
-  function showTimeline() {
-    const { timeline, duration_ms } = state.run;
-    const zoom =
-      figure && !figure.showsFullRange && figure.fullRange[1] === duration_ms
-        ? [figure.from, figure.to]
-        : null;
-    figure?.close();
-    const host = el("div", { class: "figure" });
-    $("figure").replaceChildren(host);
-    $("timeline").hidden = !timeline;
-    figure = timeline ? new Figure(host, decodeFigure(timeline)) : null;
-    if (zoom) figure?.set(...zoom);
-    host.addEventListener("timeselected", ({ detail }) => seek(detail));
-    figure?.pinCursor(state.time);
+  /** Draws the figures below the first screen, once the user has scrolled to them. */
+  function showLargeFigures() {
+    if (!state.run || !areLargeFiguresVisible) return;
+    for (const name of ["timeline", "overview"]) {
+      $(name).parentNode.hidden = !state.run[name];
+      showFigure(name, {});
+    }
   }
 
   /** Describes the first event that only one of two playbacks has. */
@@ -312,6 +432,8 @@
       0,
       VERSIONS_MAX,
     );
+    $("side-by-side").checked = state.isSideBySide;
+    $("side-by-side").disabled = state.run.playbacks.length < 2;
     const offered = [...(state.run?.rules ?? []), ...state.allProfiles];
     const isCurrent =
       values().join() === wanted.join() && $("versions").dataset.offered === offered.join();
@@ -321,29 +443,32 @@
       const names = new Set(values().filter(Boolean));
       state.showsPreviousRun = names.delete(PREVIOUS_RUN);
       state.profiles = undoStack.at(-1).profiles = [...names];
+      state.isSideBySide = true;
       run();
     };
     const versions = offered.map((name) => [name, name]);
-    const comparisons = [["", "nothing"], [PREVIOUS_RUN, PREVIOUS_RUN], ...versions];
+    const comparisons = [["", "no other"], [PREVIOUS_RUN, PREVIOUS_RUN], ...versions];
     const focused = lists().indexOf(document.activeElement);
     $("versions").replaceChildren(
       select("Kafka ", versions, wanted[0], onChange),
-      ...wanted.slice(1).map((name) => select("compare with ", comparisons, name, onChange)),
+      ...wanted.slice(1).map((name) => select("and ", comparisons, name, onChange)),
     );
     lists()[focused]?.focus();
   }
 
   function showSetting() {
     const [table, key] = $("key").value.split(" ");
-    $("value").value = state.run?.settings[table][key] ?? "";
+    $("value").value = state.run?.outline.settings[table][key] ?? "";
     $("meaning").textContent = $("key").selectedOptions[0].dataset.about.replaceAll("`", "");
   }
 
-  /** Returns one element for each playback, with a heading if there are several. */
+  /** Returns one element for each drawn playback, with a heading if there are several. */
   function perPlayback(draw) {
-    const { playbacks } = state.run;
+    const playbacks = drawnPlaybacks();
     const heading = ({ profile }) => (playbacks.length > 1 ? el("h3", { text: profile }) : null);
-    return playbacks.map((playback) => el("div", {}, heading(playback), ...draw(playback)));
+    return playbacks.map((playback, index) =>
+      el("div", {}, heading(playback), ...draw(playback, index)),
+    );
   }
 
   function showEvents() {
@@ -378,20 +503,16 @@
       el("ol", { tabindex: "0" }, ...(events.length > 0 ? events.map(item) : none())),
     ];
     $("events").replaceChildren(...perPlayback(list));
+    highlightCurrentEvent();
   }
 
-  // ---- The story: the scenario's own paragraphs, then each event with its causes
+  // ---- The story: the scenario's own steps, then each event with its causes
 
   let story = [];
   let storyIndex = 0;
 
   function buildStory() {
-    const { about, playbacks } = state.run;
-    const withoutMarkdown = about.replace(/`(.+?)`|\*(\w.*?)\*/g, "$1$2");
-    const paragraphs = withoutMarkdown
-      .split(/\n\n+/)
-      .filter(Boolean)
-      .map((text) => ({ text }));
+    const playbacks = drawnPlaybacks();
     const events = playbacks.flatMap(({ profile, events }) =>
       events.map(({ at, summary, causes }) => ({
         at,
@@ -399,7 +520,7 @@
         text: causes.join(" "),
       })),
     );
-    story = [...paragraphs, ...events.sort((a, b) => a.at - b.at)];
+    story = [...state.run.story, ...events.sort((a, b) => a.at - b.at)];
     showStoryStep(0);
   }
 
@@ -417,7 +538,8 @@
 
   function advanceStory(steps) {
     showStoryStep(storyIndex + steps);
-    if ("at" in story[storyIndex]) seek(story[storyIndex].at);
+    const { at } = story[storyIndex];
+    if (at !== null) seek(Math.min(at, state.run.duration_ms));
   }
 
   // ---- Moving through time
@@ -427,19 +549,8 @@
     $("time").value = time;
     $("time").setAttribute("aria-valuetext", seconds(time));
     $("now").textContent = seconds(time);
-    figure?.pinCursor(time);
-    overviewFigure?.pinCursor(time);
-    const focusedLabel =
-      $("brokers").contains(document.activeElement) && document.activeElement.ariaLabel;
-    // Intervals exclude their end, so the end of the run is drawn as the moment before it.
-    const drawnTime = Math.min(time, state.run.duration_ms - 1e-3);
-    $("brokers").replaceChildren(
-      ...perPlayback((playback) => drawCluster(playback, drawnTime, controls)),
-    );
-    if (focusedLabel) {
-      const buttons = [...$("brokers").querySelectorAll("button")];
-      buttons.find(({ ariaLabel }) => ariaLabel === focusedLabel)?.focus({ preventScroll: true });
-    }
+    figures.forEach(({ figure }) => figure.pinCursor(time));
+    showCluster();
     highlightCurrentEvent();
   }
 
@@ -452,7 +563,7 @@
       if (current === highlighted) continue;
       highlighted?.classList.remove("now");
       current?.classList.add("now");
-      list.scrollTop = current ? current.offsetTop - list.offsetTop - 60 : 0;
+      list.scrollTop = current ? current.offsetTop - list.clientHeight / 3 : 0;
     }
   }
 
@@ -460,37 +571,37 @@
     const times = eventTimes().sort((a, b) => direction * (a - b));
     const target = times.find((at) => direction * (at - state.time) > EPSILON);
     if (target === undefined) return;
-    showStoryStep(story.findIndex(({ at }) => at === target));
+    showStoryStep(story.findIndex(({ at, heading }) => heading && at === target));
     seek(target);
   }
 
   /** The requested animation frame; null while paused. */
   let animation = null;
 
-  /** Plays the whole run in 30 s of real time. */
+  function pause() {
+    cancelAnimationFrame(animation);
+    animation = null;
+    $("play").textContent = "▶ Play";
+  }
+
   function togglePlay() {
-    $("play").textContent = animation ? "▶ Play" : "❚❚ Pause";
-    if (animation) {
-      cancelAnimationFrame(animation);
-      animation = null;
-      return;
-    }
+    if (animation) return pause();
+    $("play").textContent = "❚❚ Pause";
     if (state.time >= state.run.duration_ms) state.time = 0;
     let lastFrame = performance.now();
     const frame = (now) => {
       const end = state.run.duration_ms;
-      seek(Math.min(end, state.time + (Math.max(0, now - lastFrame) * end) / 30_000));
+      seek(Math.min(end, state.time + Math.max(0, now - lastFrame) * speed()));
       lastFrame = now;
       if (state.time < end) animation = requestAnimationFrame(frame);
-      else togglePlay();
+      else pause();
     };
     animation = requestAnimationFrame(frame);
   }
 
   // ---- Faults: bars below the slider, and a form for the selected one
 
-  const BAR_ROWS = 4;
-  const BAR_ROW_HEIGHT = 26;
+  const BAR_ROWS_MAX = 4;
 
   function barStyle(from, until) {
     const end = state.run.duration_ms;
@@ -502,18 +613,20 @@
     tomlDuration(Math.max(0, Math.min(state.run.duration_ms - margin, at)));
 
   function showFaults() {
-    const { faults, timeline } = state.run;
+    const { timeline } = state.run;
+    const { faults } = state.run.outline;
     const hadFocus = $("faults").contains(document.activeElement);
     const repetitions = (timeline?.panels[0]?.bands ?? []).flatMap(({ windows }) =>
       windows.slice(1),
     );
+    const rows = barRows(faults);
     $("faults").replaceChildren(
-      ...faults.map(faultBar),
+      ...faults.map((fault, index) => faultBar(fault, index, rows[index])),
       ...repetitions.map(([from, until]) =>
         el("span", { class: "repetition", style: barStyle(from, until) }),
       ),
     );
-    $("faults").style.height = `${6 + BAR_ROW_HEIGHT * Math.min(BAR_ROWS, faults.length || 1)}px`;
+    $("faults").style.setProperty("--rows", Math.max(1, ...rows) + 1);
     if (hadFocus) $("faults").children[state.selectedFault ?? 0]?.focus({ preventScroll: true });
     const selected = faults[state.selectedFault];
     $("fault").hidden = !selected;
@@ -526,7 +639,21 @@
     return state.run.fault_starts_ms?.[name] ?? at;
   }
 
-  function faultBar({ name, at, length }, index) {
+  /** Returns a row for each fault: the first that is free, or else the one that is free soonest. */
+  function barRows(faults) {
+    const freeFrom = new Array(BAR_ROWS_MAX).fill(0);
+    // A bar is at least as long as its label.
+    const msPerLetter = (7 * state.run.duration_ms) / $("faults").clientWidth;
+    return faults.map((fault) => {
+      const start = faultStart(fault);
+      const soonest = Math.max(start, Math.min(...freeFrom));
+      const row = freeFrom.findIndex((time) => time <= soonest);
+      freeFrom[row] = start + Math.max(fault.length ?? Infinity, msPerLetter * fault.name.length);
+      return row;
+    });
+  }
+
+  function faultBar({ name, at, length }, index, row) {
     const start = faultStart({ name, at });
     const label = state.run.ineffective_faults.includes(name) ? `no effect: ${name}` : name;
     const timing = `starts at ${seconds(start)}${length ? `, lasts ${duration(length)}` : ""}`;
@@ -538,7 +665,7 @@
         showFaults();
       },
     );
-    bar.style.cssText = `${barStyle(start, start + (length ?? Infinity))};top:${3 + BAR_ROW_HEIGHT * (index % BAR_ROWS)}px`;
+    bar.style.cssText = `${barStyle(start, start + (length ?? Infinity))};--row:${row}`;
     bar.setAttribute("aria-pressed", state.selectedFault === index);
     bar.addEventListener("pointerdown", (event) => dragFault(event, index));
     bar.addEventListener("keydown", (event) => {
@@ -570,7 +697,7 @@
       "End the fault, or restart the broker, at the current time",
       () => {
         // The form is not redrawn while it has the focus, so `at` may be outdated.
-        const elapsed = state.time - faultStart(state.run.faults[index]);
+        const elapsed = state.time - faultStart(state.run.outline.faults[index]);
         if (elapsed <= 0)
           return showProblem("First move the slider to a time after the start of the fault.");
         endNow.blur();
@@ -590,9 +717,10 @@
     );
     $("fault").replaceChildren(
       el("b", { text: name }),
-      field("starts at", "at", at),
-      ...(length === 0 ? [] : [lengthField, endNow]),
+      ...(length === 0 ? [] : [endNow]),
       remove,
+      field("starts at", "at", at),
+      ...(length === 0 ? [] : [lengthField]),
     );
   }
 
@@ -600,7 +728,7 @@
   function dragFault({ clientX: startX, currentTarget: bar }, index) {
     // Dragging snaps to multiples of this many milliseconds.
     const STEP = 100;
-    const { at, length, length_key } = state.run.faults[index];
+    const { at, length, length_key } = state.run.outline.faults[index];
     const isResize = length > 0 && bar.getBoundingClientRect().right - startX < 8;
     const msPerPixel = state.run.duration_ms / $("faults").clientWidth;
     let hasMoved = false;
@@ -627,8 +755,9 @@
   const hasLink = () => location.hash.length > 1 && !$(location.hash.slice(1));
 
   function saveLink() {
-    const { name, text, profiles, time } = state;
-    const bytes = new TextEncoder().encode(JSON.stringify({ name, text, profiles, at: time }));
+    const { name, text, profiles, time, isSideBySide } = state;
+    const link = { name, text, profiles, at: time, isSideBySide };
+    const bytes = new TextEncoder().encode(JSON.stringify(link));
     const base64 = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
     history.replaceState(
       null,
@@ -664,8 +793,22 @@
   on("back", "click", () => advanceStory(-1));
   on("next", "click", () => advanceStory(1));
   on("stop", "click", backend.stop);
-  // Each frame replaces the buttons, so a click on one would never complete.
-  on("brokers", "pointerdown", () => animation && togglePlay());
+  on("drawings", "click", openMenu);
+  on("replicas", "click", openMenu);
+  on("tabs", "change", ({ target }) => showTab(target.value));
+  on("broker", "change", ({ target }) => selectBroker(Number(target.value)));
+  on("speed", "change", showCluster);
+  on("side-by-side", "change", ({ target }) => {
+    state.isSideBySide = target.checked;
+    buildStory();
+    showEvents();
+    showCluster();
+  });
+  new ResizeObserver(showCluster).observe($("drawings"));
+  new IntersectionObserver(([{ isIntersecting }]) => {
+    areLargeFiguresVisible = isIntersecting;
+    showLargeFigures();
+  }).observe($("figures"));
   on("key", "change", showSetting);
   on("setting", "submit", (event) => {
     event.preventDefault();
@@ -711,11 +854,10 @@
   async function start() {
     const { scenarios, profiles, settings } = await backend.send({ type: "options" });
     state.allProfiles = profiles;
+    const option = ([name, title]) => el("option", { value: name, text: `${name}: ${title}` });
     $("scenario").append(
       el("option", { value: "", text: "My cluster" }),
-      ...scenarios.map(([name, title]) =>
-        el("option", { value: name, text: `${name}: ${title}`, selected: name === state.name }),
-      ),
+      ...scenarios.map(([label, group]) => el("optgroup", { label }, ...group.map(option))),
     );
     for (const [table, keys] of settings) {
       const options = keys.map(([key, about]) =>
@@ -728,6 +870,7 @@
     await open(link?.name ?? state.name, link?.text ?? (state.text || undefined));
     if (link?.profiles?.length > 0) {
       state.profiles = link.profiles;
+      state.isSideBySide = link.isSideBySide ?? true;
       await run();
     }
     if (state.run && link?.at > 0) seek(Math.min(link.at, state.run.duration_ms));

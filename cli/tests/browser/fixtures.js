@@ -16,6 +16,7 @@ export const DESKTOP = { name: "desktop-light", ...desktop, colorScheme: "light"
 export const DESKTOP_DARK = { name: "desktop-dark", ...desktop, colorScheme: "dark" };
 export const PHONE = { name: "phone-light", ...phone, colorScheme: "light" };
 export const PHONE_DARK = { name: "phone-dark", ...phone, colorScheme: "dark" };
+export const LAPTOP = { ...DESKTOP, name: "laptop", viewport: { width: 1440, height: 900 } };
 export const VIEWS = [DESKTOP, DESKTOP_DARK, PHONE, PHONE_DARK];
 
 /** Reads a path from the environment. A relative path starts where the user ran npm. */

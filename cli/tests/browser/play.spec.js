@@ -9,46 +9,36 @@ import {
   saveScreenshot,
   test,
 } from "./fixtures.js";
-
-const broker = (page, id) => page.locator(`[data-broker="${id}"]`).first();
-const button = (parent, text) => parent.locator(`button:text-is("${text}")`);
-
-/** Waits until the current run is drawn. Drawing replaces buttons and resets fields. */
-const idle = (page) => expect(page.locator("body")).toHaveAttribute("aria-busy", "false");
-
-async function expectEvent(page, text) {
-  await expect(page.locator("#events")).toContainText(text);
-  await idle(page);
-}
-
-const seek = (page, seconds) => page.getByLabel("Time in the run").fill(`${seconds * 1000}`);
-
-/** Replaces parts of the scenario's text and runs it. */
-async function editScenario(page, replacements) {
-  const editor = page.getByLabel("Scenario as TOML");
-  await idle(page);
-  let text = await editor.inputValue();
-  for (const [from, to] of Object.entries(replacements)) text = text.replace(from, to);
-  await editor.fill(text);
-  await button(page, "Run this text").click();
-}
+import {
+  breakBroker,
+  broker,
+  button,
+  changeSetting,
+  editScenario,
+  expectEvent,
+  idle,
+  inject,
+  link,
+  producers,
+  seek,
+  showTab,
+} from "./playground.js";
 
 /** Uses the main features in one session. Each step continues from the previous one. */
 async function tour(page) {
   const events = page.locator("#events");
 
   await test.step("producers survive the loss of one broker, but not of two", async () => {
-    const producers = page.getByRole("list", { name: "What producers see" });
-    await expect(producers).toHaveText("Producers can write to all partitions");
-    await button(broker(page, 1), "Kill").click();
+    await expect(producers(page)).toContainText("Producers can write");
+    await breakBroker(page, 1, "Kill");
     await expectEvent(page, "Broker 1: fenced");
-    await expect(producers).toContainText("the leader is not running");
+    await expect(producers(page)).toContainText("the leader is not running");
     await seek(page, 45);
-    await expect(producers).toHaveText("Producers can write to all partitions");
-    await button(broker(page, 2), "Kill").click();
+    await expect(producers(page)).toContainText("Producers can write");
+    await breakBroker(page, 2, "Kill");
     await expectEvent(page, "Broker 2: fenced");
     await seek(page, 55);
-    await expect(producers).toContainText("the ISR is smaller than min.insync.replicas");
+    await expect(producers(page)).toContainText("the ISR is smaller than min.insync.replicas");
     await page.locator("#undo").click();
     await expect(events).not.toContainText("Broker 2: fenced");
   });
@@ -59,22 +49,19 @@ async function tour(page) {
       await page.locator("#versions select").last().selectOption(version);
       await expect(page.locator("#difference")).toContainText(`${version}:`);
     }
-    await expect(page.locator("#brokers > div")).toHaveCount(3);
+    await expect(page.locator("#drawings > div")).toHaveCount(3);
   });
 
   await test.step("a cut link loses records with acks=1", async () => {
     await page.locator("#scenario").selectOption({ label: "My cluster" });
     await expectEvent(page, "Nothing: every replica");
-    await button(broker(page, 1), "controller").click();
-    await button(page.getByRole("dialog"), "Cut").click();
+    await inject(link(page, "1 to controller"), "Cut");
     await expectEvent(page, "Broker 1 still acts as the leader");
     await seek(page, 45);
     await expect(broker(page, 1)).toContainText("stale leader");
-    await expect(broker(page, 1)).toContainText("controller (cut)");
+    await expect(link(page, "1 to controller")).toHaveAccessibleName(/\(cut\)$/);
     await expect(events).not.toContainText(/ lost/);
-    await page.locator("#key").selectOption("[[producer]] acks");
-    await page.getByLabel("Value of the setting").fill("1");
-    await button(page, "Set").click();
+    await changeSetting(page, "[[producer]] acks", "1");
     await expectEvent(page, / lost/);
   });
 
@@ -92,11 +79,13 @@ async function tour(page) {
       "partitions = 3": "partitions = 400",
     });
     await expect(page.locator(".tiles button")).toHaveCount(40);
-    await button(page.locator(".tiles"), "37").click();
-    await button(broker(page, 37), "Kill").click();
+    await idle(page);
+    await inject(button(page.locator(".tiles"), "37"), "Kill");
     await expectEvent(page, "Broker 37: fenced");
     await seek(page, 60);
-    await expect(broker(page, 37)).toContainText("30 replicas: 0 lead, 30 not in the ISR");
+    await showTab(page, "Tables");
+    await expect(page.locator("#replicas")).toContainText("30 replicas: 0 lead, 30 not in the ISR");
+    await showTab(page, "Story");
   });
 
   await test.step("the story explains why a follower leaves the ISR", async () => {
@@ -168,7 +157,7 @@ test("the playground fits all views", async ({ serverUrl, open }) => {
 test("faults can be edited and shared", async ({ serverUrl, open }) => {
   const page = await open(serverUrl);
   const bars = page.locator("#faults > *");
-  await button(broker(page, 1), "Kill").click();
+  await breakBroker(page, 1, "Kill");
   await expect(page.locator("#results")).toContainText("was 0");
   await button(page, "End now").click();
   await expect(page.getByRole("alert")).toContainText("First move the slider");
@@ -177,7 +166,7 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
   await expectEvent(page, "50.000 s Broker 1: started");
 
   await seek(page, 40);
-  await button(broker(page, 1), "Kill").click();
+  await breakBroker(page, 1, "Kill");
   await expect(page.locator("#faults")).toContainText("no effect: kill-broker-1-2");
   await button(page, "Delete").click();
   await expect(bars).toHaveCount(1);
@@ -189,10 +178,11 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
   await drag(page, x + 9, y + 9, width / 4);
   await expectEvent(page, "55.000 s Broker 1: started");
 
+  await showTab(page, "Scenario");
   await button(page, "Copy a link").click();
-  const link = await page.evaluate(() => location.href);
-  await expectEvent(await open(link), "55.000 s Broker 1: started");
-  const damaged = await open(link.slice(0, -20));
+  const url = await page.evaluate(() => location.href);
+  await expectEvent(await open(url), "55.000 s Broker 1: started");
+  const damaged = await open(url.slice(0, -20));
   await expect(damaged.getByRole("alert")).toContainText("This link is damaged");
 });
 
@@ -213,7 +203,8 @@ test("a rule in the scenario can be compared with its version", async ({ serverU
   const page = await open(serverUrl);
   const rule = "[[rule]]\nname = 'strict'\nleaves = 'lag >= 0'\n";
   await editScenario(page, { "[[topic]]": `${rule}[[topic]]` });
-  await page.getByLabel("compare with").first().selectOption("kafka-4.4+strict");
+  await idle(page);
+  await page.locator("#versions select").last().selectOption("kafka-4.4+strict");
   await expect(page.locator("#verdict")).toContainText("kafka-4.4+strict");
 });
 
@@ -224,13 +215,16 @@ test("every fault action makes a valid scenario", async ({ serverUrl, open }) =>
     const { backends, faultActions } = isrlab;
     const { send } = backends.server();
     const actions = [
-      ...faultActions.ofBroker(1),
-      ...faultActions.ofController,
-      ...faultActions.ofLink(2, 1),
-      ...faultActions.ofLink(2, ["app", "reader"]),
-      ...faultActions.ofPartition("orders-0", 1, [2]),
-    ];
+      ["broker", 1],
+      ["controller"],
+      ["rack", "a"],
+      ["link", 2, 1],
+      ["link", 2, "clients"],
+      ["link", 2, "controller"],
+      ["partition", "orders-0", 1, [2]],
+    ].flatMap((target) => faultActions.of(["app", "reader"], ...target)[1]);
     let { text } = await send({ type: "open", name: "" });
+    text = `racks = ["a", "b", "c"]\n${text}`;
     const problems = [];
     for (const [index, { fault }] of actions.entries()) {
       const edit = { type: "add_fault", fault: { name: "f", at: `${index}s`, ...fault } };
@@ -249,7 +243,7 @@ test("a run can be compared with the one before, undone and played", async ({
   open,
 }) => {
   const page = await open(serverUrl);
-  await button(broker(page, 1), "Kill").click();
+  await breakBroker(page, 1, "Kill");
   await expectEvent(page, "Broker 1: fenced");
   await page.locator("#versions select").last().selectOption("before the last change");
   await expect(page.locator("#difference")).toContainText("before the last change: never");
@@ -268,7 +262,7 @@ test("a run can be compared with the one before, undone and played", async ({
 });
 
 /**
- * Clicks a button and returns the milliseconds until the cluster and the whole page are painted.
+ * Clicks a button and returns the milliseconds until the cluster and the first screen are painted.
  * The click happens inside the page, so that Playwright's own delays are not measured.
  */
 const timeClick = (locator) =>
@@ -285,7 +279,7 @@ const timeClick = (locator) =>
       return scheduler.postTask(() => performance.now() - start, { priority: "user-blocking" });
     };
     target.click();
-    return Promise.all([painted("brokers"), painted("figure")]);
+    return Promise.all([painted("faults"), painted("slider")]);
   });
 
 async function benchmark(open, url, backend) {
@@ -304,13 +298,14 @@ async function benchmark(open, url, backend) {
       await seek(page, 30 + round);
       // Let the browser finish its background work before the measurement.
       await page.waitForTimeout(1000);
-      samples.push(await timeClick(button(broker(page, 1), "Kill")));
+      await button(broker(page, 1), "Break").click();
+      samples.push(await timeClick(button(page.getByRole("dialog"), "Kill")));
       await expectEvent(page, "Broker 1: fenced");
       await saveScreenshot(page, `${brokers} brokers`);
       await page.locator("#undo").click();
     }
     await idle(page);
-    for (const [index, part] of ["cluster", "whole page"].entries()) {
+    for (const [index, part] of ["cluster", "first screen"].entries()) {
       const ms = samples.map((sample) => Math.floor(sample[index])).sort((a, b) => a - b);
       console.log(
         `${backend}, ${brokers} brokers, ${part}: median ${ms[ms.length >> 1]} ms of [${ms.join(", ")}]`,

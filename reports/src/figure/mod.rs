@@ -27,6 +27,7 @@ mod trade_off;
 use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 pub(crate) use observed::observed;
+pub use overview::slider;
 #[cfg(feature = "png")]
 pub use png::PngError;
 #[cfg(feature = "png")]

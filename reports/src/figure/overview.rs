@@ -3,19 +3,22 @@
 //! A record is *offered* when the application passes it to a producer.
 
 use isrlab_sim::cluster::Resource;
-use isrlab_sim::history::Interval;
+use isrlab_sim::history::{DELAY_THRESHOLD, Interval};
 use itertools::Itertools;
 
 use super::{
     Data, Figure, Interpolation, Panel, Replay, Scale, ScaleKind, Shape, Style, Subplot, Texts,
-    Unit, fault_legend, palette,
+    Unit, fault_legend, palette, spans_where,
 };
 use crate::human::{self, ms};
-use crate::recording::{RunRecording, UtilisationSeries};
+use crate::recording::{Recording, RunRecording, UtilisationSeries};
+use crate::results::Report;
 
 const LOST: Style = Style::new("bad", Shape::Cross);
 /// Lower latencies are drawn at this value, because the scale is logarithmic.
 const WAIT_MS_MIN: f64 = 0.1;
+/// The maximum number of resources whose utilisation is drawn.
+const RESOURCES_MAX: usize = 4;
 
 /// A line: its name, its colour, and its value for an interval and the interval's length in seconds.
 type Series = (
@@ -135,6 +138,113 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     ))
 }
 
+/// The states of a cluster's lane in the [`slider`], the worst first: name, style and test.
+const STATES: [(&str, Style, fn(&Interval) -> bool); 4] = [
+    ("not writable", Style::new("bad", Shape::Band), |it| {
+        it.partitions.unavailable > 0
+    }),
+    ("writes wait", Style::new("bad", Shape::Hatch), |it| {
+        it.wait_max > DELAY_THRESHOLD
+    }),
+    ("under-replicated", Style::new("c4", Shape::Box), |it| {
+        it.partitions.under_replicated > 0
+    }),
+    ("healthy", Style::new("good", Shape::Box), |_| true),
+];
+
+/// Builds a small overview of the first seed, which the playground shows behind its time slider.
+///
+/// It has one panel: the throughput, and for each profile a lane with the state of the cluster.
+pub fn slider(report: &Report, recording: &Recording) -> Figure {
+    let runs = (recording.runs.iter().step_by(recording.seeds.len().max(1))).collect_vec();
+    let [offered, acknowledged] = [0, 1].map(|index| &SUBPLOTS[0].1[index]);
+    let rates = runs.iter().flat_map(|run| points(run, offered).1).flatten();
+    let high = 1.5 * rates.fold(1.0, f64::max);
+    let line = |run, series| {
+        let (x, y) = points(run, series);
+        let y = y
+            .iter()
+            .map(|rate| rate.map(|rate| rate.min(high)))
+            .collect();
+        Data::Line {
+            x,
+            y,
+            interpolation: Interpolation::Step,
+        }
+    };
+    let offered_style = Style::new("rule", Shape::Wide);
+    let mut lines = Vec::from_iter(
+        runs.first()
+            .map(|run| offered_style.mark("offered/s", line(run, offered))),
+    );
+    let mut states = Vec::new();
+    for (lane, (run, profile)) in runs.iter().zip(&recording.profiles).enumerate() {
+        let name = match runs.len() {
+            1 => "acknowledged/s".to_owned(),
+            _ => format!("acknowledged/s, {profile}"),
+        };
+        lines.push(palette::series(lane).mark(name, line(run, acknowledged)));
+        for (index, (name, style, _)) in STATES.iter().enumerate() {
+            let is_worst =
+                |it: &Interval| STATES.iter().position(|state| state.2(it)) == Some(index);
+            let changes = run
+                .overview
+                .iter()
+                .map(|(time, it)| (time.start, is_worst(&it)));
+            let spans = spans_where(changes, run.end_ns);
+            states.push(style.mark(
+                *name,
+                Data::Spans {
+                    lane: Some(lane),
+                    spans,
+                },
+            ));
+        }
+        let x = run
+            .losses
+            .iter()
+            .map(|loss| ms(loss.at.as_nanos()))
+            .collect_vec();
+        lines.push(LOST.mark(
+            "records lost",
+            Data::Points {
+                y: vec![0.85 * high; x.len()],
+                x,
+            },
+        ));
+    }
+    let lanes = Scale::lanes(recording.profiles.iter().cloned());
+    let subplots = vec![
+        Subplot::new("", 30.0, Scale::linear(Unit::Count, 0.0, high), lines),
+        Subplot::new("", 7.0 * runs.len() as f64, lanes, states),
+    ];
+    let mut legend = Vec::from(STATES.map(|(name, style, _)| style.labelled(name)));
+    legend.extend(
+        runs.iter()
+            .any(|run| !run.losses.is_empty())
+            .then(|| LOST.labelled("records lost")),
+    );
+    let replay = Replay {
+        report,
+        recording,
+        groups: Vec::new(),
+    };
+    let texts = Texts {
+        name: "slider",
+        subject: "throughput and health",
+        description: "Records offered and acknowledged, and the state of the cluster.",
+        note: "",
+    };
+    replay.figure(
+        texts,
+        legend,
+        vec![Panel {
+            subplots,
+            ..Panel::default()
+        }],
+    )
+}
+
 /// Returns the x and y values of a step line: one point at the start of each interval, and one at the end of the run.
 fn points(run: &RunRecording, (.., value): &Series) -> (Vec<f64>, Vec<Option<f64>>) {
     let intervals = run.overview.iter();
@@ -202,13 +312,11 @@ fn utilisation(run: &RunRecording) -> Option<Subplot> {
     };
     let title = match run.utilisation.len() {
         0 => return None,
-        shown if shown == run.resources_total => "utilisation".to_owned(),
-        shown => format!(
-            "utilisation of the {shown} fullest of {} resources",
-            run.resources_total
-        ),
+        ..=RESOURCES_MAX => "utilisation".to_owned(),
+        total => format!("utilisation of the {RESOURCES_MAX} fullest of {total} resources"),
     };
-    let marks = run.utilisation.iter().enumerate().map(mark);
+    let fullest = run.utilisation.iter().take(RESOURCES_MAX);
+    let marks = fullest.enumerate().map(mark);
     Some(Subplot::new(
         title,
         56.0,

@@ -88,9 +88,8 @@ pub struct RunRecording {
     /// The first 6 partitions with a timestamp policy.
     pub timestamps: Vec<TimestampSeries>,
     pub timestamps_total: usize,
-    /// The 4 fullest resources, the fullest first.
+    /// The resources that can have a limit, the fullest first.
     pub utilisation: Vec<UtilisationSeries>,
-    pub resources_total: usize,
 }
 
 /// The lag above which a replica leaves the ISR.

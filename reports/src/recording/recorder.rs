@@ -173,11 +173,9 @@ impl RunRecorder {
                 false => PartitionRecording::default(),
             }
         });
-        let (utilisation, resources_total) = self.utilisation.finish();
         RunRecording {
             end_ns,
-            utilisation,
-            resources_total,
+            utilisation: self.utilisation.finish(),
             partitions: partitions.collect(),
             incidents,
             broker_events,

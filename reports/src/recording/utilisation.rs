@@ -1,10 +1,8 @@
-//! The utilisation of the fullest resources, averaged over the intervals of a figure.
+//! The utilisation of resources, averaged over the intervals of a figure.
 
-use isrlab_sim::cluster::{Resource, Utilisation};
+use isrlab_sim::cluster::{FULL, Resource, Utilisation};
 use itertools::Itertools;
 
-/// The maximum number of resources that a figure shows.
-const SERIES_MAX: usize = 4;
 /// A run is divided into at most this many intervals.
 const INTERVALS_MAX: u64 = 240;
 /// In a shorter interval, a single response looks like a full resource.
@@ -16,6 +14,23 @@ pub struct UtilisationSeries {
     pub resource: Resource,
     /// The end of each interval in nanoseconds, and the mean share of the capacity that was used in it.
     pub points: Vec<(u64, f64)>,
+}
+
+impl UtilisationSeries {
+    /// Returns the intervals in which the resource was at least 90 % used, in nanoseconds.
+    pub fn full_spans(&self) -> Vec<(u64, u64)> {
+        let starts = [0].into_iter().chain(self.points.iter().map(|it| it.0));
+        let full = starts.zip(&self.points).filter(|(_, it)| it.1 >= FULL);
+        full.map(|(from, it)| (from, it.0))
+            .coalesce(|one, next| {
+                if one.1 == next.0 {
+                    Ok((one.0, next.1))
+                } else {
+                    Err((one, next))
+                }
+            })
+            .collect()
+    }
 }
 
 pub(super) struct UtilisationRecorder {
@@ -74,9 +89,8 @@ impl UtilisationRecorder {
         }
     }
 
-    /// Returns the fullest resources, the fullest first, and the number of all.
-    pub fn finish(self) -> (Vec<UtilisationSeries>, usize) {
-        let total = self.series.len();
+    /// Returns all resources, the fullest first.
+    pub fn finish(self) -> Vec<UtilisationSeries> {
         let series = self.series.into_iter().map(|(resource, intervals)| {
             let point = |it: &Interval| (it.end_ns, it.share_sum / f64::from(it.samples));
             let points = intervals.iter().map(point).collect();
@@ -91,9 +105,7 @@ impl UtilisationRecorder {
                 .sum()
         };
         let ranked = series.map(|series| (fullness(&series), series));
-        let fullest = ranked
-            .sorted_by(|a, b| b.0.total_cmp(&a.0))
-            .take(SERIES_MAX);
-        (fullest.map(|(_, series)| series).collect(), total)
+        let sorted = ranked.sorted_by(|a, b| b.0.total_cmp(&a.0));
+        sorted.map(|(_, series)| series).collect()
     }
 }

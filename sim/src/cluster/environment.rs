@@ -40,10 +40,14 @@ impl Environment {
         let arrives = self.network.arrival(&envelope, at);
         self.monitor
             .on_sent(&envelope, &self.network, at, arrives, observer);
+        let id = self.network.store(envelope);
+        if self.monitor.wants_messages {
+            observer.message_sent(at, &self.network.describe(id));
+        }
         match arrives {
-            Some(at) => (self.scheduler).schedule(at, Event::Deliver(self.network.store(envelope))),
+            Some(at) => self.scheduler.schedule(at, Event::Deliver(id)),
             None => {
-                self.network.enqueue(envelope, at);
+                self.network.enqueue(id, at);
                 self.advance_transfers();
             }
         }

@@ -36,7 +36,7 @@ mod world;
 pub use metric::{METRICS, Metric, MetricValue};
 pub use observer::*;
 pub use properties::PropertyHistory;
-pub use resource::{Resource, ResourceUsage, Utilisation};
+pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
 pub use spec::{ClusterSpec, SpecError};
 pub use state::{AbstractState, Condition};
 pub use summary::*;

@@ -1,12 +1,13 @@
 //! Callbacks for the events of a run.
 
 use crate::cluster::resource::Utilisation;
-use crate::cluster::spec::REPLICAS_MAX;
+use crate::cluster::spec::{Node, REPLICAS_MAX};
 use crate::cluster::state::AbstractState;
 use crate::cluster::trace::TraceEvent;
 use crate::engine::SimTime;
 use crate::history::{HistoryChecker, HistoryEvent};
 use crate::protocol::controller::kraft::ControllerError;
+use crate::protocol::node::Body;
 pub use crate::protocol::node::{BrokerChangeKind, IsrAuthor};
 use crate::protocol::share::{ShareOffset, SharePartition, StateSummary};
 use crate::protocol::timestamp::{SentBatch, StoredBatch, TimestampError, TimestampPolicy};
@@ -50,6 +51,15 @@ pub trait Observer {
     /// Reports one partition at a sampling time, before any event at that time. Partitions come in
     /// ascending order.
     fn sampled(&mut self, sample: &Sample<'_>) {}
+
+    /// Reports the time since the controller last heard from a broker, as often as
+    /// [`Observer::utilised`]. The broker is fenced when that exceeds the session timeout.
+    fn session_sampled(&mut self, at: SimTime, broker: i32, silent_ms: TimeMs) {}
+
+    /// The first sampling time. The result must not change during a run.
+    fn sampling_start(&self) -> SimTime {
+        SimTime::ZERO
+    }
 
     /// Reports each card, disk and link between racks that can have a limit, at each sampling time.
     /// If those are rare, it reports about 300 times in a run instead, but at most once a second.
@@ -97,6 +107,19 @@ pub trait Observer {
     /// changed a role, an ISR or a broker, or that truncated a log.
     fn states_changed(&mut self, at: SimTime, partition: usize, replicas: &[AbstractState]) {}
 
+    /// Whether [`Observer::message_sent`] and [`Observer::message_arrived`] are called. The result
+    /// must not change during a run.
+    fn wants_messages(&self) -> bool {
+        false
+    }
+
+    /// A node passed a message to the network.
+    fn message_sent(&mut self, at: SimTime, message: &SentMessage<'_>) {}
+
+    /// The message with this [`SentMessage::id`] reached its destination, which may be paused or
+    /// stopped. Some messages never arrive.
+    fn message_arrived(&mut self, at: SimTime, id: u32) {}
+
     /// Whether [`Observer::traced`] is called. The result must not change during a run.
     fn wants_trace(&self) -> bool {
         false
@@ -141,6 +164,14 @@ impl<C: Observer> Observer for Tee<'_, C> {
         self.observer.wants_states()
     }
 
+    fn wants_messages(&self) -> bool {
+        self.observer.wants_messages()
+    }
+
+    fn sampling_start(&self) -> SimTime {
+        self.observer.sampling_start()
+    }
+
     forward! {
         history(at: SimTime, event: &HistoryEvent);
         states_changed(at: SimTime, partition: usize, replicas: &[AbstractState]);
@@ -154,6 +185,9 @@ impl<C: Observer> Observer for Tee<'_, C> {
         truncated(truncation: &Truncation);
         stepped(step: &Step<'_>);
         sampled(sample: &Sample<'_>);
+        session_sampled(at: SimTime, broker: i32, silent_ms: TimeMs);
+        message_sent(at: SimTime, message: &SentMessage<'_>);
+        message_arrived(at: SimTime, id: u32);
         utilised(utilisation: &Utilisation<'_>);
         lag_sampled(sample: &LagSample<'_>);
         share_polled(group: &str, records: i64);
@@ -165,6 +199,16 @@ impl<C: Observer> Observer for Tee<'_, C> {
         event_started(at: SimTime, number: u64);
         traced(at: SimTime, event: &TraceEvent<'_>);
     }
+}
+
+/// A message in the network.
+#[derive(Clone, Copy, Debug)]
+pub struct SentMessage<'a> {
+    /// Unique among the messages in flight.
+    pub id: u32,
+    pub from: &'a Node,
+    pub to: &'a Node,
+    pub body: &'a Body,
 }
 
 /// The controller changed the leader of a partition.
@@ -507,6 +551,8 @@ pub struct ReplicaSample {
     pub leo: Offset,
     /// The high watermark of its own log.
     pub high_watermark: Offset,
+    /// The first offset at which it has a record that the latest leader's log lacks.
+    pub diverged_from: Option<Offset>,
     /// Its log end offset in the leader's state; −1 if unknown. For the leader it equals `leo`.
     pub known_leo: Offset,
     /// The number of records by which its log is behind the leader's.

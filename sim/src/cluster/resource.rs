@@ -6,7 +6,7 @@ use super::spec::{BrokerSpec, Node};
 use crate::engine::SimTime;
 
 /// A resource counts as full in each second in which at least this share of it is used.
-const FULL: f64 = 0.9;
+pub const FULL: f64 = 0.9;
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// Something that carries only a limited number of bytes per second.

@@ -235,6 +235,11 @@ impl Controller {
         either!(self, controller => controller.next_offset())
     }
 
+    /// Returns when the latest heartbeat or ping of a broker arrived; `None` if it is not registered.
+    pub fn last_contact_ms(&self, broker: BrokerId) -> Option<TimeMs> {
+        either!(self, controller => controller.last_contact_ms(broker))
+    }
+
     pub fn take_records(&mut self) -> std::vec::Drain<'_, MetadataRecord> {
         either!(self, controller => controller.take_records())
     }

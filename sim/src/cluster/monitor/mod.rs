@@ -78,6 +78,7 @@ pub(super) struct Monitor {
     pub stats: RunSummary,
     /// The result of [`Observer::wants_trace`].
     pub is_traced: bool,
+    pub wants_messages: bool,
     /// Whether to report fetches that change no offset. True if the run is traced or
     /// [`Observer::wants_idle_steps`] is true.
     pub wants_unchanged: bool,
@@ -177,6 +178,7 @@ impl Monitor {
     pub fn begin(&mut self, observer: &dyn Observer) {
         self.stats.events = 0;
         self.is_traced = observer.wants_trace();
+        self.wants_messages = observer.wants_messages();
         self.wants_states = observer.wants_states();
         self.wants_unchanged = self.is_traced || observer.wants_idle_steps();
     }

@@ -49,6 +49,23 @@ impl Monitor {
         }
     }
 
+    /// Returns the first offset at which a replica has a record that the latest leader's log lacks.
+    pub(super) fn diverged_from(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        slot: usize,
+    ) -> Option<Offset> {
+        let record = &self.partitions[partition];
+        let [replica, leader] = [slot, record.latest].map(|slot| view.replica(partition, slot));
+        let [end, leader_end] = [replica, leader].map(|it| it.log().log_end_offset);
+        // A former leader deletes its log when a reassignment removes it.
+        let is_longer = end > leader_end && record.replicas.contains(record.latest);
+        (view.history)
+            .first_difference(replica.term(), leader.term(), end)
+            .or(is_longer.then_some(leader_end))
+    }
+
     /// Passes the state of each replica of a partition to the observer.
     pub(super) fn report_states(
         &mut self,
@@ -68,6 +85,7 @@ impl Monitor {
         let proposed_at = record.proposed_at.or(Some(now));
         record.proposed_at = proposed_at.filter(|_| is_leading && proposal != leaders_isr);
         let has_slow_proposal = record.proposed_at.is_some_and(|at| now - at > DELAY_MIN);
+        let record = &self.partitions[partition];
         let is_current = leader.partition_epoch() == record.partition_epoch;
         let received = view.brokers[leader_host.broker.index()].metadata_version();
         let (changed_at, changed_offset) = record.last_change;
@@ -76,17 +94,11 @@ impl Monitor {
         let hosts = view.config.partitions[partition].hosts.iter().enumerate();
         let states = hosts.map(|(slot, &host)| {
             let (replica, broker) = (view.replica_on(host), host.broker);
-            let (log, leader_end) = (replica.log(), leader.log().log_end_offset);
+            let log = replica.log();
             let is_up = view.brokers[broker.index()].is_serving();
             let is_unreachable = view.machines[broker.index()].is_paused()
                 || broker != leader_host.broker
                     && view.network.cannot_fetch(broker, leader_host.broker);
-            // A former leader deletes its log when a reassignment removes it.
-            let has_diverged = record.replicas.contains(record.latest)
-                && log.log_end_offset > leader_end
-                || (view.history)
-                    .first_difference(replica.term(), leader.term(), log.log_end_offset)
-                    .is_some();
             let is_assigned = record.replicas.contains(slot);
             let in_isr = record.isr.contains(slot);
             let [is_member, is_proposed] =
@@ -133,7 +145,10 @@ impl Monitor {
                     OldHighWatermark,
                     log.high_watermark < log.log_end_offset.min(record.committed),
                 ),
-                (Diverged, has_diverged),
+                (
+                    Diverged,
+                    self.diverged_from(view, partition, slot).is_some(),
+                ),
                 (OldMetadata, has_late_metadata && !is_current),
                 (AheadOfMetadata, has_late_metadata && is_current),
                 (SlowProposal, has_slow_proposal),

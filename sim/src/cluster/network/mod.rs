@@ -15,6 +15,7 @@ use hold::Hold;
 pub(super) use hold::HoldOutcome;
 use transfer::{Host, Route, Transfers};
 
+use super::observer::SentMessage;
 use super::sampler::Sampler;
 use super::spec::{
     BrokerSpec, ClientHost, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec,
@@ -66,7 +67,7 @@ pub(super) struct Envelope {
 
 /// Identifies a message in flight. Numbers are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct MessageId(u32);
+pub(crate) struct MessageId(pub u32);
 
 /// The end of a link that sends requests to a broker.
 struct Client {
@@ -377,6 +378,18 @@ impl Network {
         self.in_flight[id.0 as usize]
             .as_ref()
             .expect("a message is delivered once")
+    }
+
+    /// Describes a message in flight for an observer.
+    pub fn describe(&self, id: MessageId) -> SentMessage<'_> {
+        let envelope = self.peek(id);
+        let ends = &self.links[envelope.connection].ends;
+        SentMessage {
+            id: id.0,
+            from: &ends[usize::from(!envelope.is_request)],
+            to: &ends[usize::from(envelope.is_request)],
+            body: &envelope.message.body,
+        }
     }
 
     /// Removes a message. Returns `None` if it was lost with its connection.

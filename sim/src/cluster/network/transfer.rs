@@ -136,9 +136,9 @@ fn has_records(body: &Body) -> bool {
 
 impl Network {
     /// Queues a message for which [`Self::arrival`] has returned `None`. Call [`Self::advance`] next.
-    pub fn enqueue(&mut self, envelope: Envelope, at: SimTime) {
+    pub fn enqueue(&mut self, id: MessageId, at: SimTime) {
+        let envelope = self.peek(id);
         let path = (envelope.connection, usize::from(!envelope.is_request));
-        let id = self.store(envelope);
         let route = self.links[path.0].routes[path.1].as_mut();
         route.expect("it is shared").queue.push_back((id, at));
         self.transfers.ready.push(path);

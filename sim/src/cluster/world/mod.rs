@@ -19,6 +19,7 @@ use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::spec::ClusterSpec;
 use crate::cluster::summary::{Forecast, RunSummary};
 use crate::engine::{SimDuration, SimTime};
+use crate::protocol::TimeMs;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
     Arena, Body, Broker, Config, Consumer, Context, ControllerNode, Host, Timer,
@@ -46,7 +47,8 @@ pub(crate) struct Cluster {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct RunOptions {
-    /// The sampling interval. The first sample is at time 0. `None` takes no samples.
+    /// The sampling interval. `None` takes no samples. The first is at
+    /// [`Observer::sampling_start`].
     pub sample_every: Option<SimDuration>,
 }
 
@@ -116,7 +118,8 @@ impl Cluster {
         self.environment.monitor.begin(observer);
         self.check_invariants();
         let end = SimTime::ZERO + self.spec.duration;
-        let (mut next_sample, mut work) = (options.sample_every.map(|_| SimTime::ZERO), 0);
+        let first_sample = options.sample_every.map(|_| observer.sampling_start());
+        let (mut next_sample, mut work) = (first_sample, 0);
         // Many partitions make their samples rare. Resources are few, so they can have more.
         let seconds = (self.spec.duration.as_millis() / 1_000 / UTILISATION_SAMPLES).max(1);
         let usage_every =
@@ -152,6 +155,7 @@ impl Cluster {
                 }
                 if next_usage == next_sample {
                     self.environment.network.sample(at, observer);
+                    self.sample_sessions(at, observer);
                     next_usage = after(at, usage_every);
                 }
                 next_sample = next_partitions.min(next_usage);
@@ -210,6 +214,14 @@ impl Cluster {
         })
     }
 
+    fn sample_sessions(&self, at: SimTime, observer: &mut dyn Observer) {
+        for (index, broker) in (0..).zip(&self.spec.brokers) {
+            if let Some(last_ms) = self.controller.state().last_contact_ms(BrokerId(index)) {
+                observer.session_sampled(at, broker.id, at.as_millis() as TimeMs - last_ms);
+            }
+        }
+    }
+
     fn now(&self) -> SimTime {
         self.environment.scheduler.now()
     }
@@ -253,6 +265,11 @@ impl Cluster {
         let paused = event
             .process(network)
             .filter(|&broker| machines[broker].is_paused());
+        if monitor.wants_messages
+            && let Event::Deliver(id) = event
+        {
+            observer.message_arrived(now, id.0);
+        }
         if monitor.is_traced {
             self.trace_event(event, paused, observer);
         }

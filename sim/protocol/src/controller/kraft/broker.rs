@@ -311,6 +311,11 @@ impl Controller {
         }
     }
 
+    /// Returns when the latest heartbeat of a broker arrived; `None` if it is not registered.
+    pub fn last_contact_ms(&self, broker: BrokerId) -> Option<TimeMs> {
+        Some(self.broker(broker)?.last_contact_ms)
+    }
+
     /// Returns the last time at which all sessions are valid; `None` if there is no session.
     pub fn session_end_ms(&self) -> Option<TimeMs> {
         self.broker(*self.sessions.first()?)

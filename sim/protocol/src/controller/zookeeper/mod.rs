@@ -364,6 +364,11 @@ impl Controller {
         }
     }
 
+    /// Returns when the latest ping of a broker arrived; `None` if it is not registered.
+    pub fn last_contact_ms(&self, broker: BrokerId) -> Option<TimeMs> {
+        Some(self.brokers.get(broker.index())?.last_ping_ms)
+    }
+
     /// Returns when the session expires without another ping: at the first tick after its timeout.
     fn session_end_ms(&self, broker: &Broker) -> TimeMs {
         let start_ms = self.ticks_since_ms.unwrap_or(0);

@@ -1,0 +1,297 @@
+// The playground's drawing: what one can see on the first screen, without opening a table.
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { expect } from "@playwright/test";
+import { LAPTOP, PHONE_DARK, nextPaint, saveScreenshot, test } from "./fixtures.js";
+import {
+  breakBroker,
+  broker,
+  button,
+  changeSetting,
+  editScenario,
+  expectEvent,
+  idle,
+  inject,
+  link,
+  openScenario,
+  producers,
+  seek,
+  status,
+  testBothBackends,
+} from "./playground.js";
+
+const MOVING = { ...LAPTOP, reducedMotion: "no-preference" };
+const README_PICTURE = new URL("../../../docs/guides/playground.png", import.meta.url);
+
+/** Checks that an element has a text, and that all of it can be seen without scrolling. */
+async function expectSeen(locator, text) {
+  await expect(locator).toHaveText(text);
+  await expect(locator).toBeInViewport({ ratio: 0.99 });
+  const isCutOff = (it) =>
+    it.scrollWidth > it.clientWidth + 1 || it.scrollHeight > it.clientHeight + 1;
+  expect(await locator.evaluate(isCutOff), `"${text}" is cut off`).toBe(false);
+}
+
+/** Checks the four answers at a time. `failed` has every broker that does not simply run. */
+async function expectIncident(page, seconds, { failed, leaders, writes, losses }) {
+  await seek(page, seconds);
+  const unhealthy = page.locator(".card:not(.good)");
+  await expect(unhealthy).toHaveCount(Object.keys(failed).length);
+  for (const [id, text] of Object.entries(failed)) await expectSeen(status(page, id), text);
+  for (const [partition, id] of Object.entries(leaders)) {
+    const leader = (parent) =>
+      parent.locator(".leader .partition", { hasText: RegExp(`${partition}$`) });
+    await expect(leader(page)).toHaveCount(1);
+    await expectSeen(leader(broker(page, id)), `★ ${partition}`);
+  }
+  await expectSeen(producers(page).locator(".status"), writes);
+  await expectSeen(page.locator(".losses"), losses ?? "✓ No records lost");
+  await saveScreenshot(page, `${seconds} s`);
+}
+
+/** Returns the seconds that are left on a timer. */
+const secondsLeft = async (parent, name) =>
+  parseFloat(await parent.locator(`.timer[title^="${name}"] .left`).first().textContent());
+
+const width = async (locator) => (await locator.first().boundingBox()).width;
+
+testBothBackends("a killed broker", async (open) => {
+  const page = await open(LAPTOP);
+  await openScenario(page, "broker-killed");
+  await expectIncident(page, 35, {
+    failed: { 1: "✗ stopped" },
+    leaders: { "orders-0": 1, "orders-1": 2 },
+    writes: "✗ Producers cannot write",
+  });
+  // The session ends when the controller fences the broker, within its check interval of 1.125 s.
+  const fenced = page.locator("#events li", { hasText: "Broker 1: fenced" }).first();
+  const fencedAt = (await fenced.getAttribute("data-at")) / 1000;
+  const left = await secondsLeft(broker(page, 1), "session");
+  expect(fencedAt - 35 - left).toBeGreaterThan(-0.1);
+  expect(fencedAt - 35 - left).toBeLessThan(1.2);
+  await seek(page, 36.25);
+  expect(left - (await secondsLeft(broker(page, 1), "session"))).toBeCloseTo(1.25, 0);
+  expect(await secondsLeft(broker(page, 2), "session")).toBeGreaterThan(6.9);
+  await expectIncident(page, 50, {
+    failed: { 1: "✗ stopped, fenced" },
+    leaders: { "orders-0": 2, "orders-3": 3 },
+    writes: "✓ Producers can write",
+  });
+});
+
+testBothBackends("a zombie leader", async (open) => {
+  const page = await open(LAPTOP);
+  await openScenario(page, "zombie-leader");
+  const zombie = {
+    failed: { 1: "✗ cut off from controller, fenced" },
+    leaders: { "orders-0": 2, "orders-3": 3 },
+  };
+  await expectIncident(page, 50, { ...zombie, writes: /^! Some writes wait up to 19/ });
+  await expect(link(page, "1 to controller")).toHaveText("✂");
+  await expect(page.locator("button.link.cut")).toHaveCount(1);
+  await expect(broker(page, 1).locator(".stale-leader")).toHaveCount(2);
+
+  await changeSetting(page, "[[producer]] acks", "1");
+  await expectEvent(page, / lost/);
+  const losses = /^✗ Losing acknowledged records/;
+  await expectIncident(page, 60, { ...zombie, writes: "! Producers can write", losses });
+  // Each partition gets 50 records a second, and broker 1 was replaced 21 s ago.
+  await expect(broker(page, 1).locator(".note .diverged")).toHaveText([
+    "1.1K diverged",
+    "1.1K diverged",
+  ]);
+  expect(await width(broker(page, 1).locator(".log .diverged"))).toBeGreaterThan(50);
+  await seek(page, 100);
+  await expect(page.locator(".losses")).toHaveText(/^✗ 5,1\d\d acknowledged records lost$/);
+  await expect(broker(page, 2).locator(".note .lost")).toHaveText("2.6K lost");
+});
+
+testBothBackends("a lost zone", async (open) => {
+  const page = await open(LAPTOP);
+  await openScenario(page, "availability-zone-lost");
+  await expectIncident(page, 35, {
+    failed: { 1: "✗ cut off", 4: "✗ cut off" },
+    leaders: { "orders-0": 1, "orders-3": 4 },
+    writes: "✗ Producers cannot write",
+  });
+  await expectIncident(page, 75, {
+    failed: { 1: "✗ cut off, fenced", 4: "✗ cut off, fenced" },
+    leaders: { "orders-0": 2, "orders-3": 5 },
+    writes: "✓ Producers can write",
+  });
+  await expect(page.locator(".rack.bad")).toHaveText("✗ rack a");
+  // Each of the two brokers has links to two peers, the clients and the controller.
+  await expect(page.locator("button.link.cut")).toHaveCount(8);
+});
+
+testBothBackends("a broker replacement", async (open) => {
+  const page = await open(LAPTOP);
+  await openScenario(page, "broker-replaced");
+  const others = { leaders: { "orders-0": 1, "orders-2": 4 }, writes: "✓ Producers can write" };
+  await expectIncident(page, 20, { ...others, failed: { 3: "✗ stopped, fenced" } });
+  await expectIncident(page, 85, { ...others, failed: { 3: "! out of sync, network saturated" } });
+  await expect(page.locator("button.link.saturated")).toHaveCount(4);
+  // The copy lasts from 45 s to 132 s, so nearly half of it is done.
+  const log = broker(page, 3).locator(".log");
+  const share = 1 - (await width(log.locator(".missing"))) / (await width(log));
+  expect(share).toBeGreaterThan(0.4);
+  expect(share).toBeLessThan(0.55);
+  await expectIncident(page, 145, { ...others, leaders: {}, failed: {} });
+});
+
+testBothBackends(
+  "KAFKA-4485 shows one timer that runs out, and one that is reset",
+  async (open) => {
+    const page = await open(LAPTOP);
+    await openScenario(page, "kafka-4485");
+    await expect(page.locator("#drawings .profile")).toHaveText(["pre-4485", "post-4485"]);
+    const [old, fixed] = await page.locator("#drawings > div").all();
+    for (const seconds of [2, 4.55, 7]) {
+      await seek(page, seconds);
+      expect(await secondsLeft(broker(old, 2), "lag")).toBeCloseTo(10 - seconds, 0);
+      expect(await secondsLeft(broker(fixed, 2), "lag")).toBe(10);
+      for (const drawing of [old, fixed])
+        await expectSeen(broker(drawing, 2).locator(".note"), /^\d+ behind/);
+    }
+    await saveScreenshot(page, "7 s");
+    await seek(page, 21);
+    await expect(status(old, 2)).toHaveText("! out of sync");
+    await expect(status(fixed, 2)).toHaveText("✓ running");
+  },
+);
+
+testBothBackends("requests move along links, and wait at a cut", async (open) => {
+  const page = await open(MOVING);
+  const positions = (kind) =>
+    page
+      .locator(`.drawing .message.${kind}`)
+      .evaluateAll((dots) => dots.map((dot) => `${dot.getAttribute("cx")}`).join());
+  await button(page, "▶ Play").click();
+  await expect.poll(() => positions("records")).not.toBe("");
+  const before = await positions("records");
+  await expect.poll(() => positions("records")).not.toBe(before);
+  // The first click pauses, so that the fault gets the time that the user saw.
+  await inject(link(page, "1 to controller"), "Cut");
+  await expect(button(page, "▶ Play")).toBeVisible();
+  await expectEvent(page, "Broker 1: fenced");
+  await button(page, "▶ Play").click();
+  await expect.poll(() => positions("heartbeat")).not.toBe("");
+  await button(page, "❚❚ Pause").click();
+  const start = parseFloat(await page.locator("#fault").getByLabel("starts at").inputValue());
+  const waiting = [];
+  for (const delay of [12, 17]) {
+    await seek(page, (start > 1000 ? start / 1000 : start) + delay);
+    waiting.push((await positions("heartbeat")).split(","));
+  }
+  expect(waiting[0].filter((x) => waiting[1].includes(x)).length).toBeGreaterThan(0);
+
+  const still = await open(LAPTOP);
+  await button(still, "▶ Play").click();
+  await expect(still.locator(".drawing .message").first()).toBeAttached();
+  await expect(still.locator(".drawing .message:visible")).toHaveCount(0);
+});
+
+test("the first screen has all parts, and none moves with the verdict", async ({
+  serverUrl,
+  open,
+}) => {
+  const page = await open(serverUrl, LAPTOP);
+  const parts = page.locator("#verdict, .node, #player, #slider .plot, #faults, #side");
+  const boxes = () =>
+    parts.evaluateAll((all) => all.map((it) => it.getBoundingClientRect().toJSON()));
+  const before = await boxes();
+  for (const part of await parts.all()) await expect(part).toBeInViewport({ ratio: 0.99 });
+  await breakBroker(page, 1, "Kill");
+  await expectEvent(page, "Broker 1: fenced");
+  await inject(link(page, "2 to 3"), "Slow down");
+  await expect(link(page, "2 to 3")).toHaveText("slow");
+  await idle(page);
+  await expect(page.locator("#verdict .verdict")).toHaveClass(/unsure/);
+  expect(await boxes()).toEqual(before);
+
+  // The slider lies over the chart's plot area.
+  const { x, y, width } = await page.locator("#faults").boundingBox();
+  await page.mouse.click(x + 0.75 * width, y - 40);
+  await expect(page.locator("#now")).toHaveText(/^(89\.9|90\.0)/);
+});
+
+test("a large cluster shows the affected rack and brokers first", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  await editScenario(page, {
+    '"120s"': '"70s"',
+    "brokers = 3": 'brokers = 100\nracks = ["a", "b", "c", "d"]',
+    "partitions = 3": "partitions = 300",
+  });
+  const tiles = page.locator(".tiles .rack > div button");
+  await expect(tiles).toHaveCount(100);
+  await idle(page);
+  await inject(button(page.locator(".tiles"), "39"), "Kill");
+  await expectEvent(page, "Broker 39: fenced");
+  await expect(tiles.first()).toHaveText("39");
+  await expect(page.locator(".tiles .rack > button").first()).toHaveText("rack c");
+  await expectSeen(page.locator(".card .status").first(), "✗ stopped");
+  await expect(tiles.last()).toBeInViewport();
+  await inject(button(page.locator(".tiles"), "rack b"), "Cut off");
+  await expect(page.locator(".tiles button.bad")).toHaveCount(26);
+  await saveScreenshot(page, "100 brokers");
+});
+
+test("a broker can be broken on a phone's first screen, and with keys", async ({
+  serverUrl,
+  open,
+}) => {
+  const phone = await open(serverUrl, PHONE_DARK);
+  await expect(button(broker(phone, 2), "Break")).toBeInViewport({ ratio: 1 });
+  await expect(phone.locator("#time")).toBeInViewport({ ratio: 1 });
+  await breakBroker(phone, 2, "Pause");
+  await expectSeen(status(phone, 2), "✗ paused");
+  await idle(phone);
+  await saveScreenshot(phone, "paused");
+
+  const page = await open(serverUrl, LAPTOP);
+  const target = page.getByRole("button", { name: "Break broker 3" });
+  await target.press("Enter");
+  await expect(button(page.getByRole("dialog"), "Kill")).toBeFocused();
+  await page.keyboard.press("Enter");
+  await expect(status(page, 3)).toHaveText("✗ stopped");
+  await idle(page);
+  await expect(target).toBeFocused();
+  await page.getByLabel("Time in the run").press("ArrowRight");
+  await expect(page.locator("#now")).toHaveText("31.200 s");
+  await expect(broker(page, 3).getByRole("img", { name: /^LEO [\d,]+, HW/ })).toHaveCount(3);
+});
+
+testBothBackends("the bugs of Kafka 4.4 are in the menu, as stories", async (open) => {
+  const page = await open(LAPTOP);
+  for (const name of ["removed-replica-elected", "forgotten-proposal"]) {
+    await expect(page.locator(`optgroup[label="Bugs in Kafka 4.4"] [value=${name}]`)).toHaveCount(
+      1,
+    );
+    await openScenario(page, name);
+    const losses = page.locator(".losses").last();
+    await expect(losses).toContainText("No records lost until");
+    while (!(await losses.textContent()).startsWith("✗")) await button(page, "Next").click();
+    await expect(page.locator("#story-text")).toContainText(/^At [\d.]+ s/);
+    await saveScreenshot(page, name);
+  }
+});
+
+// SNAPSHOTS=overwrite replaces the picture. Fonts differ between machines, so only its size is compared.
+test("the README's picture", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, MOVING);
+  await openScenario(page, "zombie-leader");
+  await changeSetting(page, "[[producer]] acks", "1");
+  await expectEvent(page, / lost/);
+  await button(page, "▶ Play").click();
+  await expect(page.locator(".drawing .message").first()).toBeAttached();
+  await button(page, "❚❚ Pause").click();
+  await seek(page, 60);
+  await expect(page.locator(".note .diverged")).toHaveCount(2);
+  await page.getByLabel("Time in the run").blur();
+  await page.mouse.move(0, 0);
+  await nextPaint(page);
+  const picture = await page.screenshot();
+  if (process.env.SNAPSHOTS === "overwrite") writeFileSync(README_PICTURE, picture);
+  const header = (png) => png.subarray(0, 24);
+  expect(header(readFileSync(README_PICTURE))).toEqual(header(picture));
+});

@@ -1,0 +1,271 @@
+//! Records what changes continuously in a run: logs, timers and messages.
+//!
+//! A *frame* is the state of all logs at one sampling time. A *clip* is a part of a run that is
+//! simulated again, with more frames and with its messages. The page plays it in about 30 s.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::{Mutex, PoisonError};
+
+use isrlab_runner::{ClusterSimulator, Control, RunStop, Simulator};
+use isrlab_sim::cluster::spec::Node;
+use isrlab_sim::cluster::{ClusterSpec, Observer, Sample, SentMessage, Tee};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::protocol::node::Body;
+use isrlab_sim::protocol::{Offset, TimeMs};
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, SAMPLES_MAX, ms};
+
+const FRAMES_MAX: u64 = 1_200;
+/// Limits the frames of a whole run, summed over the partitions that the page gets.
+const PARTITION_FRAMES_MAX: u64 = 20_000;
+/// In a larger cluster, the page gets only this many partitions.
+const PARTITIONS_MAX: u64 = 256;
+/// Limits the messages of a clip, for each kind and each direction of a link.
+const MESSAGES_MAX: u64 = 100;
+
+/// A node of the drawing. All clients are one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum End {
+    Broker(i32),
+    Clients,
+    Controller,
+}
+
+impl From<&Node> for End {
+    fn from(node: &Node) -> End {
+        match node {
+            Node::Broker(id) => End::Broker(*id),
+            Node::Client(_) => End::Clients,
+            Node::Controller => End::Controller,
+        }
+    }
+}
+
+/// Writes a broker's id as a number, and the other nodes by name.
+impl Serialize for End {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            End::Broker(id) => serializer.serialize_i32(*id),
+            End::Clients => serializer.serialize_str("clients"),
+            End::Controller => serializer.serialize_str("controller"),
+        }
+    }
+}
+
+/// The log end offset, the high watermark, the milliseconds since the replica was caught up, and
+/// the offset from which its log differs from the leader's.
+type ReplicaFrame = (Offset, Offset, Option<TimeMs>, Option<Offset>);
+
+/// Times are milliseconds.
+#[derive(Default, Serialize)]
+pub struct Frames {
+    times: Vec<f64>,
+    /// By partition index: for each time, each replica in the order of the assignment.
+    pub logs: BTreeMap<usize, Vec<ReplicaFrame>>,
+    /// By broker id: sampling times, and at each the time since the controller last heard from it.
+    sessions: BTreeMap<i32, (Vec<f64>, Vec<TimeMs>)>,
+    /// In the order in which they were sent.
+    messages: Vec<Message>,
+}
+
+/// When it was sent, when it arrived if it did, its sender, its receiver and its kind.
+type Message = (f64, Option<f64>, End, End, &'static str);
+
+/// The part of a run that the page wants to play.
+#[derive(Deserialize)]
+pub struct Clip {
+    /// Milliseconds.
+    from: f64,
+    until: f64,
+    /// Only messages between these brokers, the clients and the controller are recorded.
+    brokers: Vec<i32>,
+    /// The indexes of the partitions whose logs are recorded.
+    partitions: Vec<usize>,
+}
+
+#[derive(Default)]
+pub struct FrameRecorder<'a> {
+    /// `None` records a whole run, without messages.
+    clip: Option<&'a Clip>,
+    window_ns: Range<u64>,
+    /// The shortest time between two frames.
+    spacing_ns: u64,
+    pub frames: Frames,
+    /// By fault index: the broker that each occurrence affected, if the fault names one.
+    pub fault_brokers: BTreeMap<usize, Vec<i32>>,
+    /// The time in nanoseconds from which the next message of a kind on a link is recorded.
+    next_message_ns: BTreeMap<(End, End, &'static str), u64>,
+    /// The index in `frames.messages` of each recorded message in flight, by its id.
+    in_flight: BTreeMap<u32, usize>,
+}
+
+fn partition_count(spec: &ClusterSpec) -> u64 {
+    let counts = spec.topics.iter().map(|topic| topic.partitions.len());
+    counts.sum::<usize>().max(1) as u64
+}
+
+impl Clip {
+    /// Simulates the run up to the end of the clip. The events are those of the whole run.
+    ///
+    /// # Errors
+    /// If `control` stops it, or the simulator refuses the cluster.
+    pub fn record(
+        &self,
+        mut spec: ClusterSpec,
+        seed: u64,
+        control: Control<'_>,
+    ) -> Result<Frames, Error> {
+        let until = spec.duration.as_nanos().min((self.until * 1e6) as u64);
+        let from = until.min((self.from * 1e6) as u64);
+        spec.duration = SimDuration::from_nanos(until.max(1));
+        let frames = (2 * SAMPLES_MAX as u64 / partition_count(&spec)).clamp(15, FRAMES_MAX);
+        let every = SimDuration::from_nanos((until - from) / frames);
+        let mut recorder = FrameRecorder {
+            clip: Some(self),
+            window_ns: from..until,
+            ..FrameRecorder::default()
+        };
+        let mut keep_going = |_| !control.stop.load(std::sync::atomic::Ordering::Relaxed);
+        match ClusterSimulator.run(&spec, seed, Some(every), &mut recorder, &mut keep_going) {
+            RunStop::Finished(_) => Ok(recorder.frames),
+            RunStop::Interrupted(_) => Err(Error::Stopped),
+            RunStop::Refused(reason) => Err(Error::Run(isrlab_runner::RunError::refused(reason))),
+        }
+    }
+}
+
+impl FrameRecorder<'_> {
+    /// Returns whether a sample at `at` is far enough from the last of `times` to be kept.
+    fn is_due(spacing_ns: u64, times: &[f64], at: f64) -> bool {
+        times
+            .last()
+            .is_none_or(|last| at - last >= 0.999 * ms(spacing_ns))
+    }
+}
+
+impl Observer for FrameRecorder<'_> {
+    fn sampling_start(&self) -> SimTime {
+        SimTime::from_nanos(self.window_ns.start)
+    }
+
+    fn wants_idle_steps(&self) -> bool {
+        false
+    }
+
+    fn wants_messages(&self) -> bool {
+        self.clip.is_some()
+    }
+
+    fn sampled(&mut self, sample: &Sample<'_>) {
+        let (Frames { times, logs, .. }, at) = (&mut self.frames, ms(sample.at.as_nanos()));
+        if sample.partition == 0 && Self::is_due(self.spacing_ns, times, at) {
+            times.push(at);
+        }
+        let is_wanted = |clip: &Clip| clip.partitions.contains(&sample.partition);
+        if times.last() == Some(&at) && self.clip.is_none_or(is_wanted) {
+            let replicas = sample.replicas.iter();
+            let replicas =
+                replicas.map(|it| (it.leo, it.high_watermark, it.lag_ms, it.diverged_from));
+            logs.entry(sample.partition).or_default().extend(replicas);
+        }
+    }
+
+    fn session_sampled(&mut self, at: SimTime, broker: i32, silent_ms: TimeMs) {
+        if self
+            .clip
+            .is_some_and(|clip| !clip.brokers.contains(&broker))
+        {
+            return;
+        }
+        let ((times, silences), at) = (
+            self.frames.sessions.entry(broker).or_default(),
+            ms(at.as_nanos()),
+        );
+        if Self::is_due(self.spacing_ns, times, at) {
+            times.push(at);
+            silences.push(silent_ms);
+        }
+    }
+
+    fn fault_resolved(&mut self, fault: usize, broker: i32) {
+        self.fault_brokers.entry(fault).or_default().push(broker);
+    }
+
+    fn message_sent(&mut self, at: SimTime, message: &SentMessage<'_>) {
+        // The message that had this id before was dropped.
+        self.in_flight.remove(&message.id);
+        let (at_ns, [from, to]) = (at.as_nanos(), [message.from, message.to].map(End::from));
+        let is_drawn = |end| match (end, self.clip) {
+            (End::Broker(id), Some(clip)) => clip.brokers.contains(&id),
+            _ => true,
+        };
+        if !self.window_ns.contains(&at_ns) || !is_drawn(from) || !is_drawn(to) {
+            return;
+        }
+        let kind = kind_of(message.body);
+        let next_ns = self.next_message_ns.entry((from, to, kind)).or_default();
+        if at_ns >= *next_ns {
+            *next_ns = at_ns + (self.window_ns.end - self.window_ns.start) / MESSAGES_MAX;
+            self.in_flight
+                .insert(message.id, self.frames.messages.len());
+            self.frames.messages.push((ms(at_ns), None, from, to, kind));
+        }
+    }
+
+    fn message_arrived(&mut self, at: SimTime, id: u32) {
+        if let Some(index) = self.in_flight.remove(&id) {
+            self.frames.messages[index].1 = Some(ms(at.as_nanos()));
+        }
+    }
+}
+
+/// Returns the CSS class of a message.
+fn kind_of(body: &Body) -> &'static str {
+    match body {
+        Body::Produce(_) => "records",
+        Body::FetchResponse(response) if response.bytes > 0 => "records",
+        Body::Fetch(_) => "fetch",
+        Body::Heartbeat { .. } => "heartbeat",
+        Body::AlterPartition { .. } | Body::MetadataUpdate(_) => "metadata",
+        _ => "other",
+    }
+}
+
+/// A simulator that also records the frames of each run, by the name of its profile.
+#[derive(Default)]
+pub struct RecordingSimulator(Mutex<BTreeMap<&'static str, FrameRecorder<'static>>>);
+
+impl RecordingSimulator {
+    /// Removes the recorder of a profile's run. It is empty if that profile did not run.
+    pub fn take(&self, profile: &str) -> FrameRecorder<'static> {
+        let mut recorders = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        recorders.remove(profile).unwrap_or_default()
+    }
+}
+
+impl Simulator for RecordingSimulator {
+    fn run(
+        &self,
+        spec: &ClusterSpec,
+        seed: u64,
+        sample_every: Option<SimDuration>,
+        observer: &mut dyn Observer,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> RunStop {
+        let frames = PARTITION_FRAMES_MAX / partition_count(spec).min(PARTITIONS_MAX);
+        let mut recorder = FrameRecorder {
+            spacing_ns: spec.duration.as_nanos() / frames.min(FRAMES_MAX),
+            ..FrameRecorder::default()
+        };
+        let mut tee = Tee {
+            checker: &mut recorder,
+            observer,
+        };
+        let stop = ClusterSimulator.run(spec, seed, sample_every, &mut tee, keep_going);
+        let mut recorders = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        recorders.insert(spec.profile.name, recorder);
+        stop
+    }
+}

@@ -1,0 +1,254 @@
+// Computes the state of a cluster at one time, from a playback (src/playback.rs) and its frames
+// (src/frames.rs). Times are milliseconds. A tone is a CSS class: good, unsure or bad.
+"use strict";
+isrlab.ClusterState = (() => {
+  const { lastIndexAtMost, duration } = isrlab.figure;
+  const { count, counted, abbreviate, seconds } = isrlab.format;
+
+  /** Writes that take longer than this count as waiting, as in the verdict. */
+  const WAIT_MAX = 1000;
+  /** A log bar's scale covers this many frames before and after, so that it does not flicker. */
+  const SCALE_FRAMES = 20;
+  const SCALE_RECORDS_MIN = 16;
+
+  /** Returns the value in effect at `time`, from a sorted list of [since, value] pairs. */
+  const valueAt = (steps, time) => steps.findLast(([since]) => since <= time)?.[1];
+  /** Returns a test of whether a [from, until, …] interval contains the time. */
+  const contains =
+    (time) =>
+    ([from, until]) =>
+      from <= time && time < until;
+
+  /** A broker's status and tone after each kind of change. Other changes mean that it runs. */
+  const STARTING = ["starting", "unsure"];
+  const PROCESS_STATES = {
+    stopped: ["stopped", "bad"],
+    halted: ["halted", "bad"],
+    paused: ["paused", "bad"],
+    started: STARTING,
+    registered: STARTING,
+    "registration-refused": STARTING,
+    "shutting-down": ["shutting down", "unsure"],
+  };
+
+  /**
+   * Returns the time since a timer was reset. `elapsed(i)` is its value at `times[i]`. Between two
+   * samples the value is exact, unless the timer is reset later in that gap. Then it stands still.
+   */
+  function timerAt(times, elapsed, time) {
+    const index = Math.max(0, lastIndexAtMost(times, time));
+    const [now, next] = [index, index + 1].map((i) => elapsed(i) ?? null);
+    if (now === null || next === null) return now;
+    const [reset, nextReset] = [times[index] - now, times[index + 1] - next];
+    // Kafka's clock counts whole milliseconds.
+    return nextReset <= Math.max(time, reset + 1) ? Math.max(0, time - nextReset) : now;
+  }
+
+  /** A drawing that cannot show all partitions keeps those with the highest `priority`. */
+  function partitionAt(partition, index, time, { losses, frames }) {
+    const { name, brokers, history } = partition;
+    const healthy = { index, name, assignment: brokers, brokers, isr: brokers, leader: brokers[0] };
+    if (!history) return (partition.state ??= { ...healthy, staleLeaders: [], priority: 0 });
+    const isInIsr = history.isr.map((steps) => valueAt(steps, time));
+    const outage = history.outages.find(contains(time));
+    const staleLeaders = history.stale_leaders.filter(contains(time)).map(([, , broker]) => broker);
+    const lost = losses
+      .filter(([at, lossIndex]) => lossIndex === index && at <= time)
+      .reduce((sum, [, , records]) => sum + records, 0);
+    const facts = [lost, staleLeaders.length, outage, isInIsr.includes(false), frames.logs[index]];
+    return {
+      ...healthy,
+      outage,
+      staleLeaders,
+      lost,
+      leader: valueAt(history.leaders, time),
+      brokers: brokers.filter((_, slot) => isInIsr[slot] !== null),
+      isr: brokers.filter((_, slot) => isInIsr[slot]),
+      priority: facts.reduce((priority, fact) => 2 * priority + Boolean(fact), 0),
+    };
+  }
+
+  return class ClusterState {
+    /** `clip` is optional. It has `frames`, and `isWhole` if they cover the whole run. */
+    constructor(playback, time, clip) {
+      Object.assign(this, { playback, time, clip });
+      this.partitions = playback.partitions.map((it, i) => partitionAt(it, i, time, playback));
+      this.linkStates = playback.link_states.filter(({ windows }) => windows.some(contains(time)));
+      this.hasClients = playback.producers.length + playback.consumers.length > 0;
+      this.isControllerDown = playback.controller_outages.some(contains(time));
+      const hosted = new Map(playback.brokers.map(({ id }) => [id, []]));
+      for (const partition of this.partitions)
+        for (const id of partition.brokers) hosted.get(id).push(partition);
+      this.brokers = playback.brokers.map((broker) => this.#broker(broker, hosted.get(broker.id)));
+    }
+
+    #broker({ id, rack, changes, troubles }, hosted) {
+      let process = null;
+      let isFenced = false;
+      for (const [since, change] of changes) {
+        if (since > this.time) break;
+        if (change.endsWith("fenced")) isFenced = change === "fenced";
+        if (change !== "fenced") process = PROCESS_STATES[change];
+      }
+      const trouble = troubles.find(contains(this.time))?.[2];
+      const outOfSync = hosted.filter(({ isr }) => !isr.includes(id)).length;
+      const [status, tone] =
+        process ??
+        this.#isolation(id, hosted) ??
+        (outOfSync > 0 ? ["out of sync", "unsure"] : null) ??
+        (trouble ? [trouble, "unsure"] : ["running", isFenced ? "unsure" : "good"]);
+      const details = [isFenced && "fenced", trouble !== status && trouble];
+      return {
+        id,
+        rack,
+        hosted,
+        isFenced,
+        outOfSync,
+        tone,
+        status: [status, ...details].filter(Boolean).join(", "),
+        isStopped: ["stopped", "halted"].includes(status),
+        leads: hosted.filter(({ leader }) => leader === id).length,
+        isAffected: changes.length + troubles.length > 0,
+      };
+    }
+
+    /** Returns the status and tone of a broker whose links are cut, or null. */
+    #isolation(id, hosted) {
+      if (this.linkStates.length === 0) return null;
+      const isCut = (other) => this.isCut(id, other) || this.isCut(other, id);
+      if (isCut("controller"))
+        return [
+          isCut("clients") || !this.hasClients ? "cut off" : "cut off from controller",
+          "bad",
+        ];
+      if (isCut("clients")) return ["cut off from clients", "bad"];
+      const isAlone = ({ brokers }) => brokers.every((other) => other === id || isCut(other));
+      const replicated = hosted.filter(({ brokers }) => brokers.length > 1);
+      return replicated.length > 0 && replicated.every(isAlone)
+        ? ["cut off from brokers", "bad"]
+        : null;
+    }
+
+    /** Returns the names of the abnormal states of a link's direction. */
+    statesOf(sender, receiver) {
+      const joins = ({ from, to }, a, b) => from.includes(a) && to.includes(b);
+      return this.linkStates
+        .filter(
+          (it) => joins(it, sender, receiver) || (it.both_ways && joins(it, receiver, sender)),
+        )
+        .map(({ state }) => state);
+    }
+
+    isCut(sender, receiver) {
+      return this.statesOf(sender, receiver).includes("cut");
+    }
+
+    /** Returns the finest frames in which `select` finds something. */
+    #frames(select) {
+      const all = [this.playback.frames, this.clip?.frames];
+      return (this.clip?.isWhole ? all : all.reverse()).find((it) => it && select(it));
+    }
+
+    /** Returns the time since the controller last heard from a broker, or null if it is unknown. */
+    silence(id) {
+      const [times, values] = this.#frames((it) => it.sessions[id])?.sessions[id] ?? [];
+      return times ? timerAt(times, (i) => values[i], this.time) : null;
+    }
+
+    /**
+     * Returns the logs of a partition by broker id, and the offsets `low` and `high` between which
+     * they differ. Returns null if they were not recorded.
+     */
+    logs({ index, assignment, brokers, leader }) {
+      const frames = this.#frames((it) => it.logs[index]);
+      if (!frames) return null;
+      const now = Math.max(0, lastIndexAtMost(frames.times, this.time));
+      const frame = (i, id) => frames.logs[index][i * assignment.length + assignment.indexOf(id)];
+      const spreadAt = (i) => {
+        const offsets = brokers.flatMap((id) => {
+          const [leo, hw, , divergedFrom] = frame(i, id);
+          return [leo, divergedFrom ?? leo, id === leader ? hw : leo];
+        });
+        return Math.max(...offsets) - Math.min(...offsets);
+      };
+      let spread = SCALE_RECORDS_MIN;
+      const last = Math.min(frames.times.length - 1, now + SCALE_FRAMES);
+      for (let i = Math.max(0, now - SCALE_FRAMES); i <= last; i++)
+        spread = Math.max(spread, Math.ceil(1.25 * spreadAt(i)));
+      const byBroker = {};
+      for (const id of brokers) {
+        const [leo, hw, , divergedFrom] = frame(now, id);
+        const lag = timerAt(frames.times, (i) => frame(i, id)?.[2], this.time);
+        byBroker[id] = { leo, hw, divergedFrom, lag };
+      }
+      const high = Math.max(SCALE_RECORDS_MIN, ...brokers.map((id) => byBroker[id].leo));
+      return { byBroker, high, low: Math.max(0, high - spread) };
+    }
+
+    /** Returns the time since a follower was caught up, or null if no leader can remove it for that. */
+    lag({ leader, isr }, id, { lag }) {
+      const isWatched = this.brokers.some((it) => it.id === leader && !it.isStopped);
+      return isWatched && (isr.includes(id) || lag > this.playback.lag_time_max) ? lag : null;
+    }
+
+    /** Returns `leader`, `stale leader`, `in the ISR` or `not in the ISR`. */
+    role({ leader, isr, staleLeaders }, id) {
+      if (leader === id) return "leader";
+      if (staleLeaders.includes(id)) return "stale leader";
+      return isr.includes(id) ? "in the ISR" : "not in the ISR";
+    }
+
+    /** Returns the clients' numbers in the current interval. Rates are per second. */
+    get traffic() {
+      const { traffic, interval } = this.playback;
+      const index = Math.min(traffic.length - 1, Math.floor(this.time / interval));
+      const { acknowledged, errors, consumed, wait_max } = traffic[index];
+      const rate = (number) => (number * 1000) / interval;
+      return {
+        acknowledged: rate(acknowledged),
+        errors: rate(errors),
+        consumed: rate(consumed),
+        wait: wait_max,
+      };
+    }
+
+    /** Returns whether producers can write: a tone, a headline and the reason. */
+    get writes() {
+      const { partitions, traffic } = this;
+      const blocked = partitions.filter(({ outage }) => outage);
+      if (blocked.length > 0) {
+        const share =
+          blocked.length === partitions.length
+            ? ""
+            : ` to ${count(blocked.length)} of ${count(partitions.length)} partitions`;
+        const reasons = new Set(blocked.map(({ outage }) => outage[2]));
+        return ["bad", `Producers cannot write${share}`, [...reasons].join("; ")];
+      }
+      if (this.playback.producers.length === 0) return ["good", "No producers", ""];
+      const stale = [...new Set(partitions.flatMap(({ staleLeaders }) => staleLeaders))];
+      const reason = stale.length > 0 ? `stale leader: broker ${abbreviate(stale)}` : "";
+      if (traffic.wait > WAIT_MAX)
+        return [
+          "unsure",
+          `Some writes wait up to ${duration(Math.round(traffic.wait / 100) * 100)}`,
+          reason,
+        ];
+      const isAtRisk = stale.some((id) => !this.isCut("clients", id));
+      return [isAtRisk ? "unsure" : "good", "Producers can write", reason];
+    }
+
+    /** Returns whether acknowledged records were lost until now: a tone and a headline. */
+    get durability() {
+      const { losses } = this.playback;
+      const past = losses.filter(([at]) => at <= this.time);
+      const records = past.reduce((sum, [, , records]) => sum + records, 0);
+      // A loss counts from the election, but a stale leader acknowledges more records after that.
+      if (this.partitions.some(({ lost, staleLeaders }) => lost && staleLeaders.length > 0))
+        return ["bad", `Losing acknowledged records, ${count(records)} in all`];
+      if (records > 0) return ["bad", `${counted(records, "acknowledged record")} lost`];
+      return losses.length > 0
+        ? ["unsure", `No records lost until ${seconds(losses[0][0])}`]
+        : ["good", "No records lost"];
+    }
+  };
+})();

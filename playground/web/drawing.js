@@ -1,0 +1,393 @@
+// Draws a cluster's state (cluster-state.js) in a layout (layout.js), and lists it in tables.
+// Nodes are HTML, and links and messages are SVG. Nothing here has a listener: an element that can
+// be broken has a `data-target` with the arguments of `faultActions.of`.
+"use strict";
+isrlab.drawing = (() => {
+  const { el, layout: layouts } = isrlab;
+  const { duration } = isrlab.figure;
+  const { count, compact, counted } = isrlab.format;
+
+  const SYMBOLS = { good: "✓", unsure: "!", bad: "✗" };
+  /** The abnormal states of a link, the worst first, with their labels. */
+  const LINK_LABELS = { cut: "✂", saturated: "full", lossy: "lossy", slow: "slow" };
+  /** A log bar with at most this many records shows each as a cell. */
+  const CELLS_MAX = 48;
+  /** A message takes at least this many milliseconds of real time, so that it can be seen. */
+  const FLIGHT_MIN = 700;
+  const TABLE_ROWS_MAX = 50;
+
+  /** Changes the children of `parent` to equal `nodes`. It keeps elements, and with them the focus. */
+  function morph(parent, nodes) {
+    const old = [...parent.childNodes];
+    old.slice(nodes.length).forEach((node) => node.remove());
+    nodes.forEach((node, index) => {
+      const current = old[index];
+      if (!current) return parent.append(node);
+      if (current.isEqualNode(node)) return;
+      if (current.nodeName !== node.nodeName || !node.attributes) return current.replaceWith(node);
+      for (const name of current.getAttributeNames())
+        if (!node.hasAttribute(name)) current.removeAttribute(name);
+      for (const { name, value } of node.attributes)
+        if (current.getAttribute(name) !== value) current.setAttribute(name, value);
+      morph(current, [...node.childNodes]);
+    });
+  }
+
+  function svg(tag, attributes, ...children) {
+    const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
+    for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+    element.append(...children);
+    return element;
+  }
+
+  const span = (className, text) => el("span", { class: className, text });
+  const placed = ({ x, y, width, height }) =>
+    `left:${x}px;top:${y}px;width:${width}px;height:${height}px`;
+  const target = (...parts) => ({ "data-target": JSON.stringify(parts) });
+  const breakButton = (text, label, attributes) =>
+    el("button", { type: "button", "aria-label": label, title: label, text, ...attributes });
+  const withSymbol = (tone, text) => `${SYMBOLS[tone]} ${text}`;
+
+  /** Draws the time that is left of `limit` as a ring. `elapsed` is null if no timer runs. */
+  function timer(name, elapsed, limit) {
+    const left = elapsed === null ? 0 : Math.max(0, limit - elapsed);
+    const share = left / limit;
+    const tone = elapsed === null ? "off" : share > 0.6 ? "good" : share > 0.3 ? "unsure" : "bad";
+    const text = elapsed === null ? "–" : `${(left / 1000).toFixed(left < 99_950 ? 1 : 0)} s`;
+    const label = elapsed === null ? `no ${name}` : `${name}: ${text} left`;
+    return el(
+      "span",
+      { class: `timer ${tone}`, role: "img", "aria-label": label, title: label },
+      el("i", { style: `--left:${share.toFixed(3)}` }),
+      span("name", name),
+      span("left", text),
+    );
+  }
+
+  /** Draws the end of a log. All replicas of a partition have the same scale. */
+  function logBar({ leo, hw, divergedFrom }, leaderLeo, { low, high }) {
+    const percent = (offset) => (100 * Math.max(0, Math.min(offset, high) - low)) / (high - low);
+    const part = (className, from, to) =>
+      el("i", {
+        class: className,
+        hidden: to <= Math.max(from, low),
+        style: `left:${percent(from)}%;width:${percent(to) - percent(from)}%`,
+      });
+    const shared = divergedFrom ?? leo;
+    return el(
+      "div",
+      {
+        class: high - low <= CELLS_MAX ? "log cells" : "log",
+        style: `--cells:${high - low}`,
+        role: "img",
+        "aria-label": `LEO ${count(leo)}, HW ${count(hw)}`,
+      },
+      part("missing", leo, leaderLeo),
+      part("committed", low, Math.min(hw, shared)),
+      part("uncommitted", hw, shared),
+      part("diverged", shared, leo),
+      el("i", { class: "hw", style: `left:${percent(hw)}%` }),
+    );
+  }
+
+  /** Returns the most important fact about a replica, and a second one for wide cards. */
+  function replicaNotes(role, lost, log, leaderLeo) {
+    const diverged = log ? log.leo - (log.divergedFrom ?? log.leo) : 0;
+    const behind = leaderLeo > log?.leo && `${compact(leaderLeo - log.leo)} behind`;
+    const notes = [
+      diverged > 0 && span("diverged", `${compact(diverged)} diverged`),
+      lost > 0 && role === "leader" && span("lost", `${compact(lost)} lost`),
+      role === "stale leader" && span("out", "stale leader"),
+      role === "not in the ISR" && span("out", "not in ISR"),
+      behind && span("", behind),
+      role === "leader" && span("", "leader"),
+      role === "in the ISR" && span("", "in ISR"),
+    ];
+    return notes.filter(Boolean).slice(0, 2);
+  }
+
+  function replica(state, id, partition) {
+    const role = state.role(partition, id);
+    const logs = state.logs(partition);
+    const log = logs?.byBroker[id];
+    const leaderLeo = logs?.byBroker[partition.leader]?.leo ?? 0;
+    const offsets = log ? `LEO ${count(log.leo)} · HW ${count(log.hw)}` : "";
+    const limit = state.playback.lag_time_max;
+    const [, topic, number] = /^(.*)(-\d+)$/.exec(partition.name);
+    const isFollower = !role.endsWith("leader");
+    return el(
+      "li",
+      {
+        class: `replica ${role.replaceAll(" ", "-")}`,
+        title: `${partition.name}: ${role}. ${offsets}`,
+      },
+      // A narrow card shortens the topic, and keeps the number.
+      el("span", { class: "partition" }, role === "leader" ? "★ " : "", span("", topic), number),
+      span("visually-hidden", role),
+      el("span", { class: "note" }, ...replicaNotes(role, partition.lost, log, leaderLeo)),
+      log ? logBar(log, leaderLeo, logs) : el("div", { class: "log" }),
+      span("offsets", offsets),
+      isFollower && limit && log ? timer("lag timer", state.lag(partition, id, log), limit) : null,
+    );
+  }
+
+  /** Returns the partitions of a broker that deserve one of `countMax` rows. */
+  const mostAffected = ({ hosted }, countMax) =>
+    hosted
+      .toSorted((a, b) => b.priority - a.priority)
+      .slice(0, countMax)
+      .sort((a, b) => a.index - b.index);
+
+  function card(state, box, { detail, rows, rowHeight }) {
+    const { id, tone, status, hosted, leads, isFenced, isStopped } = box.broker;
+    const shown = mostAffected(box.broker, rows);
+    const silence = isFenced ? null : state.silence(id);
+    const more = shown.length < hosted.length ? `, ${shown.length} shown` : "";
+    return el(
+      "article",
+      {
+        class: `node card ${tone} ${detail}${isStopped ? " stopped" : ""}`,
+        style: `${placed(box)};--row:${rowHeight}px`,
+        "aria-label": `Broker ${id}`,
+        ...target("broker", id),
+      },
+      el("h3", {}, `Broker ${id}`, timer("session", silence, state.playback.session_timeout)),
+      el("p", { class: "status", title: status }, span("", withSymbol(tone, status))),
+      el("ul", {}, ...shown.map((partition) => replica(state, id, partition))),
+      el(
+        "p",
+        { class: "foot" },
+        el(
+          "span",
+          {
+            title: `It leads ${count(leads)} of its ${counted(hosted.length, "partition")}${more}`,
+          },
+          el("b", { text: `leads ${count(leads)}` }),
+          span("optional", ` of ${count(hosted.length)}`),
+        ),
+        breakButton("Break", `Break broker ${id}`),
+      ),
+    );
+  }
+
+  function clients(state, box) {
+    const [tone, headline, reason] = state.writes;
+    const { acknowledged, consumed, errors } = state.traffic;
+    const rates = [
+      `${compact(acknowledged)} acknowledged/s`,
+      errors > 0 && `${compact(errors)} errors/s`,
+      state.playback.consumers.length > 0 && `${compact(consumed)} consumed/s`,
+    ];
+    return el(
+      "article",
+      { class: `node clients ${tone}`, style: placed(box), "aria-label": "Clients" },
+      el("p", { class: "status", title: headline, text: withSymbol(tone, headline) }),
+      el("p", { title: reason, text: reason }),
+      el("p", { class: "hint", text: `Clients: ${rates.filter(Boolean).join(" · ")}` }),
+    );
+  }
+
+  function controller({ isControllerDown, playback }, box) {
+    const tone = isControllerDown ? "bad" : "good";
+    return el(
+      "article",
+      {
+        class: `node ${tone}`,
+        style: placed(box),
+        "aria-label": "Controller",
+        ...target("controller"),
+      },
+      el("h3", { text: "Controller" }),
+      el(
+        "p",
+        { class: "foot" },
+        el("span", {
+          text: isControllerDown ? "✗ down" : playback.has_zookeeper ? "ZooKeeper" : "KRaft",
+        }),
+        breakButton("Break", "Break the controller"),
+      ),
+    );
+  }
+
+  /** Returns a rack's label, and its tone: bad if all its brokers have failed. */
+  function rackLabel({ brokers }, name) {
+    const isDown = brokers.every(({ rack, tone }) => rack !== name || tone === "bad");
+    const text = `${isDown ? "✗ " : ""}rack ${name}`;
+    return [breakButton(text, `Break rack ${name}`, target("rack", name)), isDown ? "bad" : ""];
+  }
+
+  function rack(state, box) {
+    const [label, tone] = rackLabel(state, box.name);
+    return el(
+      "div",
+      { class: `rack ${tone}`, style: placed(box), ...target("rack", box.name) },
+      label,
+    );
+  }
+
+  function tiles(state, box) {
+    const tile = ({ id, tone, status }) =>
+      breakButton(`${id}`, `Broker ${id}: ${status}`, { class: tone, ...target("broker", id) });
+    const group = ([name, brokers]) => {
+      const [label, tone] = name === null ? [span("", "all brokers"), ""] : rackLabel(state, name);
+      return el("div", { class: `rack ${tone}` }, label, el("div", {}, ...brokers.map(tile)));
+    };
+    return el(
+      "div",
+      { class: "tiles", style: placed(box), role: "group", "aria-label": "All brokers" },
+      ...layouts.affectedFirst(state.brokers).map(group),
+    );
+  }
+
+  /** Returns the worst state of a link, `idle` if it carries nothing, or the empty string. */
+  function linkState(state, { from, to }) {
+    const { hosted, isStopped } = state.brokers.find(({ id }) => id === to);
+    const carriesRecords = (sender, receiver) =>
+      [sender, receiver].includes("clients")
+        ? hosted.some((partition) => state.role(partition, to).endsWith("leader"))
+        : hosted.some(({ leader, brokers }) => leader === sender && brokers.includes(receiver));
+    const directions = [
+      [from, to],
+      [to, from],
+    ];
+    const states = directions.flatMap((ends) =>
+      state.statesOf(...ends).filter((name) => name !== "saturated" || carriesRecords(...ends)),
+    );
+    const isUsed = from === "controller" || directions.some((ends) => carriesRecords(...ends));
+    const isDown = isStopped || state.brokers.some(({ id, isStopped }) => id === from && isStopped);
+    return (
+      Object.keys(LINK_LABELS).find((name) => states.includes(name)) ??
+      (isUsed && !isDown ? "" : "idle")
+    );
+  }
+
+  /** Returns a link's line and its button. */
+  function link(state, geometry) {
+    const { from, to, curve, handleAt } = geometry;
+    const name = linkState(state, geometry);
+    const ends = typeof from === "number" ? [from, to] : [to, from];
+    const d = `M${curve[0]}C${curve.slice(1).join(" ")}`;
+    const [x, y] = layouts.pointOn(curve, handleAt);
+    const isOneWay = name === "cut" && state.isCut(from, to) !== state.isCut(to, from);
+    const blocked = state.isCut(...ends) ? ends : ends.toReversed();
+    const status = isOneWay ? `cut from ${blocked.join(" to ")}` : name in LINK_LABELS && name;
+    const label = `Break the link ${ends.join(" to ")}${status ? ` (${status})` : ""}`;
+    const attributes = { class: `link ${name}`, ...target("link", ...ends) };
+    return [
+      svg("g", attributes, svg("path", { d }), svg("path", { d, class: "hit" })),
+      breakButton((LINK_LABELS[name] ?? "") + (isOneWay ? " one way" : ""), label, {
+        ...attributes,
+        style: `left:${x}px;top:${y}px`,
+      }),
+    ];
+  }
+
+  /** Draws the messages in flight. `speed` is the virtual time per real time. */
+  function messages(state, links, speed) {
+    const { time, clip } = state;
+    const flightMin = FLIGHT_MIN * speed;
+    const linksByEnds = new Map(links.map((link) => [`${link.from} ${link.to}`, link]));
+    return (clip?.frames.messages ?? []).flatMap(([sent, arrived, from, to, kind]) => {
+      if (sent > time || (arrived !== null && Math.max(arrived, sent + flightMin) < time))
+        return [];
+      const link = linksByEnds.get(`${from} ${to}`) ?? linksByEnds.get(`${to} ${from}`);
+      if (!link) return [];
+      const isForwards = link.from === from;
+      let progress = (time - sent) / Math.max(flightMin, (arrived ?? sent) - sent);
+      // A message waits in front of the cut.
+      if (state.isCut(from, to) && (arrived ?? Infinity) > time) {
+        const cutAt = isForwards ? link.handleAt : 1 - link.handleAt;
+        progress = Math.min((time - sent) / flightMin, cutAt - 0.12);
+      }
+      if (progress > 1) return [];
+      // The two directions use different sides of the line.
+      const point = layouts.pointOn(link.curve, isForwards ? progress : 1 - progress);
+      const [cx, cy] = point.map((at) => at + (isForwards ? 2.5 : -2.5));
+      return [svg("circle", { class: `message ${kind}`, cx, cy, r: kind === "other" ? 2 : 4 })];
+    });
+  }
+
+  /** Returns the elements of a drawing. */
+  function draw(state, layout, speed) {
+    const links = layout.links.map((geometry) => link(state, geometry));
+    return [
+      el("div", {}, ...layout.racks.map((box) => rack(state, box))),
+      svg(
+        "svg",
+        { "aria-hidden": true },
+        svg("g", {}, ...links.map(([line]) => line)),
+        svg("g", { class: "messages" }, ...messages(state, layout.links, speed)),
+      ),
+      clients(state, layout.clients),
+      controller(state, layout.controller),
+      el("div", {}, ...layout.cards.map((box) => card(state, box, layout))),
+      el("div", { role: "group", "aria-label": "Links" }, ...links.map(([, button]) => button)),
+      ...(layout.tiles ? [tiles(state, layout.tiles)] : []),
+    ];
+  }
+
+  /** Returns the name of the profile, and whether records were lost. */
+  function heading(state) {
+    const [tone, text] = state.durability;
+    return [
+      span("profile", state.playback.profile),
+      span(`losses ${tone}`, withSymbol(tone, text)),
+    ];
+  }
+
+  /** Returns the cluster's metrics, and a table of one broker's replicas. */
+  function tables(state, id) {
+    const { brokers, partitions, traffic } = state;
+    const broker = brokers.find((it) => it.id === id) ?? brokers[0];
+    const countIf = (list, test) => count(list.filter(test).length);
+    const metrics = {
+      FencedBrokerCount: countIf(brokers, ({ isFenced }) => isFenced),
+      UnderReplicatedPartitions: countIf(
+        partitions,
+        ({ leader, isr, brokers }) => leader !== null && isr.length < brokers.length,
+      ),
+      OfflinePartitionsCount: countIf(partitions, ({ leader }) => leader === null),
+      "longest wait of a record sent now": duration(traffic.wait),
+    };
+    const row = (partition) => {
+      const { name, leader, isr } = partition;
+      const log = state.logs(partition)?.byBroker[broker.id];
+      const candidates = isr.filter((member) => member !== leader);
+      const cells = [
+        breakButton(name, `${name}: move or break its leader`, {
+          class: "jump",
+          ...target("partition", name, leader, candidates),
+        }),
+        state.role(partition, broker.id),
+        ...(log ? [count(log.leo), count(log.hw)] : ["–", "–"]),
+      ];
+      return el("tr", {}, ...cells.map((cell, i) => el("td", { class: i > 1 && "num" }, cell)));
+    };
+    const headings = ["partition", "role", "LEO", "HW"];
+    const { hosted, leads, outOfSync, status } = broker;
+    const summary = `${counted(hosted.length, "replica")}: ${count(leads)} lead, ${count(outOfSync)} not in the ISR`;
+    return [
+      el(
+        "dl",
+        { class: "facts" },
+        ...Object.entries(metrics).flatMap(([name, text]) => [
+          el("dt", { text: name }),
+          el("dd", { text }),
+        ]),
+      ),
+      el(
+        "table",
+        {},
+        el("caption", { text: `Broker ${broker.id} (${status}) has ${summary}.` }),
+        el(
+          "thead",
+          {},
+          el("tr", {}, ...headings.map((text, i) => el("th", { class: i > 1 && "num", text }))),
+        ),
+        el("tbody", {}, ...mostAffected(broker, TABLE_ROWS_MAX).map(row)),
+      ),
+    ];
+  }
+
+  return { morph, draw, heading, tables, mostAffected };
+})();
