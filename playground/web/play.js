@@ -5,7 +5,7 @@
 "use strict";
 (() => {
   const { el, button, select, drawCluster } = isrlab;
-  const { Figure, decodeFigure, duration } = isrlab.figure;
+  const { duration } = isrlab.figure;
   const { seconds, tomlDuration } = isrlab.format;
 
   const VERSIONS_MAX = 4;
@@ -258,7 +258,7 @@
     const host = el("div", { class: "figure" });
     $("overview-figure").replaceChildren(host);
     $("overview").hidden = !overview;
-    overviewFigure = overview ? new Figure(host, decodeFigure(overview)) : null;
+    overviewFigure = overview ? isrlab.figure.show(host, overview) : null;
     host.addEventListener("timeselected", ({ detail }) => seek(detail));
     overviewFigure?.pinCursor(state.time);
   }
@@ -273,7 +273,7 @@
     const host = el("div", { class: "figure" });
     $("figure").replaceChildren(host);
     $("timeline").hidden = !timeline;
-    figure = timeline ? new Figure(host, decodeFigure(timeline)) : null;
+    figure = timeline ? isrlab.figure.show(host, timeline) : null;
     if (zoom) figure?.set(...zoom);
     host.addEventListener("timeselected", ({ detail }) => seek(detail));
     figure?.pinCursor(state.time);

@@ -6,12 +6,11 @@
 for (const host of document.querySelectorAll("[data-map]"))
   (() => {
     const { el, select, button, colour } = isrlab,
-      { Figure, formatValue } = isrlab.figure;
-    const { keys, profiles, plots, cells, metrics, commands } = JSON.parse(
+      { show, formatValue } = isrlab.figure;
+    const { keys, profiles, plots, cells, metrics, charts, commands } = JSON.parse(
       host.nextElementSibling.textContent,
     );
-    const COLUMNS_MAX = 250,
-      SERIES = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7"];
+    const COLUMNS_MAX = 250;
     const lengths = keys.map(({ values }) => values.length),
       indexByCell = new Map(cells.map((cell, at) => [cell, at]));
     // Returns a cell's index into the metrics' arrays. `point` has one value index per varied key.
@@ -94,7 +93,7 @@ for (const host of document.querySelectorAll("[data-map]"))
       maps = el("div", { class: "maps" }),
       flatNote = el("p");
     const selection = el("div", { class: "selected-cell", "aria-live": "polite" }),
-      lines = el("div");
+      lines = el("div", { class: "figure" });
     host.append(tools, meaning, maps, flatNote, selection, lines);
 
     function table({ names, profile }, colours) {
@@ -239,96 +238,49 @@ for (const host of document.querySelectorAll("[data-map]"))
       drawLines();
     }
 
+    let chart;
     /** Draws the row of the selected cell as a chart, with a line for each group of profiles. */
     function drawLines() {
+      chart?.close();
       lines.replaceChildren();
       if (state.x < 0 || keys[state.x].order.length < 2) return;
-      const { title, values, numbers, order } = keys[state.x],
-        unit = unitOf(metric()),
-        x = order.map((value, i) => (numbers ? numbers[value] : i));
-      const value = (column, profile) =>
-        order.map((value) => {
-          const i = indexOf(
-            state.point.map((selected, key) => (key === state.x ? value : selected)),
-            profile,
+      // The chart comes from `line_template` in reports/src/figure/sweep.rs.
+      const figure = structuredClone(charts[state.x]),
+        [panel] = figure.panels,
+        [subplot] = panel.subplots,
+        x = figure.x.ticks.map(([position]) => position),
+        series = groups();
+      subplot.marks = series.flatMap(({ names, profile }, i) => {
+        const [band, line] = subplot.marks.slice(2 * i),
+          row = keys[state.x].order.map((value) =>
+            indexOf(state.point.with(state.x, value), profile),
           );
-          return i === undefined ? null : column[i];
+        const [y, low, high] = ["mean", "low", "high"].map((column) =>
+          row.map((cell) => metric()[column][cell] ?? null),
+        );
+        const withInterval = (list) => list.filter((_, i) => low[i] !== null);
+        Object.assign(band.data, {
+          x: withInterval(x),
+          low: withInterval(low),
+          high: withInterval(high),
         });
-      const marks = groups().flatMap(({ names, profile }, i) => {
-        const style = {
-          colour: SERIES[i % 8],
-          shape: "line",
-          dash: [[], [4, 1.4], [1.4, 1.2], [5, 1.2, 1.2, 1.2]][i % 4],
-        };
-        const intervals = x
-          .map((position, i) => [
-            position,
-            value(metric().low, profile)[i],
-            value(metric().high, profile)[i],
-          ])
-          .filter(([, low]) => low !== null);
-        return [
-          {
-            name: "",
-            style,
-            data: {
-              kind: "between",
-              x: intervals.map(([x]) => x),
-              low: intervals.map(([, low]) => low),
-              high: intervals.map(([, , high]) => high),
-            },
-          },
-          {
-            name: names.join(", "),
-            style,
-            data: { kind: "line", interpolation: "linear", x, y: value(metric().mean, profile) },
-          },
-        ];
+        Object.assign(line.data, { x, y });
+        line.name = names.join(", ");
+        return [band, line];
       });
-      const top = unit === "share" ? 1 : range().high || 1,
-        fixed = keys
-          .map((key, i) => (i === state.x ? "" : `${key.title}: ${key.values[state.point[i]]}`))
-          .filter(Boolean);
-      const figure = {
-        title: metric().name,
-        legend: [],
-        x: {
-          title,
-          unit: "count",
-          kind: x[0] > 0 && x.at(-1) / x[0] > 20 ? "log" : "linear",
-          low: x[0],
-          high: x.at(-1),
-          ticks: x.map((position, i) => [position, values[order[i]]]),
-        },
-        panels: [
-          {
-            title: metric().name,
-            summary: fixed.join(" · "),
-            choices: [],
-            bands: [],
-            steps: null,
-            subplots: [
-              {
-                title: "",
-                height: 90,
-                visibility: "always",
-                marks,
-                y: {
-                  title: "",
-                  unit,
-                  kind: "linear",
-                  low: Math.min(0, range().low),
-                  high: top * 1.05,
-                  ticks: [],
-                },
-              },
-            ],
-          },
-        ],
-      };
-      const box = el("div", { class: "figure" });
-      lines.append(box);
-      new Figure(box, figure);
+      const unit = unitOf(metric()),
+        { low, high } = range();
+      Object.assign(subplot.y, { unit, low, high: (unit === "share" ? 1 : high || 1) * 1.05 });
+      panel.title = metric().name;
+      panel.summary = keys
+        .flatMap((key, i) => (i === state.x ? [] : `${key.title}: ${key.values[state.point[i]]}`))
+        .join(" · ");
+      chart = show(lines, figure);
+      lines
+        .querySelectorAll(".legend li")
+        .forEach((entry, i) =>
+          series[i] ? entry.append(series[i].names.join(", ")) : entry.remove(),
+        );
     }
 
     function build() {

@@ -137,6 +137,46 @@ test("tables sort and link to the timeline, and the theme changes", async ({ rep
   await expectCharts(page, 3);
 });
 
+test("two fingers zoom the timeline", async ({ report, open }) => {
+  const page = await open(report(["replay", SCENARIO]), { ...PHONE, hasTouch: true });
+  const timeline = page.locator("[data-figure=timeline]");
+  const chart = timeline.locator("canvas").first();
+  await chart.scrollIntoViewIfNeeded();
+  const { y, height } = await chart.boundingBox();
+  const session = await page.context().newCDPSession(page);
+  const touch = (type, ...xs) =>
+    session.send("Input.dispatchTouchEvent", {
+      type,
+      touchPoints: xs.map((x, id) => ({ id, x, y: y + height / 2 })),
+    });
+  await touch("touchStart", 180, 240);
+  await touch("touchMove", 150, 270);
+  await touch("touchEnd");
+  await expect
+    .poll(() => timeline.evaluate(({ dataset }) => dataset.to - dataset.from))
+    .toBeCloseTo(35);
+});
+
+test("a compact figure fills the height of its container", async ({ report, open }) => {
+  const page = await open(report(["replay", SCENARIO]));
+  await page.addStyleTag({ content: "#compact .plot { height: 260px }" });
+  await page.locator("[data-figure=timeline]").evaluate((timeline) => {
+    const host = Object.assign(document.createElement("div"), { id: "compact" });
+    timeline.before(host);
+    const json = JSON.parse(timeline.nextElementSibling.textContent);
+    // eslint-disable-next-line no-undef -- The page declares it.
+    isrlab.figure.show(host, json, { isCompact: true }).pinCursor(20_000);
+  });
+  const host = page.locator("#compact");
+  await expect(host.locator("canvas").first()).toHaveCSS("height", "260px");
+  await expect(host).toHaveCSS("--plot-left", "84px");
+  await expect(host.locator(".legend")).toContainText("in the ISR");
+  await expect(host.locator(".cursor")).toHaveCount(3);
+  await expect(host.locator(".tools, h3, .tip")).toHaveCount(0);
+  await expect(host).not.toHaveAttribute("tabindex");
+  await expectCharts(page, 6);
+});
+
 test("the results table fits a phone", async ({ report, open }) => {
   const page = await open(report(["replay", SCENARIO]), PHONE);
   const table = page.locator("#results .scroll").first();

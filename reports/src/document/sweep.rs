@@ -19,6 +19,7 @@ use super::{
     Action, Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty,
     sections, skipped,
 };
+use crate::figure::line_template;
 use crate::human::{self, count, counted};
 use crate::sweep_report::{
     MAIN_METRICS, MetricColumns, Quantity, READER_METRICS, SweepReport, SweptExpectation,
@@ -726,15 +727,17 @@ fn heat_map(report: &SweepReport) -> Option<Block> {
         data["meaning"] = metric.meaning().into();
         data
     });
-    let keys = report.keys.iter().map(|key| {
-        json!({ "title": key.title, "values": key.values, "numbers": key.numbers, "order": key.ascending() })
-    });
+    let keys = report
+        .keys
+        .iter()
+        .map(|key| json!({ "title": key.title, "values": key.values, "order": key.ascending() }));
     let data = json!({
         "keys": keys.collect_vec(),
         "profiles": manifest.profiles,
         "plots": manifest.plots,
         "cells": report.cells,
         "metrics": metrics.collect_vec(),
+        "charts": report.keys.iter().map(|key| line_template(key, manifest.profiles.len())).collect_vec(),
         "commands": {
             "first": format!("isrlab replay {}", quoted(&manifest.scenario_reference)),
             "profiles": manifest.profiles.iter().map(option).collect_vec(),

@@ -1,5 +1,6 @@
 //! Figures, described in data units and independent of the renderer. [`svg`] renders a [`Figure`] to a file.
-//! `assets/figure.js` renders the same figure, serialized as JSON, on an HTML page with zoom.
+//! `assets/figure.js` shows the same figure, serialized by `page.rs`, on an HTML page with zoom.
+//! Both draw the layers of `layer.rs`, which alone decides how a mark looks.
 //!
 //! A figure has panels, a panel has subplots that share the x axis, and a subplot has marks.
 //! To add a figure of a replay, write one file that builds it and add it to `FIGURES`.
@@ -9,9 +10,11 @@
 
 mod lag;
 mod lanes;
+mod layer;
 mod line;
 mod observed;
 mod overview;
+mod page;
 pub(crate) mod palette;
 #[cfg(feature = "png")]
 mod png;
@@ -33,6 +36,7 @@ pub use png::PngError;
 pub use png::svg_to_png;
 pub use scale::{Scale, ScaleKind, Unit};
 use serde::{Serialize, Serializer};
+pub(crate) use sweep::line_template;
 pub use sweep::{regions, sweep_files};
 
 use crate::human::{self, ms};
@@ -40,7 +44,6 @@ use crate::recording::{FaultRecording, Recording, RunRecording};
 use crate::results::Report;
 use crate::sweep_report::SweepReport;
 
-#[derive(Serialize)]
 pub struct Figure {
     /// The file stem, and the id on the HTML page.
     pub name: String,
@@ -50,21 +53,18 @@ pub struct Figure {
     pub x: Scale,
     pub legend: Vec<LegendEntry>,
     /// The number of panels side by side in the SVG file.
-    #[serde(skip)]
     pub columns: usize,
     pub panels: Vec<Panel>,
     /// The text below the figure in the SVG file.
-    #[serde(skip)]
     pub caption: String,
 }
 
-#[derive(Serialize)]
 pub struct LegendEntry {
     pub text: String,
     pub style: Style,
 }
 
-#[derive(Clone, Copy, Serialize)]
+#[derive(Clone, Copy)]
 pub struct Style {
     /// The name of a colour in the palette, such as `c0` or `ink`.
     pub colour: &'static str,
@@ -73,8 +73,7 @@ pub struct Style {
     pub dash: &'static [f64],
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Shape {
     Line,
     /// A line that is wide enough to remain visible under another.
@@ -154,7 +153,6 @@ pub struct Band {
     pub windows: Vec<(f64, f64)>,
 }
 
-#[derive(Serialize)]
 pub struct Subplot {
     pub title: String,
     /// In points (1/72 inch).
@@ -182,6 +180,20 @@ impl Subplot {
             marks,
         }
     }
+
+    fn has_lanes(&self) -> bool {
+        !self.y.ticks.is_empty() && self.y.low > self.y.high
+    }
+
+    /// Returns the colour of the label of tick number `index`. A lane's label has the colour of its first span.
+    fn label_colour(&self, index: usize) -> &'static str {
+        let is_in_lane =
+            |mark: &&Mark| matches!(mark.data, Data::Spans { lane, .. } if lane == Some(index));
+        self.marks
+            .iter()
+            .find(is_in_lane)
+            .map_or("soft", |mark| mark.style.colour)
+    }
 }
 
 /// The zoom levels at which a subplot is shown. "Zoomed in" means that single [`Steps`] are visible; an SVG file never is.
@@ -195,7 +207,6 @@ pub enum Visibility {
 }
 
 /// One data series and its style.
-#[derive(Serialize)]
 pub struct Mark {
     /// The label; may be empty.
     pub name: String,

@@ -105,21 +105,12 @@ fn mixed(a: &str, b: &str, share: f64) -> String {
     format!("#{red:02x}{green:02x}{blue:02x}")
 }
 
-/// Lightens a colour enough to be the background of black marks.
-pub fn tint(colour: &str) -> String {
-    mixed(colour, "#ffffff", 0.62)
-}
-
 /// Returns the background and text colours of a heat map cell. `share` is its position on the scale, from 0 to 1.
 pub fn heat(share: f64) -> (String, &'static str) {
     let at = share.clamp(0.0, 1.0) * 4.0;
     let index = (at.floor() as usize).min(3);
     let stop = |index: usize| light(HEAT_STOPS[index]);
-    let text = if share > 0.55 {
-        "#ffffff"
-    } else {
-        light("ink")
-    };
+    let text = if share > 0.55 { "paper" } else { "ink" };
     (mixed(stop(index), stop(index + 1), at - index as f64), text)
 }
 

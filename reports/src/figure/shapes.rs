@@ -1,7 +1,10 @@
 //! A minimal SVG writer. Numbers have fixed precision, and text is escaped.
 
 use isrlab_scenarios::printable::one_line;
+use maud::{PreEscaped, html};
 
+use super::layer::Layer;
+use super::palette;
 use crate::human;
 
 /// An SVG document under construction. Lengths are in points (1/72 inch).
@@ -10,6 +13,8 @@ pub struct Svg {
     elements: Vec<String>,
     /// The number of clip paths so far, which gives each a unique id.
     clips: usize,
+    /// Whether colours are CSS variables, which follow the theme of an HTML page.
+    is_themed: bool,
 }
 
 /// SVG's `text-anchor`.
@@ -39,78 +44,73 @@ fn escape(text: &str) -> String {
     maud::Render::render(&valid).into_string()
 }
 
-fn fill_attributes(colour: &str, opacity: f64) -> String {
-    let opacity = if opacity < 1.0 {
-        format!(r#" fill-opacity="{}""#, number(opacity))
-    } else {
-        String::new()
-    };
-    format!(r#"fill="{colour}"{opacity}"#)
+/// Returns the path data of a rectangle.
+pub fn rectangle(x: f64, y: f64, width: f64, height: f64) -> String {
+    let [left, top, right, bottom] = [x, y, x + width, y + height].map(number);
+    format!("M{left} {top}H{right}V{bottom}H{left}Z")
 }
 
 impl Svg {
-    pub fn rect(&mut self, x: f64, y: f64, width: f64, height: f64, colour: &str, opacity: f64) {
-        let ([x, y, width, height], fill) = (
-            [x, y, width, height].map(number),
-            fill_attributes(colour, opacity),
-        );
-        self.elements.push(format!(
-            r#"<rect x="{x}" y="{y}" width="{width}" height="{height}" {fill}/>"#
-        ));
-    }
-
-    pub fn line(
-        &mut self,
-        from: (f64, f64),
-        to: (f64, f64),
-        colour: &str,
-        width: f64,
-        dash: &[f64],
-    ) {
-        let [x1, y1, x2, y2] = [from.0, from.1, to.0, to.1].map(number);
-        self.stroke(&format!("M{x1} {y1}L{x2} {y2}"), colour, width, dash);
-    }
-
-    /// Outlines a path. An empty path adds nothing.
-    pub fn stroke(&mut self, path: &str, colour: &str, width: f64, dash: &[f64]) {
-        let (width, lengths) = (
-            number(width),
-            itertools::join(dash.iter().copied().map(number), " "),
-        );
-        let dash = if dash.is_empty() {
-            lengths
-        } else {
-            format!(r#" stroke-dasharray="{lengths}""#)
+    /// Returns an `svg` element for an HTML page.
+    pub fn inline(view_box: &str, draw: impl FnOnce(&mut Svg)) -> String {
+        let mut svg = Svg {
+            is_themed: true,
+            ..Svg::default()
         };
-        self.path(path, &format!(r#"fill="none" stroke="{colour}" stroke-width="{width}" stroke-linejoin="round"{dash}"#));
+        draw(&mut svg);
+        html! { svg viewBox=(view_box) aria-hidden="true" { (PreEscaped(svg.elements.concat())) } }
+            .0
     }
 
-    /// Fills a path. An empty path adds nothing.
-    pub fn fill(&mut self, path: &str, colour: &str, opacity: f64) {
-        self.path(path, &fill_attributes(colour, opacity));
-    }
-
-    fn path(&mut self, path: &str, attributes: &str) {
-        if !path.is_empty() {
-            self.elements
-                .push(format!(r#"<path d="{path}" {attributes}/>"#));
+    fn colour(&self, name: &str) -> String {
+        match name {
+            _ if name.starts_with('#') => name.into(),
+            _ if self.is_themed => format!("var(--{name})"),
+            _ => palette::light(name).into(),
         }
+    }
+
+    pub fn line(&mut self, from: (f64, f64), to: (f64, f64), layer: Layer<'_>) {
+        let [x1, y1, x2, y2] = [from.0, from.1, to.0, to.1].map(number);
+        self.path(&format!("M{x1} {y1}L{x2} {y2}"), layer);
+    }
+
+    /// Fills or strokes a path. An empty path adds nothing.
+    pub fn path(&mut self, path: &str, layer: Layer<'_>) {
+        if path.is_empty() {
+            return;
+        }
+        let (colour, width) = (self.colour(layer.colour), number(layer.width));
+        let opacity = (layer.opacity < 1.0).then_some(layer.opacity);
+        let dash = (!layer.dash.is_empty()).then(|| itertools::join(layer.dash, " "));
+        let element = if let Some((size, tile)) = layer.tile {
+            let id = format!("tile-{}", layer.colour);
+            let pattern = html! { pattern id=(id) width=(size) height=(size) patternUnits="userSpaceOnUse" {
+                path d=(tile) stroke=(colour) stroke-width=(width) {}
+            } };
+            if !self.elements.contains(&pattern.0) {
+                self.elements.push(pattern.0);
+            }
+            html! { path d=(path) fill={ "url(#" (id) ")" } opacity=[opacity] {} }
+        } else if layer.width > 0.0 {
+            html! { path d=(path) fill="none" stroke=(colour) stroke-width=(width) stroke-linejoin="round"
+            stroke-dasharray=[dash] stroke-opacity=[opacity] {} }
+        } else {
+            html! { path d=(path) fill=(colour) fill-opacity=[opacity] {} }
+        };
+        self.elements.push(element.0);
     }
 
     /// Adds a line of text whose baseline is at `y`.
     pub fn text(&mut self, x: f64, y: f64, text: &str, style: TextStyle) {
-        let weight = if style.bold {
-            r#" font-weight="700""#
-        } else {
-            ""
-        };
         let anchor = match style.anchor {
-            Anchor::Start => "",
-            Anchor::Middle => r#" text-anchor="middle""#,
-            Anchor::End => r#" text-anchor="end""#,
+            Anchor::Start => None,
+            Anchor::Middle => Some("middle"),
+            Anchor::End => Some("end"),
         };
-        let ([x, y, size], fill, text) = ([x, y, style.size].map(number), style.fill, escape(text));
-        self.elements.push(format!(r#"<text x="{x}" y="{y}" font-size="{size}" fill="{fill}"{weight}{anchor}>{text}</text>"#));
+        let element = html! { text x=(number(x)) y=(number(y)) font-size=(number(style.size)) fill=(self.colour(style.fill))
+        font-weight=[style.bold.then_some(700)] text-anchor=[anchor] { (PreEscaped(escape(text))) } };
+        self.elements.push(element.0);
     }
 
     /// Opens a labelled group, which helps people who edit the figure.
@@ -122,12 +122,9 @@ impl Svg {
     /// Opens a group that is clipped to a rectangle.
     pub fn open_clip(&mut self, x: f64, y: f64, width: f64, height: f64) {
         self.clips += 1;
-        self.elements
-            .push(format!(r#"<clipPath id="clip{}">"#, self.clips));
-        self.rect(x, y, width, height, "#000", 1.0);
+        let (id, path) = (self.clips, rectangle(x, y, width, height));
         self.elements.push(format!(
-            "</clipPath>\n<g clip-path=\"url(#clip{})\">",
-            self.clips
+            r#"<clipPath id="clip{id}"><path d="{path}"/></clipPath><g clip-path="url(#clip{id})">"#
         ));
     }
 

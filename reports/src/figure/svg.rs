@@ -4,35 +4,33 @@
 
 use itertools::Itertools;
 
+use super::layer::{AXIS, DOTS_MAX, FAULT, GRID, Layer};
 use super::line::{self, Paths};
-use super::palette::{self, light};
-use super::shapes::{Anchor, Svg, TextStyle, number};
+use super::palette;
+use super::shapes::{Anchor, Svg, TextStyle, number, rectangle};
 use super::text_width::{ellipsized, text_width};
-use super::{
-    Band, Data, Figure, Interpolation, Mark, Panel, Scale, Shape, Style, Subplot, Visibility,
-};
+use super::{Band, Data, Figure, Mark, Panel, Scale, Style, Subplot, Unit, Visibility};
 
 /// 180 mm, the text width of a printed page.
 const WIDTH: f64 = 510.24;
 /// The font size of labels.
-const SMALL: f64 = 6.5;
+pub(super) const SMALL: f64 = 6.5;
 /// The font size of ticks.
 const TINY: f64 = 6.0;
 const PANEL_GAP: f64 = 10.0;
 const PANEL_TITLE_HEIGHT: f64 = 11.0;
-const BAND_LABEL_HEIGHT: f64 = 7.5;
-const SUBPLOT_TITLE_HEIGHT: f64 = 8.0;
-const AXIS_HEIGHT: f64 = 20.0;
-/// Above this many triangles in a lane, they are drawn small.
-const LARGE_TRIANGLES_MAX: usize = 60;
-/// Above this many triangles in a lane, they are drawn as ticks.
-const TRIANGLES_MAX: usize = 120;
+pub(super) const BAND_LABEL_HEIGHT: f64 = 7.5;
+pub(super) const SUBPLOT_TITLE_HEIGHT: f64 = 8.0;
+pub(super) const AXIS_HEIGHT: f64 = 20.0;
+pub(super) const SUBPLOT_GAP: f64 = 3.0;
+/// The least distance between round ticks, on the x and the y axis.
+pub(super) const TICK_SPACING: (f64, f64) = (42.0, 13.0);
 
-fn font(size: f64, colour: &str, anchor: Anchor) -> TextStyle {
+fn font(size: f64, colour: &'static str, anchor: Anchor) -> TextStyle {
     TextStyle {
         size,
         bold: false,
-        fill: light(colour),
+        fill: colour,
         anchor,
     }
 }
@@ -139,7 +137,7 @@ fn is_in_svg(subplot: &Subplot) -> bool {
 }
 
 /// Returns whether a mark is labelled at its right end.
-fn is_labelled(mark: &Mark) -> bool {
+pub(super) fn is_labelled(mark: &Mark) -> bool {
     matches!(mark.data, Data::Line { .. }) && !mark.name.is_empty()
 }
 
@@ -151,44 +149,29 @@ fn draw_legend(svg: &mut Svg, top: f64, figure: &Figure) -> f64 {
         if x + width > WIDTH - 8.0 && x > 8.0 {
             (x, y) = (8.0, y + 10.0);
         }
-        draw_legend_symbol(svg, entry.style, x, y);
+        draw_legend_symbol(svg, entry.style, x, y - 6.7);
         svg.text(x + 14.0, y, &entry.text, font(SMALL, "ink", Anchor::Start));
         x += width;
     }
     y
 }
 
-fn draw_legend_symbol(svg: &mut Svg, style: Style, x: f64, y: f64) {
-    let colour = light(style.colour);
-    match style.shape {
-        Shape::Line | Shape::Wide | Shape::Bar => {
-            svg.line(
-                (x, y - 2.2),
-                (x + 11.0, y - 2.2),
-                colour,
-                line_width(style),
-                style.dash,
-            );
-        }
-        Shape::Box | Shape::Hatch | Shape::Band => draw_span(svg, style, (x, y - 5.4), (11.0, 6.6)),
-        Shape::Down | Shape::Up => {
-            let (base, height) = if style.shape == Shape::Down {
-                (y - 4.4, 4.0)
-            } else {
-                (y - 0.2, -4.0)
-            };
-            svg.fill(&triangle(x + 6.0, base, 2.0, height), colour, 1.0);
-        }
-        Shape::Dot | Shape::Cross => draw_points(svg, style, &[(x + 6.0, y - 2.2)]),
-    }
+/// Draws a sample of a style, 11 wide and 9 high.
+fn draw_legend_symbol(svg: &mut Svg, style: Style, left: f64, top: f64) {
+    let frame = Frame {
+        x: &Scale::linear(Unit::Count, 0.0, 1.0),
+        outer: left,
+        left,
+        width: 11.0,
+        margin_right: 0.0,
+    };
+    let lane = Subplot::new("", 9.0, Scale::lanes([String::new()]), []);
+    draw_mark(svg, frame, top, &lane, &style.sample());
 }
 
-fn line_width(style: Style) -> f64 {
-    match style.shape {
-        Shape::Wide => 2.4,
-        Shape::Bar => 1.6,
-        _ => 1.0,
-    }
+/// Returns the legend symbol of a style as an element of an HTML page.
+pub(super) fn page_symbol(style: Style) -> String {
+    Svg::inline("0 0 11 9", |svg| draw_legend_symbol(svg, style, 0.0, 0.0))
 }
 
 /// Returns the bottom of the panel.
@@ -234,7 +217,7 @@ fn draw_panel(svg: &mut Svg, frame: Frame<'_>, top: f64, panel: &Panel) -> f64 {
     } else {
         BAND_LABEL_HEIGHT
     };
-    let gaps = 3.0 * subplots.len().saturating_sub(1) as f64;
+    let gaps = SUBPLOT_GAP * subplots.len().saturating_sub(1) as f64;
     let height = band_labels_height
         + titles_height
         + gaps
@@ -253,31 +236,20 @@ fn draw_panel(svg: &mut Svg, frame: Frame<'_>, top: f64, panel: &Panel) -> f64 {
             );
         }
         draw_subplot(svg, frame, y, subplot);
-        y += subplot.height + 3.0;
+        y += subplot.height + SUBPLOT_GAP;
     }
     svg.close_group();
-    y - 3.0
+    y - SUBPLOT_GAP
 }
 
 /// Shades the windows of faults, and labels the first window of each.
 fn draw_bands(svg: &mut Svg, frame: Frame<'_>, top: f64, height: f64, bands: &[Band]) {
-    let by_start = |a: &f64, b: &f64| a.total_cmp(b);
-    let windows = bands
-        .iter()
-        .flat_map(|band| &band.windows)
-        .sorted_by(|a, b| by_start(&a.0, &b.0));
-    let windows =
-        windows.map(|&(from, to)| (frame.x_of(from), frame.x_of(to).max(frame.x_of(from) + 0.7)));
-    let merged = windows.coalesce(|a, b| {
-        if b.0 <= a.1 + 0.3 {
-            Ok((a.0, a.1.max(b.1)))
-        } else {
-            Err((a, b))
-        }
-    });
-    for (from, to) in merged {
-        svg.rect(from, top, to - from, height, light("band"), 1.0);
-    }
+    let windows = bands.iter().flat_map(|band| &band.windows);
+    let windows = windows
+        .copied()
+        .sorted_by(|a, b| a.0.total_cmp(&b.0))
+        .collect_vec();
+    draw_spans(svg, frame, (top, height), &windows, FAULT);
     let first = |band: &Band| {
         band.windows
             .first()
@@ -286,7 +258,7 @@ fn draw_bands(svg: &mut Svg, frame: Frame<'_>, top: f64, height: f64, bands: &[B
     let named = bands
         .iter()
         .map(|band| (first(band), &band.name))
-        .sorted_by(|a, b| by_start(&a.0, &b.0))
+        .sorted_by(|a, b| a.0.total_cmp(&b.0))
         .collect_vec();
     let mut next_label_x_min = frame.left;
     for (index, (x, name)) in named.iter().enumerate() {
@@ -309,8 +281,8 @@ fn draw_bands(svg: &mut Svg, frame: Frame<'_>, top: f64, height: f64, bands: &[B
 
 fn draw_subplot(svg: &mut Svg, frame: Frame<'_>, top: f64, subplot: &Subplot) {
     let y = |value: f64| top + subplot.height * (1.0 - subplot.y.position(value));
-    let is_lanes = !subplot.y.ticks.is_empty() && subplot.y.low > subplot.y.high;
-    let ticks = subplot.y.ticks((subplot.height / 13.0) as usize);
+    let is_lanes = subplot.has_lanes();
+    let ticks = subplot.y.ticks((subplot.height / TICK_SPACING.1) as usize);
     let label_step = if is_lanes {
         (7.0 * ticks.len() as f64 / subplot.height).ceil().max(1.0) as usize
     } else {
@@ -318,24 +290,11 @@ fn draw_subplot(svg: &mut Svg, frame: Frame<'_>, top: f64, subplot: &Subplot) {
     };
     for (index, (value, label)) in ticks.iter().enumerate().step_by(label_step) {
         if !is_lanes {
-            svg.line(
-                (frame.left, y(*value)),
-                (frame.right(), y(*value)),
-                light("grid"),
-                0.5,
-                &[],
-            );
+            svg.line((frame.left, y(*value)), (frame.right(), y(*value)), GRID);
         }
-        // A lane's label has the colour of its marks.
-        let colour = subplot.marks.iter().find_map(|mark| match mark.data {
-            Data::Spans {
-                lane: Some(lane), ..
-            } if lane == index => Some(mark.style.colour),
-            _ => None,
-        });
         let ink = font(
             if is_lanes { SMALL } else { TINY },
-            colour.unwrap_or("soft"),
+            subplot.label_colour(index),
             Anchor::End,
         );
         svg.text(frame.left - 4.0, y(*value) + 2.1, label, ink);
@@ -366,9 +325,10 @@ fn draw_mark(
     subplot: &Subplot,
     mark: &Mark,
 ) -> Option<f64> {
-    let colour = light(mark.style.colour);
     let y = |value: f64| top + subplot.height * (1.0 - subplot.y.position(value).clamp(-0.1, 1.1));
     let lane_height = subplot.height / subplot.y.ticks.len().max(1) as f64;
+    let point = |(x, value): (&f64, &f64)| (frame.x_of(*x), y(*value));
+    let layers = mark.layers();
     match &mark.data {
         Data::Line {
             x,
@@ -379,58 +339,33 @@ fn draw_mark(
             let mut last = None;
             let end = x.last().copied().unwrap_or(frame.x.high);
             for part in line::vertices(x, values, *interpolation, end) {
-                let points: Vec<(f64, f64)> = part
-                    .iter()
-                    .map(|(x, value)| (frame.x_of(*x), y(*value)))
-                    .collect();
+                let points = part.iter().map(|(x, y)| point((x, y))).collect_vec();
                 line::draw(&points, &mut paths);
                 last = points
                     .last()
                     .map(|(_, y)| y.clamp(top, top + subplot.height));
             }
-            svg.fill(&paths.areas, colour, 0.25);
-            svg.stroke(
-                &paths.strokes,
-                colour,
-                line_width(mark.style),
-                mark.style.dash,
-            );
-            // With few points, a dot marks each measured value.
-            let is_sparse = x.len() <= 30;
-            if is_sparse && *interpolation == Interpolation::Linear {
-                let points = x
-                    .iter()
-                    .zip(values)
-                    .filter_map(|(x, value)| Some((frame.x_of(*x), y((*value)?))));
-                draw_points(
-                    svg,
-                    Style {
-                        shape: Shape::Dot,
-                        ..mark.style
-                    },
-                    &points.collect::<Vec<_>>(),
-                );
-            }
-            // A follower that became the leader has no lag at the end, so its line gets no label.
-            return last.filter(|_| is_sparse || values.last().is_some_and(Option::is_some));
-        }
-        Data::Between { x, low, high } => {
-            let outline = x.iter().zip(high).chain(x.iter().zip(low).rev());
-            let outline = outline
-                .map(|(x, value)| format!("{} {}", number(frame.x_of(*x)), number(y(*value))))
-                .join("L");
-            svg.fill(&format!("M{outline}Z"), colour, 0.16);
-        }
-        Data::Points { x, y: values } => {
-            let points: Vec<(f64, f64)> = x
+            svg.path(&paths.areas, Layer::fill(mark.style.colour, 0.25));
+            svg.path(&paths.strokes, layers[0]);
+            let points = x
                 .iter()
                 .zip(values)
-                .map(|(x, value)| (frame.x_of(*x), y(*value)))
-                .collect();
-            match mark.style.shape {
-                Shape::Down | Shape::Up => draw_triangles(svg, mark.style, &points, lane_height),
-                _ => draw_points(svg, mark.style, &points),
-            }
+                .filter_map(|(x, y)| Some(point((x, y.as_ref()?))));
+            draw_markers(svg, &points.collect_vec(), lane_height, &layers);
+            // A follower that became the leader has no lag at the end, so its line gets no label.
+            return last
+                .filter(|_| x.len() <= DOTS_MAX || values.last().is_some_and(Option::is_some));
+        }
+        Data::Between { x, low, high } => {
+            let outline = x.iter().zip(high).chain(x.iter().zip(low).rev()).map(point);
+            let outline = outline
+                .map(|(x, y)| format!("{} {}", number(x), number(y)))
+                .join("L");
+            svg.path(&format!("M{outline}Z"), layers[0]);
+        }
+        Data::Points { x, y } => {
+            let points = x.iter().zip(y).map(point).collect_vec();
+            draw_markers(svg, &points, lane_height, &layers);
         }
         Data::Labels {
             x,
@@ -452,40 +387,19 @@ fn draw_mark(
             }
         }
         Data::Spans { lane, spans } => {
-            let (top, height) = match lane {
-                Some(lane) => (top + lane_height * *lane as f64 + 1.1, lane_height - 2.2),
+            let row = match lane {
+                Some(lane) => (top + lane_height * *lane as f64, lane_height),
                 None => (top, subplot.height),
             };
-            for (from, to) in spans {
-                let (from, to) = (frame.x_of(*from), frame.x_of(*to));
-                // A minimum width keeps a short absence from the ISR visible.
-                let width = (to - from).max(if mark.style.shape == Shape::Hatch {
-                    1.0
-                } else {
-                    0.0
-                });
-                if mark.style.shape == Shape::Bar {
-                    let middle = top + height / 2.0;
-                    svg.line(
-                        (from, middle),
-                        (to, middle),
-                        colour,
-                        line_width(mark.style),
-                        &[],
-                    );
-                } else {
-                    draw_span(svg, mark.style, (from, top), (width, height));
-                }
+            for layer in layers {
+                draw_spans(svg, frame, row, spans, layer);
             }
         }
         Data::Level { y: value } => {
-            let at = y(*value);
             svg.line(
-                (frame.left, at),
-                (frame.right(), at),
-                colour,
-                0.8,
-                mark.style.dash,
+                (frame.left, y(*value)),
+                (frame.right(), y(*value)),
+                layers[0],
             );
         }
         Data::Cells {
@@ -501,8 +415,11 @@ fn draw_mark(
                         frame.left + width * column as f64,
                         top + lane_height * row as f64,
                     );
+                    let cell = rectangle(x, y, width, lane_height);
                     let Some(value) = value else {
-                        draw_span(svg, palette::NO_VALUE, (x, y), (width, lane_height));
+                        for layer in palette::NO_VALUE.sample().layers() {
+                            svg.path(&cell, layer);
+                        }
                         continue;
                     };
                     let share = if high > low {
@@ -511,13 +428,10 @@ fn draw_mark(
                         0.0
                     };
                     let (fill, ink) = palette::heat(share);
-                    svg.rect(x, y, width, lane_height, &fill, 1.0);
+                    svg.path(&cell, Layer::fill(&fill, 1.0));
                     let fits = lane_height >= 8.0 && text_width(text, TINY, false) < width - 1.0;
                     if fits && !text.is_empty() {
-                        let ink = TextStyle {
-                            fill: ink,
-                            ..font(6.0, "ink", Anchor::Middle)
-                        };
+                        let ink = font(TINY, ink, Anchor::Middle);
                         svg.text(x + width / 2.0, y + lane_height / 2.0 + 2.1, text, ink);
                     }
                 }
@@ -527,89 +441,44 @@ fn draw_mark(
     None
 }
 
-fn draw_span(svg: &mut Svg, style: Style, (x, y): (f64, f64), (width, height): (f64, f64)) {
-    let colour = light(style.colour);
-    match style.shape {
-        Shape::Hatch => {
-            svg.rect(x, y, width, height, "#fff", 1.0);
-            svg.rect(x, y, width, height, colour, 0.12);
-            let mut path = String::new();
-            let mut at = x;
-            while at + height <= x + width && width > 4.0 {
-                path += &format!(
-                    "M{} {}L{} {}",
-                    number(at),
-                    number(y + height),
-                    number(at + height),
-                    number(y)
-                );
-                at += 4.0;
-            }
-            svg.stroke(&path, colour, 0.35, &[]);
+/// Draws ranges of x in the row with the given top and height.
+fn draw_spans(
+    svg: &mut Svg,
+    frame: Frame<'_>,
+    (top, row): (f64, f64),
+    spans: &[(f64, f64)],
+    layer: Layer<'_>,
+) {
+    let top = top + row * (0.5 + layer.offset - layer.height / 2.0);
+    let spans = spans.iter().map(|&(from, to)| {
+        let from = frame.x_of(from);
+        (from, frame.x_of(to).max(from + layer.span_width_min))
+    });
+    // Merging the spans that overlap keeps the file small.
+    let merged = spans.coalesce(|a, b| {
+        if (a.0..=a.1).contains(&b.0) {
+            Ok((a.0, a.1.max(b.1)))
+        } else {
+            Err((a, b))
         }
-        Shape::Box => {
-            svg.rect(x, y, width, height, &palette::tint(colour), 1.0);
-            svg.rect(x, y + height - 0.7, width, 0.7, colour, 1.0);
+    });
+    let mut paths = merged.map(|(from, to)| rectangle(from, top, to - from, row * layer.height));
+    svg.path(&paths.join(""), layer);
+}
+
+fn draw_markers(svg: &mut Svg, points: &[(f64, f64)], lane_height: f64, layers: &[Layer<'_>]) {
+    for layer in layers {
+        if let Some(marker) = layer.marker
+            && layer
+                .points
+                .is_none_or(|(min, max)| (min..=max).contains(&points.len()))
+        {
+            let offset = lane_height * layer.offset;
+            let paths = points
+                .iter()
+                .map(|(x, y)| format!("M{} {}{marker}", number(*x), number(y + offset)));
+            svg.path(&paths.dedup().join(""), *layer);
         }
-        _ => svg.rect(x, y, width, height, colour, 1.0),
-    }
-}
-
-/// Draws a triangle at the edge of the lane wherever a replica left or joined the ISR.
-fn draw_triangles(svg: &mut Svg, style: Style, points: &[(f64, f64)], lane_height: f64) {
-    let (half_width, height) = if points.len() > LARGE_TRIANGLES_MAX {
-        (1.1, 2.6)
-    } else {
-        (1.8, 3.4)
-    };
-    let sign = if style.shape == Shape::Down {
-        1.0
-    } else {
-        -1.0
-    };
-    let base = |y: f64| y - sign * (lane_height / 2.0 - 0.6);
-    let colour = light(style.colour);
-    if points.len() > TRIANGLES_MAX {
-        let ticks = points.iter().map(|(x, y)| {
-            format!(
-                "M{} {}v{}",
-                number(*x),
-                number(base(*y)),
-                number(sign * height)
-            )
-        });
-        svg.stroke(&ticks.collect::<String>(), colour, 0.4, &[]);
-    } else {
-        let all: String = points
-            .iter()
-            .map(|(x, y)| triangle(*x, base(*y), half_width, sign * height))
-            .collect();
-        svg.fill(&all, colour, 1.0);
-    }
-}
-
-/// Returns the path of a triangle whose base is at `y` and whose tip is `height` below it.
-fn triangle(x: f64, y: f64, half_width: f64, height: f64) -> String {
-    let [left, right, tip] = [x - half_width, x + half_width, y + height].map(number);
-    format!("M{left} {}H{right}L{} {tip}Z", number(y), number(x))
-}
-
-fn draw_points(svg: &mut Svg, style: Style, points: &[(f64, f64)]) {
-    let colour = light(style.colour);
-    let mut paths = points
-        .iter()
-        .map(|(x, y)| match style.shape {
-            Shape::Cross => format!(
-                "M{} {}l2.6 2.6m0 -2.6l-2.6 2.6",
-                number(x - 1.3),
-                number(y - 1.3)
-            ),
-            _ => format!("M{} {}h2v2h-2z", number(x - 1.0), number(y - 1.0)),
-        })
-        .dedup();
-    match style.shape {
-        Shape::Cross => svg.stroke(&paths.join(""), colour, 0.6, &[]),
-        _ => svg.fill(&paths.join(""), colour, 1.0),
     }
 }
 
@@ -638,13 +507,10 @@ fn draw_line_labels(
         lowest_free = *label_y - SPACING;
     }
     for ((y, mark), label_y) in ends.iter().zip(&label_ys) {
-        let colour = light(mark.style.colour);
         svg.line(
             (frame.right() + 1.0, *y),
             (frame.right() + 4.5, *label_y),
-            colour,
-            0.5,
-            &[],
+            Layer::stroke(mark.style.colour, 0.5),
         );
         let name = ellipsized(&mark.name, SMALL, false, frame.margin_right - 7.0);
         svg.text(
@@ -659,17 +525,11 @@ fn draw_line_labels(
 /// Returns the bottom of the axis.
 fn draw_x_axis(svg: &mut Svg, frame: Frame<'_>, top: f64) -> f64 {
     let top = top + 2.0;
-    svg.line(
-        (frame.left, top),
-        (frame.right(), top),
-        light("soft"),
-        0.6,
-        &[],
-    );
+    svg.line((frame.left, top), (frame.right(), top), AXIS);
     let mut next_label_x_min = f64::MIN;
-    for (value, label) in frame.x.ticks((frame.width / 42.0) as usize) {
+    for (value, label) in frame.x.ticks((frame.width / TICK_SPACING.0) as usize) {
         let (x, half_width) = (frame.x_of(value), text_width(&label, TINY, false) / 2.0);
-        svg.line((x, top), (x, top + 2.5), light("soft"), 0.6, &[]);
+        svg.line((x, top), (x, top + 2.5), AXIS);
         if x - half_width >= next_label_x_min {
             svg.text(x, top + 9.0, &label, font(TINY, "ink", Anchor::Middle));
             next_label_x_min = x + half_width + 4.0;

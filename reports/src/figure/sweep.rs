@@ -21,6 +21,8 @@ const PANELS_MAX: usize = 12;
 const COLUMNS: usize = 3;
 /// The maximum number of lines in one panel.
 const LINES_MAX: usize = 8;
+/// The height of a line chart, in points.
+const LINES_HEIGHT: f64 = 100.0;
 
 /// The label and the colour of each region in the map of regions.
 const REGIONS: [(&str, &str); 3] = [
@@ -353,7 +355,7 @@ impl<'a> MetricPlot<'a> {
             });
             panels.push(panel(
                 groups.iter().map(|group| &group.names).join("; "),
-                Subplot::new(&title, 100.0, y_scale.clone(), marks),
+                Subplot::new(&title, LINES_HEIGHT, y_scale.clone(), marks),
             ));
         }
         if omitted > 0 {
@@ -364,6 +366,34 @@ impl<'a> MetricPlot<'a> {
             self.notes.push("Bands are 95 % intervals.".into());
         }
         Some(self.figure("lines", x_scale, Vec::new(), panels))
+    }
+}
+
+/// Builds the HTML page's line chart over `key`, with a band and a line for each of `profiles` series.
+/// `assets/map.js` fills in the names, the data and the range of y for the selected metric and cell.
+pub(crate) fn line_template(key: &Quantity, profiles: usize) -> Figure {
+    let styles = (0..profiles).map(palette::series);
+    let point = Estimate {
+        mean: None,
+        interval: Some((0.0, 1.0)),
+    };
+    let marks = (styles.clone())
+        .flat_map(|style| line_marks(style, &[], &[0.0], std::slice::from_ref(&point)));
+    let subplot = Subplot::new(
+        "",
+        LINES_HEIGHT,
+        Scale::linear(Unit::Count, 0.0, 1.0),
+        marks,
+    );
+    Figure {
+        name: String::new(),
+        title: key.title.clone(),
+        description: String::new(),
+        x: x_scale(key),
+        legend: styles.map(|style| style.labelled("")).collect(),
+        columns: 1,
+        panels: vec![panel(String::new(), subplot)],
+        caption: String::new(),
     }
 }
 
