@@ -7,8 +7,8 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_runner::ExitCode;
 use isrlab_scenarios::{
-    Diagnostic, FileKind, LibraryEntry, LoadError, RuleFile, Scenario, library, rule_library,
-    schema,
+    Diagnostic, FileKind, LibraryEntry, LoadError, RuleFile, Scenario, library, library_groups,
+    rule_library, schema,
 };
 use isrlab_sim::protocol::profile::{Defect, Profile};
 use serde_json::{Value, json};
@@ -102,7 +102,12 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
                     profile_names(scenario).join(", ")
                 )
             };
-            scenarios.iter().map(line).collect()
+            let mut lines = scenarios.iter().map(line);
+            let groups = library_groups().iter().map(|(title, entries)| {
+                let lines = String::from_iter(lines.by_ref().take(entries.len()));
+                format!("{title}:\n{lines}")
+            });
+            Vec::from_iter(groups).join("\n")
         }
     };
     Ok(output::result(&text, ExitCode::Held))

@@ -54,7 +54,7 @@ pub use build::{InputFile, has_effect};
 pub use diagnostic::{Diagnostic, LoadError};
 pub use expect::{Expectation, ExpectationObserver, ShareRule, Verdict};
 pub use file_kind::FileKind;
-pub use library::{LibraryEntry, library, rule_library};
+pub use library::{LibraryEntry, library, library_groups, rule_library};
 pub use properties::{Properties, property_entries};
 pub use read::FILE_BYTES_MAX;
 pub use reference::{keys_of, reference};

@@ -1,5 +1,7 @@
 //! The scenarios and ISR rules that come with isrlab.
 
+use std::sync::LazyLock;
+
 /// A scenario or rule file that is compiled into isrlab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LibraryEntry {
@@ -24,82 +26,112 @@ macro_rules! entries {
     };
 }
 
-const LIBRARY: &[LibraryEntry] = entries!["library":
-    "healthy",
-    "kafka-4485",
-    "kafka-4485-stall",
-    "kafka-4485-two-replicas",
-    "kafka-4485-bursts",
-    "kafka-4485-pauses",
-    "flapping-map",
-    "broker-killed",
-    "gc-pause",
-    "rolling-restart",
-    "broker-replaced",
-    "reassignment-starves-producers",
-    "under-min-isr",
-    "last-replica-standing",
-    "availability-zone-lost",
-    "power-loss",
-    "unclean-election",
-    "controller-paused",
-    "zombie-leader",
-    "slow-leader",
-    "acks-one-loses",
-    "kip-966-last-replica",
-    "removed-replica-elected",
-    "forgotten-proposal",
-    "stale-fetch-offset",
-    "stale-min-isr",
-    "cleared-elr",
-    "stuck-reassignment",
-    "reassigned-below-min-isr",
-    "rebootstrap-duplicates",
-    "renumbered-duplicates",
-    "evicted-batches",
-    "kafka-14359",
-    "kafka-19996",
-    "kafka-15021",
-    "kafka-13141",
-    "kafka-1097",
-    "kafka-1211",
-    "kafka-1211-power-loss",
-    "kafka-6361",
-    "kafka-2143",
-    "kafka-14139",
-    "kafka-7164",
-    "kafka-2729",
-    "kafka-9672",
-    "kafka-13091",
-    "kafka-12751",
-    "kafka-14144",
-    "kafka-14154",
-    "kafka-16452",
-    "produce-stall",
-    "kafka-13173",
-    "kafka-12996",
-    "kafka-14704",
-    "kip-537",
-    "kafka-2309",
-    "follower-pause",
-    "follower-pause-one-behind",
-    "kip-16-batch",
-    "idle-partition",
-    "new-leader-first-check",
-    "timestamps",
-    "timestamps-failover",
-    "timestamps-units",
-    "timestamps-retries",
-    "mirror-lag",
-    "mirror-backlog",
-    "mirror-lag-idle",
-    "mirror-lag-restart",
-    "mirror-lag-gaps",
-    "mirror-lag-source-recreated",
-    "share-lag",
-    "share-lag-failed-writes",
-    "share-lag-loses-acquired",
-    "share-lag-moves-back",
+const GROUPS: &[(&str, &[LibraryEntry])] = &[
+    (
+        "Incidents",
+        entries!["library":
+            "broker-killed",
+            "zombie-leader",
+            "availability-zone-lost",
+            "broker-replaced",
+            "gc-pause",
+            "rolling-restart",
+            "reassignment-starves-producers",
+            "under-min-isr",
+            "last-replica-standing",
+            "power-loss",
+            "unclean-election",
+            "controller-paused",
+            "slow-leader",
+            "acks-one-loses",
+            "kip-966-last-replica",
+        ],
+    ),
+    (
+        "Bugs in Kafka 4.4",
+        entries!["library":
+            "removed-replica-elected",
+            "forgotten-proposal",
+            "stale-fetch-offset",
+            "stale-min-isr",
+            "cleared-elr",
+            "stuck-reassignment",
+            "renumbered-duplicates",
+            "rebootstrap-duplicates",
+            "evicted-batches",
+            "reassigned-below-min-isr",
+            "kafka-14359",
+            "kafka-19996",
+        ],
+    ),
+    (
+        "KAFKA-4485 and ISR rules",
+        entries!["library":
+            "kafka-4485",
+            "kafka-4485-stall",
+            "kafka-4485-two-replicas",
+            "kafka-4485-bursts",
+            "kafka-4485-pauses",
+            "flapping-map",
+            "healthy",
+            "follower-pause",
+            "follower-pause-one-behind",
+            "kip-16-batch",
+            "idle-partition",
+            "new-leader-first-check",
+        ],
+    ),
+    (
+        "Bugs in earlier versions",
+        entries!["library":
+            "kafka-15021",
+            "kafka-13141",
+            "kafka-1097",
+            "kafka-1211",
+            "kafka-1211-power-loss",
+            "kafka-6361",
+            "kafka-2143",
+            "kafka-14139",
+            "kafka-7164",
+            "kafka-2729",
+            "kafka-9672",
+            "kafka-13091",
+            "kafka-12751",
+            "kafka-14144",
+            "kafka-14154",
+            "kafka-16452",
+            "produce-stall",
+            "kafka-13173",
+            "kafka-12996",
+            "kafka-14704",
+            "kip-537",
+            "kafka-2309",
+        ],
+    ),
+    (
+        "Lag of mirrors and share groups",
+        entries!["library":
+            "mirror-lag",
+            "mirror-backlog",
+            "mirror-lag-idle",
+            "mirror-lag-restart",
+            "mirror-lag-gaps",
+            "mirror-lag-source-recreated",
+            "share-lag",
+            "share-lag-failed-writes",
+            "share-lag-loses-acquired",
+            "share-lag-moves-back",
+        ],
+    ),
+    (
+        "Timestamps",
+        entries!["library":
+            "timestamps",
+            "timestamps-failover",
+            "timestamps-units",
+            "timestamps-retries",
+        ],
+    ),
 ];
 
 /// Returns the built-in ISR rules as rule files, and then examples of other rules.
@@ -118,9 +150,16 @@ pub fn rule_library() -> &'static [LibraryEntry] {
     ]
 }
 
-/// Returns every scenario of the library, in the recommended reading order.
+/// Returns the scenarios of the library by subject: the title of each group, and its entries.
+pub fn library_groups() -> &'static [(&'static str, &'static [LibraryEntry])] {
+    GROUPS
+}
+
+/// Returns every scenario of the library, in the order of [`library_groups`].
 pub fn library() -> &'static [LibraryEntry] {
-    LIBRARY
+    static ALL: LazyLock<Vec<LibraryEntry>> =
+        LazyLock::new(|| GROUPS.iter().flat_map(|group| group.1).copied().collect());
+    &ALL
 }
 
 #[cfg(test)]

@@ -142,16 +142,18 @@ fn the_page_about_the_library_is_up_to_date() {
         "<!-- Generated from the scenarios. Do not edit; see scenarios/tests/integration/documentation.rs. -->\n\n\
          # Scenario library\n\n\
          `isrlab replay NAME` runs a scenario, and `isrlab show NAME` prints it with its story. Start your own from the one \
-         that is closest.\n\n\
-         | name | what it shows |\n| --- | --- |\n",
+         that is closest.\n",
     );
-    for entry in isrlab_scenarios::library() {
-        let scenario = isrlab_scenarios::Scenario::from_library(entry.name).unwrap();
-        let title = scenario.title();
-        let title = title
-            .strip_prefix(entry.name)
-            .map_or(title, |rest| rest.trim_start_matches([':', ' ']));
-        page += &format!("| `{}` | {title} |\n", entry.name);
+    for (group, entries) in isrlab_scenarios::library_groups() {
+        page += &format!("\n## {group}\n\n| name | what it shows |\n| --- | --- |\n");
+        for entry in *entries {
+            let scenario = isrlab_scenarios::Scenario::from_library(entry.name).unwrap();
+            let title = scenario.title();
+            let title = title
+                .strip_prefix(entry.name)
+                .map_or(title, |rest| rest.trim_start_matches([':', ' ']));
+            page += &format!("| `{}` | {title} |\n", entry.name);
+        }
     }
     assert_data_eq!(page, file!["../../../docs/reference/library.md"].raw());
 }
