@@ -10,7 +10,7 @@ use isrlab_scenarios::file::{
 };
 use isrlab_sim::engine::SimDuration;
 
-use crate::script::ReplayError;
+use crate::script::{ReplayError, timed_step};
 
 /// Length of a model's tick. It is the resolution of the brokers' clocks.
 const TICK_US: u64 = 1_000;
@@ -30,6 +30,8 @@ pub(crate) struct LagScript {
     now_us: u64,
     appends: Vec<Duration>,
     expectations: Vec<Expect>,
+    /// A paragraph for each step.
+    story: String,
 }
 
 impl LagScript {
@@ -57,7 +59,9 @@ impl LagScript {
 
     /// Expects these values after the current step, which `label` describes.
     pub fn expect(&mut self, label: &str, values: Expect) {
-        let that = format!("step {}: {label}", self.expectations.len() + 1);
+        let number = self.expectations.len() + 1;
+        self.story += &timed_step(SimDuration::from_micros(self.now_us), number, label);
+        let that = format!("step {number}: {label}");
         let when = Some(SimDuration::from_micros(self.now_us + SAMPLE_INTERVAL_US).into());
         self.expectations.push(Expect {
             that,
@@ -124,9 +128,12 @@ impl LagScript {
         ScenarioFile {
             title: format!("{model}: {} is violated", violated.name),
             about: Some(format!(
-                "Property: {}.\nCounterexample:\n{conclusion}\n\
-                 One tick of the model is 1 ms here. Events within a tick are ordered by microseconds.\n",
-                violated.statement
+                "Property: {}.\n\n\
+                 One tick of the model is 1 ms here. Events within a tick are ordered by microseconds.\n\n\
+                 {}At {}, the property is violated: {conclusion}",
+                violated.statement,
+                self.story,
+                SimDuration::from_micros(self.now_us + SAMPLE_INTERVAL_US)
             )),
             duration: SimDuration::from_micros(self.now_us + STEP_INTERVAL_US).into(),
             sample_every: Some(SimDuration::from_micros(SAMPLE_INTERVAL_US).into()),

@@ -80,6 +80,11 @@ pub(crate) const TICK: u64 = 100;
 /// The size of a record and of a fetch response, so that a fetch returns one record.
 const RECORD_BYTES: u64 = 100;
 
+/// Returns a step of a counterexample as a paragraph of `about`. The playground reads the time from it.
+pub(crate) fn timed_step(at: SimDuration, number: usize, action: &str) -> String {
+    format!("At {at}, {action} (step {number}).\n\n")
+}
+
 /// The simulated cluster that takes the steps.
 pub(crate) struct ClusterSetup {
     pub profile: &'static str,
@@ -120,6 +125,8 @@ pub(crate) struct Script {
     pub now: u64,
     /// The step of the counterexample that new faults are named after.
     pub step: usize,
+    /// The number of each step and the time before its first fault, in the order of the script.
+    step_starts: Vec<(usize, u64)>,
     faults: Vec<ScriptedFault>,
     /// The time of each write.
     writes: Vec<u64>,
@@ -150,6 +157,7 @@ pub(crate) fn one_way_partition(from: Node, to: Node) -> Fault {
 
 impl Script {
     pub fn begin_step(&mut self, number: usize) {
+        self.step_starts.push((number, self.now));
         let previous = std::mem::replace(&mut self.step, number);
         if number < previous {
             self.note(&format!(
@@ -290,25 +298,30 @@ impl Script {
         };
         file.expectations.extend(replay(&file.to_toml())?);
         file.faults = needed_faults(&file)?;
-        file.about = Some(self.about(trace, file.faults.len()));
+        file.about = Some(self.about(trace, &file.faults));
         let mut document = file.to_document();
         let comment = "Only the faults below make a follower fetch or leave the ISR. A fetch returns one record.";
         document.comment("settings/replica.lag.time.max.ms", comment);
         Ok(document.to_string())
     }
 
-    fn about(&self, trace: &Trace, faults_kept: usize) -> String {
-        let steps = trace.steps[1..]
-            .iter()
-            .map(|step| format!("{:>2}. {}\n", step.number, step.action));
-        let text: String = steps
-            .chain(
-                trace
-                    .conclusion
+    fn about(&self, trace: &Trace, kept: &[Fault]) -> String {
+        let starts = self.step_starts.iter();
+        let ends = starts.clone().skip(1).map(|step| step.1).chain([self.now]);
+        let steps = starts.zip(ends).map(|(&(number, start), end)| {
+            let (action, prefix) = (&trace.steps[number].action, format!("step-{number}-"));
+            let is_removed = self.faults.iter().any(|fault| fault.step == number)
+                && !kept.iter().any(|fault| fault.name.starts_with(&prefix))
+                && !self
+                    .writes
                     .iter()
-                    .map(|sentence| format!("{sentence}\n")),
-            )
-            .collect();
+                    .any(|at| (start + 2..end + 2).contains(at));
+            match is_removed {
+                true => format!("In the model, {action} (step {number}).\n\n"),
+                false => timed_step(SimDuration::from_millis(end), number, action),
+            }
+        });
+        let (steps, faults_kept) = (String::from_iter(steps), kept.len());
         let relation = match self.faults.len() {
             all if all == faults_kept => format!("takes these steps.{}", self.notes),
             all => format!(
@@ -317,9 +330,12 @@ impl Script {
             ),
         };
         format!(
-            "Property: {}.\n\nThe counterexample:\n{text}\n\
-             Each fault is named after its step. Here a simulated cluster {relation}\n",
-            trace.violated.statement
+            "Property: {}.\n\n\
+             Each fault is named after its step of the counterexample. Here a simulated cluster {relation}\n\n\
+             {steps}At {}, the property is violated.\n{}\n",
+            trace.violated.statement,
+            SimDuration::from_millis(self.now + TICK),
+            trace.conclusion.join("\n")
         )
     }
 

@@ -7,6 +7,7 @@ mod edit;
 mod events;
 mod page;
 mod playback;
+mod story;
 #[cfg(target_family = "wasm")]
 mod wasm;
 
@@ -17,7 +18,7 @@ use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::output;
 use isrlab_runner::{ClusterSimulator, Control, Plan, Progress, RunError};
-use isrlab_scenarios::{Scenario, keys_of, library};
+use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
 use isrlab_sim::protocol::Profile;
 pub use page::{Backend, WORKER, page};
 use playback::Playback;
@@ -56,7 +57,7 @@ enum Request {
 #[derive(Serialize)]
 struct RunResponse {
     title: String,
-    about: String,
+    story: Vec<story::Step>,
     duration_ms: f64,
     /// HTML.
     verdict: String,
@@ -119,8 +120,12 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
         Request::Options => {
             let title =
                 |name| Scenario::from_library(name).map(|scenario| scenario.title().to_owned());
+            let groups = library_groups().iter().map(|(group, entries)| {
+                let titles = entries.iter().map(|it| (it.name, title(it.name).ok()));
+                (group, Vec::from_iter(titles))
+            });
             json!({
-                "scenarios": Vec::from_iter(library().iter().map(|entry| (entry.name, title(entry.name).ok()))),
+                "scenarios": Vec::from_iter(groups),
                 "profiles": Vec::from_iter(Profile::all().map(|profile| profile.name)),
                 "settings": SETTING_TABLES.map(|header| (header, keys_of(header))),
             })
@@ -196,7 +201,8 @@ fn run_scenario(
     if report.missing_total > 0 {
         return Err(Error::Stopped);
     }
-    let document = document::replay(&report);
+    let mut document = document::replay(&report);
+    story::add_model_violation(&report, &mut document.verdict);
     let is_shown = |section: &&Section| {
         [
             "backlog",
@@ -244,7 +250,7 @@ fn run_scenario(
             .map(|(name, _)| name.clone())
             .collect(),
         title: report.title.clone(),
-        about: report.about.clone(),
+        story: story::steps(&report.about),
         duration_ms: ms(recording.duration_ns),
         verdict: document.verdict.markup().into_string(),
         results: document

@@ -10,6 +10,7 @@ mod progress;
 
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
+use std::path::{Path, PathBuf};
 
 pub use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
@@ -17,7 +18,7 @@ use isrlab_checker::trace::{Trace, itf};
 use isrlab_checker::{PropertyKind, Verdict};
 use isrlab_models::check::{Cell, Results};
 use isrlab_models::parameter::{Argument, Values};
-use isrlab_reports::document::{CheckResults, CheckView, Counterexample, Detail};
+use isrlab_reports::document::{CheckResults, CheckView, Counterexample, Detail, play_command};
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, write_results};
 use isrlab_runner::{ExitCode, RunError, quoted};
 use progress::ProgressPrinter;
@@ -67,6 +68,7 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     };
     let code = output_options.report(&document, Ok(report.cases()), check_code);
 
+    let mut scenario = write_result.as_ref().ok().cloned().flatten();
     if let Some(folder) = folder {
         let tables = [
             (CheckResults::FILE, results_json.into_bytes()),
@@ -75,9 +77,9 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         let files = tables
             .map(|(name, bytes)| (name.to_owned(), bytes))
             .into_iter();
-        let files = files
-            .chain(counterexample_files(&results, &[], false))
-            .collect();
+        let counterexamples = counterexample_files(&results, &[], false);
+        scenario = scenario.or(first_scenario(folder.path(), &counterexamples));
+        let files = files.chain(counterexamples).collect();
         write_results(
             &folder,
             FolderKind::Check,
@@ -91,8 +93,11 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
             "Wrote {path}; `isrlab report {path}` makes a page of it"
         ));
     }
+    if !common.quiet {
+        note_how_to_play(common, &results, scenario.as_deref());
+    }
     Ok(match write_result {
-        Ok(()) => code,
+        Ok(_) => code,
         Err(error) => {
             output::error(&error.to_string());
             // A violation takes precedence over the failure to write its counterexample.
@@ -103,6 +108,24 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
             }
         }
     })
+}
+
+/// Prints the command that opens the `saved` scenario, or else how to save the counterexample that was shown.
+fn note_how_to_play(common: &Common, results: &Results, saved: Option<&Path>) {
+    let can_save = |cell: &&Cell| {
+        cell.verdict == Verdict::Violated && matches!(results.scenario(cell), Ok(Some(_)))
+    };
+    if let Some(file) = saved {
+        let command = play_command(file);
+        output::note(&format!("Watch a counterexample in the browser: {command}"));
+    } else if common.save.is_none()
+        && !common.properties.is_empty()
+        && (selected_cells(results, &common.properties).first()).is_some_and(can_save)
+    {
+        output::note(
+            "To watch it in the browser, add --save run.toml, and then: isrlab play run.toml",
+        );
+    }
 }
 
 fn exit_code(results: &Results, strict: bool) -> ExitCode {
@@ -188,12 +211,15 @@ fn selected_cells<'a>(results: &'a Results, properties: &[String]) -> Vec<&'a Ce
     cells
 }
 
-/// Writes the files of `--traces` and `--save`.
-fn write_counterexamples(common: &Common, results: &Results) -> Result<(), RunError> {
+/// Writes the files of `--traces` and `--save`. Returns the path of the most important scenario among them.
+fn write_counterexamples(common: &Common, results: &Results) -> Result<Option<PathBuf>, RunError> {
+    let mut first = None;
     if let Some(folder) = &common.traces {
         std::fs::create_dir_all(folder)
             .map_err(|source| RunError::io("create folder", folder, source))?;
-        for (name, content) in counterexample_files(results, &common.properties, true) {
+        let files = counterexample_files(results, &common.properties, true);
+        first = first_scenario(folder, &files);
+        for (name, content) in files {
             AtomicFile::write(&folder.join(name), &content)?;
         }
     }
@@ -209,7 +235,12 @@ fn write_counterexamples(common: &Common, results: &Results) -> Result<(), RunEr
             .map_err(|error| RunError::refused(format!("--save: {error}")))?;
         AtomicFile::write(file, scenario.as_bytes())?;
     }
-    Ok(())
+    Ok(common.save.clone().or(first))
+}
+
+fn first_scenario(folder: &Path, files: &[(String, Vec<u8>)]) -> Option<PathBuf> {
+    let (name, _) = files.iter().find(|(name, _)| name.ends_with(".toml"))?;
+    Some(folder.join(name))
 }
 
 /// Returns each counterexample as text and, if the simulator can replay it, as a scenario. `machine_readable` adds JSON

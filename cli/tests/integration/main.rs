@@ -40,6 +40,7 @@ mod settings;
 mod shrink;
 mod simulator;
 mod snapshot;
+mod stories;
 mod sweep;
 mod sweep_output;
 mod trace;

@@ -18,7 +18,7 @@ impl Replay for AsyncIsr {
         let mut script = Script::default();
         script.cut_off(LEADER);
         for action in path.iter().filter_map(|step| step.action) {
-            script.step += 1;
+            script.begin_step(script.step + 1);
             match action {
                 AsyncIsrAction::Write => script.write(LEADER),
                 AsyncIsrAction::LeaderRequestShrink { replica } => {

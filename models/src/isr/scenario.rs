@@ -21,7 +21,7 @@ use super::schedule::{CHECK_AT, EVENT_SPACING, Event, Schedule, Snapshot, TimedE
 use super::setting::{Setting, Start};
 use super::state::UNKNOWN;
 use super::step::Action;
-use crate::script::ReplayError;
+use crate::script::{ReplayError, timed_step};
 
 /// Returns the scenario of a refutation, as TOML.
 ///
@@ -51,12 +51,24 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
                 let is_last = next.is_none_or(|next| sampled_at(next) > sampled_at(timed));
                 is_last.then(|| expect_state(setting, step, timed, sampled_at(timed)))
             });
+    let mut states = Vec::from_iter(states);
+    if let Some(last) = states.last_mut() {
+        let bound = refutation.title.rsplit("]: ").next().unwrap_or_default();
+        last.that += &format!("; \"{bound}\" is violated");
+    }
+    let steps = (1..).zip(&schedule.events).map(|(step, timed)| {
+        let at = SimDuration::from_micros(timed.micros());
+        timed_step(at, step, &describe(setting, timed.event))
+    });
     let mut file = ScenarioFile {
         title: format!("{}: refuted", refutation.title),
         about: Some(format!(
-            "{}\n\nOne tick of the model is {} ms here. Events within a tick are ordered by microseconds.\n",
+            "{}\n\nOne tick of the model is {} ms here. Events within a tick are ordered by microseconds.\n\
+             The leader is broker 1, and follower N is broker N + 1.\n\n{}At {}, the counterexample is complete.\n",
             refutation.explanation.join("\n"),
-            setting.tick_ms()
+            setting.tick_ms(),
+            String::from_iter(steps),
+            SimDuration::from_micros(end)
         )),
         duration: micros(end),
         sample_every: Some(micros(sample_every)),
@@ -298,17 +310,7 @@ fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
 
 /// Expects the state after an event, at `when` in microseconds.
 fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -> Expect {
-    let event = match timed.event {
-        Event::Append(batches) => Action::Append(batches).label(setting),
-        Event::Fetch(slot) => Action::Fetch(slot).to_string(),
-        Event::Check { removed } if removed.is_empty() => {
-            "the check removes no follower".to_owned()
-        }
-        Event::Check { removed } => format!(
-            "the check removes follower {}",
-            removed.iter().join(" and follower ")
-        ),
-    };
+    let event = describe(setting, timed.event);
     let after = &timed.after;
     Expect {
         that: format!("step {step}, in tick {}: {event}", timed.tick),
@@ -318,5 +320,19 @@ fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -
         log_ends: log_ends(after.log_end_offset, &after.actual_leo),
         known_log_ends: log_ends(after.log_end_offset, &after.known_leo),
         ..Expect::default()
+    }
+}
+
+fn describe(setting: &Setting, event: Event) -> String {
+    match event {
+        Event::Append(batches) => Action::Append(batches).label(setting),
+        Event::Fetch(slot) => Action::Fetch(slot).to_string(),
+        Event::Check { removed } if removed.is_empty() => {
+            "the check removes no follower".to_owned()
+        }
+        Event::Check { removed } => format!(
+            "the check removes follower {}",
+            removed.iter().join(" and follower ")
+        ),
     }
 }

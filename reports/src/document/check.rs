@@ -151,6 +151,18 @@ pub fn page(source: &Source) -> Result<String, RunError> {
     };
     let results: CheckResults = source.json(CheckResults::FILE)?.ok_or_else(missing)?;
     let mut document = results.document(&CheckView::default());
+    let scenarios = manifest
+        .files
+        .iter()
+        .filter(|file| file.file.ends_with(".toml"));
+    let commands = scenarios
+        .map(|file| Block::Preformatted(super::play_command(&source.file(&file.file))))
+        .collect_vec();
+    if !commands.is_empty() {
+        let commands = Block::collapsed("A command for each counterexample", commands);
+        let section = Section::new("play", "Watch in the browser", [commands]);
+        document.sections.push(section);
+    }
     document.sections.push(reproduce(&manifest));
     Ok(document.page())
 }

@@ -255,7 +255,15 @@ fn commands(report: &FuzzReport) -> Vec<Block> {
     let commands = commands.into_iter();
     let commands = commands.map(|(label, command)| Block::Command { label, command });
     let folder = format!("The files are in {}.", report.folder.display());
-    commands.chain([Block::Text(folder)]).collect()
+    let finished = results.found.iter().filter(|found| found.error.is_none());
+    let plays = (finished.filter_map(|found| found.examples.first()))
+        .map(|example| super::play_command(&report.folder.join(&example.smallest().file)))
+        .map(|command| Block::Preformatted(format!("  {command}")))
+        .collect_vec();
+    let label = (!plays.is_empty()).then(|| Block::text("Watch a finding in the browser:"));
+    (label.into_iter().chain(plays).chain(commands))
+        .chain([Block::Text(folder)])
+        .collect()
 }
 
 /// Returns the name that allows a finding. The cause `unknown` alone would allow too much.

@@ -28,6 +28,7 @@ pub use fuzz::fuzz;
 use isrlab_runner::VerdictKind;
 pub use logs::{Trial, logs, logs_files};
 pub use replay::{replay, replay_page, replay_with_summary};
+pub use sections::play_command;
 use serde_json::Value;
 pub use shrink::shrink;
 pub use snapshot::snapshot;

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::folder::{FileEntry, FolderKind, Manifest};
+use isrlab_runner::quoted;
 use itertools::Itertools;
 
 use super::{Block, Section};
@@ -185,4 +186,9 @@ pub fn all_held(total: usize) -> String {
         2 => "Both expectations held.".to_owned(),
         _ => format!("All {} held.", human::counted(total, "expectation")),
     }
+}
+
+/// Returns the command that opens a scenario file in the playground.
+pub fn play_command(scenario: &Path) -> String {
+    format!("isrlab play {}", quoted(&scenario.to_string_lossy()))
 }

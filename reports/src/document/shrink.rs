@@ -34,6 +34,10 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             label: "Replay it:",
             command: format!("isrlab replay {}", quoted(&scenario.to_string())),
         },
+        Block::Command {
+            label: "Watch it in the browser:",
+            command: super::play_command(&files.scenario),
+        },
     ];
     Document {
         kind: "shrink",

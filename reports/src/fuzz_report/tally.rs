@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_runner::evaluate::ViolationKind;
 use isrlab_runner::fuzz::Generator;
-use isrlab_runner::{CANNOT_RUN, Finding, FuzzRun, Plan};
+use isrlab_runner::{CANNOT_RUN, Finding, FuzzRun, Plan, shrink};
 use isrlab_scenarios::file::{FaultKind, ScenarioFile};
 use isrlab_sim::cluster::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
 
 use super::{Example, Found, Occurrence, Reached, SavedScenario, SearchResults, Severity, Target};
+use crate::story::Story;
 
 /// The results do not depend on how the runs of different profiles are interleaved.
 pub(crate) struct Tally<'a> {
@@ -111,6 +112,15 @@ impl<'a> Tally<'a> {
         }
     }
 
+    /// Runs an example again, and returns the text for its `about`.
+    fn story(&self, example: &ScenarioFile, finding: &Finding) -> Option<String> {
+        let scenario = self.plan.scenario.with_file(example.clone()).ok()?;
+        let profile = &scenario.variants()[0];
+        let outcome = shrink::outcome(&scenario, profile).ok()?;
+        let story = Story::of_run(&scenario, profile, finding, &outcome, false).ok()?;
+        Some(story.text())
+    }
+
     /// Returns the results, and the name and text of each example's file.
     pub fn finish(&self) -> (SearchResults, Vec<(String, String)>) {
         let groups = self.groups.iter();
@@ -129,6 +139,12 @@ impl<'a> Tally<'a> {
                     _ => format!("{stem}-{count}.found.toml"),
                 };
                 let comment = format!("# isrlab fuzz drew this for seed {seed} under {criterion}.");
+                // A run that did not reach its end has no story, and may panic again.
+                let story = (group.errors.is_empty()).then(|| self.story(scenario, finding));
+                let scenario = ScenarioFile {
+                    about: story.flatten(),
+                    ..scenario.clone()
+                };
                 files.push((file.clone(), format!("{comment}\n{}", scenario.to_toml())));
                 let faults = scenario.faults.len();
                 Example {

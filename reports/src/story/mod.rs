@@ -1,4 +1,4 @@
-//! Explains how a shrunk scenario fails, in sentences and as a sequence diagram.
+//! Explains how a scenario fails, in sentences and as a sequence diagram.
 //!
 //! The story follows the partition of the violation. It lists the faults, and between them the
 //! changes of leader and ISR and the truncations.
@@ -12,9 +12,11 @@ pub use files::ShrunkFiles;
 use isrlab_runner::evaluate::{RunVerdict, RunViolation};
 use isrlab_runner::layout::Layout;
 use isrlab_runner::shrink::Shrunk;
-use isrlab_runner::{ClusterSimulator, RunError, RunStop, Simulator};
+use isrlab_runner::{ClusterSimulator, Finding, RunError, RunOutcome, RunStop, Simulator};
+use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 use recorder::Recorder;
 
@@ -33,7 +35,7 @@ const PARAGRAPHS_MAX: usize = 20;
 /// Steps that are closer together share a sentence.
 const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
 
-/// How a shrunk scenario fails.
+/// How a scenario fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Story {
     /// One sentence that says what failed.
@@ -79,11 +81,32 @@ impl Story {
     /// If the scenario is invalid under its profile, which shrinking rules out.
     pub fn of(shrunk: &Shrunk) -> Result<Story, RunError> {
         let Shrunk {
-            scenario, finding, ..
+            scenario,
+            profile,
+            finding,
+            outcome,
+            ..
         } = shrunk;
-        let spec = (scenario.cluster_spec(&shrunk.profile))
+        Story::of_run(
+            scenario,
+            profile,
+            finding,
+            outcome,
+            shrunk.fails_without_faults,
+        )
+    }
+
+    /// Like [`Story::of`], for a scenario that need not be shrunk. `outcome` is the result of its run.
+    pub(crate) fn of_run(
+        scenario: &Scenario,
+        profile: &Profile,
+        finding: &Finding,
+        outcome: &RunOutcome,
+        fails_without_faults: bool,
+    ) -> Result<Story, RunError> {
+        let spec = (scenario.cluster_spec(profile))
             .map_err(|error| RunError::refused(error.to_string()))?;
-        let violation = shrunk.outcome.violations().iter().find(|violation| {
+        let violation = outcome.violations().iter().find(|violation| {
             (violation.kind, &violation.property, &violation.cause)
                 == (finding.kind, &finding.property, &finding.cause)
         });
@@ -101,7 +124,7 @@ impl Story {
                 drop_aftermath(&mut steps, violation);
                 describe_violation(violation)
             }
-            None => describe_expectation(shrunk, wait.as_ref()),
+            None => describe_expectation(finding, outcome, fails_without_faults, wait.as_ref()),
         };
         let mut paragraphs = vec![opening];
         paragraphs.extend(paragraphs_of(&steps));
@@ -189,16 +212,16 @@ fn longest_wait(spec: &ClusterSpec, seed: u64) -> Option<Episode> {
         .max_by_key(|episode| episode.impact.wait_ns)
 }
 
-fn describe_expectation(shrunk: &Shrunk, wait: Option<&Episode>) -> (String, String) {
-    let headline = format!("The expectation \"{}\" fails", shrunk.finding.cause);
-    let results = shrunk
-        .outcome
-        .verdicts()
-        .iter()
-        .map(describe_verdict)
-        .join("; ");
+fn describe_expectation(
+    finding: &Finding,
+    outcome: &RunOutcome,
+    fails_without_faults: bool,
+    wait: Option<&Episode>,
+) -> (String, String) {
+    let headline = format!("The expectation \"{}\" fails", finding.cause);
+    let results = outcome.verdicts().iter().map(describe_verdict).join("; ");
     let mut ending = format!("{headline}: {results}.");
-    if shrunk.fails_without_faults {
+    if fails_without_faults {
         ending += " It also fails without faults.";
     }
     if let Some(Episode {

@@ -1,0 +1,141 @@
+//! Findings open as stories in the playground.
+
+use std::sync::atomic::AtomicBool;
+
+use isrlab_runner::Control;
+use serde_json::{Value, json};
+
+use crate::common::*;
+
+fn send(request: Value) -> Value {
+    let control = Control {
+        stop: &AtomicBool::new(false),
+        progress: &|_| (),
+    };
+    let response = isrlab_playground::respond(&request.to_string(), 1, control);
+    serde_json::from_str(&response).unwrap()
+}
+
+/// Runs a scenario as the page does. Its verdict must name `violation`, and its steps must follow the run.
+#[track_caller]
+fn assert_is_story(text: &str, profile: &str, violation: &str) -> Vec<f64> {
+    let run = send(json!({ "type": "run", "text": text, "name": "mine", "profiles": [] }));
+    let verdict = run["verdict"].to_string();
+    assert!(
+        verdict.contains('✗') && verdict.contains(violation),
+        "{verdict} {}",
+        run["problem"]
+    );
+    let playbacks = run["playbacks"].as_array().unwrap();
+    assert!(
+        playbacks.iter().any(|it| it["profile"] == profile),
+        "{text}"
+    );
+    let steps = run["story"].as_array().unwrap();
+    let times = Vec::from_iter(steps.iter().filter_map(|step| step["at"].as_f64()));
+    // The last step goes back to the first violation.
+    assert!(
+        times.len() >= 2 && times[..times.len() - 1].is_sorted(),
+        "{text}"
+    );
+    assert!(
+        times.last().copied() <= run["duration_ms"].as_f64(),
+        "{text}"
+    );
+    times
+}
+
+/// Returns the file of the first `isrlab play` command in `output`.
+#[track_caller]
+fn played(output: &str) -> &str {
+    let (_, rest) = output.split_once("isrlab play ").expect(output);
+    rest.lines().next().unwrap()
+}
+
+#[test]
+fn a_finding_of_fuzz_is_a_story() {
+    let lab = Lab::new();
+    let search = "isrlab fuzz --seeds 40 --profile kafka-3.9 --rule hybrid --set defects=no-high-watermark-check \
+                  --set fuzz.kinds=crash,partition --examples 1";
+    for (options, is_shrunk) in [("--out a --no-shrink", false), ("--out b", true)] {
+        let got = lab.run_line(&format!("{search} {options}")).code(1);
+        let file = played(&got.out);
+        assert_eq!(!file.ends_with(".found.toml"), is_shrunk, "{file}");
+        assert_is_story(&lab.read(file), "kafka-3.9+hybrid", "violated");
+        lab.run(&["report", &file[..1]]).code(0);
+        let page = lab.read(&format!("{}/report.html", &file[..1]));
+        assert!(page.contains(&format!("isrlab play {file}")));
+    }
+}
+
+#[test]
+fn a_counterexample_of_each_model_is_a_story() {
+    for (check, property, profile) in [
+        ("isr --rule pre-4485", "diligent-removed", "pre-4485"),
+        (
+            "replication --variant truncate-to-hw --replicas 2",
+            "weak-isr",
+            "kafka-0.10.2",
+        ),
+        (
+            "kip-966 --variant kafka-3.5",
+            "not-lost-globally",
+            "kafka-3.5",
+        ),
+        (
+            "mirror-lag --rule jira --condition restart --offsets 2",
+            "quiet-does-not-rise",
+            "kafka-3.9",
+        ),
+        (
+            "share-lag --variant kip-1226 --condition response-lost --records 1",
+            "quiet-does-not-rise",
+            "kafka-4.4",
+        ),
+    ] {
+        let lab = Lab::new();
+        let got = lab.run_line(&format!(
+            "isrlab check {check} --property {property} --save run.toml"
+        ));
+        assert_eq!(played(&got.err), "run.toml");
+        // The simulator has a name of its own for a loss.
+        let violation = property.replace("not-lost-globally", "records were lost");
+        assert_is_story(&lab.read("run.toml"), profile, &violation);
+    }
+}
+
+#[test]
+fn a_check_and_its_page_say_how_to_watch_a_counterexample() {
+    let lab = Lab::new();
+    let check =
+        "isrlab check replication --variant truncate-to-hw --replicas 2 --property weak-isr";
+    lab.run_line(check)
+        .err_has("add --save run.toml, and then: isrlab play run.toml");
+    let got = lab.run_line(&format!("{check} --out c"));
+    let file = played(&got.err);
+    assert!(
+        file.ends_with("weak-isr.toml") && lab.path(file).exists(),
+        "{file}"
+    );
+    lab.run(&["report", "c"]).code(0);
+    assert!(
+        lab.read("c/report.html")
+            .contains(&format!("isrlab play {file}"))
+    );
+}
+
+#[test]
+fn the_menu_has_the_bugs_of_kafka_4_4_as_stories() {
+    let groups = send(json!({ "type": "options" }))["scenarios"].take();
+    assert_eq!(groups[0][1][0][0], "broker-killed");
+    assert_eq!(groups[1][0], "Bugs in Kafka 4.4");
+    for (index, name) in ["removed-replica-elected", "forgotten-proposal"]
+        .into_iter()
+        .enumerate()
+    {
+        assert_eq!(groups[1][1][index][0], name);
+        let opened = send(json!({ "type": "open", "name": name }));
+        let times = assert_is_story(opened["text"].as_str().unwrap(), "kafka-4.4", name);
+        assert!(times.len() >= 7, "{times:?}");
+    }
+}

@@ -1,0 +1,103 @@
+//! Turns the `about` of a scenario into steps that the page shows one by one.
+
+use isrlab_reports::Report;
+use isrlab_reports::document::{Status, Verdict};
+use isrlab_sim::engine::SimDuration;
+use serde::Serialize;
+
+use crate::ms;
+
+#[derive(Debug, Serialize)]
+pub struct Step {
+    /// In milliseconds. `None` if the step has no time.
+    at: Option<f64>,
+    /// One line without Markdown.
+    text: String,
+}
+
+/// Returns a step for each paragraph, list item, and sentence that begins like `At 12.5 s, ` or `At 700ms, `.
+pub fn steps(about: &str) -> Vec<Step> {
+    let about = about.replace("\r\n", "\n").replace("\n- ", "\n\n");
+    let mut steps: Vec<Step> = Vec::new();
+    for paragraph in about.split("\n\n") {
+        for (index, sentence) in plain(paragraph).split_inclusive(". ").enumerate() {
+            let (at, text) = (time_of(sentence), sentence.trim_end().to_owned());
+            match steps.last_mut() {
+                Some(step) if index > 0 && at.is_none() => step.text += &format!(" {text}"),
+                _ => steps.push(Step { at, text }),
+            }
+        }
+    }
+    steps
+}
+
+/// Joins the lines, and removes the marks of code and emphasis.
+fn plain(markdown: &str) -> String {
+    let mut is_emphasized = false;
+    let words = markdown.split_whitespace().map(|word| {
+        let rest = word.trim_start_matches('*');
+        is_emphasized |= rest != word && rest.starts_with(char::is_alphanumeric);
+        let marks: &[char] = if is_emphasized { &['`', '*'] } else { &['`'] };
+        is_emphasized &= !rest.contains('*');
+        word.replace(marks, "")
+    });
+    Vec::from_iter(words).join(" ")
+}
+
+/// Also reads the sentence that ends the story of a failure: `So a-0 violates "…", first at 90 s.`
+fn time_of(sentence: &str) -> Option<f64> {
+    let time = match sentence.strip_prefix("So ") {
+        Some(rest) => rest
+            .split_once(", first at ")?
+            .1
+            .trim_end_matches(['.', ' ']),
+        None => sentence.strip_prefix("At ")?.split_once(", ")?.0,
+    };
+    let time: SimDuration = time.replace([' ', ','], "").parse().ok()?;
+    Some(ms(time.as_nanos()))
+}
+
+/// Puts the violation of a saved counterexample into a verdict that shows no failure.
+///
+/// The simulator does not check most properties of the models. Instead, the scenario expects the model's states, and
+/// one expectation says that the property "is violated". So the run shows the violation if all of them hold.
+pub fn add_model_violation(report: &Report, verdict: &mut Verdict) {
+    let violation = report.cells.iter().find_map(|cell| {
+        let mut results = cell.expectations.iter();
+        let all_held = results.clone().all(|result| result.held > 0);
+        let result =
+            results.find(|result| all_held && result.expectation.contains(" is violated"))?;
+        Some((result.expectation.rsplit("; ").next()?, &cell.name))
+    });
+    if let Some((violation, profile)) = violation
+        && matches!(verdict.status, Status::Ok | Status::Warning)
+    {
+        let headline = format!("Under {profile}, {violation}");
+        let previous = std::mem::replace(&mut verdict.headline, headline);
+        verdict.findings.insert(0, previous + ".");
+        verdict.status = Status::Failed;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn paragraphs_items_and_timed_sentences_are_steps() {
+        let about = "The *very old* rule of `a.b`\nwaits 2 * 3 s. At most, it fails.\n\n\n\
+                     At 12.5 s, it is set to\n2. It stays. At\n140us, it ends:\n- one\n- two\n\nSo it fails, first at 9.5 s. Yes.";
+        let wanted = json!([
+            { "at": null, "text": "The very old rule of a.b waits 2 * 3 s. At most, it fails." },
+            { "at": 12500.0, "text": "At 12.5 s, it is set to 2. It stays." },
+            { "at": 0.14, "text": "At 140us, it ends:" },
+            { "at": null, "text": "one" },
+            { "at": null, "text": "two" },
+            { "at": 9500.0, "text": "So it fails, first at 9.5 s. Yes." },
+        ]);
+        assert_eq!(json!(steps(about)), wanted);
+        assert!(steps("").is_empty());
+    }
+}
