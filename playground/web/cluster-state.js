@@ -7,8 +7,7 @@ isrlab.ClusterState = (() => {
 
   /** Writes that take longer than this count as waiting, as in the verdict. */
   const WAIT_MAX = 1000;
-  /** A log bar's scale covers this many frames before and after, so that it does not flicker. */
-  const SCALE_FRAMES = 20;
+  /** A log bar spans at least this many records. */
   const SCALE_RECORDS_MIN = 16;
 
   /** Returns the value in effect at `time`, from a sorted list of [since, value] pairs. */
@@ -42,6 +41,21 @@ isrlab.ClusterState = (() => {
     const [reset, nextReset] = [times[index] - now, times[index + 1] - next];
     // Kafka's clock counts whole milliseconds.
     return nextReset <= Math.max(time, reset + 1) ? Math.max(0, time - nextReset) : now;
+  }
+
+  /**
+   * Returns the number of records that a partition's bars span: more than its logs ever differ. The
+   * scale stays the same in all frames, so that a replica is seen to fall behind and to catch up.
+   */
+  function spreadMax(logs, replicas) {
+    let spread = SCALE_RECORDS_MIN;
+    for (let start = 0; start < logs.length; start += replicas) {
+      const frame = logs.slice(start, start + replicas);
+      const ends = frame.flatMap(([leo, , , divergedFrom]) => [leo, divergedFrom ?? leo]);
+      const offsets = [...ends, Math.max(...frame.map(([, hw]) => hw))];
+      spread = Math.max(spread, Math.ceil(1.25 * (Math.max(...offsets) - Math.min(...offsets))));
+    }
+    return spread;
   }
 
   /** A drawing that cannot show all partitions keeps those with the highest `priority`. */
@@ -143,6 +157,11 @@ isrlab.ClusterState = (() => {
       return this.statesOf(sender, receiver).includes("cut");
     }
 
+    /** `node` is a broker id, `clients` or `controller`. */
+    isStopped(node) {
+      return this.brokers.some(({ id, isStopped }) => id === node && isStopped);
+    }
+
     /** Returns the finest frames in which `select` finds something. */
     #frames(select) {
       const all = [this.playback.frames, this.clip?.frames];
@@ -159,22 +178,15 @@ isrlab.ClusterState = (() => {
      * Returns the logs of a partition by broker id, and the offsets `low` and `high` between which
      * they differ. Returns null if they were not recorded.
      */
-    logs({ index, assignment, brokers, leader }) {
+    logs({ index, assignment, brokers }) {
       const frames = this.#frames((it) => it.logs[index]);
       if (!frames) return null;
       const now = Math.max(0, lastIndexAtMost(frames.times, this.time));
       const frame = (i, id) => frames.logs[index][i * assignment.length + assignment.indexOf(id)];
-      const spreadAt = (i) => {
-        const offsets = brokers.flatMap((id) => {
-          const [leo, hw, , divergedFrom] = frame(i, id);
-          return [leo, divergedFrom ?? leo, id === leader ? hw : leo];
-        });
-        return Math.max(...offsets) - Math.min(...offsets);
-      };
-      let spread = SCALE_RECORDS_MIN;
-      const last = Math.min(frames.times.length - 1, now + SCALE_FRAMES);
-      for (let i = Math.max(0, now - SCALE_FRAMES); i <= last; i++)
-        spread = Math.max(spread, Math.ceil(1.25 * spreadAt(i)));
+      const spread = ((frames.spreads ??= {})[index] ??= spreadMax(
+        frames.logs[index],
+        assignment.length,
+      ));
       const byBroker = {};
       for (const id of brokers) {
         const [leo, hw, , divergedFrom] = frame(now, id);
@@ -187,7 +199,7 @@ isrlab.ClusterState = (() => {
 
     /** Returns the time since a follower was caught up, or null if no leader can remove it for that. */
     lag({ leader, isr }, id, { lag }) {
-      const isWatched = this.brokers.some((it) => it.id === leader && !it.isStopped);
+      const isWatched = leader !== null && !this.isStopped(leader);
       return isWatched && (isr.includes(id) || lag > this.playback.lag_time_max) ? lag : null;
     }
 

@@ -142,7 +142,7 @@ isrlab.drawing = (() => {
     const { id, tone, status, hosted, leads, isFenced, isStopped } = box.broker;
     const shown = mostAffected(box.broker, rows);
     const silence = isFenced ? null : state.silence(id);
-    const more = shown.length < hosted.length ? `, ${shown.length} shown` : "";
+    const hidden = hosted.length - shown.length;
     return el(
       "article",
       {
@@ -153,14 +153,19 @@ isrlab.drawing = (() => {
       },
       el("h3", {}, `Broker ${id}`, timer("session", silence, state.playback.session_timeout)),
       el("p", { class: "status", title: status }, span("", withSymbol(tone, status))),
-      el("ul", {}, ...shown.map((partition) => replica(state, id, partition))),
+      el(
+        "ul",
+        {},
+        ...shown.map((partition) => replica(state, id, partition)),
+        hidden > 0 ? el("li", { class: "more", text: `and ${count(hidden)} more` }) : null,
+      ),
       el(
         "p",
         { class: "foot" },
         el(
           "span",
           {
-            title: `It leads ${count(leads)} of its ${counted(hosted.length, "partition")}${more}`,
+            title: `It leads ${count(leads)} of its ${counted(hosted.length, "partition")}`,
           },
           el("b", { text: `leads ${count(leads)}` }),
           span("optional", ` of ${count(hosted.length)}`),
@@ -241,7 +246,7 @@ isrlab.drawing = (() => {
 
   /** Returns the worst state of a link, `idle` if it carries nothing, or the empty string. */
   function linkState(state, { from, to }) {
-    const { hosted, isStopped } = state.brokers.find(({ id }) => id === to);
+    const { hosted } = state.brokers.find(({ id }) => id === to);
     const carriesRecords = (sender, receiver) =>
       [sender, receiver].includes("clients")
         ? hosted.some((partition) => state.role(partition, to).endsWith("leader"))
@@ -254,7 +259,7 @@ isrlab.drawing = (() => {
       state.statesOf(...ends).filter((name) => name !== "saturated" || carriesRecords(...ends)),
     );
     const isUsed = from === "controller" || directions.some((ends) => carriesRecords(...ends));
-    const isDown = isStopped || state.brokers.some(({ id, isStopped }) => id === from && isStopped);
+    const isDown = state.isStopped(from) || state.isStopped(to);
     return (
       Object.keys(LINK_LABELS).find((name) => states.includes(name)) ??
       (isUsed && !isDown ? "" : "idle")
@@ -291,7 +296,9 @@ isrlab.drawing = (() => {
       if (sent > time || (arrived !== null && Math.max(arrived, sent + flightMin) < time))
         return [];
       const link = linksByEnds.get(`${from} ${to}`) ?? linksByEnds.get(`${to} ${from}`);
-      if (!link) return [];
+      // A stretched flight must not pass a fault that began after the real one had ended.
+      const isBroken = () => state.isCut(from, to) || state.isStopped(from) || state.isStopped(to);
+      if (!link || (arrived !== null && arrived <= time && isBroken())) return [];
       const isForwards = link.from === from;
       let progress = (time - sent) / Math.max(flightMin, (arrived ?? sent) - sent);
       // A message waits in front of the cut.

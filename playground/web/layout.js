@@ -12,6 +12,8 @@ isrlab.layout = (() => {
   const CARD_FRAME = 88;
   /** The height of a replica, for each amount of detail. */
   const ROW_HEIGHTS = { roomy: 150, normal: 52, compact: 34 };
+  /** The height of the line that counts the replicas that are not shown. */
+  const MORE_HEIGHT = 11;
   const TOP_HEIGHT = 66;
   const RACK_PADDING = 5;
   const RACK_LABEL = 20;
@@ -115,7 +117,7 @@ isrlab.layout = (() => {
       ROW_HEIGHTS.compact,
     ];
     const rows = Math.max(1, Math.min(replicas, Math.floor(space / rowHeight)));
-    const cardHeight = CARD_FRAME + rows * rowHeight;
+    const cardHeight = CARD_FRAME + rows * rowHeight + (rows < replicas ? MORE_HEIGHT : 0);
     const linksHeight = Math.min(260, free - cardHeight);
     const y = TOP_HEIGHT + rackHeight + 0.42 * linksHeight;
     const { cards, racks } = placeCards(brokers, width, y, cardHeight);

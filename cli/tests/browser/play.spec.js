@@ -316,8 +316,8 @@ async function benchmark(open, url, backend) {
 
 // These measurements need a release build and an idle machine.
 test.describe("time from click to picture", { tag: "@benchmark" }, () => {
-  test("with the server", ({ open, serverUrl }) => benchmark(open, serverUrl, "server"));
-  test("with the module", { tag: "@wasm" }, ({ open, moduleUrl }) =>
+  test("with the server", ({ serverUrl, open }) => benchmark(open, serverUrl, "server"));
+  test("with the module", { tag: "@wasm" }, ({ moduleUrl, open }) =>
     benchmark(open, moduleUrl, "module"),
   );
 });

@@ -56,10 +56,13 @@ export async function changeSetting(page, key, value) {
   await showTab(page, "Story");
 }
 
-/** Declares a test twice: with `isrlab play`, and with the WebAssembly module. */
+/**
+ * Declares a test twice: with `isrlab play`, and with the WebAssembly module.
+ * `open` comes last, so that the page closes before its server does.
+ */
 export function testBothBackends(title, body) {
-  test(`${title} (server)`, ({ open, serverUrl }) => body((view) => open(serverUrl, view)));
-  test(`${title} (module)`, { tag: "@wasm" }, ({ open, moduleUrl }) =>
+  test(`${title} (server)`, ({ serverUrl, open }) => body((view) => open(serverUrl, view)));
+  test(`${title} (module)`, { tag: "@wasm" }, ({ moduleUrl, open }) =>
     body((view) => open(moduleUrl, view)),
   );
 }

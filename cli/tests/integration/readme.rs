@@ -40,7 +40,11 @@ fn the_readme_shows_what_the_main_command_prints() {
         .run_line("isrlab check isr --rule pre-4485 --junit isr.xml")
         .code(1)
         .out;
-    assert_shows("README.md", &[&output, failure.lines().nth(2).unwrap()]);
+    let result = survey.split("\nGuarantees").next().unwrap();
+    assert_shows(
+        "README.md",
+        &[&output, result, failure.lines().nth(2).unwrap()],
+    );
     assert_shows("docs/findings/isr.md", &[&survey]);
     assert_data_eq!(
         lab.read("isrlab-out/kafka-4485/timeline.svg"),

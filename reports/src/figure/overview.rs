@@ -159,7 +159,8 @@ pub fn slider(report: &Report, recording: &Recording) -> Figure {
     let runs = (recording.runs.iter().step_by(recording.seeds.len().max(1))).collect_vec();
     let [offered, acknowledged] = [0, 1].map(|index| &SUBPLOTS[0].1[index]);
     let rates = runs.iter().flat_map(|run| points(run, offered).1).flatten();
-    let high = 1.5 * rates.fold(1.0, f64::max);
+    let rate_max = rates.fold(1.0, f64::max);
+    let high = 1.5 * rate_max;
     let line = |run, series| {
         let (x, y) = points(run, series);
         let y = y
@@ -175,15 +176,21 @@ pub fn slider(report: &Report, recording: &Recording) -> Figure {
     let offered_style = Style::new("rule", Shape::Wide);
     let mut lines = Vec::from_iter(
         runs.first()
-            .map(|run| offered_style.mark("offered/s", line(run, offered))),
+            .map(|run| offered_style.mark("offered", line(run, offered))),
     );
     let mut states = Vec::new();
     for (lane, (run, profile)) in runs.iter().zip(&recording.profiles).enumerate() {
         let name = match runs.len() {
-            1 => "acknowledged/s".to_owned(),
-            _ => format!("acknowledged/s, {profile}"),
+            1 => "acknowledged".to_owned(),
+            _ => format!("acknowledged, {profile}"),
         };
         lines.push(palette::series(lane).mark(name, line(run, acknowledged)));
+        // A lane's label takes the colour of its first mark, and must not look like a state.
+        let nothing = Data::Spans {
+            lane: Some(lane),
+            spans: Vec::new(),
+        };
+        states.push(Style::new("soft", Shape::Band).mark("", nothing));
         for (index, (name, style, _)) in STATES.iter().enumerate() {
             let is_worst =
                 |it: &Interval| STATES.iter().position(|state| state.2(it)) == Some(index);
@@ -213,10 +220,17 @@ pub fn slider(report: &Report, recording: &Recording) -> Figure {
             },
         ));
     }
+    let throughput = Scale {
+        ticks: vec![
+            (0.0, String::new()),
+            (rate_max, human::count(rate_max.round()) + "/s"),
+        ],
+        ..Scale::linear(Unit::Count, 0.0, high)
+    };
     let lanes = Scale::lanes(recording.profiles.iter().cloned());
     let subplots = vec![
-        Subplot::new("", 30.0, Scale::linear(Unit::Count, 0.0, high), lines),
-        Subplot::new("", 7.0 * runs.len() as f64, lanes, states),
+        Subplot::new("", 30.0, throughput, lines),
+        Subplot::new("", 9.0 * runs.len() as f64, lanes, states),
     ];
     let mut legend = Vec::from(STATES.map(|(name, style, _)| style.labelled(name)));
     legend.extend(
