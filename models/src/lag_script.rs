@@ -4,6 +4,7 @@
 //! model's state.
 
 use isrlab_checker::trace::Trace;
+use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, Duration, Expect, ExpectationScope, Link, MaybeKnown,
     MetricName, Millis, Named, NonZeroDuration, Producer, Quantity, ScenarioFile, Topic,
@@ -89,7 +90,7 @@ impl LagScript {
             .map(|sentence| format!("{sentence}.\n"))
             .collect();
         if let Some(last) = self.expectations.last_mut() {
-            last.that += &format!("; {} is violated", violated.name);
+            last.that += &format!("; {COUNTEREXAMPLE_MARK}{} is violated", violated.name);
         }
         let mirror_steps = file.mirrors.iter().map(|mirror| mirror.steps.len());
         let steps = mirror_steps

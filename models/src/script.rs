@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use isrlab_checker::trace::{PathStep, Trace};
 use isrlab_checker::{Compact, StopReason};
 use isrlab_runner::shrink::{findings, remove_faults};
+use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, BrokerRef, Bytes, Duration, Expect, ExpectationScope, Fault,
     FaultKind, Millis, Named, Node, Producer, ScenarioFile, Settings, Topic, TopicStart,
@@ -268,7 +269,7 @@ impl Script {
     ) -> Result<String, ReplayError> {
         let (property, end) = (trace.violated.name, self.now + TICK);
         let expect = |that: &str, profile: &str, violates: &str| Expect {
-            that: format!("{property} {that}"),
+            that: that.into(),
             under: vec![profile.into()],
             when: Some(Duration::from_millis(end)),
             violates: Some(violates.into()),
@@ -277,14 +278,17 @@ impl Script {
         let violated = Expect {
             log_ends: Some(log_ends.iter().map(|&offset| offset.into()).collect()),
             ..expect(
-                &format!("is violated after step {}", trace.steps.len() - 1),
+                &format!(
+                    "{COUNTEREXAMPLE_MARK}{property} is violated after step {}",
+                    trace.steps.len() - 1
+                ),
                 setup.profile,
                 property,
             )
         };
         let holds = setup
             .fixed_in
-            .map(|profile| expect("holds", profile, "nothing"));
+            .map(|profile| expect(&format!("{property} holds"), profile, "nothing"));
         let mut file = ScenarioFile {
             title: format!("{}: {property} is violated", trace.model),
             duration: Duration::from_millis(end),

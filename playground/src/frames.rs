@@ -27,36 +27,40 @@ const MESSAGES_MAX: u64 = 100;
 
 /// A node of the drawing. All clients are one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum End {
+pub enum DrawnNode {
     Broker(i32),
     Clients,
+    /// In a fault of links: clients that do not include all producers.
+    SomeClients,
     Controller,
 }
 
-impl From<&Node> for End {
-    fn from(node: &Node) -> End {
+impl From<&Node> for DrawnNode {
+    fn from(node: &Node) -> DrawnNode {
         match node {
-            Node::Broker(id) => End::Broker(*id),
-            Node::Client(_) => End::Clients,
-            Node::Controller => End::Controller,
+            Node::Broker(id) => DrawnNode::Broker(*id),
+            Node::Client(_) => DrawnNode::Clients,
+            Node::Controller => DrawnNode::Controller,
         }
     }
 }
 
 /// Writes a broker's id as a number, and the other nodes by name.
-impl Serialize for End {
+impl Serialize for DrawnNode {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            End::Broker(id) => serializer.serialize_i32(*id),
-            End::Clients => serializer.serialize_str("clients"),
-            End::Controller => serializer.serialize_str("controller"),
+            DrawnNode::Broker(id) => serializer.serialize_i32(*id),
+            DrawnNode::Clients => serializer.serialize_str("clients"),
+            DrawnNode::SomeClients => serializer.serialize_str("some clients"),
+            DrawnNode::Controller => serializer.serialize_str("controller"),
         }
     }
 }
 
-/// The log end offset, the high watermark, the milliseconds since the replica was caught up, and
-/// the offset from which its log differs from the leader's.
-type ReplicaFrame = (Offset, Offset, Option<TimeMs>, Option<Offset>);
+/// The log end offset, the high watermark, the milliseconds since the replica was caught up, the
+/// offset from which its log differs from the leader's, and its part in a reassignment: 1 if it is
+/// being added, plus 2 if it is being removed.
+type ReplicaFrame = (Offset, Offset, Option<TimeMs>, Option<Offset>, u8);
 
 /// Times are milliseconds.
 #[derive(Default, Serialize)]
@@ -71,7 +75,7 @@ pub struct Frames {
 }
 
 /// When it was sent, when it arrived if it did, its sender, its receiver and its kind.
-type Message = (f64, Option<f64>, End, End, &'static str);
+type Message = (f64, Option<f64>, DrawnNode, DrawnNode, &'static str);
 
 /// The part of a run that the page wants to play.
 #[derive(Deserialize)]
@@ -96,7 +100,7 @@ pub struct FrameRecorder<'a> {
     /// By fault index: the broker that each occurrence affected, if the fault names one.
     pub fault_brokers: BTreeMap<usize, Vec<i32>>,
     /// The time in nanoseconds from which the next message of a kind on a link is recorded.
-    next_message_ns: BTreeMap<(End, End, &'static str), u64>,
+    next_message_ns: BTreeMap<(DrawnNode, DrawnNode, &'static str), u64>,
     /// The index in `frames.messages` of each recorded message in flight, by its id.
     in_flight: BTreeMap<u32, usize>,
 }
@@ -165,9 +169,16 @@ impl Observer for FrameRecorder<'_> {
         }
         let is_wanted = |clip: &Clip| clip.partitions.contains(&sample.partition);
         if times.last() == Some(&at) && self.clip.is_none_or(is_wanted) {
-            let replicas = sample.replicas.iter();
-            let replicas =
-                replicas.map(|it| (it.leo, it.high_watermark, it.lag_ms, it.diverged_from));
+            let replicas = sample.replicas.iter().map(|it| {
+                let change = u8::from(it.is_adding) + 2 * u8::from(it.is_removing);
+                (
+                    it.leo,
+                    it.high_watermark,
+                    it.lag_ms,
+                    it.diverged_from,
+                    change,
+                )
+            });
             logs.entry(sample.partition).or_default().extend(replicas);
         }
     }
@@ -196,9 +207,12 @@ impl Observer for FrameRecorder<'_> {
     fn message_sent(&mut self, at: SimTime, message: &SentMessage<'_>) {
         // The message that had this id before was dropped.
         self.in_flight.remove(&message.id);
-        let (at_ns, [from, to]) = (at.as_nanos(), [message.from, message.to].map(End::from));
+        let (at_ns, [from, to]) = (
+            at.as_nanos(),
+            [message.from, message.to].map(DrawnNode::from),
+        );
         let is_drawn = |end| match (end, self.clip) {
-            (End::Broker(id), Some(clip)) => clip.brokers.contains(&id),
+            (DrawnNode::Broker(id), Some(clip)) => clip.brokers.contains(&id),
             _ => true,
         };
         if !self.window_ns.contains(&at_ns) || !is_drawn(from) || !is_drawn(to) {

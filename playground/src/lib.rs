@@ -79,8 +79,8 @@ struct RunResponse {
     /// When each fault that waits for an event or a message began under the first profile, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     fault_starts_ms: BTreeMap<String, f64>,
-    timeline: Option<Figure>,
-    overview: Option<Figure>,
+    /// The figures of a replay, by name.
+    figures: BTreeMap<String, Figure>,
     /// The small overview behind the time slider.
     slider: Figure,
     /// The names of the scenario's own ISR rules, alone and on top of each profile that runs.
@@ -269,8 +269,7 @@ fn run_scenario(
     }
     rules.sort_unstable();
     rules.dedup();
-    let mut figures = figure::figures(&report, &recording);
-    let mut take = |name| figures.extract_if(.., |figure| figure.name == name).next();
+    let figures = figure::figures(&report, &recording).into_iter();
     Ok(RunResponse {
         results_differ: !rules.is_empty() || results_differ(&report, &recording),
         rules,
@@ -291,8 +290,7 @@ fn run_scenario(
             .map(Section::html)
             .collect(),
         playbacks: playbacks.collect::<Result<_, Error>>()?,
-        timeline: take("timeline"),
-        overview: take("overview"),
+        figures: figures.map(|it| (it.name.clone(), it)).collect(),
         slider: figure::slider(&report, &recording),
     })
 }
@@ -519,6 +517,30 @@ mod tests {
                 (heartbeat_ms - 200..heartbeat_ms + 100).contains(&longest("2")),
                 "{profile}"
             );
+        }
+    }
+
+    fn run_default_with(tables: &str) -> Value {
+        let text = text_of("") + tables;
+        send(json!({ "type": "run", "text": text, "name": "mine", "profiles": [] }))
+    }
+
+    #[test]
+    fn an_expectation_that_holds_is_no_violation() {
+        let expect =
+            "[[expect]]\nthat = 'nothing is violated'\nmetric = 'records_lost'\nequals = 0";
+        let verdict = run_default_with(expect)["verdict"].to_string();
+        assert!(verdict.contains("verdict good"), "{verdict}");
+    }
+
+    #[test]
+    fn a_cut_affects_the_clients_only_if_it_has_all_producers() {
+        for (client, node) in [("reader", "some clients"), ("app", "clients")] {
+            let fault = format!(
+                "[[fault]]\nname = 'f'\nkind = 'partition'\nat = '9s'\nfor = '1s'\nfrom = '{client}'\nto = 1"
+            );
+            let cut = run_default_with(&fault)["playbacks"][0]["link_states"][0].take();
+            assert_eq!((&cut["from"], &cut["to"]), (&json!([node]), &json!([1])));
         }
     }
 

@@ -2,12 +2,12 @@
 
 use isrlab_reports::recording::{LagLimit, PartitionRecording, Recording, RunRecording};
 use isrlab_runner::layout::Layout;
-use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector};
+use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
 use isrlab_sim::cluster::{ClusterSpec, Resource};
 use serde::Serialize;
 
 use crate::events::{Event, broker_events, describe_outage, events};
-use crate::frames::{End, FrameRecorder, Frames};
+use crate::frames::{DrawnNode, FrameRecorder, Frames};
 use crate::ms;
 
 /// Start and end, in milliseconds.
@@ -54,7 +54,7 @@ struct Broker {
     /// Times and names of its state changes, such as `fenced`.
     changes: Vec<(f64, &'static str)>,
     /// Start, end and name of each problem that leaves it running, such as `slow disk`.
-    troubles: Vec<(f64, f64, &'static str)>,
+    degradations: Vec<(f64, f64, &'static str)>,
 }
 
 #[derive(Serialize)]
@@ -83,8 +83,8 @@ struct History {
 /// An abnormal state of the links from one group of nodes to another.
 #[derive(Serialize)]
 struct LinkState {
-    from: Vec<End>,
-    to: Vec<End>,
+    from: Vec<DrawnNode>,
+    to: Vec<DrawnNode>,
     both_ways: bool,
     /// `cut`, `slow`, `lossy` or `saturated`.
     state: &'static str,
@@ -157,7 +157,7 @@ impl Playback {
 }
 
 fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>) -> Vec<Broker> {
-    let mut troubles = Vec::new();
+    let mut degradations = Vec::new();
     for (index, (fault, recorded)) in spec.faults.iter().zip(&run.faults).enumerate() {
         let name = match fault.kind {
             FaultKind::SlowDisk { .. }
@@ -175,7 +175,7 @@ fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>)
             let resolved = recorder.fault_brokers.get(&index);
             let resolved = resolved.and_then(|brokers| brokers.get(occurrence));
             let brokers = resolved.into_iter().chain(&fault.brokers);
-            troubles.extend(brokers.map(|&id| (id, window, name)));
+            degradations.extend(brokers.map(|&id| (id, window, name)));
         }
     }
     for series in &run.utilisation {
@@ -183,11 +183,11 @@ fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>)
             Resource::Inbound(node) | Resource::Outbound(node) => {
                 (node.into(), "network saturated")
             }
-            Resource::Disk(id) => (End::Broker(*id), "disk saturated"),
+            Resource::Disk(id) => (DrawnNode::Broker(*id), "disk saturated"),
             _ => continue,
         };
-        if let End::Broker(id) = end {
-            troubles.extend(
+        if let DrawnNode::Broker(id) = end {
+            degradations.extend(
                 series
                     .full_spans()
                     .into_iter()
@@ -202,7 +202,7 @@ fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>)
         changes: (changes.iter().filter(|it| it.1 == broker.id))
             .map(|&&(at, _, change)| (ms(at), change))
             .collect(),
-        troubles: (troubles.iter().filter(|it| it.0 == broker.id))
+        degradations: (degradations.iter().filter(|it| it.0 == broker.id))
             .map(|&(_, (from, until), name)| (ms(from), ms(until), name))
             .collect(),
     });
@@ -243,32 +243,43 @@ impl History {
 }
 
 /// Returns the brokers of a rack, or all of them.
-fn broker_ends(spec: &ClusterSpec, rack: Option<&String>) -> Vec<End> {
+fn broker_nodes(spec: &ClusterSpec, rack: Option<&String>) -> Vec<DrawnNode> {
     let brokers = spec.brokers.iter();
     let brokers = brokers.filter(|broker| rack.is_none() || broker.rack.as_ref() == rack);
-    brokers.map(|broker| End::Broker(broker.id)).collect()
+    brokers.map(|broker| DrawnNode::Broker(broker.id)).collect()
+}
+
+/// Converts one side of a fault.
+fn drawn_nodes(spec: &ClusterSpec, nodes: &[Node]) -> Vec<DrawnNode> {
+    let mut producers = spec.producers.iter();
+    let has_all_producers = producers.all(|it| nodes.contains(&Node::Client(it.name.clone())));
+    let drawn = nodes.iter().map(|node| match node {
+        Node::Client(_) if !has_all_producers => DrawnNode::SomeClients,
+        _ => node.into(),
+    });
+    drawn.collect()
 }
 
 /// Returns the nodes that send or receive records.
-fn brokers_and_clients(spec: &ClusterSpec) -> Vec<End> {
-    [broker_ends(spec, None), vec![End::Clients]].concat()
+fn brokers_and_clients(spec: &ClusterSpec) -> Vec<DrawnNode> {
+    [broker_nodes(spec, None), vec![DrawnNode::Clients]].concat()
 }
 
 impl LinkState {
     fn of_fault(spec: &ClusterSpec, fault: &FaultSpec, windows: Vec<Window>) -> Option<LinkState> {
         let ends = |link: &LinkSelector| {
             let clients = match &link.client {
-                Some(LinkEnd::Broker(id)) => vec![End::Broker(*id)],
-                Some(LinkEnd::Client(_)) => vec![End::Clients],
+                Some(LinkEnd::Broker(id)) => vec![DrawnNode::Broker(*id)],
+                Some(LinkEnd::Client(name)) => drawn_nodes(spec, &[Node::Client(name.clone())]),
                 None => brokers_and_clients(spec),
             };
             match Vec::from_iter(
                 link.broker
                     .iter()
                     .chain(&fault.brokers)
-                    .map(|&id| End::Broker(id)),
+                    .map(|&id| DrawnNode::Broker(id)),
             ) {
-                servers if servers.is_empty() => [clients, broker_ends(spec, None)],
+                servers if servers.is_empty() => [clients, broker_nodes(spec, None)],
                 servers => [clients, servers],
             }
         };
@@ -279,7 +290,7 @@ impl LinkState {
                 both_ways,
                 ..
             } => {
-                let ends = [from, to].map(|nodes| nodes.iter().map(End::from).collect());
+                let ends = [from, to].map(|nodes| drawn_nodes(spec, nodes));
                 (ends, *both_ways, "cut")
             }
             FaultKind::LinkStall { link, .. } => (ends(link), true, "cut"),
@@ -306,7 +317,9 @@ impl LinkState {
         let [from, to] = match resource {
             Resource::Inbound(node) => [brokers_and_clients(spec), vec![node.into()]],
             Resource::Outbound(node) => [vec![node.into()], brokers_and_clients(spec)],
-            Resource::RackLink { from, to } => [from, to].map(|rack| broker_ends(spec, Some(rack))),
+            Resource::RackLink { from, to } => {
+                [from, to].map(|rack| broker_nodes(spec, Some(rack)))
+            }
             Resource::Disk(_) | Resource::SocketBuffer { .. } => return None,
         };
         Some(LinkState {

@@ -2,6 +2,7 @@
 
 use isrlab_reports::Report;
 use isrlab_reports::document::{Status, Verdict};
+use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_sim::engine::SimDuration;
 use serde::Serialize;
 
@@ -60,14 +61,13 @@ fn time_of(sentence: &str) -> Option<f64> {
 /// Puts the violation of a saved counterexample into a verdict that shows no failure.
 ///
 /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states, and
-/// one expectation says that the property "is violated". So the run shows the violation if all of them hold.
+/// one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all of them hold.
 pub fn add_model_violation(report: &Report, verdict: &mut Verdict) {
     let violation = report.cells.iter().find_map(|cell| {
         let mut results = cell.expectations.iter();
         let all_held = results.clone().all(|result| result.held > 0);
-        let result =
-            results.find(|result| all_held && result.expectation.contains(" is violated"))?;
-        Some((result.expectation.rsplit("; ").next()?, &cell.name))
+        let marked = results.find_map(|it| it.expectation.split_once(COUNTEREXAMPLE_MARK));
+        Some((marked.filter(|_| all_held)?.1, &cell.name))
     });
     if let Some((violation, profile)) = violation
         && matches!(verdict.status, Status::Ok | Status::Warning)

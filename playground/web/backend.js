@@ -1,7 +1,7 @@
 // The two ways to reach the simulator. Both have the same methods:
 //   send(request)  resolves to the response (see src/lib.rs), or to { problem }; it cancels a clip
-//   clip(request)  does the same for a clip, and never delays another request
-//   stop()         cancels the current run
+//   clip(request)  does the same for a clip; it cancels the previous one, and delays no other request
+//   stop()         cancels the current run or clip
 //   progress()     resolves to the percentage of the current run that is done
 "use strict";
 isrlab.backends = {
@@ -56,8 +56,11 @@ isrlab.backends = {
         clips.stop();
         return runs.send(request);
       },
-      clip: (request) => clips.send(request),
-      stop: () => runs.stop(),
+      clip(request) {
+        clips.stop();
+        return clips.send(request);
+      },
+      stop: () => [runs, clips].forEach((simulator) => simulator.stop()),
       progress: async () => runs.percent,
     };
   },

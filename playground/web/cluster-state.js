@@ -96,7 +96,7 @@ isrlab.ClusterState = (() => {
       this.brokers = playback.brokers.map((broker) => this.#broker(broker, hosted.get(broker.id)));
     }
 
-    #broker({ id, rack, changes, troubles }, hosted) {
+    #broker({ id, rack, changes, degradations }, hosted) {
       let process = null;
       let isFenced = false;
       for (const [since, change] of changes) {
@@ -104,14 +104,14 @@ isrlab.ClusterState = (() => {
         if (change.endsWith("fenced")) isFenced = change === "fenced";
         if (change !== "fenced") process = PROCESS_STATES[change];
       }
-      const trouble = troubles.find(contains(this.time))?.[2];
+      const degradation = degradations.find(contains(this.time))?.[2];
       const outOfSync = hosted.filter(({ isr }) => !isr.includes(id)).length;
       const [status, tone] =
         process ??
         this.#isolation(id, hosted) ??
         (outOfSync > 0 ? ["out of sync", "unsure"] : null) ??
-        (trouble ? [trouble, "unsure"] : ["running", isFenced ? "unsure" : "good"]);
-      const details = [isFenced && "fenced", trouble !== status && trouble];
+        (degradation ? [degradation, "unsure"] : ["running", isFenced ? "unsure" : "good"]);
+      const details = [isFenced && "fenced", degradation !== status && degradation];
       return {
         id,
         rack,
@@ -122,7 +122,7 @@ isrlab.ClusterState = (() => {
         status: [status, ...details].filter(Boolean).join(", "),
         isStopped: ["stopped", "halted"].includes(status),
         leads: hosted.filter(({ leader }) => leader === id).length,
-        isAffected: changes.length + troubles.length > 0,
+        isAffected: changes.length + degradations.length > 0,
       };
     }
 
@@ -146,11 +146,13 @@ isrlab.ClusterState = (() => {
     /** Returns the names of the abnormal states of a link's direction. */
     statesOf(sender, receiver) {
       const joins = ({ from, to }, a, b) => from.includes(a) && to.includes(b);
-      return this.linkStates
-        .filter(
-          (it) => joins(it, sender, receiver) || (it.both_ways && joins(it, receiver, sender)),
-        )
-        .map(({ state }) => state);
+      const between = (a, b) =>
+        this.linkStates
+          .filter((it) => joins(it, a, b) || (it.both_ways && joins(it, b, a)))
+          .map(({ state }) => state);
+      const ends = [sender, receiver].map((end) => (end === "clients" ? "some clients" : end));
+      const ofSome = ends.includes("some clients") ? between(...ends) : [];
+      return [...between(sender, receiver), ...ofSome.map((it) => (it === "cut" ? "partial" : it))];
     }
 
     isCut(sender, receiver) {
@@ -170,6 +172,8 @@ isrlab.ClusterState = (() => {
 
     /** Returns the time since the controller last heard from a broker, or null if it is unknown. */
     silence(id) {
+      // Sessions do not expire without a KRaft controller, and a new one starts them anew.
+      if (this.isControllerDown && !this.playback.has_zookeeper) return null;
       const [times, values] = this.#frames((it) => it.sessions[id])?.sessions[id] ?? [];
       return times ? timerAt(times, (i) => values[i], this.time) : null;
     }
@@ -189,9 +193,9 @@ isrlab.ClusterState = (() => {
       ));
       const byBroker = {};
       for (const id of brokers) {
-        const [leo, hw, , divergedFrom] = frame(now, id);
+        const [leo, hw, , divergedFrom, change] = frame(now, id);
         const lag = timerAt(frames.times, (i) => frame(i, id)?.[2], this.time);
-        byBroker[id] = { leo, hw, divergedFrom, lag };
+        byBroker[id] = { leo, hw, divergedFrom, lag, change };
       }
       const high = Math.max(SCALE_RECORDS_MIN, ...brokers.map((id) => byBroker[id].leo));
       return { byBroker, high, low: Math.max(0, high - spread) };
@@ -215,12 +219,15 @@ isrlab.ClusterState = (() => {
       const { traffic, interval } = this.playback;
       const index = Math.min(traffic.length - 1, Math.floor(this.time / interval));
       const { acknowledged, errors, consumed, wait_max } = traffic[index];
+      // An interval also covers the near future. Without this, a fault's effects would precede it.
+      const previous = traffic[index - 1];
       const rate = (number) => (number * 1000) / interval;
       return {
         acknowledged: rate(acknowledged),
-        errors: rate(errors),
+        errors: previous?.errors > 0 ? rate(errors) : 0,
         consumed: rate(consumed),
-        wait: wait_max,
+        wait:
+          previous?.wait_max > WAIT_MAX ? wait_max : Math.min(wait_max, previous?.wait_max ?? 0),
       };
     }
 
@@ -245,6 +252,7 @@ isrlab.ClusterState = (() => {
           `Some writes wait up to ${duration(Math.round(traffic.wait / 100) * 100)}`,
           reason,
         ];
+      if (traffic.errors > 0) return ["unsure", "Some writes get errors", reason];
       const isAtRisk = stale.some((id) => !this.isCut("clients", id));
       return [isAtRisk ? "unsure" : "good", "Producers can write", reason];
     }
@@ -252,14 +260,19 @@ isrlab.ClusterState = (() => {
     /** Returns whether acknowledged records were lost until now: a tone and a headline. */
     get durability() {
       const { losses } = this.playback;
-      const past = losses.filter(([at]) => at <= this.time);
-      const records = past.reduce((sum, [, , records]) => sum + records, 0);
       // A loss counts from the election, but a stale leader acknowledges more records after that.
-      if (this.partitions.some(({ lost, staleLeaders }) => lost && staleLeaders.length > 0))
-        return ["bad", `Losing acknowledged records, ${count(records)} in all`];
-      if (records > 0) return ["bad", `${counted(records, "acknowledged record")} lost`];
+      const sum = (isPending) =>
+        this.partitions
+          .filter(({ lost, staleLeaders }) => lost && staleLeaders.length > 0 === isPending)
+          .reduce((total, { lost }) => total + lost, 0);
+      const [lost, pending] = [sum(false), sum(true)];
+      if (lost + pending > 0) {
+        const records = counted(lost || pending, "acknowledged record");
+        const more = lost > 0 && pending > 0 ? `, and ${count(pending)} will be` : "";
+        return ["bad", `${records} ${lost > 0 ? "lost" : "will be lost"}${more}`];
+      }
       return losses.length > 0
-        ? ["unsure", `No records lost until ${seconds(losses[0][0])}`]
+        ? ["unsure", `None lost yet; first loss at ${seconds(losses[0][0])}`]
         : ["good", "No records lost"];
     }
   };

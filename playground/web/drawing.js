@@ -5,16 +5,24 @@
 isrlab.drawing = (() => {
   const { el, layout: layouts } = isrlab;
   const { duration } = isrlab.figure;
-  const { count, compact, counted } = isrlab.format;
+  const { count, compact, counted, abbreviate, seconds } = isrlab.format;
 
   const SYMBOLS = { good: "✓", unsure: "!", bad: "✗" };
   /** The abnormal states of a link, the worst first, with their labels. */
-  const LINK_LABELS = { cut: "✂", saturated: "full", lossy: "lossy", slow: "slow" };
+  const LINK_LABELS = {
+    cut: "✂",
+    partial: "✂ some",
+    saturated: "full",
+    lossy: "lossy",
+    slow: "slow",
+  };
   /** A log bar with at most this many records shows each as a cell. */
   const CELLS_MAX = 48;
   /** A message takes at least this many milliseconds of real time, so that it can be seen. */
   const FLIGHT_MIN = 700;
   const TABLE_ROWS_MAX = 50;
+  /** A longer name of a topic is shortened in a card. */
+  const TOPIC_LENGTH_MAX = 10;
 
   /** Changes the children of `parent` to equal `nodes`. It keeps elements, and with them the focus. */
   function morph(parent, nodes) {
@@ -53,7 +61,12 @@ isrlab.drawing = (() => {
     const left = elapsed === null ? 0 : Math.max(0, limit - elapsed);
     const share = left / limit;
     const tone = elapsed === null ? "off" : share > 0.6 ? "good" : share > 0.3 ? "unsure" : "bad";
-    const text = elapsed === null ? "–" : `${(left / 1000).toFixed(left < 99_950 ? 1 : 0)} s`;
+    const text =
+      elapsed === null
+        ? "–"
+        : limit < 1000
+          ? `${left.toFixed(1)} ms`
+          : `${(left / 1000).toFixed(1)} s`;
     const label = elapsed === null ? `no ${name}` : `${name}: ${text} left`;
     return el(
       "span",
@@ -91,13 +104,17 @@ isrlab.drawing = (() => {
   }
 
   /** Returns the most important fact about a replica, and a second one for wide cards. */
-  function replicaNotes(role, lost, log, leaderLeo) {
+  function replicaNotes(role, { lost, staleLeaders }, log, leaderLeo) {
     const diverged = log ? log.leo - (log.divergedFrom ?? log.leo) : 0;
     const behind = leaderLeo > log?.leo && `${compact(leaderLeo - log.leo)} behind`;
     const notes = [
       diverged > 0 && span("diverged", `${compact(diverged)} diverged`),
-      lost > 0 && role === "leader" && span("lost", `${compact(lost)} lost`),
+      // The count includes the records that a stale leader will still acknowledge.
+      lost > 0 &&
+        role === "leader" &&
+        span("lost", staleLeaders.length > 0 ? "will lose" : `${compact(lost)} lost`),
       role === "stale leader" && span("out", "stale leader"),
+      log?.change && span("out", ["", "adding", "removing", "add+remove"][log.change]),
       role === "not in the ISR" && span("out", "not in ISR"),
       behind && span("", behind),
       role === "leader" && span("", "leader"),
@@ -106,12 +123,23 @@ isrlab.drawing = (() => {
     return notes.filter(Boolean).slice(0, 2);
   }
 
+  /** Drops the first words of a topic's name if all topics have them, as in `payments.eu.`. */
+  function shortTopic(playback, topic) {
+    playback.topics ??= [
+      ...new Set(playback.partitions.map(({ name }) => name.replace(/-\d+$/, ""))),
+    ];
+    const isShared = (end) => playback.topics.every((it) => it.startsWith(topic.slice(0, end)));
+    const ends = [...topic.matchAll(/[-._](?=.)/g)].map(({ index }) => index + 1);
+    const end = ends.findLast(isShared);
+    return end && topic.length > TOPIC_LENGTH_MAX ? `…${topic.slice(end)}` : topic;
+  }
+
   function replica(state, id, partition) {
     const role = state.role(partition, id);
     const logs = state.logs(partition);
     const log = logs?.byBroker[id];
     const leaderLeo = logs?.byBroker[partition.leader]?.leo ?? 0;
-    const offsets = log ? `LEO ${count(log.leo)} · HW ${count(log.hw)}` : "";
+    const offsets = log ? `LEO\u00a0${count(log.leo)} ·\u00a0HW\u00a0${count(log.hw)}` : "";
     const limit = state.playback.lag_time_max;
     const [, topic, number] = /^(.*)(-\d+)$/.exec(partition.name);
     const isFollower = !role.endsWith("leader");
@@ -122,16 +150,22 @@ isrlab.drawing = (() => {
         title: `${partition.name}: ${role}. ${offsets}`,
       },
       // A narrow card shortens the topic, and keeps the number.
-      el("span", { class: "partition" }, role === "leader" ? "★ " : "", span("", topic), number),
+      el(
+        "span",
+        { class: "partition" },
+        role === "leader" ? "★ " : "",
+        span("", shortTopic(state.playback, topic)),
+        number,
+      ),
       span("visually-hidden", role),
-      el("span", { class: "note" }, ...replicaNotes(role, partition.lost, log, leaderLeo)),
+      el("span", { class: "note" }, ...replicaNotes(role, partition, log, leaderLeo)),
       log ? logBar(log, leaderLeo, logs) : el("div", { class: "log" }),
       span("offsets", offsets),
       isFollower && limit && log ? timer("lag timer", state.lag(partition, id, log), limit) : null,
     );
   }
 
-  /** Returns the partitions of a broker that deserve one of `countMax` rows. */
+  /** Returns the `countMax` most affected partitions of a broker, in their own order. */
   const mostAffected = ({ hosted }, countMax) =>
     hosted
       .toSorted((a, b) => b.priority - a.priority)
@@ -370,10 +404,24 @@ isrlab.drawing = (() => {
       ];
       return el("tr", {}, ...cells.map((cell, i) => el("td", { class: i > 1 && "num" }, cell)));
     };
+    const outages = Map.groupBy(
+      partitions.filter(({ outage }) => outage),
+      ({ outage: [from, , reason] }) => `${reason}, since ${seconds(from)}`,
+    );
+    const outage = ([reason, blocked]) =>
+      el("p", {
+        text: `Producers cannot write to ${abbreviate(blocked.map(({ name }) => name))}: ${reason}.`,
+      });
+    const peers = [...new Set(broker.hosted.flatMap(({ brokers }) => brokers))]
+      .filter((peer) => peer !== broker.id)
+      .sort((a, b) => a - b);
+    const linkButton = (peer) =>
+      breakButton(peer, `Link ${broker.id} to ${peer}`, target("link", broker.id, peer));
     const headings = ["partition", "role", "LEO", "HW"];
     const { hosted, leads, outOfSync, status } = broker;
     const summary = `${counted(hosted.length, "replica")}: ${count(leads)} lead, ${count(outOfSync)} not in the ISR`;
     return [
+      el("div", {}, ...[...outages].slice(0, 5).map(outage)),
       el(
         "dl",
         { class: "facts" },
@@ -393,6 +441,7 @@ isrlab.drawing = (() => {
         ),
         el("tbody", {}, ...mostAffected(broker, TABLE_ROWS_MAX).map(row)),
       ),
+      el("p", { class: "tools" }, "Break its link to broker", ...peers.map(linkButton)),
     ];
   }
 

@@ -33,6 +33,11 @@ isrlab.faultActions = (() => {
         stop("power-loss"),
       ),
       action("Disk loss", "It starts again with empty logs after 30 s", stop("disk-loss")),
+      action(
+        "Replace",
+        "A controlled shutdown; it returns with an empty disk after 30 s",
+        stop("broker-replacement"),
+      ),
     ];
   }
 
@@ -90,6 +95,10 @@ isrlab.faultActions = (() => {
       }),
       action("Kill", "kill -9 of all its brokers; they start again after 30 s", stop("crash")),
       action("Power loss", "Its brokers lose unflushed records too", stop("power-loss")),
+      action("Rolling restart", "Its brokers restart one after another", {
+        kind: "rolling-restart",
+        rack,
+      }),
     ];
   }
 

@@ -11,8 +11,8 @@ isrlab.format = (() => {
       names.length > 4
         ? `${names.slice(0, 3).join(", ")} and ${count(names.length - 3)} others`
         : names.join(", "),
-    /** Formats a time for people: `20.030 s`. */
-    seconds: (ms) => `${(ms / 1000).toFixed(3)} s`,
+    /** Formats a time for people: `20.030 s`, or `1.500 ms` in the short runs of counterexamples. */
+    seconds: (ms) => (ms > 0 && ms < 100 ? `${ms.toFixed(3)} ms` : `${(ms / 1000).toFixed(3)} s`),
     /** Formats a time for a scenario file: `20s` or `20030ms`. */
     tomlDuration: (ms) => (ms % 1000 === 0 ? `${ms / 1000}s` : `${Math.round(ms)}ms`),
   };

@@ -30,6 +30,8 @@
     text: initial.text,
     /** The text as it was opened. */
     originalText: null,
+    /** Whether the scenario was chosen in the list, and is not from a file or a link. */
+    isFromList: false,
     /** The Kafka versions to run. If empty, the scenario decides. */
     profiles: [],
     allProfiles: [],
@@ -110,14 +112,22 @@
     pendingEdits = [];
     to.push(from.pop());
     Object.assign(state, undoStack.at(-1), { selectedFault: null });
-    $("scenario").value = state.name;
     run();
   }
 
   /** Opens a scenario. Without `text`, it loads the scenario from the library. */
   async function open(name, text) {
-    state.originalText = text ?? (await backend.send({ type: "open", name })).text;
-    Object.assign(state, { name, time: null, selectedFault: null, selectedBroker: null });
+    const opened = text === undefined ? await backend.send({ type: "open", name }) : { text };
+    if (opened.problem) return showProblem(opened.problem);
+    Object.assign(state, {
+      name,
+      originalText: opened.text,
+      isFromList: text === undefined,
+      time: null,
+      selectedFault: null,
+      selectedBroker: null,
+      showsPreviousRun: false,
+    });
     pause();
     await replaceText(state.originalText);
   }
@@ -138,6 +148,8 @@
   }
 
   async function runOnce() {
+    // Each request cancels the clip that is loading.
+    setLoadingClip(null);
     const editProblem = await applyPendingEdits();
     const progressTimer = setInterval(async () => {
       $("busy").hidden = false;
@@ -150,10 +162,13 @@
     $("busy").hidden = true;
     $("progress").value = 0;
     showProblem(response.problem ?? editProblem);
-    if (response.problem && !state.run) showTab("scenario");
+    // If a scenario fails to open, nothing of the previous one may remain.
+    const hasNoRun = Boolean(response.problem) && state.time === null;
+    document.body.classList.toggle("without-run", hasNoRun);
+    if (hasNoRun) showTab("scenario");
     $("undo").disabled = undoStack.length < 2;
     $("redo").disabled = redoStack.length === 0;
-    if (document.activeElement !== $("text")) $("text").value = state.text;
+    showText();
     // Showing an outdated response would reset the versions that the user has chosen since.
     if (response.problem || profiles !== state.profiles) return;
     const isQuick = performance.now() - startedAt < QUICK_RUN;
@@ -166,6 +181,31 @@
       response.playbacks.push({ ...state.previousPlayback, profile: PREVIOUS_RUN });
     }
     await showRun(response);
+  }
+
+  /** The text that was last put into the editor, or run from it. */
+  let editorText = "";
+
+  /** Shows the scenario in the editor, unless that would discard what the user has typed. */
+  function showText() {
+    const hasDraft = $("text").value !== editorText;
+    if (!hasDraft) $("text").value = state.text;
+    // The editor changes line endings, so its value can differ from the scenario.
+    if (!hasDraft) editorText = $("text").value;
+    $("draft").hidden = !hasDraft;
+  }
+
+  /** The title of each entry in the list of scenarios, by name. */
+  const titles = new Map();
+
+  /** Selects the scenario in the list. A file or a pasted text gets an entry of its own. */
+  function showScenarioName() {
+    const { name, run } = state;
+    if (state.text === state.originalText && state.isFromList) titles.set(name, run.title);
+    const own = $("own-scenario");
+    own.hidden = titles.get(name) === run.title;
+    own.text = run.title;
+    $("scenario").value = own.hidden ? name : own.value;
   }
 
   /** Adds the action's fault at the current time. */
@@ -224,6 +264,7 @@
     if (isFirstRun)
       state.isSideBySide =
         response.results_differ && playbacks[0].brokers.length <= SIDE_BY_SIDE_BROKERS_MAX;
+    showScenarioName();
     showVersions();
     showSetting();
     $("title").textContent = response.title;
@@ -257,11 +298,15 @@
     });
     showEvents();
     showTables(earlierProfiles);
-    showFigure("slider", { isCompact: true });
+    showSlider();
     showLargeFigures();
   }
 
-  const drawnPlaybacks = () => state.run.playbacks.slice(state.isSideBySide ? 0 : -1);
+  function drawnPlaybacks() {
+    const { playbacks } = state.run;
+    const isCurrent = ({ profile }) => profile !== PREVIOUS_RUN;
+    return state.isSideBySide ? playbacks : [playbacks.findLast(isCurrent)];
+  }
 
   /** Draws the cluster at the current time, and fills its tables if they are visible. */
   function showCluster() {
@@ -273,17 +318,17 @@
     while (hosts.length > playbacks.length) hosts[0].remove();
     while (hosts.length < playbacks.length)
       $("drawings").append(el("div", {}, el("h2"), el("div", { class: "drawing" })));
-    const window = clipWindow();
+    const times = clipTimes();
     wantedClips = [];
     const states = playbacks.map((playback, index) => {
       const [heading, canvas] = hosts[index].children;
       const { clip } = playback;
-      const cluster = new ClusterState(playback, time, clip?.window === `${window}` ? clip : null);
+      const cluster = new ClusterState(playback, time, clip?.times === `${times}` ? clip : null);
       const { clientWidth, clientHeight } = canvas;
       const layout = isrlab.layout.of(cluster, clientWidth, clientHeight, state.selectedBroker);
       drawing.morph(heading, drawing.heading(cluster));
       drawing.morph(canvas, drawing.draw(cluster, layout, speed()));
-      wantClip(playback, window, layout);
+      wantClip(playback, times, layout);
       return cluster;
     });
     if ($("replicas").offsetParent) {
@@ -302,7 +347,7 @@
   const speed = () => Number($("speed").value) || state.run.duration_ms / CLIP_LENGTH;
 
   /** Returns the start and the end of the clip that contains the current time. */
-  function clipWindow() {
+  function clipTimes() {
     const length = CLIP_LENGTH * speed();
     if (length > state.run.duration_ms - EPSILON) return [0, state.run.duration_ms];
     const start = Math.floor(state.time / length) * length;
@@ -312,7 +357,14 @@
 
   /** The clips that the drawings lack, each with its playback. */
   let wantedClips = [];
-  let isLoadingClips = false;
+  /** The entry of `wantedClips` that was requested last, until it arrives or is cancelled. */
+  let loadingClip = null;
+
+  function setLoadingClip(wanted) {
+    loadingClip = wanted && { ...wanted, since: performance.now() };
+    $("tracing").hidden = !wanted;
+    return loadingClip;
+  }
 
   function wantClip(playback, [from, until], { cards, rows }) {
     const brokers = cards.map(({ broker }) => broker.id);
@@ -321,21 +373,22 @@
     if (playback.clip?.key === key || (isWhole && !playback.source.isQuick && !animation)) return;
     const shown = cards.flatMap(({ broker }) => drawing.mostAffected(broker, 4 * rows));
     const clip = { from, until, brokers, partitions: shown.map(({ index }) => index) };
-    wantedClips.push({ playback, clip, key, isWhole, window: `${[from, until]}` });
+    wantedClips.push({ playback, clip, key, isWhole, times: `${[from, until]}` });
   }
 
   async function loadClips() {
-    if (isLoadingClips || isRunning || wantedClips.length === 0) return;
-    const { playback, clip, ...description } = wantedClips[0];
+    if (isRunning || wantedClips.length === 0) return;
+    const isStillWanted = wantedClips.some(({ key }) => key === loadingClip?.key);
+    // An obsolete clip is cancelled only if it is slow, because a drag makes many clips obsolete.
+    if (isStillWanted || performance.now() - loadingClip?.since < QUICK_RUN) return;
+    const request = setLoadingClip(wantedClips[0]);
+    const { playback, clip, key, isWhole, times } = request;
     const { text, profile } = playback.source;
-    isLoadingClips = true;
-    $("tracing").hidden = false;
     const frames = await backend.clip({ type: "clip", text, profile, clip });
-    isLoadingClips = false;
-    $("tracing").hidden = true;
-    // A new run cancels a clip. Other failures are stored, so that the request is not repeated.
-    if (!frames.problem) playback.clip = { ...description, frames };
-    else if (!isRunning) playback.clip = { key: description.key };
+    if (loadingClip !== request) return;
+    setLoadingClip(null);
+    // A clip that failed or was stopped is not requested again.
+    playback.clip = frames.problem ? { key } : { key, isWhole, times, frames };
     showCluster();
   }
 
@@ -367,35 +420,38 @@
     }
   }
 
-  /** The figures on the page, by the name of their element and of their field in the response. */
+  /** The figures on the page, by the id of their element. */
   const figures = new Map();
   let areLargeFiguresVisible = false;
 
-  function showFigure(name, options) {
-    const json = state.run[name];
-    const old = figures.get(name);
+  /** Draws a figure, and keeps its zoom. Without `json` it removes the figure. */
+  function showFigure(id, json, options) {
+    const old = figures.get(id);
     if (old?.json === json) return;
     old?.figure.close();
-    figures.delete(name);
+    figures.delete(id);
     const host = el("div", { class: "figure", ontimeselected: ({ detail }) => seek(detail) });
-    $(name).replaceChildren(host);
+    $(id).replaceChildren(host);
     if (!json) return;
     const figure = isrlab.figure.show(host, json, options);
-    figures.set(name, { figure, json });
+    figures.set(id, { figure, json });
     if (old && !old.figure.showsFullRange && old.json.x.high === json.x.high)
       figure.set(old.figure.from, old.figure.to);
     figure.pinCursor(state.time);
-    if (name !== "slider") return;
+  }
+
+  function showSlider() {
+    showFigure("slider", state.run.slider, { isCompact: true });
     for (const side of ["--plot-left", "--plot-right"])
-      $("track").style.setProperty(side, host.style.getPropertyValue(side));
+      $("track").style.setProperty(side, $("slider").firstChild.style.getPropertyValue(side));
   }
 
   /** Draws the figures below the first screen, once the user has scrolled to them. */
   function showLargeFigures() {
     if (!state.run || !areLargeFiguresVisible) return;
-    for (const name of ["timeline", "overview"]) {
-      $(name).parentNode.hidden = !state.run[name];
-      showFigure(name, {});
+    for (const { id, parentNode } of $("figures").querySelectorAll("section > div")) {
+      parentNode.hidden = !state.run.figures[id];
+      showFigure(id, state.run.figures[id], {});
     }
   }
 
@@ -404,8 +460,10 @@
     // Heartbeats start at random times, so the controller may act this many ms earlier or later.
     const TOLERANCE = 2000;
     const withoutDetails = ({ summary }) => summary.replace(/, after .*| \(.*/, "");
-    const similar = ({ events }, event) =>
-      events.filter((other) => withoutDetails(other) === withoutDetails(event));
+    // Versions group partitions differently, so their names are not compared.
+    const PARTITIONS = /(,| and)? ([\w.-]+-\d+|[\d,]+ others?)/g;
+    const kind = (event) => (event.kind ??= withoutDetails(event).replace(PARTITIONS, ""));
+    const similar = ({ events }, event) => events.filter((other) => kind(other) === kind(event));
     const firstUnmatched = ({ events }, other) =>
       events.find(
         (event) => !similar(other, event).some(({ at }) => Math.abs(at - event.at) < TOLERANCE),
@@ -453,6 +511,7 @@
       select("Kafka ", versions, wanted[0], onChange),
       ...wanted.slice(1).map((name) => select("and ", comparisons, name, onChange)),
     );
+    for (const list of lists().slice(1)) list.ariaLabel = "compare with";
     lists()[focused]?.focus();
   }
 
@@ -613,7 +672,7 @@
     tomlDuration(Math.max(0, Math.min(state.run.duration_ms - margin, at)));
 
   function showFaults() {
-    const { timeline } = state.run;
+    const { timeline } = state.run.figures;
     const { faults } = state.run.outline;
     const hadFocus = $("faults").contains(document.activeElement);
     const repetitions = (timeline?.panels[0]?.bands ?? []).flatMap(({ windows }) =>
@@ -626,6 +685,7 @@
         el("span", { class: "repetition", style: barStyle(from, until) }),
       ),
     );
+    $("faults").classList.toggle("crowded", faults.length > 2 * BAR_ROWS_MAX);
     $("faults").style.setProperty("--rows", Math.max(1, ...rows) + 1);
     if (hadFocus) $("faults").children[state.selectedFault ?? 0]?.focus({ preventScroll: true });
     const selected = faults[state.selectedFault];
@@ -670,12 +730,20 @@
     bar.addEventListener("pointerdown", (event) => dragFault(event, index));
     bar.addEventListener("keydown", (event) => {
       const shift = { ArrowLeft: -1000, ArrowRight: 1000 }[event.key];
+      if (event.key === "Delete") removeFault(index);
       if (!shift) return;
       event.preventDefault();
       state.selectedFault = index;
       editFault(index, "at", clampedStart(at + shift, 1000));
     });
     return bar;
+  }
+
+  function removeFault(index) {
+    // Until the run ends, a second request would delete the next fault.
+    $("faults").children[index].disabled = true;
+    state.selectedFault = null;
+    edit({ type: "remove_fault", index });
   }
 
   function showFaultForm({ name, at, length, length_key }, index) {
@@ -705,10 +773,8 @@
       },
     );
     const remove = button("Delete", `Delete the fault ${name}`, () => {
-      state.selectedFault = null;
-      // A second click would delete the next fault.
-      remove.remove();
-      edit({ type: "remove_fault", index });
+      remove.disabled = true;
+      removeFault(index);
     });
     const lengthField = field(
       length_key === "for" ? "lasts" : "restarts after",
@@ -788,11 +854,18 @@
   on("next-event", "click", () => seekEvent(1));
   on("undo", "click", () => moveUndoStep(undoStack, redoStack));
   on("redo", "click", () => moveUndoStep(redoStack, undoStack));
-  on("apply", "click", () => replaceText($("text").value));
+  on("apply", "click", () => replaceText((editorText = $("text").value)));
+  on("text", "input", () => ($("draft").hidden = false));
+  on("discard", "click", () => {
+    editorText = $("text").value;
+    showText();
+  });
+  on("verdict", "click", () => showTab("tables"));
   on("scenario", "change", ({ target }) => open(target.value));
   on("back", "click", () => advanceStory(-1));
   on("next", "click", () => advanceStory(1));
   on("stop", "click", backend.stop);
+  on("stop-tracing", "click", backend.stop);
   on("drawings", "click", openMenu);
   on("replicas", "click", openMenu);
   on("tabs", "change", ({ target }) => showTab(target.value));
@@ -843,7 +916,7 @@
       $(event.shiftKey ? "redo" : "undo").click();
     } else if (
       key === " " &&
-      state.run &&
+      state.time !== null &&
       !target.closest("input:not([type=range]), select, summary, .figure, button")
     ) {
       event.preventDefault();
@@ -854,9 +927,11 @@
   async function start() {
     const { scenarios, profiles, settings } = await backend.send({ type: "options" });
     state.allProfiles = profiles;
+    for (const [name, title] of scenarios.flatMap(([, group]) => group)) titles.set(name, title);
     const option = ([name, title]) => el("option", { value: name, text: `${name}: ${title}` });
     $("scenario").append(
       el("option", { value: "", text: "My cluster" }),
+      el("option", { id: "own-scenario", value: "/", disabled: true, hidden: true }),
       ...scenarios.map(([label, group]) => el("optgroup", { label }, ...group.map(option))),
     );
     for (const [table, keys] of settings) {
@@ -874,7 +949,6 @@
       await run();
     }
     if (state.run && link?.at > 0) seek(Math.min(link.at, state.run.duration_ms));
-    $("scenario").value = state.name;
     if (isLinkDamaged) showProblem("This link is damaged. Ask for a new one.");
     document.body.dataset.ready = "true";
   }

@@ -65,3 +65,6 @@ pub use source::{Position, Snippet};
 pub use suggest::similar_metrics;
 pub use sweep::{Axis, AxisValue, RangeError, SweepSpec, VaryError};
 pub use versions::versions;
+
+/// In the `that` of an expectation, this precedes the violation that a model's counterexample shows.
+pub const COUNTEREXAMPLE_MARK: &str = "counterexample: ";

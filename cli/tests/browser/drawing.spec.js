@@ -1,4 +1,4 @@
-// The playground's drawing: what one can see on the first screen, without opening a table.
+// The playground's drawing: the facts that are visible on the first screen, without a table.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect } from "@playwright/test";
@@ -13,15 +13,18 @@ import {
   idle,
   inject,
   link,
+  node,
   openScenario,
   producers,
   seek,
+  showTab,
   status,
   testBothBackends,
 } from "./playground.js";
 
 const MOVING = { ...LAPTOP, reducedMotion: "no-preference" };
 const README_PICTURE = new URL("../../../docs/guides/playground.png", import.meta.url);
+const README_PICTURE_TEXT = new URL("readme-picture.txt", import.meta.url);
 
 /** Checks that an element has a text, and that all of it can be seen without scrolling. */
 async function expectSeen(locator, text) {
@@ -93,14 +96,16 @@ testBothBackends("a zombie leader", async (open) => {
 
   await changeSetting(page, "[[producer]] acks", "1");
   await expectEvent(page, / lost/);
-  const losses = /^✗ Losing acknowledged records/;
+  const losses = /^✗ 5,1\d\d acknowledged records will be lost$/;
   await expectIncident(page, 60, { ...zombie, writes: "! Producers can write", losses });
   // Each partition gets 50 records a second, and broker 1 was replaced 21 s ago.
   await expect(broker(page, 1).locator(".note .diverged")).toHaveText([
     "1.1K diverged",
     "1.1K diverged",
   ]);
-  expect(await width(broker(page, 1).locator(".log .diverged"))).toBeGreaterThan(50);
+  // The bar spans 1.25 times the 2,552 records that diverge in the end.
+  const log = broker(page, 1).locator(".log");
+  expect((await width(log.locator(".diverged"))) / (await width(log))).toBeCloseTo(1052 / 3190, 1);
   await seek(page, 100);
   await expect(page.locator(".losses")).toHaveText(/^✗ 5,1\d\d acknowledged records lost$/);
   await expect(broker(page, 2).locator(".note .lost")).toHaveText("2.6K lost");
@@ -109,6 +114,7 @@ testBothBackends("a zombie leader", async (open) => {
 testBothBackends("a lost zone", async (open) => {
   const page = await open(LAPTOP);
   await openScenario(page, "availability-zone-lost");
+  await expectIncident(page, 29.7, { failed: {}, leaders: {}, writes: "✓ Producers can write" });
   await expectIncident(page, 35, {
     failed: { 1: "✗ cut off", 4: "✗ cut off" },
     leaders: { "orders-0": 1, "orders-3": 4 },
@@ -269,14 +275,88 @@ testBothBackends("the bugs of Kafka 4.4 are in the menu, as stories", async (ope
     );
     await openScenario(page, name);
     const losses = page.locator(".losses").last();
-    await expect(losses).toContainText("No records lost until");
-    while (!(await losses.textContent()).startsWith("✗")) await button(page, "Next").click();
+    await expect(losses).toContainText("None lost yet");
+    for (let step = 0; step < 15 && !(await losses.textContent()).startsWith("✗"); step++)
+      await button(page, "Next").click();
+    await expect(losses).toHaveText(/^✗/);
     await expect(page.locator("#story-text")).toContainText(/^At [\d.]+ s/);
     await saveScreenshot(page, name);
   }
 });
 
-// SNAPSHOTS=overwrite replaces the picture. Fonts differ between machines, so only its size is compared.
+test("a consumer that is cut off leaves the brokers healthy", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  const fault =
+    "[[fault]]\nname = 'f'\nkind = 'partition'\nat = '9s'\nfor = '60s'\nfrom = 'reader'";
+  await editScenario(page, { "[[topic]]": `${fault}\n[[topic]]` });
+  await expect(page.locator("button.link.partial")).toHaveCount(3);
+  await expect(page.locator(".card.good")).toHaveCount(3);
+});
+
+test("reassignments and a dead controller are visible", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  await inject(button(node(page, "Controller"), "Break"), "Kill");
+  await expectEvent(page, "The controller stops responding");
+  await seek(page, 45);
+  await expect(node(page, "Controller")).toContainText("✗ down");
+  await expect(page.getByRole("img", { name: "no session" })).toHaveCount(3);
+
+  await openScenario(page, "stuck-reassignment");
+  await expectEvent(page, "An operator reassigns");
+  await seek(page, 60);
+  await expect(broker(page.locator("#drawings > div").last(), 3)).toContainText("add+remove");
+  await saveScreenshot(page, "stuck");
+  await page.locator("#figures").scrollIntoViewIfNeeded();
+  await expect(page.locator("#timeline canvas").first()).toBeVisible();
+});
+
+test("text that has not been run survives a click", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  const editor = page.getByLabel("Scenario as TOML");
+  await showTab(page, "Scenario");
+  await editor.fill("# My draft");
+  await breakBroker(page, 1, "Kill");
+  await expectEvent(page, "Broker 1: fenced");
+  await expect(editor).toHaveValue("# My draft");
+  await button(page, "Discard it").click();
+  await expect(editor).toHaveValue(/kill-broker-1/);
+  await editScenario(page, { "Three healthy brokers": "Mine" });
+  await expect(page.locator("#scenario :checked")).toHaveText("Mine: break something");
+});
+
+test("opening a scenario leaves nothing of the previous one", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  await breakBroker(page, 1, "Kill");
+  await expectEvent(page, "Broker 1: fenced");
+  await page.getByLabel("compare with").selectOption("before the last change");
+  await expect(page.locator("#drawings > div")).toHaveCount(2);
+  await page.getByLabel("side by side").uncheck();
+  await expect(page.locator("#drawings .profile")).toHaveText("kafka-4.4");
+  await openScenario(page, "acks-one-loses");
+  await expect(page.locator(".losses.good")).toHaveCount(0);
+
+  const file = { name: "bad.toml", mimeType: "text/plain", buffer: Buffer.from("titel = 3") };
+  await page.locator("#open").setInputFiles(file);
+  await expect(page.getByRole("alert")).toContainText("mine.toml:1");
+  await expect(page.getByLabel("Scenario as TOML")).toBeVisible();
+  await expect(page.locator("#verdict:visible, .card:visible")).toHaveCount(0);
+});
+
+testBothBackends("tracing a long run can be stopped", async (open) => {
+  const page = await open(MOVING);
+  await editScenario(page, { '"120s"': '"30m"' });
+  await expect(page.getByLabel("Time in the run")).toHaveAttribute("max", "1800000");
+  await idle(page);
+  await seek(page, 1790);
+  await page.getByLabel("Speed").selectOption("1/20 speed");
+  await button(page, "Stop tracing").dispatchEvent("click");
+  await expect(page.locator("#tracing")).toBeHidden();
+  await expect(page.locator(".drawing .message")).toHaveCount(0);
+  await seek(page, 5);
+  await expect(page.locator(".drawing .message").first()).toBeVisible();
+});
+
+// SNAPSHOTS=overwrite replaces the picture. Fonts differ between machines, so its text is compared.
 test("the README's picture", async ({ serverUrl, open }) => {
   const page = await open(serverUrl, MOVING);
   await openScenario(page, "zombie-leader");
@@ -290,8 +370,11 @@ test("the README's picture", async ({ serverUrl, open }) => {
   await page.getByLabel("Time in the run").blur();
   await page.mouse.move(0, 0);
   await nextPaint(page);
-  const picture = await page.screenshot();
-  if (process.env.SNAPSHOTS === "overwrite") writeFileSync(README_PICTURE, picture);
-  const header = (png) => png.subarray(0, 24);
-  expect(header(readFileSync(README_PICTURE))).toEqual(header(picture));
+  const texts = await page.locator("#verdict .headline, .losses, .node").allTextContents();
+  const text = texts.join("\n") + "\n";
+  if (process.env.SNAPSHOTS === "overwrite") {
+    writeFileSync(README_PICTURE, await page.screenshot());
+    writeFileSync(README_PICTURE_TEXT, text);
+  }
+  expect(text).toBe(readFileSync(README_PICTURE_TEXT, "utf8"));
 });

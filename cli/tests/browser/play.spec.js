@@ -204,7 +204,7 @@ test("a rule in the scenario can be compared with its version", async ({ serverU
   const rule = "[[rule]]\nname = 'strict'\nleaves = 'lag >= 0'\n";
   await editScenario(page, { "[[topic]]": `${rule}[[topic]]` });
   await idle(page);
-  await page.locator("#versions select").last().selectOption("kafka-4.4+strict");
+  await page.getByLabel("compare with").first().selectOption("kafka-4.4+strict");
   await expect(page.locator("#verdict")).toContainText("kafka-4.4+strict");
 });
 
@@ -279,6 +279,7 @@ const timeClick = (locator) =>
       return scheduler.postTask(() => performance.now() - start, { priority: "user-blocking" });
     };
     target.click();
+    // The faults change in the same task as the drawing, which also changes for other reasons.
     return Promise.all([painted("faults"), painted("slider")]);
   });
 

@@ -222,7 +222,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     lab.run(&[&asked[..], &more].concat()).code(1).err_is("");
     lab.run(&["replay", "saved.toml", "--no-files"])
         .code(0)
-        .out_has("reports lag 1; quiet-does-not-rise")
+        .out_has("reports lag 1; counterexample: quiet-does-not-rise")
         .out_has("is violated");
 
     let text = lab.read("saved.toml");

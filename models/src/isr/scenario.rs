@@ -7,6 +7,7 @@
 //! A *refutation* is a run that violates a bound. A *slot* numbers a replica: 0 is the leader, and
 //! 1 and 2 are the followers. Slot `n` is broker `n + 1`.
 
+use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
     ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectationScope, Link, Millis, Named,
     Producer, ScenarioFile, Settings, Topic, TopicStart,
@@ -54,7 +55,7 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
     let mut states = Vec::from_iter(states);
     if let Some(last) = states.last_mut() {
         let bound = refutation.title.rsplit("]: ").next().unwrap_or_default();
-        last.that += &format!("; \"{bound}\" is violated");
+        last.that += &format!("; {COUNTEREXAMPLE_MARK}\"{bound}\" is violated");
     }
     let steps = (1..).zip(&schedule.events).map(|(step, timed)| {
         let at = SimDuration::from_micros(timed.micros());

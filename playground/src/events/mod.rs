@@ -14,6 +14,7 @@ use isrlab_reports::recording::{
     BrokerEvent, Burst, Change, PartitionRecording, PartitionTimeline, RunRecording,
 };
 use isrlab_runner::layout::Layout;
+use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::cluster::{ClusterSpec, Unavailability};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 use serde::Serialize;
@@ -150,7 +151,8 @@ pub fn events(
         causes: causes.of_burst(burst),
         tone: Tone::Bad,
     });
-    let mut events: Vec<Event> = brokers
+    let mut events: Vec<Event> = fault_events(spec, run)
+        .chain(brokers)
         .chain(partitions)
         .chain(errors)
         .chain(losses)
@@ -167,6 +169,54 @@ pub fn events(
         });
     }
     events
+}
+
+/// Returns the starts and ends of the faults that change no broker's state by themselves.
+fn fault_events(spec: &ClusterSpec, run: &RunRecording) -> impl Iterator<Item = Event> {
+    let faults = spec.faults.iter().zip(&run.faults);
+    let windows =
+        faults.flat_map(|(fault, it)| it.windows.iter().map(move |window| (fault, window)));
+    windows.flat_map(|(fault, &(from, until))| {
+        let name = |topic: usize, partition| format!("{}-{partition}", spec.topics[topic].name);
+        let (start, end) = match &fault.kind {
+            FaultKind::ControllerFailover { .. } => (
+                "The controller stops responding".to_owned(),
+                Some("The controller's fault ends"),
+            ),
+            FaultKind::Reassignment {
+                topic,
+                partition,
+                replicas,
+            } => {
+                let name = name(*topic, partition);
+                (
+                    format!("An operator reassigns {name} to {replicas:?}"),
+                    None,
+                )
+            }
+            FaultKind::CancelReassignment { topic, partition } => {
+                let name = name(*topic, partition);
+                (
+                    format!("An operator cancels the reassignment of {name}"),
+                    None,
+                )
+            }
+            _ => return Vec::new(),
+        };
+        let end = end
+            .filter(|_| until < run.end_ns)
+            .map(|text| (until, text.to_owned()));
+        let events = [(from, start)]
+            .into_iter()
+            .chain(end)
+            .map(|(at, summary)| Event {
+                at: ms(at),
+                summary,
+                causes: Vec::new(),
+                tone: Tone::Neutral,
+            });
+        events.collect()
+    })
 }
 
 /// Lists the first partition names and counts the rest.

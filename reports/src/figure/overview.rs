@@ -230,7 +230,7 @@ pub fn slider(report: &Report, recording: &Recording) -> Figure {
     let lanes = Scale::lanes(recording.profiles.iter().cloned());
     let subplots = vec![
         Subplot::new("", 30.0, throughput, lines),
-        Subplot::new("", 9.0 * runs.len() as f64, lanes, states),
+        Subplot::new("", 12.0 * runs.len() as f64, lanes, states),
     ];
     let mut legend = Vec::from(STATES.map(|(name, style, _)| style.labelled(name)));
     legend.extend(

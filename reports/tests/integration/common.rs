@@ -156,6 +156,8 @@ pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
         lag_ms,
         in_isr,
         is_assigned: true,
+        is_adding: false,
+        is_removing: false,
     };
     observer.sampled(&Sample {
         at,

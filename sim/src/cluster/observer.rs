@@ -564,6 +564,10 @@ pub struct ReplicaSample {
     /// False while the broker has no replica: before a reassignment has added it, or after one has
     /// removed it.
     pub is_assigned: bool,
+    /// A reassignment that has not completed adds it.
+    pub is_adding: bool,
+    /// A reassignment that has not completed removes it.
+    pub is_removing: bool,
 }
 
 /// A batch whose timestamps were checked.

@@ -561,6 +561,8 @@ impl Monitor {
                         },
                         in_isr: record.isr.contains(slot),
                         is_assigned,
+                        is_adding: record.adding.contains(slot),
+                        is_removing: record.removing.contains(slot),
                     }
                 }),
             );
