@@ -68,6 +68,9 @@ pub struct Frames {
     times: Vec<f64>,
     /// By partition index: for each time, each replica in the order of the assignment.
     pub logs: BTreeMap<usize, Vec<ReplicaFrame>>,
+    /// By partition index: the largest difference in any frame between the ends of its logs, the
+    /// offsets at which they diverge, and its high watermark.
+    pub spreads: BTreeMap<usize, Offset>,
     /// By broker id: sampling times, and at each the time since the controller last heard from it.
     sessions: BTreeMap<i32, (Vec<f64>, Vec<TimeMs>)>,
     /// In the order in which they were sent.
@@ -163,7 +166,15 @@ impl Observer for FrameRecorder<'_> {
     }
 
     fn sampled(&mut self, sample: &Sample<'_>) {
-        let (Frames { times, logs, .. }, at) = (&mut self.frames, ms(sample.at.as_nanos()));
+        let (
+            Frames {
+                times,
+                logs,
+                spreads,
+                ..
+            },
+            at,
+        ) = (&mut self.frames, ms(sample.at.as_nanos()));
         if sample.partition == 0 && Self::is_due(self.spacing_ns, times, at) {
             times.push(at);
         }
@@ -180,6 +191,12 @@ impl Observer for FrameRecorder<'_> {
                 )
             });
             logs.entry(sample.partition).or_default().extend(replicas);
+            let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
+            let ends = assigned.clone().map(|it| it.leo);
+            let shared = assigned.map(|it| it.diverged_from.unwrap_or(it.leo));
+            let lowest = shared.fold(sample.high_watermark, Ord::min);
+            let spread = spreads.entry(sample.partition).or_default();
+            *spread = ends.map(|end| end - lowest).fold(*spread, Ord::max);
         }
     }
 

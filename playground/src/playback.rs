@@ -113,7 +113,9 @@ impl Playback {
             brokers: name.brokers.clone(),
             history: History::of(partition),
         });
-        (recorder.frames.logs).retain(|&index, _| !recorded[index].samples.at.is_empty());
+        let is_kept = |index: usize| !recorded[index].samples.at.is_empty();
+        recorder.frames.logs.retain(|&index, _| is_kept(index));
+        recorder.frames.spreads.retain(|&index, _| is_kept(index));
         let faults = spec.faults.iter().zip(&run.faults);
         let faults = faults.map(|(fault, recorded)| (fault, windows_ms(&recorded.windows)));
         let failovers = faults

@@ -9,6 +9,11 @@ isrlab.ClusterState = (() => {
   const WAIT_MAX = 1000;
   /** A log bar spans at least this many records. */
   const SCALE_RECORDS_MIN = 16;
+  /**
+   * A bar spans this many times the largest difference between the logs. The scale is the same in
+   * all frames, so that a replica is seen to fall behind and to catch up.
+   */
+  const SCALE_MARGIN = 1.25;
 
   /** Returns the value in effect at `time`, from a sorted list of [since, value] pairs. */
   const valueAt = (steps, time) => steps.findLast(([since]) => since <= time)?.[1];
@@ -41,21 +46,6 @@ isrlab.ClusterState = (() => {
     const [reset, nextReset] = [times[index] - now, times[index + 1] - next];
     // Kafka's clock counts whole milliseconds.
     return nextReset <= Math.max(time, reset + 1) ? Math.max(0, time - nextReset) : now;
-  }
-
-  /**
-   * Returns the number of records that a partition's bars span: more than its logs ever differ. The
-   * scale stays the same in all frames, so that a replica is seen to fall behind and to catch up.
-   */
-  function spreadMax(logs, replicas) {
-    let spread = SCALE_RECORDS_MIN;
-    for (let start = 0; start < logs.length; start += replicas) {
-      const frame = logs.slice(start, start + replicas);
-      const ends = frame.flatMap(([leo, , , divergedFrom]) => [leo, divergedFrom ?? leo]);
-      const offsets = [...ends, Math.max(...frame.map(([, hw]) => hw))];
-      spread = Math.max(spread, Math.ceil(1.25 * (Math.max(...offsets) - Math.min(...offsets))));
-    }
-    return spread;
   }
 
   /** A drawing that cannot show all partitions keeps those with the highest `priority`. */
@@ -187,10 +177,7 @@ isrlab.ClusterState = (() => {
       if (!frames) return null;
       const now = Math.max(0, lastIndexAtMost(frames.times, this.time));
       const frame = (i, id) => frames.logs[index][i * assignment.length + assignment.indexOf(id)];
-      const spread = ((frames.spreads ??= {})[index] ??= spreadMax(
-        frames.logs[index],
-        assignment.length,
-      ));
+      const spread = Math.max(SCALE_RECORDS_MIN, Math.ceil(SCALE_MARGIN * frames.spreads[index]));
       const byBroker = {};
       for (const id of brokers) {
         const [leo, hw, , divergedFrom, change] = frame(now, id);

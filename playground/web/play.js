@@ -210,10 +210,13 @@
 
   /** Adds the action's fault at the current time. */
   function addFault({ label, fault }, target) {
+    $("menu-actions").inert = true;
     const name = `${label} ${target}`.toLowerCase().replaceAll(" ", "-");
     state.selectedFault = state.run.outline.faults.length;
     state.newFaultTime = Math.min(Math.ceil(state.time), state.run.duration_ms - 1);
     edit({ type: "add_fault", fault: { name, at: tomlDuration(state.newFaultTime), ...fault } });
+    // Closing the menu repaints the page, which would delay the start of the run.
+    setTimeout(() => $("menu").close(), 20);
   }
 
   /** Offers the faults of the broker, link, rack or partition that was clicked. */
@@ -224,7 +227,7 @@
     const { producers, consumers } = state.run.playbacks[0];
     const [name, actions] = faultActions.of([...producers, ...consumers], ...target);
     const row = (action) => [
-      el("button", { text: action.label, onclick: () => addFault(action, name) }),
+      el("button", { type: "button", text: action.label, onclick: () => addFault(action, name) }),
       el("span", { text: action.description }),
     ];
     const { left, top } = event.target.getBoundingClientRect();
@@ -232,6 +235,7 @@
     if (target[0] === "broker") selectBroker(target[1]);
     $("menu-title").textContent = `At ${seconds(state.time)}: ${name}`;
     $("menu-actions").replaceChildren(...actions.flatMap(row));
+    $("menu-actions").inert = false;
     const menu = $("menu");
     menu.showModal();
     const clamp = (at, space) => `${Math.max(0, Math.min(at, space - 8))}px`;
@@ -308,6 +312,9 @@
     return state.isSideBySide ? playbacks : [playbacks.findLast(isCurrent)];
   }
 
+  /** The width and height of each drawing. It is cached, because measuring forces a layout. */
+  let drawingSize = null;
+
   /** Draws the cluster at the current time, and fills its tables if they are visible. */
   function showCluster() {
     if (!state.run || state.time === null) return;
@@ -315,6 +322,7 @@
     const time = Math.min(state.time, state.run.duration_ms - 1e-3);
     const playbacks = drawnPlaybacks();
     const hosts = $("drawings").children;
+    if (hosts.length !== playbacks.length) drawingSize = null;
     while (hosts.length > playbacks.length) hosts[0].remove();
     while (hosts.length < playbacks.length)
       $("drawings").append(el("div", {}, el("h2"), el("div", { class: "drawing" })));
@@ -324,14 +332,14 @@
       const [heading, canvas] = hosts[index].children;
       const { clip } = playback;
       const cluster = new ClusterState(playback, time, clip?.times === `${times}` ? clip : null);
-      const { clientWidth, clientHeight } = canvas;
-      const layout = isrlab.layout.of(cluster, clientWidth, clientHeight, state.selectedBroker);
+      drawingSize ??= [canvas.clientWidth, canvas.clientHeight];
+      const layout = isrlab.layout.of(cluster, ...drawingSize, state.selectedBroker);
       drawing.morph(heading, drawing.heading(cluster));
       drawing.morph(canvas, drawing.draw(cluster, layout, speed()));
       wantClip(playback, times, layout);
       return cluster;
     });
-    if ($("replicas").offsetParent) {
+    if (!$("replicas").parentNode.hidden) {
       const tables = (index) => drawing.tables(states[index], state.selectedBroker);
       drawing.morph(
         $("replicas"),
@@ -597,8 +605,12 @@
 
   function advanceStory(steps) {
     showStoryStep(storyIndex + steps);
-    const { at } = story[storyIndex];
-    if (at !== null) seek(Math.min(at, state.run.duration_ms));
+    const { at, heading } = story[storyIndex];
+    if (at === null) return;
+    // A frame precedes the events of its time, so only the next one shows a step's effect on the logs.
+    const frameTime = drawnPlaybacks()[0].frames.times.find((time) => time > at) ?? at;
+    const isBeforeNextStep = frameTime <= (story[storyIndex + 1]?.at ?? Infinity);
+    seek(Math.min(!heading && isBeforeNextStep ? frameTime : at, state.run.duration_ms));
   }
 
   // ---- Moving through time
@@ -661,6 +673,8 @@
   // ---- Faults: bars below the slider, and a form for the selected one
 
   const BAR_ROWS_MAX = 4;
+  /** About this many letters of a label fit across the whole run. */
+  const TRACK_LETTERS = 130;
 
   function barStyle(from, until) {
     const end = state.run.duration_ms;
@@ -703,7 +717,7 @@
   function barRows(faults) {
     const freeFrom = new Array(BAR_ROWS_MAX).fill(0);
     // A bar is at least as long as its label.
-    const msPerLetter = (7 * state.run.duration_ms) / $("faults").clientWidth;
+    const msPerLetter = state.run.duration_ms / TRACK_LETTERS;
     return faults.map((fault) => {
       const start = faultStart(fault);
       const soonest = Math.max(start, Math.min(...freeFrom));
@@ -877,7 +891,10 @@
     showEvents();
     showCluster();
   });
-  new ResizeObserver(showCluster).observe($("drawings"));
+  new ResizeObserver(() => {
+    drawingSize = null;
+    showCluster();
+  }).observe($("drawings"));
   new IntersectionObserver(([{ isIntersecting }]) => {
     areLargeFiguresVisible = isIntersecting;
     showLargeFigures();

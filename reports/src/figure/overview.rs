@@ -138,8 +138,11 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
     ))
 }
 
-/// The states of a cluster's lane in the [`slider`], the worst first: name, style and test.
-const STATES: [(&str, Style, fn(&Interval) -> bool); 4] = [
+/// A state of the cluster: its name, its style, and whether it applies to an interval.
+type State = (&'static str, Style, fn(&Interval) -> bool);
+
+/// The states of a lane in the [`slider`], the worst first.
+const STATES: [State; 4] = [
     ("not writable", Style::new("bad", Shape::Band), |it| {
         it.partitions.unavailable > 0
     }),
@@ -229,7 +232,13 @@ pub fn slider(report: &Report, recording: &Recording) -> Figure {
     };
     let lanes = Scale::lanes(recording.profiles.iter().cloned());
     let subplots = vec![
-        Subplot::new("", 30.0, throughput, lines),
+        // Many lanes need the space, or their labels are dropped.
+        Subplot::new(
+            "",
+            if runs.len() > 2 { 14.0 } else { 30.0 },
+            throughput,
+            lines,
+        ),
         Subplot::new("", 12.0 * runs.len() as f64, lanes, states),
     ];
     let mut legend = Vec::from(STATES.map(|(name, style, _)| style.labelled(name)));
@@ -326,7 +335,7 @@ fn utilisation(run: &RunRecording) -> Option<Subplot> {
     };
     let title = match run.utilisation.len() {
         0 => return None,
-        ..=RESOURCES_MAX => "utilisation".to_owned(),
+        1..=RESOURCES_MAX => "utilisation".to_owned(),
         total => format!("utilisation of the {RESOURCES_MAX} fullest of {total} resources"),
     };
     let fullest = run.utilisation.iter().take(RESOURCES_MAX);
