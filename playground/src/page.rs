@@ -6,6 +6,14 @@ use maud::{PreEscaped, html};
 /// The content of `worker.js`, which [`Backend::Wasm`] needs.
 pub const WORKER: &str = include_str!("../web/worker.js");
 
+/// Every page is a copy of the library, so it includes the licence.
+const PREACT: &str = concat!(
+    "/* Preact\n",
+    include_str!("../web/vendor/preact.LICENSE"),
+    "*/\n",
+    include_str!("../web/vendor/preact.min.js")
+);
+
 /// The place where the page's simulations run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Backend {
@@ -49,12 +57,17 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
         scripts: &[
             PAGE_SCRIPT,
             FIGURE_SCRIPT,
+            PREACT,
             include_str!("../web/format.js"),
             include_str!("../web/backend.js"),
             include_str!("../web/fault-actions.js"),
             include_str!("../web/cluster-state.js"),
             include_str!("../web/layout.js"),
             include_str!("../web/drawing.js"),
+            include_str!("../web/clips.js"),
+            include_str!("../web/controls.js"),
+            include_str!("../web/fault-editor.js"),
+            include_str!("../web/share-link.js"),
             include_str!("../web/play.js"),
         ],
         extra_policy,

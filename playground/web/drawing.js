@@ -3,7 +3,8 @@
 // be broken has a `data-target` with the arguments of `faultActions.of`.
 "use strict";
 isrlab.drawing = (() => {
-  const { el, layout: layouts } = isrlab;
+  const { h } = preact;
+  const { layout: layouts } = isrlab;
   const { duration } = isrlab.figure;
   const { count, compact, counted, abbreviate, seconds } = isrlab.format;
 
@@ -24,36 +25,12 @@ isrlab.drawing = (() => {
   /** A longer name of a topic is shortened in a card. */
   const TOPIC_LENGTH_MAX = 10;
 
-  /** Changes the children of `parent` to equal `nodes`. It keeps elements, and with them the focus. */
-  function morph(parent, nodes) {
-    const old = [...parent.childNodes];
-    old.slice(nodes.length).forEach((node) => node.remove());
-    nodes.forEach((node, index) => {
-      const current = old[index];
-      if (!current) return parent.append(node);
-      if (current.isEqualNode(node)) return;
-      if (current.nodeName !== node.nodeName || !node.attributes) return current.replaceWith(node);
-      for (const name of current.getAttributeNames())
-        if (!node.hasAttribute(name)) current.removeAttribute(name);
-      for (const { name, value } of node.attributes)
-        if (current.getAttribute(name) !== value) current.setAttribute(name, value);
-      morph(current, [...node.childNodes]);
-    });
-  }
-
-  function svg(tag, attributes, ...children) {
-    const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
-    for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
-    element.append(...children);
-    return element;
-  }
-
-  const span = (className, text) => el("span", { class: className, text });
+  const span = (className, text) => h("span", { class: className }, text);
   const placed = ({ x, y, width, height }) =>
     `left:${x}px;top:${y}px;width:${width}px;height:${height}px`;
   const target = (...parts) => ({ "data-target": JSON.stringify(parts) });
   const breakButton = (text, label, attributes) =>
-    el("button", { type: "button", "aria-label": label, title: label, text, ...attributes });
+    h("button", { type: "button", "aria-label": label, title: label, ...attributes }, text);
   const withSymbol = (tone, text) => `${SYMBOLS[tone]} ${text}`;
 
   /** Draws the time that is left of `limit` as a ring. `elapsed` is null if no timer runs. */
@@ -68,10 +45,10 @@ isrlab.drawing = (() => {
           ? `${left.toFixed(1)} ms`
           : `${(left / 1000).toFixed(1)} s`;
     const label = elapsed === null ? `no ${name}` : `${name}: ${text} left`;
-    return el(
+    return h(
       "span",
       { class: `timer ${tone}`, role: "img", "aria-label": label, title: label },
-      el("i", { style: `--left:${share.toFixed(3)}` }),
+      h("i", { style: `--left:${share.toFixed(3)}` }),
       span("name", name),
       span("left", text),
     );
@@ -81,13 +58,13 @@ isrlab.drawing = (() => {
   function logBar({ leo, hw, divergedFrom }, leaderLeo, { low, high }) {
     const percent = (offset) => (100 * Math.max(0, Math.min(offset, high) - low)) / (high - low);
     const part = (className, from, to) =>
-      el("i", {
+      h("i", {
         class: className,
         hidden: to <= Math.max(from, low),
         style: `left:${percent(from)}%;width:${percent(to) - percent(from)}%`,
       });
     const shared = divergedFrom ?? leo;
-    return el(
+    return h(
       "div",
       {
         class: high - low <= CELLS_MAX ? "log cells" : "log",
@@ -99,7 +76,7 @@ isrlab.drawing = (() => {
       part("committed", low, Math.min(hw, shared)),
       part("uncommitted", hw, shared),
       part("diverged", shared, leo),
-      el("i", { class: "hw", style: `left:${percent(hw)}%` }),
+      h("i", { class: "hw", style: `left:${percent(hw)}%` }),
     );
   }
 
@@ -143,14 +120,14 @@ isrlab.drawing = (() => {
     const limit = state.playback.lag_time_max;
     const [, topic, number] = /^(.*)(-\d+)$/.exec(partition.name);
     const isFollower = !role.endsWith("leader");
-    return el(
+    return h(
       "li",
       {
         class: `replica ${role.replaceAll(" ", "-")}`,
         title: `${partition.name}: ${role}. ${offsets}`,
       },
       // A narrow card shortens the topic, and keeps the number.
-      el(
+      h(
         "span",
         { class: "partition" },
         role === "leader" ? "★ " : "",
@@ -158,8 +135,8 @@ isrlab.drawing = (() => {
         number,
       ),
       span("visually-hidden", role),
-      el("span", { class: "note" }, ...replicaNotes(role, partition, log, leaderLeo)),
-      log ? logBar(log, leaderLeo, logs) : el("div", { class: "log" }),
+      h("span", { class: "note" }, ...replicaNotes(role, partition, log, leaderLeo)),
+      log ? logBar(log, leaderLeo, logs) : h("div", { class: "log" }),
       span("offsets", offsets),
       isFollower && limit && log ? timer("lag timer", state.lag(partition, id, log), limit) : null,
     );
@@ -177,31 +154,32 @@ isrlab.drawing = (() => {
     const shown = mostAffected(box.broker, rows);
     const silence = isFenced ? null : state.silence(id);
     const hidden = hosted.length - shown.length;
-    return el(
+    return h(
       "article",
       {
+        key: id,
         class: `node card ${tone} ${detail}${isStopped ? " stopped" : ""}`,
         style: `${placed(box)};--row:${rowHeight}px`,
         "aria-label": `Broker ${id}`,
         ...target("broker", id),
       },
-      el("h3", {}, `Broker ${id}`, timer("session", silence, state.playback.session_timeout)),
-      el("p", { class: "status", title: status }, span("", withSymbol(tone, status))),
-      el(
+      h("h3", {}, `Broker ${id}`, timer("session", silence, state.playback.session_timeout)),
+      h("p", { class: "status", title: status }, span("", withSymbol(tone, status))),
+      h(
         "ul",
         {},
         ...shown.map((partition) => replica(state, id, partition)),
-        hidden > 0 ? el("li", { class: "more", text: `and ${count(hidden)} more` }) : null,
+        hidden > 0 ? h("li", { class: "more" }, `and ${count(hidden)} more`) : null,
       ),
-      el(
+      h(
         "p",
         { class: "foot" },
-        el(
+        h(
           "span",
           {
             title: `It leads ${count(leads)} of its ${counted(hosted.length, "partition")}`,
           },
-          el("b", { text: `leads ${count(leads)}` }),
+          h("b", {}, `leads ${count(leads)}`),
           span("optional", ` of ${count(hosted.length)}`),
         ),
         breakButton("Break", `Break broker ${id}`),
@@ -217,18 +195,18 @@ isrlab.drawing = (() => {
       errors > 0 && `${compact(errors)} errors/s`,
       state.playback.consumers.length > 0 && `${compact(consumed)} consumed/s`,
     ];
-    return el(
+    return h(
       "article",
       { class: `node clients ${tone}`, style: placed(box), "aria-label": "Clients" },
-      el("p", { class: "status", title: headline, text: withSymbol(tone, headline) }),
-      el("p", { title: reason, text: reason }),
-      el("p", { class: "hint", text: `Clients: ${rates.filter(Boolean).join(" · ")}` }),
+      h("p", { class: "status", title: headline }, withSymbol(tone, headline)),
+      h("p", { title: reason }, reason),
+      h("p", { class: "hint" }, `Clients: ${rates.filter(Boolean).join(" · ")}`),
     );
   }
 
   function controller({ isControllerDown, playback }, box) {
     const tone = isControllerDown ? "bad" : "good";
-    return el(
+    return h(
       "article",
       {
         class: `node ${tone}`,
@@ -236,13 +214,11 @@ isrlab.drawing = (() => {
         "aria-label": "Controller",
         ...target("controller"),
       },
-      el("h3", { text: "Controller" }),
-      el(
+      h("h3", {}, "Controller"),
+      h(
         "p",
         { class: "foot" },
-        el("span", {
-          text: isControllerDown ? "✗ down" : playback.has_zookeeper ? "ZooKeeper" : "KRaft",
-        }),
+        span("", isControllerDown ? "✗ down" : playback.has_zookeeper ? "ZooKeeper" : "KRaft"),
         breakButton("Break", "Break the controller"),
       ),
     );
@@ -257,7 +233,7 @@ isrlab.drawing = (() => {
 
   function rack(state, box) {
     const [label, tone] = rackLabel(state, box.name);
-    return el(
+    return h(
       "div",
       { class: `rack ${tone}`, style: placed(box), ...target("rack", box.name) },
       label,
@@ -266,12 +242,21 @@ isrlab.drawing = (() => {
 
   function tiles(state, box) {
     const tile = ({ id, tone, status }) =>
-      breakButton(`${id}`, `Broker ${id}: ${status}`, { class: tone, ...target("broker", id) });
+      breakButton(`${id}`, `Broker ${id}: ${status}`, {
+        key: id,
+        class: tone,
+        ...target("broker", id),
+      });
     const group = ([name, brokers]) => {
       const [label, tone] = name === null ? [span("", "all brokers"), ""] : rackLabel(state, name);
-      return el("div", { class: `rack ${tone}` }, label, el("div", {}, ...brokers.map(tile)));
+      return h(
+        "div",
+        { key: name, class: `rack ${tone}` },
+        label,
+        h("div", {}, ...brokers.map(tile)),
+      );
     };
-    return el(
+    return h(
       "div",
       { class: "tiles", style: placed(box), role: "group", "aria-label": "All brokers" },
       ...layouts.affectedFirst(state.brokers).map(group),
@@ -311,9 +296,9 @@ isrlab.drawing = (() => {
     const blocked = state.isCut(...ends) ? ends : ends.toReversed();
     const status = isOneWay ? `cut from ${blocked.join(" to ")}` : name in LINK_LABELS && name;
     const label = `Break the link ${ends.join(" to ")}${status ? ` (${status})` : ""}`;
-    const attributes = { class: `link ${name}`, ...target("link", ...ends) };
+    const attributes = { key: `${ends}`, class: `link ${name}`, ...target("link", ...ends) };
     return [
-      svg("g", attributes, svg("path", { d }), svg("path", { d, class: "hit" })),
+      h("g", attributes, h("path", { d }), h("path", { d, class: "hit" })),
       breakButton((LINK_LABELS[name] ?? "") + (isOneWay ? " one way" : ""), label, {
         ...attributes,
         style: `left:${x}px;top:${y}px`,
@@ -344,25 +329,25 @@ isrlab.drawing = (() => {
       // The two directions use different sides of the line.
       const point = layouts.pointOn(link.curve, isForwards ? progress : 1 - progress);
       const [cx, cy] = point.map((at) => at + (isForwards ? 2.5 : -2.5));
-      return [svg("circle", { class: `message ${kind}`, cx, cy, r: kind === "other" ? 2 : 4 })];
+      return [h("circle", { class: `message ${kind}`, cx, cy, r: kind === "other" ? 2 : 4 })];
     });
   }
 
-  /** Returns the elements of a drawing. */
+  /** Returns the virtual DOM of a drawing. */
   function draw(state, layout, speed) {
     const links = layout.links.map((geometry) => link(state, geometry));
     return [
-      el("div", {}, ...layout.racks.map((box) => rack(state, box))),
-      svg(
+      h("div", {}, ...layout.racks.map((box) => rack(state, box))),
+      h(
         "svg",
         { "aria-hidden": true },
-        svg("g", {}, ...links.map(([line]) => line)),
-        svg("g", { class: "messages" }, ...messages(state, layout.links, speed)),
+        h("g", {}, ...links.map(([line]) => line)),
+        h("g", { class: "messages" }, ...messages(state, layout.links, speed)),
       ),
       clients(state, layout.clients),
       controller(state, layout.controller),
-      el("div", {}, ...layout.cards.map((box) => card(state, box, layout))),
-      el("div", { role: "group", "aria-label": "Links" }, ...links.map(([, button]) => button)),
+      h("div", {}, ...layout.cards.map((box) => card(state, box, layout))),
+      h("div", { role: "group", "aria-label": "Links" }, ...links.map(([, button]) => button)),
       ...(layout.tiles ? [tiles(state, layout.tiles)] : []),
     ];
   }
@@ -402,16 +387,18 @@ isrlab.drawing = (() => {
         state.role(partition, broker.id),
         ...(log ? [count(log.leo), count(log.hw)] : ["–", "–"]),
       ];
-      return el("tr", {}, ...cells.map((cell, i) => el("td", { class: i > 1 && "num" }, cell)));
+      return h("tr", {}, ...cells.map((cell, i) => h("td", { class: i > 1 && "num" }, cell)));
     };
     const outages = Map.groupBy(
       partitions.filter(({ outage }) => outage),
       ({ outage: [from, , reason] }) => `${reason}, since ${seconds(from)}`,
     );
     const outage = ([reason, blocked]) =>
-      el("p", {
-        text: `Producers cannot write to ${abbreviate(blocked.map(({ name }) => name))}: ${reason}.`,
-      });
+      h(
+        "p",
+        {},
+        `Producers cannot write to ${abbreviate(blocked.map(({ name }) => name))}: ${reason}.`,
+      );
     const peers = [...new Set(broker.hosted.flatMap(({ brokers }) => brokers))]
       .filter((peer) => peer !== broker.id)
       .sort((a, b) => a - b);
@@ -421,29 +408,29 @@ isrlab.drawing = (() => {
     const { hosted, leads, outOfSync, status } = broker;
     const summary = `${counted(hosted.length, "replica")}: ${count(leads)} lead, ${count(outOfSync)} not in the ISR`;
     return [
-      el("div", {}, ...[...outages].slice(0, 5).map(outage)),
-      el(
+      h("div", {}, ...[...outages].slice(0, 5).map(outage)),
+      h(
         "dl",
         { class: "facts" },
         ...Object.entries(metrics).flatMap(([name, text]) => [
-          el("dt", { text: name }),
-          el("dd", { text }),
+          h("dt", {}, name),
+          h("dd", {}, text),
         ]),
       ),
-      el(
+      h(
         "table",
         {},
-        el("caption", { text: `Broker ${broker.id} (${status}) has ${summary}.` }),
-        el(
+        h("caption", {}, `Broker ${broker.id} (${status}) has ${summary}.`),
+        h(
           "thead",
           {},
-          el("tr", {}, ...headings.map((text, i) => el("th", { class: i > 1 && "num", text }))),
+          h("tr", {}, ...headings.map((text, i) => h("th", { class: i > 1 && "num" }, text))),
         ),
-        el("tbody", {}, ...mostAffected(broker, TABLE_ROWS_MAX).map(row)),
+        h("tbody", {}, ...mostAffected(broker, TABLE_ROWS_MAX).map(row)),
       ),
-      el("p", { class: "tools" }, "Break its link to broker", ...peers.map(linkButton)),
+      h("p", { class: "tools" }, "Break its link to broker", ...peers.map(linkButton)),
     ];
   }
 
-  return { morph, draw, heading, tables, mostAffected };
+  return { draw, heading, tables, mostAffected };
 })();

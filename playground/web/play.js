@@ -4,8 +4,8 @@
 // (src/playback.rs).
 "use strict";
 (() => {
-  const { el, button, select, drawing, faultActions, ClusterState } = isrlab;
-  const { duration } = isrlab.figure;
+  const { h } = preact;
+  const { el, controls, drawing, faultActions, faultEditor, shareLink, ClusterState } = isrlab;
   const { seconds, tomlDuration } = isrlab.format;
 
   const VERSIONS_MAX = 4;
@@ -15,14 +15,12 @@
   const PREVIOUS_RUN = "before the last change";
   /** Times that differ by fewer milliseconds than this count as equal. */
   const EPSILON = 1e-6;
-  /** The milliseconds of real time in which a clip (src/frames.rs) or the whole run is played. */
-  const CLIP_LENGTH = 30_000;
-  /** A run that took longer than this many milliseconds is traced only while it plays. */
-  const QUICK_RUN = 2000;
 
   const $ = (id) => document.getElementById(id);
+  const render = (id, content) => preact.render(content, $(id));
   const initial = $("start").dataset;
   const backend = isrlab.backends[initial.backend]();
+  const clips = new isrlab.ClipLoader(backend, $("tracing"), showCluster);
 
   const state = {
     /** Empty for the user's own scenario. */
@@ -34,13 +32,16 @@
     isFromList: false,
     /** The Kafka versions to run. If empty, the scenario decides. */
     profiles: [],
-    allProfiles: [],
+    /** The scenarios, versions and settings of the menus. */
+    options: null,
     /** The latest successful response to a run request. */
     run: null,
     /** The time that the cluster shows; null until the scenario has run. */
     time: null,
     /** Index into `run.outline.faults`. */
     selectedFault: null,
+    /** Whether a fault was removed since `run`, whose indexes are then outdated. */
+    isRemovingFault: false,
     /** The id of the broker that was clicked last. */
     selectedBroker: null,
     /** Whether each version has a drawing, and not only the last one. */
@@ -71,9 +72,6 @@
     pendingEdits = [...pendingEdits.filter((pending) => !pending.isPreview), { change, isPreview }];
     run();
   }
-
-  const editFault = (index, key, value, isPreview) =>
-    edit({ type: "set_fault_key", index, key, value }, isPreview);
 
   /** Returns an error message if an edit fails. */
   async function applyPendingEdits() {
@@ -143,13 +141,14 @@
       await runOnce();
     }
     isRunning = false;
+    state.isRemovingFault = false;
     document.body.ariaBusy = "false";
-    loadClips();
+    clips.load();
   }
 
   async function runOnce() {
     // Each request cancels the clip that is loading.
-    setLoadingClip(null);
+    clips.abandon();
     const editProblem = await applyPendingEdits();
     const progressTimer = setInterval(async () => {
       $("busy").hidden = false;
@@ -171,10 +170,10 @@
     showText();
     // Showing an outdated response would reset the versions that the user has chosen since.
     if (response.problem || profiles !== state.profiles) return;
-    const isQuick = performance.now() - startedAt < QUICK_RUN;
+    const elapsed = performance.now() - startedAt;
     // A playback remembers how to request its clips.
     for (const playback of response.playbacks)
-      playback.source = { text, profile: playback.profile, isQuick };
+      playback.source = { text, profile: playback.profile, elapsed };
     if (text === undoStack.at(-1)?.text) state.currentPlayback = response.playbacks[0];
     state.profiles = response.playbacks.map(({ profile }) => profile);
     if (state.showsPreviousRun && state.previousPlayback) {
@@ -202,10 +201,9 @@
   function showScenarioName() {
     const { name, run } = state;
     if (state.text === state.originalText && state.isFromList) titles.set(name, run.title);
-    const own = $("own-scenario");
-    own.hidden = titles.get(name) === run.title;
-    own.text = run.title;
-    $("scenario").value = own.hidden ? name : own.value;
+    const isListed = titles.get(name) === run.title;
+    render("scenario", controls.scenarios(state.options.scenarios, isListed ? null : run.title));
+    $("scenario").value = isListed ? name : controls.OWN_SCENARIO;
   }
 
   /** Adds the action's fault at the current time. */
@@ -226,15 +224,14 @@
     const target = JSON.parse(element.dataset.target);
     const { producers, consumers } = state.run.playbacks[0];
     const [name, actions] = faultActions.of([...producers, ...consumers], ...target);
-    const row = (action) => [
-      el("button", { type: "button", text: action.label, onclick: () => addFault(action, name) }),
-      el("span", { text: action.description }),
-    ];
     const { left, top } = event.target.getBoundingClientRect();
     pause();
     if (target[0] === "broker") selectBroker(target[1]);
     $("menu-title").textContent = `At ${seconds(state.time)}: ${name}`;
-    $("menu-actions").replaceChildren(...actions.flatMap(row));
+    render(
+      "menu-actions",
+      controls.menu(actions, (action) => addFault(action, name)),
+    );
     $("menu-actions").inert = false;
     const menu = $("menu");
     menu.showModal();
@@ -275,14 +272,8 @@
     $("verdict").innerHTML = $("findings").innerHTML = response.verdict;
     $("verdict").title = $("verdict").querySelector(".headline span:last-child").textContent;
     $("time").max = duration_ms;
-    $("difference").replaceChildren(
-      ...playbacks.slice(1).map((other) => el("p", { text: firstDifference(playbacks[0], other) })),
-    );
-    $("broker").replaceChildren(
-      ...playbacks[0].brokers.map(({ id }) =>
-        el("option", { text: id, selected: id === state.selectedBroker }),
-      ),
-    );
+    render("difference", controls.differences(playbacks));
+    render("broker", controls.brokers(playbacks[0].brokers, state.selectedBroker));
     buildStory();
     showFaults();
     if (isFirstRun) state.time = eventTimes().sort((a, b) => a - b)[0] ?? duration_ms / 4;
@@ -315,90 +306,42 @@
   /** The width and height of each drawing. It is cached, because measuring forces a layout. */
   let drawingSize = null;
 
+  const drawingBox = (heading, content) =>
+    h("div", {}, h("h2", {}, heading), h("div", { class: "drawing" }, content));
+
   /** Draws the cluster at the current time, and fills its tables if they are visible. */
   function showCluster() {
     if (!state.run || state.time === null) return;
     // Intervals exclude their end, so the end of the run is drawn as the moment before it.
     const time = Math.min(state.time, state.run.duration_ms - 1e-3);
     const playbacks = drawnPlaybacks();
-    const hosts = $("drawings").children;
-    if (hosts.length !== playbacks.length) drawingSize = null;
-    while (hosts.length > playbacks.length) hosts[0].remove();
-    while (hosts.length < playbacks.length)
-      $("drawings").append(el("div", {}, el("h2"), el("div", { class: "drawing" })));
-    const times = clipTimes();
-    wantedClips = [];
-    const states = playbacks.map((playback, index) => {
-      const [heading, canvas] = hosts[index].children;
-      const { clip } = playback;
-      const cluster = new ClusterState(playback, time, clip?.times === `${times}` ? clip : null);
-      drawingSize ??= [canvas.clientWidth, canvas.clientHeight];
-      const layout = isrlab.layout.of(cluster, ...drawingSize, state.selectedBroker);
-      drawing.morph(heading, drawing.heading(cluster));
-      drawing.morph(canvas, drawing.draw(cluster, layout, speed()));
-      wantClip(playback, times, layout);
-      return cluster;
-    });
-    if (!$("replicas").parentNode.hidden) {
-      const tables = (index) => drawing.tables(states[index], state.selectedBroker);
-      drawing.morph(
-        $("replicas"),
-        perPlayback((_, index) => tables(index)),
+    const boxes = $("drawings").getElementsByClassName("drawing");
+    if (boxes.length !== playbacks.length) {
+      // The grid decides the size, so empty boxes are enough to measure it.
+      render(
+        "drawings",
+        playbacks.map(() => drawingBox()),
       );
+      drawingSize = null;
     }
-    loadClips();
+    drawingSize ??= [boxes[0].clientWidth, boxes[0].clientHeight];
+    clips.moveTo(state.time, state.run.duration_ms, speed());
+    const clusters = playbacks.map((it) => new ClusterState(it, time, clips.current(it)));
+    const draw = (cluster) => {
+      const layout = isrlab.layout.of(cluster, ...drawingSize, state.selectedBroker);
+      clips.want(cluster.playback, layout, animation !== null);
+      return drawingBox(drawing.heading(cluster), drawing.draw(cluster, layout, speed()));
+    };
+    render("drawings", clusters.map(draw));
+    if (!$("replicas").parentNode.hidden) {
+      const tables = (_, index) => drawing.tables(clusters[index], state.selectedBroker);
+      render("replicas", controls.perPlayback(playbacks, tables));
+    }
+    if (!isRunning) clips.load();
   }
-
-  // ---- Clips: the messages and the fine frames around the current time
 
   /** Returns the virtual time that passes per real time. */
-  const speed = () => Number($("speed").value) || state.run.duration_ms / CLIP_LENGTH;
-
-  /** Returns the start and the end of the clip that contains the current time. */
-  function clipTimes() {
-    const length = CLIP_LENGTH * speed();
-    if (length > state.run.duration_ms - EPSILON) return [0, state.run.duration_ms];
-    const start = Math.floor(state.time / length) * length;
-    // The margins hold the messages that are in flight at either end.
-    return [Math.max(0, start - length / 20), start + length + length / 20];
-  }
-
-  /** The clips that the drawings lack, each with its playback. */
-  let wantedClips = [];
-  /** The entry of `wantedClips` that was requested last, until it arrives or is cancelled. */
-  let loadingClip = null;
-
-  function setLoadingClip(wanted) {
-    loadingClip = wanted && { ...wanted, since: performance.now() };
-    $("tracing").hidden = !wanted;
-    return loadingClip;
-  }
-
-  function wantClip(playback, [from, until], { cards, rows }) {
-    const brokers = cards.map(({ broker }) => broker.id);
-    const key = `${from} ${until} ${brokers}`;
-    const isWhole = from === 0 && until === state.run.duration_ms;
-    if (playback.clip?.key === key || (isWhole && !playback.source.isQuick && !animation)) return;
-    const shown = cards.flatMap(({ broker }) => drawing.mostAffected(broker, 4 * rows));
-    const clip = { from, until, brokers, partitions: shown.map(({ index }) => index) };
-    wantedClips.push({ playback, clip, key, isWhole, times: `${[from, until]}` });
-  }
-
-  async function loadClips() {
-    if (isRunning || wantedClips.length === 0) return;
-    const isStillWanted = wantedClips.some(({ key }) => key === loadingClip?.key);
-    // An obsolete clip is cancelled only if it is slow, because a drag makes many clips obsolete.
-    if (isStillWanted || performance.now() - loadingClip?.since < QUICK_RUN) return;
-    const request = setLoadingClip(wantedClips[0]);
-    const { playback, clip, key, isWhole, times } = request;
-    const { text, profile } = playback.source;
-    const frames = await backend.clip({ type: "clip", text, profile, clip });
-    if (loadingClip !== request) return;
-    setLoadingClip(null);
-    // A clip that failed or was stopped is not requested again.
-    playback.clip = frames.problem ? { key } : { key, isWhole, times, frames };
-    showCluster();
-  }
+  const speed = () => Number($("speed").value) || state.run.duration_ms / isrlab.ClipLoader.LENGTH;
 
   function showCommand() {
     const scenario = state.name && state.text === state.originalText ? state.name : "mine.toml";
@@ -463,64 +406,22 @@
     }
   }
 
-  /** Describes the first event that only one of two playbacks has. */
-  function firstDifference(left, right) {
-    // Heartbeats start at random times, so the controller may act this many ms earlier or later.
-    const TOLERANCE = 2000;
-    const withoutDetails = ({ summary }) => summary.replace(/, after .*| \(.*/, "");
-    // Versions group partitions differently, so their names are not compared.
-    const PARTITIONS = /(,| and)? ([\w.-]+-\d+|[\d,]+ others?)/g;
-    const kind = (event) => (event.kind ??= withoutDetails(event).replace(PARTITIONS, ""));
-    const similar = ({ events }, event) => events.filter((other) => kind(other) === kind(event));
-    const firstUnmatched = ({ events }, other) =>
-      events.find(
-        (event) => !similar(other, event).some(({ at }) => Math.abs(at - event.at) < TOLERANCE),
-      );
-    const [first] = [firstUnmatched(left, right), firstUnmatched(right, left)]
-      .filter(Boolean)
-      .sort((a, b) => a.at - b.at);
-    if (!first)
-      return `${left.profile} and ${right.profile} have the same events, at nearly the same times.`;
-    const timeIn = (playback) => {
-      const [nearest] = similar(playback, first).sort(
-        (a, b) => Math.abs(a.at - first.at) - Math.abs(b.at - first.at),
-      );
-      return `${playback.profile}: ${nearest ? `at ${seconds(nearest.at)}` : "never"}`;
-    };
-    return `First difference – ${withoutDetails(first)}. ${timeIn(left)}; ${timeIn(right)}.`;
-  }
-
   /** Shows one list for each version in the run, and an empty one for adding a version. */
   function showVersions() {
-    const lists = () => [...$("versions").querySelectorAll("select")];
-    const values = () => lists().map(({ value }) => value);
-    const wanted = [...state.profiles, ...(state.showsPreviousRun ? [PREVIOUS_RUN] : []), ""].slice(
-      0,
-      VERSIONS_MAX,
-    );
+    const chosen = [...state.profiles, ...(state.showsPreviousRun ? [PREVIOUS_RUN] : []), ""];
+    const offered = [...(state.run.rules ?? []), ...state.options.profiles];
+    render("versions", controls.versions(chosen.slice(0, VERSIONS_MAX), offered, PREVIOUS_RUN));
     $("side-by-side").checked = state.isSideBySide;
     $("side-by-side").disabled = state.run.playbacks.length < 2;
-    const offered = [...(state.run?.rules ?? []), ...state.allProfiles];
-    const isCurrent =
-      values().join() === wanted.join() && $("versions").dataset.offered === offered.join();
-    if (isCurrent) return;
-    $("versions").dataset.offered = offered.join();
-    const onChange = () => {
-      const names = new Set(values().filter(Boolean));
-      state.showsPreviousRun = names.delete(PREVIOUS_RUN);
-      state.profiles = undoStack.at(-1).profiles = [...names];
-      state.isSideBySide = true;
-      run();
-    };
-    const versions = offered.map((name) => [name, name]);
-    const comparisons = [["", "no other"], [PREVIOUS_RUN, PREVIOUS_RUN], ...versions];
-    const focused = lists().indexOf(document.activeElement);
-    $("versions").replaceChildren(
-      select("Kafka ", versions, wanted[0], onChange),
-      ...wanted.slice(1).map((name) => select("and ", comparisons, name, onChange)),
-    );
-    for (const list of lists().slice(1)) list.ariaLabel = "compare with";
-    lists()[focused]?.focus();
+  }
+
+  function runChosenVersions() {
+    const lists = [...$("versions").querySelectorAll("select")];
+    const names = new Set(lists.map(({ value }) => value).filter(Boolean));
+    state.showsPreviousRun = names.delete(PREVIOUS_RUN);
+    state.profiles = undoStack.at(-1).profiles = [...names];
+    state.isSideBySide = true;
+    run();
   }
 
   function showSetting() {
@@ -529,47 +430,9 @@
     $("meaning").textContent = $("key").selectedOptions[0].dataset.about.replaceAll("`", "");
   }
 
-  /** Returns one element for each drawn playback, with a heading if there are several. */
-  function perPlayback(draw) {
-    const playbacks = drawnPlaybacks();
-    const heading = ({ profile }) => (playbacks.length > 1 ? el("h3", { text: profile }) : null);
-    return playbacks.map((playback, index) =>
-      el("div", {}, heading(playback), ...draw(playback, index)),
-    );
-  }
-
   function showEvents() {
-    const item = ({ at, summary, causes, tone }) => {
-      const jump = el("button", {
-        class: "jump",
-        text: seconds(at),
-        title: "Show the cluster at this time",
-        onclick: () => seek(at),
-      });
-      const details = el(
-        "details",
-        {},
-        el("summary", { text: "Why?" }),
-        el("ul", {}, ...causes.map((text) => el("li", { text }))),
-      );
-      return el(
-        "li",
-        { class: tone, "data-at": at },
-        jump,
-        " ",
-        summary,
-        causes.length > 0 ? details : null,
-      );
-    };
-    const none = () => [
-      el("li", {
-        text: "Nothing: every replica stays in the ISR, and producers can always write.",
-      }),
-    ];
-    const list = ({ events }) => [
-      el("ol", { tabindex: "0" }, ...(events.length > 0 ? events.map(item) : none())),
-    ];
-    $("events").replaceChildren(...perPlayback(list));
+    const list = ({ events }) => controls.events(events, seek);
+    render("events", controls.perPlayback(drawnPlaybacks(), list));
     highlightCurrentEvent();
   }
 
@@ -594,10 +457,7 @@
   function showStoryStep(index) {
     storyIndex = index;
     $("story").hidden = story.length === 0;
-    $("story-text").replaceChildren(
-      el("b", { text: story[index]?.heading }),
-      story[index]?.text ?? "",
-    );
+    render("story-text", [h("b", {}, story[index]?.heading), story[index]?.text]);
     $("step").textContent = `Step ${index + 1} of ${story.length}`;
     $("back").disabled = index === 0;
     $("next").disabled = index >= story.length - 1;
@@ -672,191 +532,41 @@
 
   // ---- Faults: bars below the slider, and a form for the selected one
 
-  const BAR_ROWS_MAX = 4;
-  /** About this many letters of a label fit across the whole run. */
-  const TRACK_LETTERS = 130;
-
-  function barStyle(from, until) {
-    const end = state.run.duration_ms;
-    return `left:${(100 * from) / end}%;width:${(100 * (Math.min(until, end) - from)) / end}%`;
-  }
-
-  /** Formats a fault's start, limited to the run without its last `margin` milliseconds. */
-  const clampedStart = (at, margin) =>
-    tomlDuration(Math.max(0, Math.min(state.run.duration_ms - margin, at)));
+  const faultHandlers = {
+    select(index) {
+      state.selectedFault = index;
+      showFaults();
+    },
+    set(index, key, value, isPreview) {
+      if (!state.isRemovingFault) edit({ type: "set_fault_key", index, key, value }, isPreview);
+    },
+    remove(index) {
+      if (state.isRemovingFault) return;
+      Object.assign(state, { isRemovingFault: true, selectedFault: null });
+      edit({ type: "remove_fault", index });
+    },
+    endNow(index) {
+      const fault = state.run.outline.faults[index];
+      const elapsed = state.time - faultEditor.start(state.run, fault);
+      if (elapsed > 0)
+        faultHandlers.set(index, fault.length_key, tomlDuration(Math.max(1, elapsed)));
+      else showProblem("First move the slider to a time after the start of the fault.");
+    },
+  };
 
   function showFaults() {
-    const { timeline } = state.run.figures;
-    const { faults } = state.run.outline;
-    const hadFocus = $("faults").contains(document.activeElement);
-    const repetitions = (timeline?.panels[0]?.bands ?? []).flatMap(({ windows }) =>
-      windows.slice(1),
-    );
-    const rows = barRows(faults);
-    $("faults").replaceChildren(
-      ...faults.map((fault, index) => faultBar(fault, index, rows[index])),
-      ...repetitions.map(([from, until]) =>
-        el("span", { class: "repetition", style: barStyle(from, until) }),
-      ),
-    );
-    $("faults").classList.toggle("crowded", faults.length > 2 * BAR_ROWS_MAX);
-    $("faults").style.setProperty("--rows", Math.max(1, ...rows) + 1);
-    if (hadFocus) $("faults").children[state.selectedFault ?? 0]?.focus({ preventScroll: true });
-    const selected = faults[state.selectedFault];
+    const { run, selectedFault } = state;
+    const selected = run.outline.faults[selectedFault];
+    render("faults", faultEditor.bars(run, selectedFault, faultHandlers));
     $("fault").hidden = !selected;
-    if (selected && !$("fault").contains(document.activeElement))
-      showFaultForm(selected, state.selectedFault);
+    // Rendering would discard what the user is typing.
+    if (selected && !document.activeElement.matches("#fault input"))
+      render("fault", faultEditor.form(selected, selectedFault, faultHandlers));
   }
-
-  /** A fault that waits for an event or a message begins later than `at`. */
-  function faultStart({ name, at }) {
-    return state.run.fault_starts_ms?.[name] ?? at;
-  }
-
-  /** Returns a row for each fault: the first that is free, or else the one that is free soonest. */
-  function barRows(faults) {
-    const freeFrom = new Array(BAR_ROWS_MAX).fill(0);
-    // A bar is at least as long as its label.
-    const msPerLetter = state.run.duration_ms / TRACK_LETTERS;
-    return faults.map((fault) => {
-      const start = faultStart(fault);
-      const soonest = Math.max(start, Math.min(...freeFrom));
-      const row = freeFrom.findIndex((time) => time <= soonest);
-      freeFrom[row] = start + Math.max(fault.length ?? Infinity, msPerLetter * fault.name.length);
-      return row;
-    });
-  }
-
-  function faultBar({ name, at, length }, index, row) {
-    const start = faultStart({ name, at });
-    const label = state.run.ineffective_faults.includes(name) ? `no effect: ${name}` : name;
-    const timing = `starts at ${seconds(start)}${length ? `, lasts ${duration(length)}` : ""}`;
-    const bar = button(
-      label,
-      `${name}: ${timing}. Drag it or its end, or select it to edit it`,
-      () => {
-        state.selectedFault = state.selectedFault === index ? null : index;
-        showFaults();
-      },
-    );
-    bar.style.cssText = `${barStyle(start, start + (length ?? Infinity))};--row:${row}`;
-    bar.setAttribute("aria-pressed", state.selectedFault === index);
-    bar.addEventListener("pointerdown", (event) => dragFault(event, index));
-    bar.addEventListener("keydown", (event) => {
-      const shift = { ArrowLeft: -1000, ArrowRight: 1000 }[event.key];
-      if (event.key === "Delete") removeFault(index);
-      if (!shift) return;
-      event.preventDefault();
-      state.selectedFault = index;
-      editFault(index, "at", clampedStart(at + shift, 1000));
-    });
-    return bar;
-  }
-
-  function removeFault(index) {
-    // Until the run ends, a second request would delete the next fault.
-    $("faults").children[index].disabled = true;
-    state.selectedFault = null;
-    edit({ type: "remove_fault", index });
-  }
-
-  function showFaultForm({ name, at, length, length_key }, index) {
-    function field(label, key, ms) {
-      const onchange = ({ target }) => {
-        // A number without a unit is in seconds.
-        const text = target.value.replaceAll(" ", "");
-        editFault(index, key, /^[\d.]+$/.test(text) ? `${text}s` : text);
-      };
-      return el(
-        "label",
-        {},
-        `${label} `,
-        el("input", { value: ms === null ? "" : tomlDuration(ms), onchange }),
-      );
-    }
-    const endNow = button(
-      "End now",
-      "End the fault, or restart the broker, at the current time",
-      () => {
-        // The form is not redrawn while it has the focus, so `at` may be outdated.
-        const elapsed = state.time - faultStart(state.run.outline.faults[index]);
-        if (elapsed <= 0)
-          return showProblem("First move the slider to a time after the start of the fault.");
-        endNow.blur();
-        editFault(index, length_key, tomlDuration(Math.max(1, elapsed)));
-      },
-    );
-    const remove = button("Delete", `Delete the fault ${name}`, () => {
-      remove.disabled = true;
-      removeFault(index);
-    });
-    const lengthField = field(
-      length_key === "for" ? "lasts" : "restarts after",
-      length_key,
-      length,
-    );
-    $("fault").replaceChildren(
-      el("b", { text: name }),
-      ...(length === 0 ? [] : [endNow]),
-      remove,
-      field("starts at", "at", at),
-      ...(length === 0 ? [] : [lengthField]),
-    );
-  }
-
-  /** Moves a fault, or changes its length if the pointer is on its right end. */
-  function dragFault({ clientX: startX, currentTarget: bar }, index) {
-    // Dragging snaps to multiples of this many milliseconds.
-    const STEP = 100;
-    const { at, length, length_key } = state.run.outline.faults[index];
-    const isResize = length > 0 && bar.getBoundingClientRect().right - startX < 8;
-    const msPerPixel = state.run.duration_ms / $("faults").clientWidth;
-    let hasMoved = false;
-    function update({ clientX }, isPreview) {
-      hasMoved ||= Math.abs(clientX - startX) >= 3;
-      if (!hasMoved) return;
-      if (!isPreview) state.selectedFault = index;
-      const shift = Math.round(((clientX - startX) * msPerPixel) / STEP) * STEP;
-      if (isResize)
-        editFault(index, length_key, tomlDuration(Math.max(STEP, length + shift)), isPreview);
-      else editFault(index, "at", clampedStart(at + shift, STEP), isPreview);
-    }
-    const onMove = (event) => update(event, true);
-    const onUp = (event) => {
-      removeEventListener("pointermove", onMove);
-      update(event, false);
-    };
-    addEventListener("pointermove", onMove);
-    addEventListener("pointerup", onUp, { once: true });
-  }
-
-  // ---- Links: the URL's fragment holds the scenario as JSON in base64url
-
-  const hasLink = () => location.hash.length > 1 && !$(location.hash.slice(1));
 
   function saveLink() {
     const { name, text, profiles, time, isSideBySide } = state;
-    const link = { name, text, profiles, at: time, isSideBySide };
-    const bytes = new TextEncoder().encode(JSON.stringify(link));
-    const base64 = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
-    history.replaceState(
-      null,
-      "",
-      `#${base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "")}`,
-    );
-  }
-
-  /** Returns null if there is no valid link. */
-  function readLink() {
-    try {
-      const binary = atob(location.hash.slice(1).replaceAll("-", "+").replaceAll("_", "/"));
-      const link = JSON.parse(
-        new TextDecoder().decode(Uint8Array.from(binary, (char) => char.charCodeAt(0))),
-      );
-      return typeof link.text === "string" ? link : null;
-    } catch {
-      return null;
-    }
+    shareLink.write({ name, text, profiles, at: time, isSideBySide });
   }
 
   // ---- Event listeners and startup
@@ -879,11 +589,12 @@
   on("back", "click", () => advanceStory(-1));
   on("next", "click", () => advanceStory(1));
   on("stop", "click", backend.stop);
-  on("stop-tracing", "click", backend.stop);
+  on("stop-tracing", "click", () => clips.stop());
   on("drawings", "click", openMenu);
   on("replicas", "click", openMenu);
   on("tabs", "change", ({ target }) => showTab(target.value));
   on("broker", "change", ({ target }) => selectBroker(Number(target.value)));
+  on("versions", "change", runChosenVersions);
   on("speed", "change", showCluster);
   on("side-by-side", "change", ({ target }) => {
     state.isSideBySide = target.checked;
@@ -924,7 +635,7 @@
     }
     setTimeout(() => ($("share").textContent = "Copy a link"), 1600);
   });
-  addEventListener("hashchange", () => hasLink() && location.reload());
+  addEventListener("hashchange", () => shareLink.isPresent() && location.reload());
   addEventListener("keydown", (event) => {
     const { target, key } = event;
     if (target.closest("textarea")) return;
@@ -942,23 +653,14 @@
   });
 
   async function start() {
-    const { scenarios, profiles, settings } = await backend.send({ type: "options" });
-    state.allProfiles = profiles;
+    state.options = await backend.send({ type: "options" });
+    const { scenarios, settings, problem } = state.options;
+    if (problem) return showProblem(problem);
     for (const [name, title] of scenarios.flatMap(([, group]) => group)) titles.set(name, title);
-    const option = ([name, title]) => el("option", { value: name, text: `${name}: ${title}` });
-    $("scenario").append(
-      el("option", { value: "", text: "My cluster" }),
-      el("option", { id: "own-scenario", value: "/", disabled: true, hidden: true }),
-      ...scenarios.map(([label, group]) => el("optgroup", { label }, ...group.map(option))),
-    );
-    for (const [table, keys] of settings) {
-      const options = keys.map(([key, about]) =>
-        el("option", { value: `${table} ${key}`, text: key, "data-about": about }),
-      );
-      $("key").append(el("optgroup", { label: table }, ...options));
-    }
-    const link = readLink();
-    const isLinkDamaged = !link && hasLink();
+    render("scenario", controls.scenarios(scenarios, null));
+    render("key", controls.settings(settings));
+    const link = shareLink.read();
+    const isLinkDamaged = !link && shareLink.isPresent();
     await open(link?.name ?? state.name, link?.text ?? (state.text || undefined));
     if (link?.profiles?.length > 0) {
       state.profiles = link.profiles;

@@ -348,8 +348,11 @@ testBothBackends("tracing a long run can be stopped", async (open) => {
   await expect(page.getByLabel("Time in the run")).toHaveAttribute("max", "1800000");
   await idle(page);
   await seek(page, 1790);
+  // The click follows in the same task, so that even a fast machine is still tracing.
+  await button(page, "Stop tracing").evaluate((stop) =>
+    addEventListener("change", () => stop.click(), { once: true }),
+  );
   await page.getByLabel("Speed").selectOption("1/20 speed");
-  await button(page, "Stop tracing").dispatchEvent("click");
   await expect(page.locator("#tracing")).toBeHidden();
   await expect(page.locator(".drawing .message")).toHaveCount(0);
   await seek(page, 5);

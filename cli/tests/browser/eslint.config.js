@@ -4,13 +4,16 @@ import js from "@eslint/js";
 import globals from "globals";
 
 export default [
-  { ignores: ["**/test-results/"] },
+  { ignores: ["**/test-results/", "**/vendor/"] },
   js.configs.recommended,
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
   {
     // These are inlined as classic scripts. page.js declares `isrlab`, and the others extend it.
     files: ["reports/assets/*.js", "playground/web/*.js"],
-    languageOptions: { sourceType: "script", globals: { ...globals.browser, isrlab: "readonly" } },
+    languageOptions: {
+      sourceType: "script",
+      globals: { ...globals.browser, isrlab: "readonly", preact: "readonly" },
+    },
     rules: {
       "no-redeclare": ["error", { builtinGlobals: false }],
       "no-unused-vars": ["error", { varsIgnorePattern: "^isrlab$" }],
