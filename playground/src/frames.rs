@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 
+use isrlab_reports::recording::PARTITIONS_KEPT;
 use isrlab_runner::{ClusterSimulator, Control, RunStop, Simulator};
 use isrlab_sim::cluster::spec::Node;
 use isrlab_sim::cluster::{ClusterSpec, Observer, Sample, SentMessage, Tee};
@@ -20,8 +21,6 @@ use crate::{Error, SAMPLES_MAX, ms};
 const FRAMES_MAX: u64 = 1_200;
 /// Limits the frames of a whole run, summed over the partitions that the page gets.
 const PARTITION_FRAMES_MAX: u64 = 20_000;
-/// In a larger cluster, the page gets only this many partitions.
-const PARTITIONS_MAX: u64 = 256;
 /// Limits the messages of a clip, for each kind and each direction of a link.
 const MESSAGES_MAX: u64 = 100;
 
@@ -58,9 +57,9 @@ impl Serialize for DrawnNode {
 }
 
 /// The log end offset, the high watermark, the milliseconds since the replica was caught up, the
-/// offset from which its log differs from the leader's, and its part in a reassignment: 1 if it is
+/// offsets at which its log differs from the leader's, and its part in a reassignment: 1 if it is
 /// being added, plus 2 if it is being removed.
-type ReplicaFrame = (Offset, Offset, Option<TimeMs>, Option<Offset>, u8);
+type ReplicaFrame = (Offset, Offset, Option<TimeMs>, Option<(Offset, Offset)>, u8);
 
 /// Times are milliseconds.
 #[derive(Default, Serialize)]
@@ -182,18 +181,12 @@ impl Observer for FrameRecorder<'_> {
         if times.last() == Some(&at) && self.clip.is_none_or(is_wanted) {
             let replicas = sample.replicas.iter().map(|it| {
                 let change = u8::from(it.is_adding) + 2 * u8::from(it.is_removing);
-                (
-                    it.leo,
-                    it.high_watermark,
-                    it.lag_ms,
-                    it.diverged_from,
-                    change,
-                )
+                (it.leo, it.high_watermark, it.lag_ms, it.diverged, change)
             });
             logs.entry(sample.partition).or_default().extend(replicas);
             let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
             let ends = assigned.clone().map(|it| it.leo);
-            let shared = assigned.map(|it| it.diverged_from.unwrap_or(it.leo));
+            let shared = assigned.map(|it| it.diverged.map_or(it.leo, |(from, _)| from));
             let lowest = shared.fold(sample.high_watermark, Ord::min);
             let spread = spreads.entry(sample.partition).or_default();
             *spread = ends.map(|end| end - lowest).fold(*spread, Ord::max);
@@ -285,7 +278,7 @@ impl Simulator for RecordingSimulator {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> RunStop {
-        let frames = PARTITION_FRAMES_MAX / partition_count(spec).min(PARTITIONS_MAX);
+        let frames = PARTITION_FRAMES_MAX / partition_count(spec).min(PARTITIONS_KEPT as u64);
         let mut recorder = FrameRecorder {
             spacing_ns: spec.duration.as_nanos() / frames.min(FRAMES_MAX),
             ..FrameRecorder::default()

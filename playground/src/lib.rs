@@ -21,6 +21,7 @@ use isrlab_reports::figure::{self, Figure};
 use isrlab_reports::output;
 use isrlab_reports::recording::Recording;
 use isrlab_reports::results::Report;
+use isrlab_reports::story::SENTENCE_WINDOW;
 use isrlab_runner::{Control, Plan, Progress, RunError};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
 use isrlab_sim::history::DELAY_THRESHOLD;
@@ -69,6 +70,8 @@ enum Request {
 struct RunResponse {
     title: String,
     story: Vec<story::Step>,
+    /// A step can also describe the events of this many milliseconds after its time.
+    step_window_ms: f64,
     duration_ms: f64,
     /// HTML.
     verdict: String,
@@ -248,6 +251,7 @@ fn run_scenario(
         .map(|(profile, run)| {
             let spec = plan.scenario.cluster_spec(profile)?;
             Ok(Playback::of(
+                &plan.scenario.file().faults,
                 &spec,
                 &recording,
                 run,
@@ -280,6 +284,7 @@ fn run_scenario(
             .map(|(name, _)| name.clone())
             .collect(),
         title: report.title.clone(),
+        step_window_ms: ms(SENTENCE_WINDOW.as_nanos()),
         story: story::steps(&report.about),
         duration_ms: ms(recording.duration_ns),
         verdict: document.verdict.markup().into_string(),
@@ -295,13 +300,16 @@ fn run_scenario(
     })
 }
 
-/// Returns whether only some runs have a violation or an ISR change, or their longest waits differ
-/// by more than a factor of two.
+/// Returns whether only some runs have a violation, an ISR change or harmed records, or their longest
+/// waits differ by more than a factor of two.
 fn results_differ(report: &Report, recording: &Recording) -> bool {
     let results = report.cells.iter().zip(&recording.runs).map(|(cell, run)| {
         let waits = run.overview.iter().map(|(_, totals)| totals.wait_max);
         let wait = waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos();
-        ((cell.violations.len(), run.changes.is_empty()), wait)
+        let harm = ["records_lost", "records_duplicated", "records_failed"]
+            .map(|name| cell.metric(name).max() > Some(0.0));
+        let isr = (run.changes.is_empty(), cell.unhealthy_at_end);
+        ((cell.violations.len(), isr, harm), wait)
     });
     let results = Vec::from_iter(results);
     let differs =
@@ -549,6 +557,7 @@ mod tests {
         for (name, differ) in [
             ("kafka-4485", true),
             ("removed-replica-elected", true),
+            ("kafka-9672", true),
             ("broker-killed", false),
         ] {
             assert_eq!(run(name, &[])["results_differ"], differ, "{name}");

@@ -2,11 +2,13 @@
 
 use isrlab_reports::recording::{LagLimit, PartitionRecording, Recording, RunRecording};
 use isrlab_runner::layout::Layout;
+use isrlab_scenarios::file::Fault;
 use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
 use isrlab_sim::cluster::{ClusterSpec, Resource};
+use isrlab_sim::protocol::Acks;
 use serde::Serialize;
 
-use crate::events::{Event, broker_events, describe_outage, events};
+use crate::events::{Event, blocks_only_acks_all, broker_events, describe_outage, events};
 use crate::frames::{DrawnNode, FrameRecorder, Frames};
 use crate::ms;
 
@@ -73,8 +75,9 @@ struct History {
     leaders: Vec<(f64, Option<i32>)>,
     /// Intervals in which a replaced leader still acted as the leader, with its broker id.
     stale_leaders: Vec<(f64, f64, i32)>,
-    /// Intervals in which producers could not write, with the reason.
-    outages: Vec<(f64, f64, String)>,
+    /// Intervals in which producers could not write, with the reason, and whether some of them
+    /// still could because of their `acks`.
+    outages: Vec<(f64, f64, String, bool)>,
     /// For each of [`Partition::brokers`]: its ISR membership from each time on; `None` while it
     /// has no replica.
     isr: Vec<Vec<(f64, Option<bool>)>>,
@@ -100,6 +103,7 @@ fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Window> {
 
 impl Playback {
     pub fn of(
+        written_faults: &[Fault],
         spec: &ClusterSpec,
         recording: &Recording,
         run: &RunRecording,
@@ -107,11 +111,16 @@ impl Playback {
     ) -> Playback {
         let layout = Layout::of(spec);
         let recorded = recording.all_partitions(run);
+        let weak = spec
+            .producers
+            .iter()
+            .filter(|it| it.settings.acks != Acks::All);
+        let weak_topics = Vec::from_iter(weak.map(|it| &spec.topics[it.topic].name));
         let partitions = layout.partitions.iter().zip(&recorded);
         let partitions = partitions.map(|(name, partition)| Partition {
             name: name.to_string(),
             brokers: name.brokers.clone(),
-            history: History::of(partition),
+            history: History::of(partition, weak_topics.contains(&&name.topic)),
         });
         let is_kept = |index: usize| !recorded[index].samples.at.is_empty();
         recorder.frames.logs.retain(|&index, _| is_kept(index));
@@ -152,7 +161,7 @@ impl Playback {
             losses: losses
                 .map(|it| (ms(it.at.as_nanos()), it.partition, it.records))
                 .collect(),
-            events: events(spec, run, &layout, &recorded),
+            events: events(written_faults, spec, run, &layout, &recorded),
             frames: recorder.frames,
         }
     }
@@ -213,7 +222,7 @@ fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>)
 
 impl History {
     /// Returns `None` if no replica was recorded.
-    fn of(partition: &PartitionRecording) -> Option<History> {
+    fn of(partition: &PartitionRecording, has_weak_acks: bool) -> Option<History> {
         let PartitionRecording {
             samples,
             timeline,
@@ -224,10 +233,10 @@ impl History {
             .replicas
             .iter()
             .map(|replica| Vec::from_iter(replica.isr.iter().map(|&(at, is_in)| (ms(at), is_in))));
-        let outages = timeline
-            .unwritable
-            .iter()
-            .map(|&(from, to, reason)| (ms(from), ms(to), describe_outage(reason)));
+        let outages = timeline.unwritable.iter().map(|&(from, to, reason)| {
+            let is_partial = has_weak_acks && blocks_only_acks_all(reason);
+            (ms(from), ms(to), describe_outage(reason), is_partial)
+        });
         (!samples.replicas.is_empty()).then(|| History {
             leaders: timeline
                 .leaders

@@ -72,6 +72,13 @@ isrlab.ClusterState = (() => {
     };
   }
 
+  /** Lists each reason once. Reasons that differ only in the broker at their end become one. */
+  function joinReasons(reasons) {
+    const parts = [...new Set(reasons)].filter(Boolean).map((it) => it.split(/(?<= )(?=\d+$)/));
+    const groups = [...Map.groupBy(parts, ([text]) => text)];
+    return groups.map(([text, group]) => text + abbreviate(group.map(([, id]) => id))).join("; ");
+  }
+
   return class ClusterState {
     /** `clip` is optional. It has `frames`, and `isWhole` if they cover the whole run. */
     constructor(playback, time, clip) {
@@ -84,6 +91,7 @@ isrlab.ClusterState = (() => {
       for (const partition of this.partitions)
         for (const id of partition.brokers) hosted.get(id).push(partition);
       this.brokers = playback.brokers.map((broker) => this.#broker(broker, hosted.get(broker.id)));
+      this.isControllerCutOff = this.brokers.every(({ id }) => this.isCut(id, "controller"));
     }
 
     #broker({ id, rack, changes, degradations }, hosted) {
@@ -92,7 +100,8 @@ isrlab.ClusterState = (() => {
       for (const [since, change] of changes) {
         if (since > this.time) break;
         if (change.endsWith("fenced")) isFenced = change === "fenced";
-        if (change !== "fenced") process = PROCESS_STATES[change];
+        const staysPaused = process === PROCESS_STATES.paused && change === "shutting-down";
+        if (change !== "fenced" && !staysPaused) process = PROCESS_STATES[change];
       }
       const degradation = degradations.find(contains(this.time))?.[2];
       const outOfSync = hosted.filter(({ isr }) => !isr.includes(id)).length;
@@ -120,17 +129,13 @@ isrlab.ClusterState = (() => {
     #isolation(id, hosted) {
       if (this.linkStates.length === 0) return null;
       const isCut = (other) => this.isCut(id, other) || this.isCut(other, id);
-      if (isCut("controller"))
-        return [
-          isCut("clients") || !this.hasClients ? "cut off" : "cut off from controller",
-          "bad",
-        ];
-      if (isCut("clients")) return ["cut off from clients", "bad"];
       const isAlone = ({ brokers }) => brokers.every((other) => other === id || isCut(other));
       const replicated = hosted.filter(({ brokers }) => brokers.length > 1);
-      return replicated.length > 0 && replicated.every(isAlone)
-        ? ["cut off from brokers", "bad"]
-        : null;
+      const hasNoPeer = replicated.length > 0 && replicated.every(isAlone);
+      if (isCut("controller") && (this.hasClients ? isCut("clients") : hasNoPeer))
+        return ["cut off", "bad"];
+      const other = ["controller", "clients"].find(isCut) ?? (hasNoPeer && "brokers");
+      return other ? [`cut off from ${other}`, "bad"] : null;
     }
 
     /** Returns the names of the abnormal states of a link's direction. */
@@ -175,14 +180,15 @@ isrlab.ClusterState = (() => {
     logs({ index, assignment, brokers }) {
       const frames = this.#frames((it) => it.logs[index]);
       if (!frames) return null;
-      const now = Math.max(0, lastIndexAtMost(frames.times, this.time));
+      // The end of a run is drawn 1 µs early, but must show the last frame.
+      const now = Math.max(0, lastIndexAtMost(frames.times, this.time + 2e-3));
       const frame = (i, id) => frames.logs[index][i * assignment.length + assignment.indexOf(id)];
       const spread = Math.max(SCALE_RECORDS_MIN, Math.ceil(SCALE_MARGIN * frames.spreads[index]));
       const byBroker = {};
       for (const id of brokers) {
-        const [leo, hw, , divergedFrom, change] = frame(now, id);
+        const [leo, hw, , diverged, change] = frame(now, id);
         const lag = timerAt(frames.times, (i) => frame(i, id)?.[2], this.time);
-        byBroker[id] = { leo, hw, divergedFrom, lag, change };
+        byBroker[id] = { leo, hw, diverged, lag, change };
       }
       const high = Math.max(SCALE_RECORDS_MIN, ...brokers.map((id) => byBroker[id].leo));
       return { byBroker, high, low: Math.max(0, high - spread) };
@@ -218,25 +224,33 @@ isrlab.ClusterState = (() => {
       };
     }
 
+    /** Returns the longest wait of the records that were sent earlier and still wait. */
+    #pendingWait() {
+      const { traffic, interval } = this.playback;
+      const earlier = traffic.slice(0, Math.floor(this.time / interval));
+      const pending = earlier.filter(({ wait_max }, i) => i * interval + wait_max > this.time);
+      return Math.max(0, ...pending.map(({ wait_max }) => wait_max));
+    }
+
     /** Returns whether producers can write: a tone, a headline and the reason. */
     get writes() {
       const { partitions, traffic } = this;
-      const blocked = partitions.filter(({ outage }) => outage);
-      if (blocked.length > 0) {
-        const share =
-          blocked.length === partitions.length
-            ? ""
-            : ` to ${count(blocked.length)} of ${count(partitions.length)} partitions`;
-        const reasons = new Set(blocked.map(({ outage }) => outage[2]));
-        return ["bad", `Producers cannot write${share}`, [...reasons].join("; ")];
-      }
-      if (this.playback.producers.length === 0) return ["good", "No producers", ""];
       const stale = [...new Set(partitions.flatMap(({ staleLeaders }) => staleLeaders))];
       const reason = stale.length > 0 ? `stale leader: broker ${abbreviate(stale)}` : "";
-      if (traffic.wait > WAIT_MAX)
+      const outages = partitions.filter(({ outage }) => outage).map(({ outage }) => outage);
+      if (outages.length > 0) {
+        const reasons = joinReasons([...outages.map(([, , text]) => text), reason]);
+        const blocked = outages.filter(([, , , isPartial]) => !isPartial).length;
+        if (blocked === 0) return ["unsure", "acks=all is blocked, acks=1 is not", reasons];
+        const share = `No writes to ${count(blocked)} of ${count(partitions.length)} partitions`;
+        return ["bad", blocked < partitions.length ? share : "Producers cannot write", reasons];
+      }
+      if (this.playback.producers.length === 0) return ["good", "No producers", ""];
+      const wait = traffic.wait > WAIT_MAX ? traffic.wait : this.#pendingWait();
+      if (wait > WAIT_MAX)
         return [
           "unsure",
-          `Some writes wait up to ${duration(Math.round(traffic.wait / 100) * 100)}`,
+          `Some writes wait up to ${duration(Math.round(wait / 100) * 100)}`,
           reason,
         ];
       if (traffic.errors > 0) return ["unsure", "Some writes get errors", reason];
@@ -248,15 +262,14 @@ isrlab.ClusterState = (() => {
     get durability() {
       const { losses } = this.playback;
       // A loss counts from the election, but a stale leader acknowledges more records after that.
-      const sum = (isPending) =>
-        this.partitions
-          .filter(({ lost, staleLeaders }) => lost && staleLeaders.length > 0 === isPending)
-          .reduce((total, { lost }) => total + lost, 0);
-      const [lost, pending] = [sum(false), sum(true)];
-      if (lost + pending > 0) {
-        const records = counted(lost || pending, "acknowledged record");
-        const more = lost > 0 && pending > 0 ? `, and ${count(pending)} will be` : "";
-        return ["bad", `${records} ${lost > 0 ? "lost" : "will be lost"}${more}`];
+      const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+      const affected = this.partitions.filter(({ lost }) => lost);
+      if (affected.length > 0) {
+        const lost = sum(affected.map((it) => (it.staleLeaders.length > 0 ? 0 : it.lost)));
+        const total = sum(losses.map(([, , records]) => records));
+        if (lost > 0 && lost < total)
+          return ["bad", `${counted(lost, "record")} lost, ${count(total - lost)} more will be`];
+        return ["bad", `${counted(total, "acknowledged record")} ${lost ? "" : "will be "}lost`];
       }
       return losses.length > 0
         ? ["unsure", `None lost yet; first loss at ${seconds(losses[0][0])}`]

@@ -69,6 +69,12 @@ isrlab.controls = (() => {
       h("div", {}, playbacks.length > 1 && h("h3", {}, playback.profile), content(playback, index)),
     );
 
+  /** Keeps the name of a partition in one line. */
+  const unbroken = (text) =>
+    text
+      .split(/(\w-\d+)/)
+      .map((part, i) => (i % 2 ? h("span", { class: "unbroken" }, part) : part));
+
   function events(all, seek) {
     const title = "Show the cluster at this time";
     const why = (causes) =>
@@ -87,7 +93,8 @@ isrlab.controls = (() => {
         "li",
         { key: `${at} ${summary}`, class: tone, "data-at": at },
         h("button", { class: "jump", title, onClick: () => seek(at) }, seconds(at)),
-        ` ${summary}`,
+        " ",
+        unbroken(summary),
         causes.length > 0 && why(causes),
       );
     const none = "Nothing: every replica stays in the ISR, and producers can always write.";
@@ -111,7 +118,7 @@ isrlab.controls = (() => {
       .filter(Boolean)
       .sort((a, b) => a.at - b.at);
     if (!first)
-      return `${left.profile} and ${right.profile} have the same events, at nearly the same times.`;
+      return `${left.profile} and ${right.profile} have the same kinds of events, at nearly the same times.`;
     const timeIn = (playback) => {
       const [nearest] = similar(playback, first).sort(
         (a, b) => Math.abs(a.at - first.at) - Math.abs(b.at - first.at),

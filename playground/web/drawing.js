@@ -24,6 +24,8 @@ isrlab.drawing = (() => {
   const TABLE_ROWS_MAX = 50;
   /** A longer name of a topic is shortened in a card. */
   const TOPIC_LENGTH_MAX = 10;
+  /** A longer name of a rack is shown without the word "rack". */
+  const RACK_LENGTH_MAX = 5;
 
   const span = (className, text) => h("span", { class: className }, text);
   const placed = ({ x, y, width, height }) =>
@@ -55,7 +57,7 @@ isrlab.drawing = (() => {
   }
 
   /** Draws the end of a log. All replicas of a partition have the same scale. */
-  function logBar({ leo, hw, divergedFrom }, leaderLeo, { low, high }) {
+  function logBar({ leo, hw, diverged }, leaderLeo, { low, high }) {
     const percent = (offset) => (100 * Math.max(0, Math.min(offset, high) - low)) / (high - low);
     const part = (className, from, to) =>
       h("i", {
@@ -63,7 +65,6 @@ isrlab.drawing = (() => {
         hidden: to <= Math.max(from, low),
         style: `left:${percent(from)}%;width:${percent(to) - percent(from)}%`,
       });
-    const shared = divergedFrom ?? leo;
     return h(
       "div",
       {
@@ -73,29 +74,32 @@ isrlab.drawing = (() => {
         "aria-label": `LEO ${count(leo)}, HW ${count(hw)}`,
       },
       part("missing", leo, leaderLeo),
-      part("committed", low, Math.min(hw, shared)),
-      part("uncommitted", hw, shared),
-      part("diverged", shared, leo),
+      part("committed", low, Math.min(hw, leo)),
+      part("uncommitted", hw, leo),
+      part("diverged", ...(diverged ?? [leo, leo])),
       h("i", { class: "hw", style: `left:${percent(hw)}%` }),
     );
   }
 
   /** Returns the most important fact about a replica, and a second one for wide cards. */
-  function replicaNotes(role, { lost, staleLeaders }, log, leaderLeo) {
-    const diverged = log ? log.leo - (log.divergedFrom ?? log.leo) : 0;
+  function replicaNotes(role, { lost, staleLeaders, leader, outage }, log, leaderLeo) {
+    const diverged = log?.diverged ? log.diverged[1] - log.diverged[0] : 0;
     const behind = leaderLeo > log?.leo && `${compact(leaderLeo - log.leo)} behind`;
     const notes = [
       diverged > 0 && span("diverged", `${compact(diverged)} diverged`),
       // The count includes the records that a stale leader will still acknowledge.
       lost > 0 &&
         role === "leader" &&
-        span("lost", staleLeaders.length > 0 ? "will lose" : `${compact(lost)} lost`),
+        staleLeaders.length === 0 &&
+        span("lost", `${compact(lost)} lost`),
+      leader === null && span("out", "offline"),
+      role === "leader" && outage && span("out", outage[3] ? "no acks=all" : "blocked"),
       role === "stale leader" && span("out", "stale leader"),
       log?.change && span("out", ["", "adding", "removing", "add+remove"][log.change]),
       role === "not in the ISR" && span("out", "not in ISR"),
       behind && span("", behind),
-      role === "leader" && span("", "leader"),
-      role === "in the ISR" && span("", "in ISR"),
+      role === "leader" && span("usual", "leader"),
+      role === "in the ISR" && span("usual", "in ISR"),
     ];
     return notes.filter(Boolean).slice(0, 2);
   }
@@ -204,8 +208,9 @@ isrlab.drawing = (() => {
     );
   }
 
-  function controller({ isControllerDown, playback }, box) {
-    const tone = isControllerDown ? "bad" : "good";
+  function controller({ isControllerDown, isControllerCutOff, playback }, box) {
+    const failure = isControllerDown ? "✗ down" : isControllerCutOff && "✗ cut off";
+    const tone = failure ? "bad" : "good";
     return h(
       "article",
       {
@@ -218,7 +223,7 @@ isrlab.drawing = (() => {
       h(
         "p",
         { class: "foot" },
-        span("", isControllerDown ? "✗ down" : playback.has_zookeeper ? "ZooKeeper" : "KRaft"),
+        span("", failure || (playback.has_zookeeper ? "ZooKeeper" : "KRaft")),
         breakButton("Break", "Break the controller"),
       ),
     );
@@ -227,7 +232,7 @@ isrlab.drawing = (() => {
   /** Returns a rack's label, and its tone: bad if all its brokers have failed. */
   function rackLabel({ brokers }, name) {
     const isDown = brokers.every(({ rack, tone }) => rack !== name || tone === "bad");
-    const text = `${isDown ? "✗ " : ""}rack ${name}`;
+    const text = `${isDown ? "✗ " : ""}${name.length > RACK_LENGTH_MAX ? "" : "rack "}${name}`;
     return [breakButton(text, `Break rack ${name}`, target("rack", name)), isDown ? "bad" : ""];
   }
 
@@ -285,18 +290,25 @@ isrlab.drawing = (() => {
     );
   }
 
+  /** Faults of a link affect the fetches of its first end, so a follower comes first. */
+  function linkTarget(state, id, other) {
+    const { hosted } = state.brokers.find((broker) => broker.id === id);
+    const isReversed = typeof other === "number" && !hosted.some(({ leader }) => leader === other);
+    return isReversed ? target("link", other, id) : target("link", id, other);
+  }
+
   /** Returns a link's line and its button. */
   function link(state, geometry) {
-    const { from, to, curve, handleAt } = geometry;
+    const { from, to, curve, handleAt, tail = 0 } = geometry;
     const name = linkState(state, geometry);
     const ends = typeof from === "number" ? [from, to] : [to, from];
-    const d = `M${curve[0]}C${curve.slice(1).join(" ")}`;
+    const d = `M${curve[0]}C${curve.slice(1).join(" ")}v${tail}`;
     const [x, y] = layouts.pointOn(curve, handleAt);
     const isOneWay = name === "cut" && state.isCut(from, to) !== state.isCut(to, from);
     const blocked = state.isCut(...ends) ? ends : ends.toReversed();
     const status = isOneWay ? `cut from ${blocked.join(" to ")}` : name in LINK_LABELS && name;
     const label = `Break the link ${ends.join(" to ")}${status ? ` (${status})` : ""}`;
-    const attributes = { key: `${ends}`, class: `link ${name}`, ...target("link", ...ends) };
+    const attributes = { key: `${ends}`, class: `link ${name}`, ...linkTarget(state, ...ends) };
     return [
       h("g", attributes, h("path", { d }), h("path", { d, class: "hit" })),
       breakButton((LINK_LABELS[name] ?? "") + (isOneWay ? " one way" : ""), label, {
@@ -391,19 +403,20 @@ isrlab.drawing = (() => {
     };
     const outages = Map.groupBy(
       partitions.filter(({ outage }) => outage),
-      ({ outage: [from, , reason] }) => `${reason}, since ${seconds(from)}`,
+      ({ outage: [from, , reason, isPartial] }) =>
+        `${isPartial ? " with acks=all" : ""}: ${reason}, since ${seconds(from)}`,
     );
     const outage = ([reason, blocked]) =>
       h(
         "p",
         {},
-        `Producers cannot write to ${abbreviate(blocked.map(({ name }) => name))}: ${reason}.`,
+        `Producers cannot write to ${abbreviate(blocked.map(({ name }) => name))}${reason}.`,
       );
     const peers = [...new Set(broker.hosted.flatMap(({ brokers }) => brokers))]
       .filter((peer) => peer !== broker.id)
       .sort((a, b) => a - b);
     const linkButton = (peer) =>
-      breakButton(peer, `Link ${broker.id} to ${peer}`, target("link", broker.id, peer));
+      breakButton(peer, `Link ${broker.id} to ${peer}`, linkTarget(state, broker.id, peer));
     const headings = ["partition", "role", "LEO", "HW"];
     const { hosted, leads, outOfSync, status } = broker;
     const summary = `${counted(hosted.length, "replica")}: ${count(leads)} lead, ${count(outOfSync)} not in the ISR`;

@@ -29,7 +29,7 @@ isrlab.layout = (() => {
     const ranked = brokers.toSorted((a, b) => rank(b) - rank(a) || 0);
     // Some cards are left for peers, which show who leads now.
     const first = ranked
-      .slice(0, Math.ceil(countMax / 2))
+      .slice(0, Math.round(0.7 * countMax))
       .filter((it, i) => i === 0 || rank(it) > 0);
     const shared = first.flatMap(({ hosted }) => hosted).sort((a, b) => b.priority - a.priority);
     const leaders = shared.flatMap(({ leader }) => leader ?? []);
@@ -62,14 +62,17 @@ isrlab.layout = (() => {
     return { cards, racks: padding > 0 ? rackBoxes : [] };
   }
 
-  /** Links a node at the top to each card. `port` is the share of a card's width at which they end. */
-  function fan(node, box, cards, port) {
+  /**
+   * Links a node at the top to each card. `port` is the share of a card's width at which they end.
+   * A straight `tail` crosses the rack's label, so that the handle is above it.
+   */
+  function fan(node, box, cards, port, tail) {
     return cards.map(({ broker, x, y, width }, index) => {
       const start = [box.x + (box.width * (index + 1)) / (cards.length + 1), box.y + box.height];
-      const end = [x + port * width, y];
+      const end = [x + port * width, y - tail];
       const bend = 0.55 * (end[1] - start[1]);
       const curve = [start, [start[0], start[1] + bend], [end[0], end[1] - bend], end];
-      return { from: node, to: broker.id, curve, handleAt: 0.8 };
+      return { from: node, to: broker.id, curve, handleAt: 0.9, tail };
     });
   }
 
@@ -124,7 +127,7 @@ isrlab.layout = (() => {
     const [left, right] = [cards[0].x, cards.at(-1).x + cards.at(-1).width];
     const [x, span] = right - left > 0.7 * width ? [left, right - left] : [0, width];
     const top = { y: 0, height: TOP_HEIGHT };
-    const clients = { ...top, x, width: Math.min(520, 0.66 * span) };
+    const clients = { ...top, x, width: Math.min(640, 0.66 * span) };
     const controllerWidth = Math.min(250, 0.32 * span);
     const controller = { ...top, x: x + span - controllerWidth, width: controllerWidth };
     return {
@@ -136,8 +139,8 @@ isrlab.layout = (() => {
       rows,
       rowHeight,
       links: [
-        ...(state.hasClients ? fan("clients", clients, cards, 0.48) : []),
-        ...fan("controller", controller, cards, 0.8),
+        ...(state.hasClients ? fan("clients", clients, cards, 0.42, rackHeight) : []),
+        ...fan("controller", controller, cards, 0.72, rackHeight),
         ...arcs(cards, 0.58 * linksHeight - 12),
       ],
       tiles: hasTiles && { x: 0, y: height - tilesHeight, width, height: tilesHeight },

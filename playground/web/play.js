@@ -17,7 +17,6 @@
   const EPSILON = 1e-6;
 
   const $ = (id) => document.getElementById(id);
-  const render = (id, content) => preact.render(content, $(id));
   const initial = $("start").dataset;
   const backend = isrlab.backends[initial.backend]();
   const clips = new isrlab.ClipLoader(backend, $("tracing"), showCluster);
@@ -54,6 +53,15 @@
     showsPreviousRun: false,
   };
 
+  /** Renders into an element. A child that moves keeps the focus, and one that is removed passes it on. */
+  function render(id, content) {
+    const focused = document.activeElement;
+    preact.render(content, $(id));
+    if (document.activeElement === focused) return;
+    const next = focused.isConnected ? focused : ($(id).querySelector("button") ?? $("time"));
+    next.focus({ preventScroll: true });
+  }
+
   const showProblem = (problem) =>
     Object.assign($("problem"), { hidden: !problem, textContent: problem ?? "" });
   const eventTimes = () => drawnPlaybacks().flatMap(({ events }) => events.map(({ at }) => at));
@@ -89,10 +97,10 @@
   }
 
   function pushUndoStep() {
-    const { name, text, profiles } = state;
+    const { name, text, originalText, profiles } = state;
     if (text === undoStack.at(-1)?.text) return;
     state.previousPlayback = state.currentPlayback;
-    undoStack.push({ name, text, profiles });
+    undoStack.push({ name, text, originalText, profiles });
     redoStack.length = 0;
   }
 
@@ -109,24 +117,30 @@
     if (from.length <= (from === undoStack ? 1 : 0)) return;
     pendingEdits = [];
     to.push(from.pop());
+    if (undoStack.at(-1).originalText !== state.originalText) resetView();
     Object.assign(state, undoStack.at(-1), { selectedFault: null });
     run();
+  }
+
+  /** Drops everything that belongs to the previous scenario. */
+  function resetView() {
+    Object.assign(state, {
+      time: null,
+      selectedFault: null,
+      selectedBroker: null,
+      currentPlayback: null,
+      previousPlayback: null,
+      showsPreviousRun: false,
+    });
+    pause();
   }
 
   /** Opens a scenario. Without `text`, it loads the scenario from the library. */
   async function open(name, text) {
     const opened = text === undefined ? await backend.send({ type: "open", name }) : { text };
     if (opened.problem) return showProblem(opened.problem);
-    Object.assign(state, {
-      name,
-      originalText: opened.text,
-      isFromList: text === undefined,
-      time: null,
-      selectedFault: null,
-      selectedBroker: null,
-      showsPreviousRun: false,
-    });
-    pause();
+    Object.assign(state, { name, originalText: opened.text, isFromList: text === undefined });
+    resetView();
     await replaceText(state.originalText);
   }
 
@@ -141,7 +155,6 @@
       await runOnce();
     }
     isRunning = false;
-    state.isRemovingFault = false;
     document.body.ariaBusy = "false";
     clips.load();
   }
@@ -164,6 +177,7 @@
     // If a scenario fails to open, nothing of the previous one may remain.
     const hasNoRun = Boolean(response.problem) && state.time === null;
     document.body.classList.toggle("without-run", hasNoRun);
+    document.body.classList.toggle("outdated", Boolean(response.problem));
     if (hasNoRun) showTab("scenario");
     $("undo").disabled = undoStack.length < 2;
     $("redo").disabled = redoStack.length === 0;
@@ -173,7 +187,7 @@
     const elapsed = performance.now() - startedAt;
     // A playback remembers how to request its clips.
     for (const playback of response.playbacks)
-      playback.source = { text, profile: playback.profile, elapsed };
+      playback.source = { text, profile: playback.profile, elapsed, end: response.duration_ms };
     if (text === undoStack.at(-1)?.text) state.currentPlayback = response.playbacks[0];
     state.profiles = response.playbacks.map(({ profile }) => profile);
     if (state.showsPreviousRun && state.previousPlayback) {
@@ -262,6 +276,7 @@
     const isFirstRun = state.time === null;
     const earlierProfiles = isFirstRun ? [] : state.run.playbacks.map(({ profile }) => profile);
     state.run = response;
+    state.isRemovingFault &&= isRunQueued;
     if (isFirstRun)
       state.isSideBySide =
         response.results_differ && playbacks[0].brokers.length <= SIDE_BY_SIDE_BROKERS_MAX;
@@ -328,6 +343,8 @@
     clips.moveTo(state.time, state.run.duration_ms, speed());
     const clusters = playbacks.map((it) => new ClusterState(it, time, clips.current(it)));
     const draw = (cluster) => {
+      const { profile, source } = cluster.playback;
+      if (time > source.end) return drawingBox(`${profile}: ended at ${seconds(source.end)}`);
       const layout = isrlab.layout.of(cluster, ...drawingSize, state.selectedBroker);
       clips.want(cluster.playback, layout, animation !== null);
       return drawingBox(drawing.heading(cluster), drawing.draw(cluster, layout, speed()));
@@ -436,7 +453,7 @@
     highlightCurrentEvent();
   }
 
-  // ---- The story: the scenario's own steps, then each event with its causes
+  // ---- The story: the scenario's own steps, and unless they have times, each event with its causes
 
   let story = [];
   let storyIndex = 0;
@@ -450,7 +467,9 @@
         text: causes.join(" "),
       })),
     );
-    story = [...state.run.story, ...events.sort((a, b) => a.at - b.at)];
+    const isTimed = state.run.story.filter(({ at }) => at !== null).length > 1;
+    const isComplete = isTimed && state.text === state.originalText;
+    story = [...state.run.story, ...(isComplete ? [] : events.sort((a, b) => a.at - b.at))];
     showStoryStep(0);
   }
 
@@ -467,10 +486,13 @@
     showStoryStep(storyIndex + steps);
     const { at, heading } = story[storyIndex];
     if (at === null) return;
+    if (heading) return seek(at);
+    const next = story[storyIndex + 1]?.at > at ? story[storyIndex + 1].at : Infinity;
+    const windowEnd = Math.min(next, at + state.run.step_window_ms);
+    const last = Math.max(at, ...eventTimes().filter((time) => time < windowEnd));
     // A frame precedes the events of its time, so only the next one shows a step's effect on the logs.
-    const frameTime = drawnPlaybacks()[0].frames.times.find((time) => time > at) ?? at;
-    const isBeforeNextStep = frameTime <= (story[storyIndex + 1]?.at ?? Infinity);
-    seek(Math.min(!heading && isBeforeNextStep ? frameTime : at, state.run.duration_ms));
+    const frameTime = drawnPlaybacks()[0].frames.times.find((time) => time > last) ?? last;
+    seek(Math.min(frameTime <= next ? frameTime : last, state.run.duration_ms));
   }
 
   // ---- Moving through time
@@ -502,7 +524,8 @@
     const times = eventTimes().sort((a, b) => direction * (a - b));
     const target = times.find((at) => direction * (at - state.time) > EPSILON);
     if (target === undefined) return;
-    showStoryStep(story.findIndex(({ at, heading }) => heading && at === target));
+    const step = story.findIndex(({ at, heading }) => heading && at === target);
+    if (step >= 0) showStoryStep(step);
     seek(target);
   }
 
@@ -638,7 +661,7 @@
   addEventListener("hashchange", () => shareLink.isPresent() && location.reload());
   addEventListener("keydown", (event) => {
     const { target, key } = event;
-    if (target.closest("textarea")) return;
+    if (target.closest("textarea, dialog")) return;
     if ((event.ctrlKey || event.metaKey) && key.toLowerCase() === "z") {
       event.preventDefault();
       $(event.shiftKey ? "redo" : "undo").click();
@@ -653,6 +676,7 @@
   });
 
   async function start() {
+    document.body.classList.add("without-run");
     state.options = await backend.send({ type: "options" });
     const { scenarios, settings, problem } = state.options;
     if (problem) return showProblem(problem);

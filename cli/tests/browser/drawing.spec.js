@@ -296,7 +296,7 @@ test("a consumer that is cut off leaves the brokers healthy", async ({ serverUrl
 test("reassignments and a dead controller are visible", async ({ serverUrl, open }) => {
   const page = await open(serverUrl, LAPTOP);
   await inject(button(node(page, "Controller"), "Break"), "Kill");
-  await expectEvent(page, "The controller stops responding");
+  await expectEvent(page, "The controller is down");
   await seek(page, 45);
   await expect(node(page, "Controller")).toContainText("✗ down");
   await expect(page.getByRole("img", { name: "no session" })).toHaveCount(3);
@@ -347,16 +347,89 @@ testBothBackends("tracing a long run can be stopped", async (open) => {
   await editScenario(page, { '"120s"': '"30m"' });
   await expect(page.getByLabel("Time in the run")).toHaveAttribute("max", "1800000");
   await idle(page);
+  await page.getByLabel("compare with").selectOption("kafka-3.9");
+  await expect(page.locator("#drawings > div")).toHaveCount(2);
+  await idle(page);
   await seek(page, 1790);
   // The click follows in the same task, so that even a fast machine is still tracing.
   await button(page, "Stop tracing").evaluate((stop) =>
     addEventListener("change", () => stop.click(), { once: true }),
   );
   await page.getByLabel("Speed").selectOption("1/20 speed");
-  await expect(page.locator("#tracing")).toBeHidden();
+  // Neither version's clip may start when the page is drawn again.
+  await seek(page, 1790.1);
+  expect(await page.locator("#tracing").isHidden()).toBe(true);
   await expect(page.locator(".drawing .message")).toHaveCount(0);
   await seek(page, 5);
   await expect(page.locator(".drawing .message").first()).toBeVisible();
+});
+
+test("the clients' state is true for rare writes and for acks=1", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  const writes = producers(page).locator(".status");
+  await editScenario(page, { "300/s": "1/s", "partitions = 3": "partitions = 1" });
+  await idle(page);
+  await breakBroker(page, 1, "Cut off");
+  await expectEvent(page, "producers may still use the old one");
+  await expect(broker(page, 1).locator(".note")).toContainText("blocked");
+  for (const seconds of [42, 42.5, 45.6]) {
+    await seek(page, seconds);
+    await expect(writes).toContainText("Some writes wait");
+  }
+
+  await button(page, "Undo").click();
+  await idle(page);
+  await changeSetting(page, "[[producer]] acks", "1");
+  for (const id of [2, 3]) {
+    await idle(page);
+    await breakBroker(page, id, "Kill");
+    await expectEvent(page, `Broker ${id}: fenced`);
+  }
+  await seek(page, 60);
+  await expect(writes).toHaveText("! acks=all is blocked, acks=1 is not");
+});
+
+test("a slow link delays the follower at either end", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  await editScenario(page, { "partitions = 3": "partitions = 1" });
+  await idle(page);
+  await inject(link(page, "1 to 2"), "Slow down");
+  await expect(page.locator("#verdict")).toContainText("waited");
+});
+
+test("the focus survives when brokers move or a fault is deleted", async ({ serverUrl, open }) => {
+  const page = await open(serverUrl, LAPTOP);
+  await editScenario(page, { "brokers = 3": "brokers = 20" });
+  const tile = button(page.locator(".tiles"), "17");
+  await tile.press("Enter");
+  await page.keyboard.press("Enter");
+  await expectEvent(page, "Broker 17: fenced");
+  await expect(tile).toBeFocused();
+  await button(page, "kill-broker-17").press("Delete");
+  await expect(page.locator("#time")).toBeFocused();
+});
+
+test("a story's step shows all its events, and the story ends with its last step", async ({
+  serverUrl,
+  open,
+}) => {
+  const page = await open(serverUrl, LAPTOP);
+  const scenario = `
+    title = "An isolated controller"
+    about = "It runs. At 10 s, the network fails. At 19.494 s, both brokers are fenced."
+    duration = "90s"
+    compare = ["kafka-4.4"]
+    brokers = 2
+    topic = [{ name = "a", replicas = [[1, 2]] }]
+    fault = [{ name = "f", kind = "partition", at = "10s", from = ["controller"], for = "20s" }]`;
+  const file = { name: "a.toml", mimeType: "text/plain", buffer: Buffer.from(scenario) };
+  await page.locator("#open").setInputFiles(file);
+  await expectEvent(page, "The network separates the controller");
+  await button(page, "Next").click({ clickCount: 2 });
+  await expect(button(page, "Next")).toBeDisabled();
+  await expect(status(page, 1)).toHaveText("✗ cut off from controller, fenced");
+  await expect(broker(page, 1).locator(".note")).toContainText("offline");
+  await expect(node(page, "Controller")).toContainText("✗ cut off");
 });
 
 // SNAPSHOTS=overwrite replaces the picture. Fonts differ between machines, so its text is compared.

@@ -70,6 +70,7 @@ async function tour(page) {
     await expect(page.getByRole("progressbar")).not.toHaveJSProperty("value", 0);
     await button(page, "Stop").click();
     await expect(page.getByRole("alert")).toContainText("The run was stopped");
+    await expect(page.locator("body")).toHaveClass(/outdated/);
   });
 
   await test.step("a broker of a large cluster can be killed", async () => {

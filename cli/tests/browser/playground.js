@@ -13,7 +13,7 @@ export const showTab = (page, name) => page.locator("#tabs").getByText(name).cli
 export const seek = (page, seconds) =>
   page.getByLabel("Time in the run").fill(`${Math.round(seconds * 1000)}`);
 
-/** Waits until the current run is drawn. Drawing replaces buttons and resets fields. */
+/** Waits until the current run is drawn. */
 export const idle = (page) => expect(page.locator("body")).toHaveAttribute("aria-busy", "false");
 
 export async function expectEvent(page, text) {

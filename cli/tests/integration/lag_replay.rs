@@ -222,8 +222,8 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     lab.run(&[&asked[..], &more].concat()).code(1).err_is("");
     lab.run(&["replay", "saved.toml", "--no-files"])
         .code(0)
-        .out_has("reports lag 1; counterexample: quiet-does-not-rise")
-        .out_has("is violated");
+        .out_has("reports lag 1; counterexample:")
+        .out_has("quiet-does-not-rise is violated");
 
     let text = lab.read("saved.toml");
     for (from, to, got) in [

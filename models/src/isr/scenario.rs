@@ -53,18 +53,19 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
                 is_last.then(|| expect_state(setting, step, timed, sampled_at(timed)))
             });
     let mut states = Vec::from_iter(states);
+    let bound = refutation.title.rsplit("]: ").next().unwrap_or_default();
     if let Some(last) = states.last_mut() {
-        let bound = refutation.title.rsplit("]: ").next().unwrap_or_default();
         last.that += &format!("; {COUNTEREXAMPLE_MARK}\"{bound}\" is violated");
     }
     let steps = (1..).zip(&schedule.events).map(|(step, timed)| {
         let at = SimDuration::from_micros(timed.micros());
-        timed_step(at, step, &describe(setting, timed.event))
+        let broker = |slot| format!("broker {}", slot + 1);
+        timed_step(at, step, &describe(timed.event, setting, broker))
     });
     let mut file = ScenarioFile {
-        title: format!("{}: refuted", refutation.title),
+        title: format!("A counterexample to \"{bound}\""),
         about: Some(format!(
-            "{}\n\nOne tick of the model is {} ms here. Events within a tick are ordered by microseconds.\n\
+            "{}\n\nThe model is isr [{setting}].\nOne tick of the model is {} ms here. Events within a tick are ordered by microseconds.\n\
              The leader is broker 1, and follower N is broker N + 1.\n\n{}At {}, the counterexample is complete.\n",
             refutation.explanation.join("\n"),
             setting.tick_ms(),
@@ -311,7 +312,7 @@ fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
 
 /// Expects the state after an event, at `when` in microseconds.
 fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -> Expect {
-    let event = describe(setting, timed.event);
+    let event = describe(timed.event, setting, |slot| format!("follower {slot}"));
     let after = &timed.after;
     Expect {
         that: format!("step {step}, in tick {}: {event}", timed.tick),
@@ -324,16 +325,17 @@ fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -
     }
 }
 
-fn describe(setting: &Setting, event: Event) -> String {
+/// `name` returns the name of the follower in a slot.
+fn describe(event: Event, setting: &Setting, name: fn(usize) -> String) -> String {
     match event {
         Event::Append(batches) => Action::Append(batches).label(setting),
-        Event::Fetch(slot) => Action::Fetch(slot).to_string(),
+        Event::Fetch(slot) => format!("a fetch of {} arrives", name(slot.into())),
         Event::Check { removed } if removed.is_empty() => {
             "the check removes no follower".to_owned()
         }
         Event::Check { removed } => format!(
-            "the check removes follower {}",
-            removed.iter().join(" and follower ")
+            "the check removes {}",
+            removed.iter().map(name).join(" and ")
         ),
     }
 }

@@ -3,6 +3,8 @@
 //! A *burst* is a series of produce errors of one kind in quick succession. An *outage* is a period
 //! in which producers cannot write to a partition.
 
+use std::collections::BTreeSet;
+
 use isrlab_reports::human::{count, duration, plural, time};
 use isrlab_reports::recording::{BrokerEvent, Burst, Change, PartitionRecording, RunRecording};
 use isrlab_runner::layout::Layout;
@@ -132,7 +134,8 @@ impl Causes<'_> {
         let mut causes: Vec<String> = brokers
             .flat_map(|&broker| self.of_unresponsive(at, broker))
             .collect();
-        causes.dedup();
+        let mut seen = BTreeSet::new();
+        causes.retain(|cause| seen.insert(cause.clone()));
         causes
     }
 

@@ -9,12 +9,13 @@ mod kafka_errors;
 use std::collections::{BTreeMap, BTreeSet};
 
 use causes::Causes;
-use isrlab_reports::human::{duration, listed, plural, time};
+use isrlab_reports::human::{capitalized, duration, listed, plural, time};
 use isrlab_reports::recording::{
     BrokerEvent, Burst, Change, PartitionRecording, PartitionTimeline, RunRecording,
 };
+use isrlab_reports::story::describe_fault;
 use isrlab_runner::layout::Layout;
-use isrlab_sim::cluster::spec::FaultKind;
+use isrlab_scenarios::file::{BrokerRef, Fault, FaultKind};
 use isrlab_sim::cluster::{ClusterSpec, Unavailability};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 use serde::Serialize;
@@ -69,6 +70,7 @@ enum PartitionEvent {
     },
     OutageEnded {
         length_ns: u64,
+        has_stale_leader: bool,
     },
     /// A broker still acts as the leader after it was replaced.
     StaleLeader {
@@ -86,6 +88,7 @@ enum PartitionEvent {
 /// Returns the first [`EVENTS_MAX`] events in order of time. `recorded` has all partitions.
 /// Its order is that of `layout.partitions`.
 pub fn events(
+    faults: &[Fault],
     spec: &ClusterSpec,
     run: &RunRecording,
     layout: &Layout,
@@ -138,9 +141,16 @@ pub fn events(
         let leader = loss.leader.map_or_else(String::new, |leader| {
             format!(": broker {leader} leads without them")
         });
+        let summary = match stale_leader_at(recorded[loss.partition], loss.at.as_nanos()) {
+            Some((until, broker)) => format!(
+                "{records} of {partition} will be lost, including those that broker {broker} accepts until {}",
+                time(ms(until))
+            ),
+            None => format!("{records} of {partition} lost{leader}"),
+        };
         Event {
             at: ms(loss.at.as_nanos()),
-            summary: format!("{records} of {partition} lost{leader}"),
+            summary,
             causes: causes.of_loss(loss),
             tone: Tone::Bad,
         }
@@ -151,7 +161,8 @@ pub fn events(
         causes: causes.of_burst(burst),
         tone: Tone::Bad,
     });
-    let mut events: Vec<Event> = fault_events(spec, run)
+    let mut events: Vec<Event> = fault_events(faults, run, layout)
+        .into_iter()
         .chain(brokers)
         .chain(partitions)
         .chain(errors)
@@ -171,52 +182,50 @@ pub fn events(
     events
 }
 
-/// Returns the starts and ends of the faults that change no broker's state by themselves.
-fn fault_events(spec: &ClusterSpec, run: &RunRecording) -> impl Iterator<Item = Event> {
-    let faults = spec.faults.iter().zip(&run.faults);
-    let windows =
-        faults.flat_map(|(fault, it)| it.windows.iter().map(move |window| (fault, window)));
-    windows.flat_map(|(fault, &(from, until))| {
-        let name = |topic: usize, partition| format!("{}-{partition}", spec.topics[topic].name);
-        let (start, end) = match &fault.kind {
-            FaultKind::ControllerFailover { .. } => (
-                "The controller stops responding".to_owned(),
-                Some("The controller's fault ends"),
-            ),
-            FaultKind::Reassignment {
-                topic,
-                partition,
-                replicas,
-            } => {
-                let name = name(*topic, partition);
-                (
-                    format!("An operator reassigns {name} to {replicas:?}"),
-                    None,
-                )
+/// Returns the starts and ends of faults, except those that repeat or have events of their own.
+fn fault_events(faults: &[Fault], run: &RunRecording, layout: &Layout) -> Vec<Event> {
+    use FaultKind::{Crash, Election, Pause, Shutdown};
+    let event = |at, summary| Event {
+        at: ms(at),
+        summary,
+        causes: Vec::new(),
+        tone: Tone::Neutral,
+    };
+    let mut events = Vec::new();
+    for (fault, recorded) in faults.iter().zip(&run.faults) {
+        if let [(from, until)] = recorded.windows[..]
+            && let Some(partition) = layout.partitions.first()
+            && !matches!(fault.kind, Crash | Election | Pause | Shutdown)
+        {
+            let broker = match fault.broker {
+                Some(BrokerRef::Id(id)) => Some(id),
+                _ => None,
+            };
+            events.push(event(
+                from,
+                capitalized(&describe_fault(fault, broker, partition)),
+            ));
+            if fault.length.is_some() && until < run.end_ns {
+                events.push(event(until, format!("The fault \"{}\" ends", fault.name)));
             }
-            FaultKind::CancelReassignment { topic, partition } => {
-                let name = name(*topic, partition);
-                (
-                    format!("An operator cancels the reassignment of {name}"),
-                    None,
-                )
-            }
-            _ => return Vec::new(),
-        };
-        let end = end
-            .filter(|_| until < run.end_ns)
-            .map(|text| (until, text.to_owned()));
-        let events = [(from, start)]
-            .into_iter()
-            .chain(end)
-            .map(|(at, summary)| Event {
-                at: ms(at),
-                summary,
-                causes: Vec::new(),
-                tone: Tone::Neutral,
-            });
-        events.collect()
-    })
+        }
+    }
+    events
+}
+
+/// Returns whether the leader still acknowledges writes with weaker `acks`.
+pub fn blocks_only_acks_all(reason: Unavailability) -> bool {
+    matches!(
+        reason,
+        Unavailability::UnderMinIsr | Unavailability::WaitsForFollower(_)
+    )
+}
+
+/// Returns the end in nanoseconds and the broker of the stale leadership at `at`, if there is one.
+fn stale_leader_at(partition: &PartitionRecording, at: u64) -> Option<(u64, i32)> {
+    let mut periods = partition.stale_leaders.iter();
+    periods
+        .find_map(|&(from, until, broker)| (from..until).contains(&at).then_some((until, broker)))
 }
 
 /// Lists the first partition names and counts the rest.
@@ -354,6 +363,7 @@ fn partition_events<'a>(
                     ended,
                     PartitionEvent::OutageEnded {
                         length_ns: ended - began,
+                        has_stale_leader: stale_leader_at(recorded[index], ended).is_some(),
                     },
                 );
             }
@@ -389,7 +399,12 @@ fn describe_event(event: &PartitionEvent, partitions: &str) -> (String, Tone) {
         ),
         PartitionEvent::OutageBegan { reason, .. } => (
             format!(
-                "Producers cannot write to {partitions}: {}",
+                "Producers cannot write to {partitions}{}: {}",
+                if blocks_only_acks_all(*reason) {
+                    " with acks=all"
+                } else {
+                    ""
+                },
                 describe_outage(*reason)
             ),
             Tone::Bad,
@@ -406,7 +421,16 @@ fn describe_event(event: &PartitionEvent, partitions: &str) -> (String, Tone) {
             format!("The ISR change of broker {leader} for {partitions} is refused: {error}"),
             Tone::Neutral,
         ),
-        PartitionEvent::OutageEnded { length_ns } => (
+        PartitionEvent::OutageEnded {
+            has_stale_leader: true,
+            ..
+        } => (
+            format!(
+                "The new leader of {partitions} is ready, but producers may still use the old one"
+            ),
+            Tone::Neutral,
+        ),
+        PartitionEvent::OutageEnded { length_ns, .. } => (
             format!(
                 "Producers can write to {partitions} again, after {}",
                 duration(ms(*length_ns))

@@ -25,7 +25,7 @@ use isrlab_sim::cluster::Truncation;
 use isrlab_sim::history::{Loss, Overview};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 pub use lag::LagSeries;
-pub use recorder::RunRecorder;
+pub use recorder::{PARTITIONS_KEPT, RunRecorder};
 pub use steps::{StepRecord, Steps};
 pub use timestamps::TimestampSeries;
 pub use utilisation::UtilisationSeries;

@@ -32,7 +32,7 @@ const FAULT_WINDOWS_MAX: usize = 2_000;
 const LAGS_MAX: usize = 16;
 const TIMESTAMP_SERIES_MAX: usize = 6;
 /// The maximum number of partitions whose samples stay in memory when a run ends.
-const PARTITIONS_KEPT: usize = 256;
+pub const PARTITIONS_KEPT: usize = 256;
 /// Above this many partitions, the steps of leaders are not recorded.
 const PARTITIONS_WITH_STEPS: usize = 256;
 

@@ -7,7 +7,7 @@ mod fault;
 mod files;
 mod recorder;
 
-use fault::describe_fault;
+pub use fault::describe_fault;
 pub use files::ShrunkFiles;
 use isrlab_runner::evaluate::{RunVerdict, RunViolation};
 use isrlab_runner::layout::Layout;
@@ -33,7 +33,7 @@ const CLAUSES_MAX: usize = 3;
 const PARAGRAPHS_MAX: usize = 20;
 
 /// Steps that are closer together share a sentence.
-const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
+pub const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
 
 /// How a scenario fails.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -148,7 +148,7 @@ pub fn change(at: SimTime, kind: IsrChangeKind) -> IsrChange {
 pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
     let replica = |broker, leo, known_leo, lag_ms, in_isr| ReplicaSample {
         high_watermark: 0,
-        diverged_from: None,
+        diverged: None,
         broker,
         leo,
         known_leo,

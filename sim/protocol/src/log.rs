@@ -264,18 +264,23 @@ impl History {
         }
     }
 
-    /// Returns the lowest offset below `end` at which two logs have different records.
-    pub fn first_difference(&self, one: TermId, other: TermId, end: Offset) -> Option<Offset> {
+    /// Returns the smallest range below `end` that has all offsets at which two logs differ.
+    pub fn difference(
+        &self,
+        one: TermId,
+        other: TermId,
+        mut end: Offset,
+    ) -> Option<std::ops::Range<Offset>> {
         let (mut one, mut other) = (self.at(one, end), self.at(other, end));
         let mut difference = None;
         while one != other {
             let start = self.start(one).max(self.start(other));
             if self.written_as(one) != self.written_as(other) {
-                difference = Some(start);
+                difference.get_or_insert(start..end).start = start.max(0);
             }
-            (one, other) = (self.at(one, start), self.at(other, start));
+            (one, other, end) = (self.at(one, start), self.at(other, start), start);
         }
-        difference.map(|start| start.max(0))
+        difference
     }
 }
 
@@ -346,9 +351,9 @@ mod tests {
         let first = history.begin(EMPTY, 0, 0);
         let one = history.begin(first, 5, 1);
         let other = history.begin(first, 3, 2);
-        assert_eq!(history.first_difference(one, other, 9), Some(3));
-        assert_eq!(history.first_difference(one, other, 3), None);
-        assert_eq!(history.first_difference(one, one, 7), None);
+        assert_eq!(history.difference(one, other, 9), Some(3..9));
+        assert_eq!(history.difference(one, other, 3), None);
+        assert_eq!(history.difference(one, one, 7), None);
         assert!(history.contains(one, 9, first, 4) && !history.contains(other, 9, first, 4));
         assert!(!history.contains(one, 5, one, 5));
     }
@@ -366,7 +371,7 @@ mod tests {
             .map(|run| (run.epoch, run.start))
             .collect();
         assert_eq!(runs, [(2, 4), (1, 3), (0, 0)]);
-        assert_eq!(history.first_difference(mixed, kept, 6), Some(3));
+        assert_eq!(history.difference(mixed, kept, 6), Some(3..4));
         assert!(history.contains(mixed, 6, kept, 5) && !history.contains(mixed, 6, kept, 3));
         assert_eq!(
             history.copy(mixed, 6, kept, 7),

@@ -551,8 +551,8 @@ pub struct ReplicaSample {
     pub leo: Offset,
     /// The high watermark of its own log.
     pub high_watermark: Offset,
-    /// The first offset at which it has a record that the latest leader's log lacks.
-    pub diverged_from: Option<Offset>,
+    /// The first offset and the exclusive end of its records that the latest leader's log lacks.
+    pub diverged: Option<(Offset, Offset)>,
     /// Its log end offset in the leader's state; −1 if unknown. For the leader it equals `leo`.
     pub known_leo: Offset,
     /// The number of records by which its log is behind the leader's.

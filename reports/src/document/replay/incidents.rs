@@ -79,6 +79,8 @@ fn rows(incidents: &[Incident]) -> Vec<Vec<&Episode>> {
                     (level < 2).then_some(index),
                     (level < 3).then_some(&episode.impact.reasons),
                     episode.impact.wait_ns > 0,
+                    // A row with a loss must not name partitions that lost nothing.
+                    episode.impact.lost.is_empty(),
                 );
                 (key, episode)
             })
@@ -90,7 +92,7 @@ fn rows(incidents: &[Incident]) -> Vec<Vec<&Episode>> {
     });
     groupings
         .find(|groups| groups.len() <= ROWS_MAX)
-        .expect("the last level has two groups")
+        .expect("the last level has four groups")
 }
 
 fn table(incidents: &[Incident]) -> Block {

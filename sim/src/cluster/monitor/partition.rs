@@ -547,7 +547,7 @@ impl Monitor {
                         broker: self.id_of(view.config, partition, slot).broker,
                         leo: replica_log.log_end_offset,
                         high_watermark: replica_log.high_watermark,
-                        diverged_from: self.diverged_from(view, partition, slot),
+                        diverged: self.diverged(view, partition, slot),
                         known_leo: if leads { leo } else { follower.log_end_offset },
                         lag_messages: if is_assigned && !leads {
                             leo - replica_log.log_end_offset

@@ -49,21 +49,22 @@ impl Monitor {
         }
     }
 
-    /// Returns the first offset at which a replica has a record that the latest leader's log lacks.
-    pub(super) fn diverged_from(
+    /// Returns the start and the end of a replica's records that the latest leader's log lacks.
+    pub(super) fn diverged(
         &self,
         view: &View<'_>,
         partition: PartitionIndex,
         slot: usize,
-    ) -> Option<Offset> {
+    ) -> Option<(Offset, Offset)> {
         let record = &self.partitions[partition];
         let [replica, leader] = [slot, record.latest].map(|slot| view.replica(partition, slot));
         let [end, leader_end] = [replica, leader].map(|it| it.log().log_end_offset);
         // A former leader deletes its log when a reassignment removes it.
         let is_longer = end > leader_end && record.replicas.contains(record.latest);
-        (view.history)
-            .first_difference(replica.term(), leader.term(), end)
-            .or(is_longer.then_some(leader_end))
+        match view.history.difference(replica.term(), leader.term(), end) {
+            Some(offsets) => Some((offsets.start, if is_longer { end } else { offsets.end })),
+            None => is_longer.then_some((leader_end, end)),
+        }
     }
 
     /// Passes the state of each replica of a partition to the observer.
@@ -145,10 +146,7 @@ impl Monitor {
                     OldHighWatermark,
                     log.high_watermark < log.log_end_offset.min(record.committed),
                 ),
-                (
-                    Diverged,
-                    self.diverged_from(view, partition, slot).is_some(),
-                ),
+                (Diverged, self.diverged(view, partition, slot).is_some()),
                 (OldMetadata, has_late_metadata && !is_current),
                 (AheadOfMetadata, has_late_metadata && is_current),
                 (SlowProposal, has_slow_proposal),

@@ -283,8 +283,8 @@ impl ShareGroup {
             let end = self.log.high_watermark.min(leader.log().log_end_offset);
             let difference = records
                 .history
-                .first_difference(self.log.term, leader.term(), end);
-            self.truncated += self.log.high_watermark - difference.unwrap_or(end);
+                .difference(self.log.term, leader.term(), end);
+            self.truncated += self.log.high_watermark - difference.map_or(end, |it| it.start);
         }
         let log_start = self.log_start();
         self.log = Log {
