@@ -23,6 +23,8 @@ isrlab.ClusterState = (() => {
     ([from, until]) =>
       from <= time && time < until;
 
+  const lostRecords = (losses) => losses.reduce((sum, [, , records]) => sum + records, 0);
+
   /** A broker's status and tone after each kind of change. Other changes mean that it runs. */
   const STARTING = ["starting", "unsure"];
   const PROCESS_STATES = {
@@ -55,10 +57,13 @@ isrlab.ClusterState = (() => {
     if (!history) return (partition.state ??= { ...healthy, staleLeaders: [], priority: 0 });
     const isInIsr = history.isr.map((steps) => valueAt(steps, time));
     const outage = history.outages.find(contains(time));
-    const staleLeaders = history.stale_leaders.filter(contains(time)).map(([, , broker]) => broker);
-    const lost = losses
-      .filter(([at, lossIndex]) => lossIndex === index && at <= time)
-      .reduce((sum, [, , records]) => sum + records, 0);
+    const stalePeriods = history.stale_leaders.filter(contains(time));
+    const staleLeaders = stalePeriods.map(([, , broker]) => broker);
+    // A loss counts from the election, but a stale leader acknowledges more records after that.
+    const isComplete = (at) => at <= time && !stalePeriods.some(contains(at));
+    const lost = lostRecords(
+      losses.filter(([at, lossIndex]) => lossIndex === index && isComplete(at)),
+    );
     const facts = [lost, staleLeaders.length, outage, isInIsr.includes(false), frames.logs[index]];
     return {
       ...healthy,
@@ -261,12 +266,9 @@ isrlab.ClusterState = (() => {
     /** Returns whether acknowledged records were lost until now: a tone and a headline. */
     get durability() {
       const { losses } = this.playback;
-      // A loss counts from the election, but a stale leader acknowledges more records after that.
-      const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
-      const affected = this.partitions.filter(({ lost }) => lost);
-      if (affected.length > 0) {
-        const lost = sum(affected.map((it) => (it.staleLeaders.length > 0 ? 0 : it.lost)));
-        const total = sum(losses.map(([, , records]) => records));
+      if (losses.some(([at]) => at <= this.time)) {
+        const lost = this.partitions.reduce((sum, { lost = 0 }) => sum + lost, 0);
+        const total = lostRecords(losses);
         if (lost > 0 && lost < total)
           return ["bad", `${counted(lost, "record")} lost, ${count(total - lost)} more will be`];
         return ["bad", `${counted(total, "acknowledged record")} ${lost ? "" : "will be "}lost`];

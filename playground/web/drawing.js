@@ -82,16 +82,12 @@ isrlab.drawing = (() => {
   }
 
   /** Returns the most important fact about a replica, and a second one for wide cards. */
-  function replicaNotes(role, { lost, staleLeaders, leader, outage }, log, leaderLeo) {
+  function replicaNotes(role, { lost, leader, outage }, log, leaderLeo) {
     const diverged = log?.diverged ? log.diverged[1] - log.diverged[0] : 0;
     const behind = leaderLeo > log?.leo && `${compact(leaderLeo - log.leo)} behind`;
     const notes = [
       diverged > 0 && span("diverged", `${compact(diverged)} diverged`),
-      // The count includes the records that a stale leader will still acknowledge.
-      lost > 0 &&
-        role === "leader" &&
-        staleLeaders.length === 0 &&
-        span("lost", `${compact(lost)} lost`),
+      lost > 0 && role === "leader" && span("lost", `${compact(lost)} lost`),
       leader === null && span("out", "offline"),
       role === "leader" && outage && span("out", outage[3] ? "no acks=all" : "blocked"),
       role === "stale leader" && span("out", "stale leader"),

@@ -97,10 +97,10 @@
   }
 
   function pushUndoStep() {
-    const { name, text, originalText, profiles } = state;
+    const { name, text, originalText, isFromList, profiles } = state;
     if (text === undoStack.at(-1)?.text) return;
     state.previousPlayback = state.currentPlayback;
-    undoStack.push({ name, text, originalText, profiles });
+    undoStack.push({ name, text, originalText, isFromList, profiles });
     redoStack.length = 0;
   }
 
@@ -487,7 +487,8 @@
     const { at, heading } = story[storyIndex];
     if (at === null) return;
     if (heading) return seek(at);
-    const next = story[storyIndex + 1]?.at > at ? story[storyIndex + 1].at : Infinity;
+    const next =
+      story.slice(storyIndex).find((step) => !step.heading && step.at > at)?.at ?? Infinity;
     const windowEnd = Math.min(next, at + state.run.step_window_ms);
     const last = Math.max(at, ...eventTimes().filter((time) => time < windowEnd));
     // A frame precedes the events of its time, so only the next one shows a step's effect on the logs.

@@ -109,6 +109,12 @@ testBothBackends("a zombie leader", async (open) => {
   await seek(page, 100);
   await expect(page.locator(".losses")).toHaveText(/^✗ 5,1\d\d acknowledged records lost$/);
   await expect(broker(page, 2).locator(".note .lost")).toHaveText("2.6K lost");
+
+  // A second stale leader does not make the first loss a future one again.
+  await inject(link(page, "2 to controller"), "Cut");
+  await expectEvent(page, "Broker 2 still acts");
+  await seek(page, 115);
+  await expect(page.locator(".losses")).toHaveText(/^✗ 5,1\d\d records lost, [\d,]+ more will be$/);
 });
 
 testBothBackends("a lost zone", async (open) => {
