@@ -4,8 +4,10 @@ use isrlab_scenarios::file::{self, Broker, Duration, Millis, ScenarioFile, Setti
 use isrlab_scenarios::{InvariantFile, LoadError, OwnRule, RuleFile, Scenario};
 use isrlab_sim::invariant::Invariant;
 
+const LAG_TIME: &str = "replica.lag.time.max.ms";
+
 /// The broker settings that rules and invariants can read in a model.
-const SETTINGS: [&str; 2] = ["replica.lag.time.max.ms", "min.insync.replicas"];
+const SETTINGS: [&str; 2] = [LAG_TIME, "min.insync.replicas"];
 
 /// Rules and invariants, each with the table that it was read from.
 #[derive(Clone, Debug, Default)]
@@ -26,8 +28,8 @@ pub enum DefinitionsError {
         names = SETTINGS.join(" and ")
     )]
     UnknownSetting(String),
-    #[error("--set needs your own --rule or --invariants; for a built-in rule, use --lag")]
-    NothingToSet,
+    #[error("--set {0} needs your own --rule or --invariants, because no built-in rule reads it")]
+    NothingToSet(String),
 }
 
 impl Definitions {
@@ -44,11 +46,11 @@ impl Definitions {
         if let Some((key, _)) = overrides.iter().find(|(key, _)| !is_known(key)) {
             return Err(DefinitionsError::UnknownSetting(key.clone()));
         }
-        if rules.is_empty() && invariants.is_empty() {
-            return match overrides {
-                [] => Ok(Definitions::default()),
-                _ => Err(DefinitionsError::NothingToSet),
-            };
+        if rules.is_empty()
+            && invariants.is_empty()
+            && let Some((key, _)) = overrides.iter().find(|(key, _)| key != LAG_TIME)
+        {
+            return Err(DefinitionsError::NothingToSet(key.clone()));
         }
         let mut scenario = Scenario::from_values(idle_cluster(), "the model")?;
         for rule in rules {

@@ -14,22 +14,12 @@ pub struct Parameter {
     pub kind: ParameterKind,
     /// The help text.
     pub about: &'static str,
-    /// Whether it only applies to exploring a model by hand.
-    pub explore_only: bool,
-    /// Whether it selects a variant, a rule or a bound. A run in which the user gives no such
+    /// Whether it selects a rule or a bound. A run in which the user gives no such
     /// parameter is a [survey](crate::check::Results::survey).
     pub selects: bool,
-    pub alias: Option<Alias>,
     /// If it accepts any text beside its names: the placeholder in the help, such as `FILE`. The
     /// caller turns that text into [`Values::definitions`].
     pub any_text: Option<&'static str>,
-}
-
-/// A former name among [`ParameterKind::Names`] that is still accepted.
-#[derive(Clone, Copy, Debug)]
-pub struct Alias {
-    pub former: &'static str,
-    pub current: &'static str,
 }
 
 #[derive(Debug)]
@@ -48,9 +38,7 @@ impl Parameter {
             name,
             kind,
             about,
-            explore_only: false,
             selects: true,
-            alias: None,
             any_text: None,
         }
     }
@@ -85,20 +73,6 @@ impl Parameter {
     pub(crate) const fn any_text(self, placeholder: &'static str) -> Self {
         Self {
             any_text: Some(placeholder),
-            ..self
-        }
-    }
-
-    pub(crate) const fn explore_only(self) -> Self {
-        Self {
-            explore_only: true,
-            ..self
-        }
-    }
-
-    pub(crate) const fn alias(self, former: &'static str, current: &'static str) -> Self {
-        Self {
-            alias: Some(Alias { former, current }),
             ..self
         }
     }
@@ -142,12 +116,6 @@ impl Values {
 
     /// Adds an argument, which must match the kind of the parameter.
     pub fn push(&mut self, parameter: &Parameter, argument: Argument) {
-        let argument = match (argument, parameter.alias) {
-            (Argument::Name(name), Some(alias)) if name == alias.former => {
-                Argument::Name(alias.current.to_owned())
-            }
-            (argument, _) => argument,
-        };
         self.arguments.push((parameter.name, argument));
     }
 
@@ -247,7 +215,7 @@ pub enum ParameterError {
     )]
     TooManyChanges { changes: u32, max: u32 },
     #[error(
-        "a state takes {bits} bits, more than {max}; lower --replicas, --log-size, --max-records, \
+        "a state takes {bits} bits, more than {max}; lower --replicas, --log-size, --records, \
          --max-leader-epoch or --crashes"
     )]
     StateTooLarge { bits: u32, max: u32 },
@@ -257,9 +225,7 @@ pub enum ParameterError {
         "the name of the invariant \"{0}\" is taken by another property; give it another `name`"
     )]
     NameTaken(&'static str),
-    #[error("--grid chooses the settings; leave out --{0}")]
-    ConflictsWithGrid(&'static str),
-    #[error("--{name} does not apply to --variant {variant}; accepted is --variant as-released")]
+    #[error("--{name} does not apply to --rule {variant}; accepted is --rule as-released")]
     OnlyAsReleased {
         name: &'static str,
         variant: &'static str,

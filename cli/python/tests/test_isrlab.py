@@ -76,7 +76,7 @@ class Package(unittest.TestCase):
     def test_models_are_checked(self):
         result = isrlab.check("timestamps")
         self.assertTrue(result.held)
-        self.assertIn("rejected-leaves-log", {cell["claim"] for cell in result.data["matrix"]})
+        self.assertIn("rejected-leaves-log", {cell["property"] for cell in result.data["matrix"]})
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::{PossibleValue, PossibleValuesParser};
+use clap::builder::PossibleValuesParser;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
 use isrlab_checker::Limits;
 use isrlab_models::check::{Check, Request};
@@ -17,12 +17,13 @@ use crate::args::{Format, key_value};
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no guarantee is violated. Without a variant, rule or bound: all results are as documented
-  1  a guarantee is violated. Without a variant, rule or bound: a result is not as documented
+  0  no guarantee is violated. Without a rule or bound: all results are as documented
+  1  a guarantee is violated. Without a rule or bound: a result is not as documented
   2  invalid options
-  3  incomplete: interrupted, a limit was reached, a file could not be written, or, with --strict,
-     something was never tested
-  4  nothing was checked";
+  3  incomplete: interrupted, a limit was reached, a file could not be written, or a required
+     property was never tested; with --strict, anything was never tested
+  4  nothing was checked
+  5  two searches disagree, which is a bug in isrlab";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Engine {
@@ -39,6 +40,8 @@ pub enum Show {
     None,
     /// Only what is wrong in the final state
     Ends,
+    /// Each step in a sentence
+    Story,
     /// Each step and what it changed
     Steps,
     /// Each step and the whole state after it
@@ -71,15 +74,16 @@ pub struct Common {
     #[arg(long)]
     pub symmetry: bool,
     /// Exit with 3 if no search takes some action or tests some property
-    #[arg(long)]
+    #[arg(long, help_heading = "Exit code")]
     pub strict: bool,
+    /// Fail if this property is violated, even if it is a probe or the violation is documented; repeatable
+    #[arg(long, value_name = "NAME", help_heading = "Exit code")]
+    require: Vec<String>,
+    /// Do not fail if this guarantee is violated; repeatable. `--allow all --require NAME` checks one property alone
+    #[arg(long, value_name = "NAME", help_heading = "Exit code")]
+    allow: Vec<String>,
     /// Show a counterexample to this property, and write or save only those; repeatable
-    #[arg(
-        long = "property",
-        alias = "claim",
-        value_name = "NAME",
-        help_heading = "Output"
-    )]
+    #[arg(long = "property", value_name = "NAME", help_heading = "Output")]
     pub properties: Vec<String>,
     /// Show all counterexamples, in this detail
     #[arg(long, value_enum, help_heading = "Output")]
@@ -118,6 +122,8 @@ pub struct Listen {
     /// Port on the loopback address; 0 picks a free one
     #[arg(long, default_value_t = 3000)]
     pub port: u16,
+    #[command(flatten)]
+    pub common: Common,
 }
 
 /// The selected check, the values of its parameters, and the options that all checks share.
@@ -129,30 +135,17 @@ pub struct ModelArgs<T> {
     pub options: T,
 }
 
-impl<T> ModelArgs<T> {
+impl CheckArgs {
     /// Returns the values, with the rules and invariants of the files that they name.
-    pub fn load_values(&self) -> Result<Values, RunError> {
+    fn load_values(&self) -> Result<Values, RunError> {
         let mut values = self.values.clone();
         if self.check.name == isr::CHECK.name {
-            values.definitions = load_definitions(&values, &variants(self.check))
+            values.definitions = load_definitions(&values, &rules(self.check))
                 .map_err(|error| RunError::refused(error.to_string()))?;
         }
         Ok(values)
     }
-}
 
-/// Reads the files of `--rule` and `--invariants`, and applies `--set`.
-fn load_definitions(values: &Values, built_in: &[&str]) -> Result<Definitions, Box<dyn Error>> {
-    let own = (values.names("rule").into_iter()).filter(|name| !built_in.contains(name));
-    let rules: Result<Vec<_>, _> = own.map(RuleFile::load).collect();
-    let load = |path| InvariantFile::load(path, &[]);
-    let invariants: Result<_, _> = values.names("invariants").into_iter().map(load).collect();
-    let parse = |text| key_value(text).map_err(|error| format!("--set {text}: {error}"));
-    let overrides: Result<Vec<_>, _> = values.names("set").into_iter().map(parse).collect();
-    Ok(Definitions::new(&rules?, invariants?, &overrides?)?)
-}
-
-impl CheckArgs {
     pub fn request(&self) -> Result<Request, RunError> {
         let Common {
             engine,
@@ -179,48 +172,25 @@ impl CheckArgs {
             },
             resume: self.options.resume.clone(),
             properties: self.options.properties.clone(),
+            required: self.options.require.clone(),
+            allowed: self.options.allow.clone(),
         })
     }
 }
 
-/// The options that all subcommands of `check` or of `explore` share.
-pub trait SharedOptions: Args {
-    /// Returns the subcommands for one check.
-    fn subcommands(check: &Check) -> Vec<Command>;
+/// Reads the files of `--rule` and `--invariants`, and applies `--set`.
+fn load_definitions(values: &Values, built_in: &[&str]) -> Result<Definitions, Box<dyn Error>> {
+    let own = (values.names("rule").into_iter()).filter(|name| !built_in.contains(name));
+    let rules: Result<Vec<_>, _> = own.map(RuleFile::load).collect();
+    let load = |path| InvariantFile::load(path, &[]);
+    let invariants: Result<_, _> = values.names("invariants").into_iter().map(load).collect();
+    let parse = |text| key_value(text).map_err(|error| format!("--set {text}: {error}"));
+    let overrides: Result<Vec<_>, _> = values.names("set").into_iter().map(parse).collect();
+    Ok(Definitions::new(&rules?, invariants?, &overrides?)?)
 }
 
-impl SharedOptions for Common {
-    fn subcommands(check: &Check) -> Vec<Command> {
-        let parameters = check
-            .parameters
-            .iter()
-            .filter(|parameter| !parameter.explore_only);
-        let command = Command::new(check.name)
-            .about(check.about)
-            .args(parameters.map(option));
-        vec![Self::augment_args(command).after_help(EXIT_CODES)]
-    }
-}
-
-impl SharedOptions for Listen {
-    /// The name of each variant is a hidden subcommand, too.
-    fn subcommands(check: &Check) -> Vec<Command> {
-        let command = |name| {
-            let command = Command::new(name)
-                .about(check.about)
-                .args(check.parameters.iter().map(option));
-            Self::augment_args(command).hide(name != check.name)
-        };
-        variants(check)
-            .into_iter()
-            .chain([check.name])
-            .map(command)
-            .collect()
-    }
-}
-
-/// Returns the names that the check's first parameter accepts. They select a variant of the model.
-fn variants(check: &Check) -> Vec<&'static str> {
+/// Returns the names of a check's built-in rules.
+fn rules(check: &Check) -> Vec<&'static str> {
     if let ParameterKind::Names(names) = check.parameters[0].kind {
         names()
     } else {
@@ -228,11 +198,8 @@ fn variants(check: &Check) -> Vec<&'static str> {
     }
 }
 
-/// Returns the check with this name, or with a variant of this name.
 fn find_check(name: &str) -> Option<&'static Check> {
-    CHECKS
-        .into_iter()
-        .find(|check| check.name == name || variants(check).contains(&name))
+    CHECKS.into_iter().find(|check| check.name == name)
 }
 
 /// Returns the command-line option for a parameter of a check.
@@ -241,7 +208,6 @@ fn option(
         name,
         kind,
         about,
-        alias,
         any_text,
         ..
     }: &Parameter,
@@ -257,37 +223,21 @@ fn option(
         ParameterKind::Names(_) if any_text.is_some() => {
             arg.value_name(*any_text).action(ArgAction::Append)
         }
-        ParameterKind::Names(names) => {
-            let former = |name| {
-                alias
-                    .filter(|alias| alias.current == name)
-                    .map(|alias| alias.former)
-            };
-            let values = names()
-                .into_iter()
-                .map(|name| PossibleValue::new(name).aliases(former(name)));
-            arg.value_name("NAME")
-                .value_parser(PossibleValuesParser::new(values))
-                .action(ArgAction::Append)
-        }
+        ParameterKind::Names(names) => arg
+            .value_name("NAME")
+            .value_parser(PossibleValuesParser::new(names()))
+            .action(ArgAction::Append),
         ParameterKind::Flag => arg.action(ArgAction::SetTrue),
     }
 }
 
-impl<T: SharedOptions> FromArgMatches for ModelArgs<T> {
+impl<T: Args> FromArgMatches for ModelArgs<T> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let missing = || clap::Error::new(clap::error::ErrorKind::MissingSubcommand);
         let (name, matches) = matches.subcommand().ok_or_else(missing)?;
         let check = find_check(name).ok_or_else(missing)?;
         let mut values = Values::new(check.parameters);
-        if name != check.name {
-            values.push(&check.parameters[0], Argument::Name(name.to_owned()));
-        }
-        for parameter in check
-            .parameters
-            .iter()
-            .filter(|parameter| matches.ids().any(|id| id == parameter.name))
-        {
+        for parameter in check.parameters {
             let mut push = |argument| values.push(parameter, argument);
             match parameter.kind {
                 ParameterKind::Number { .. } => {
@@ -324,12 +274,18 @@ impl<T: SharedOptions> FromArgMatches for ModelArgs<T> {
     }
 }
 
-impl<T: SharedOptions> Subcommand for ModelArgs<T> {
+impl<T: Args> Subcommand for ModelArgs<T> {
     fn augment_subcommands(command: Command) -> Command {
+        let subcommand = |check: &Check| {
+            let command = Command::new(check.name)
+                .about(check.about)
+                .args(check.parameters.iter().map(option));
+            T::augment_args(command).after_help(EXIT_CODES)
+        };
         command
             .subcommand_required(true)
             .arg_required_else_help(true)
-            .subcommands(CHECKS.into_iter().flat_map(T::subcommands))
+            .subcommands(CHECKS.into_iter().map(subcommand))
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {

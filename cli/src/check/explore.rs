@@ -7,25 +7,28 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use isrlab_runner::RunError;
+use isrlab_checker::Verdict;
+use isrlab_runner::{ExitCode, RunError};
 use stateright::Model;
 
-use super::args::ExploreArgs;
+use super::args::{CheckArgs, ExploreArgs};
 use crate::http::{self, Request, Response, StatusCode};
 
 /// The longest wait for stateright's server to start listening.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Serves the first model that the arguments describe, until the process ends.
-pub fn serve(args: &ExploreArgs) -> Result<(), RunError> {
-    let spaces = args
-        .check
-        .state_spaces(&args.load_values()?)
-        .map_err(|error| RunError::refused(error.to_string()))?;
-    let checker = &spaces
-        .first()
-        .ok_or_else(|| RunError::refused("these options describe no model"))?
-        .checker;
+/// The default of `--timeout`. A model that is too large to search can still be explored by hand.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Runs the check. Then serves the model with its most important violation, until the process ends.
+pub fn serve(args: &ExploreArgs) -> Result<ExitCode, RunError> {
+    let check = CheckArgs {
+        check: args.check,
+        values: args.values.clone(),
+        options: args.options.common.clone(),
+    };
+    let mut request = check.request()?;
+    request.limits.timeout.get_or_insert(SEARCH_TIMEOUT);
     let listen = |port| {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         TcpListener::bind(address)
@@ -37,26 +40,36 @@ pub fn serve(args: &ExploreArgs) -> Result<(), RunError> {
             })
     };
     let (address, listener) = listen(args.options.port)?;
+    let (code, results) = super::run(&check, &request)?;
+    let Some(cell) = results.selected_cells().next() else {
+        return Ok(ExitCode::worst([code, ExitCode::NothingRan]));
+    };
+    let title = cell.checker.title.clone();
+    let reason = match cell.verdict {
+        Verdict::Violated => format!("It violates {}", cell.property),
+        _ => format!("The search found no violation of {}", cell.property),
+    };
+    let note = format!(
+        "Exploring {title} at http://{address}/ (stop with Ctrl-C)\n{reason}; --property and --rule select another model."
+    );
     // stateright binds its port itself, so only find a free one.
     let (server, _) = listen(0)?;
     let proxy = move |request| {
-        forward(&request, server).unwrap_or_else(|error| {
+        forward(&request, server, &title).unwrap_or_else(|error| {
             http::response(StatusCode::BAD_GATEWAY, "text/plain", error.to_string())
         })
     };
-    let model = checker.explorer_model();
+    let model = cell.checker.explorer_model();
     std::thread::spawn(move || model.checker().serve(server));
-    crate::output::note(&format!(
-        "exploring {} at http://{address}/ (stop with Ctrl-C)",
-        checker.title
-    ));
+    crate::output::note(&note);
     http::serve(listener, 0, proxy)
-        .map_err(|error| RunError::refused(format!("failed to serve: {error}")))
+        .map_err(|error| RunError::refused(format!("failed to serve: {error}")))?;
+    Ok(code)
 }
 
 /// Sends the request's method and path to stateright's server. Buffers the whole response, so that
 /// a slow client does not block the server.
-fn forward(request: &Request, server: SocketAddr) -> io::Result<Response> {
+fn forward(request: &Request, server: SocketAddr, title: &str) -> io::Result<Response> {
     let deadline = Instant::now() + START_TIMEOUT;
     let mut stream = loop {
         match TcpStream::connect(server) {
@@ -79,8 +92,15 @@ fn forward(request: &Request, server: SocketAddr) -> io::Result<Response> {
     };
     let status =
         StatusCode::from_u16(response.code.unwrap_or_default()).map_err(io::Error::other)?;
+    let mut body = bytes[body_start..].to_vec();
+    if path == "/.status" && status.is_success() {
+        // stateright names a model by its Rust type, which is the same for all of ours.
+        let mut view: serde_json::Value = serde_json::from_slice(&body)?;
+        view["model"] = title.into();
+        body = view.to_string().into();
+    }
     // stateright sends no content types. Browsers detect those of its files.
-    let mut response = Response::new(bytes[body_start..].to_vec().into());
+    let mut response = Response::new(body.into());
     *response.status_mut() = status;
     Ok(response)
 }

@@ -1,7 +1,6 @@
 //! `isrlab check` and `isrlab explore`.
 //!
-//! A variant is one version of a model, selected by the check's first parameter. A [`Cell`] is the
-//! result of one property for one variant and, if the check has conditions, one condition. ITF is
+//! A *cell* is the result for one property of one model. ITF is
 //! the Informal Trace Format, a JSON format for counterexamples.
 
 mod args;
@@ -14,9 +13,9 @@ use std::path::{Path, PathBuf};
 
 pub use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
+use isrlab_checker::Verdict;
 use isrlab_checker::trace::{Trace, itf};
-use isrlab_checker::{PropertyKind, Verdict};
-use isrlab_models::check::{Cell, Results};
+use isrlab_models::check::{Cell, CheckError, Request, Results};
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_reports::document::{CheckResults, CheckView, Counterexample, Detail, play_command};
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, write_results};
@@ -29,28 +28,35 @@ use crate::args::OutputOptions;
 use crate::{interrupt, output};
 
 pub fn check(args: &CheckArgs) -> ExitCode {
-    try_check(args).unwrap_or_else(output::failure)
+    let code = args.request().and_then(|mut request| {
+        request.limits.interrupt = Some(interrupt::catch());
+        Ok(run(args, &request)?.0)
+    });
+    code.unwrap_or_else(output::failure)
 }
 
 pub fn explore(args: &ExploreArgs) -> ExitCode {
-    explore::serve(args).map_or_else(output::failure, |()| ExitCode::Held)
+    explore::serve(args).unwrap_or_else(output::failure)
 }
 
-fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
+/// Runs a check, prints its results and writes its files.
+fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunError> {
     let (name, common) = (args.check.name, &args.options);
-    let mut request = args.request()?;
     // Lock the output folder first, so that a long search does not end in an error.
     let claim = |folder| Folder::claim(folder, FolderKind::Check, name, Replace::Same);
     let folder = common.out.as_deref().map(claim).transpose()?;
-    request.limits.interrupt = Some(interrupt::catch());
     let mut printer = ProgressPrinter::new(common.quiet, std::io::stderr().is_terminal());
-    let results = args.check.run(&request, &mut |event| {
+    let results = args.check.run(request, &mut |event| {
         printer.print(&mut std::io::stderr(), event)
     });
-    let mut results = results.map_err(|error| RunError::refused(error.to_string()))?;
+    let results = match results {
+        Err(error @ CheckError::Contradiction(_)) => {
+            output::error(&error.to_string());
+            return Ok((ExitCode::Bug, Results::default()));
+        }
+        results => results.map_err(|error| RunError::refused(error.to_string()))?,
+    };
     let write_result = write_counterexamples(common, &results);
-    // Detailed results keep only one counterexample for each property, variant and verdict.
-    results.drop_similar_counterexamples();
 
     let check_code = exit_code(&results, common.strict);
     let mut data = json!(results);
@@ -77,7 +83,7 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
         let files = tables
             .map(|(name, bytes)| (name.to_owned(), bytes))
             .into_iter();
-        let counterexamples = counterexample_files(&results, &[], false);
+        let counterexamples = counterexample_files(&results, false);
         scenario = scenario.or(first_scenario(folder.path(), &counterexamples));
         let files = files.chain(counterexamples).collect();
         write_results(
@@ -96,23 +102,16 @@ fn try_check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     if !common.quiet {
         note_how_to_play(common, &results, scenario.as_deref());
     }
-    Ok(match write_result {
-        Ok(_) => code,
-        Err(error) => {
-            output::error(&error.to_string());
-            // A violation takes precedence over the failure to write its counterexample.
-            if code == ExitCode::Violated {
-                code
-            } else {
-                ExitCode::Inconclusive
-            }
-        }
-    })
+    if let Err(error) = write_result {
+        output::error(&error.to_string());
+        return Ok((ExitCode::worst([code, ExitCode::Inconclusive]), results));
+    }
+    Ok((code, results))
 }
 
 /// Prints the command that opens the `saved` scenario, or else how to save the counterexample that was shown.
 fn note_how_to_play(common: &Common, results: &Results, saved: Option<&Path>) {
-    let can_save = |cell: &&Cell| {
+    let can_save = |cell: &Cell| {
         cell.verdict == Verdict::Violated && matches!(results.scenario(cell), Ok(Some(_)))
     };
     if let Some(file) = saved {
@@ -120,7 +119,7 @@ fn note_how_to_play(common: &Common, results: &Results, saved: Option<&Path>) {
         output::note(&format!("Watch a counterexample in the browser: {command}"));
     } else if common.save.is_none()
         && !common.properties.is_empty()
-        && (selected_cells(results, &common.properties).first()).is_some_and(can_save)
+        && results.selected_cells().next().is_some_and(can_save)
     {
         output::note(
             "To watch it in the browser, add --save run.toml, and then: isrlab play run.toml",
@@ -135,7 +134,7 @@ fn exit_code(results: &Results, strict: bool) -> ExitCode {
         ExitCode::Inconclusive
     } else if results.matrix.is_empty() {
         ExitCode::NothingRan
-    } else if strict && !results.untested.is_empty() {
+    } else if results.lacks_required || strict && !results.untested.is_empty() {
         ExitCode::Inconclusive
     } else {
         ExitCode::Held
@@ -144,31 +143,20 @@ fn exit_code(results: &Results, strict: bool) -> ExitCode {
 
 /// Returns the command that shows the most important counterexample.
 fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) -> Option<String> {
-    // `sentences` has one entry for each property: its statement and its result for each variant.
-    let violations = results.sentences.iter().filter_map(|sentence| {
-        Some((
-            sentence.kind,
-            sentence.property,
-            *sentence.variants_with(Verdict::Violated).first()?,
-        ))
-    });
-    let (_, property, variant) =
-        violations.min_by_key(|(kind, ..)| *kind == PropertyKind::Probe)?;
-    let cell = results.matrix.iter().find(|cell| {
-        (cell.property, cell.variant.as_str(), cell.verdict)
-            == (property, variant, Verdict::Violated)
-    });
-    // `--fixed` adds a suffix that `--variant` does not accept.
-    let variant = variant.trim_end_matches("-fixed");
+    let cell = results
+        .selected_cells()
+        .find(|cell| cell.verdict == Verdict::Violated)?;
+    // `--fixed` adds a suffix that `--rule` does not accept.
+    let rule = cell.rule.trim_end_matches("-fixed");
     let mut command = format!("isrlab check {}", results.check);
     let mut parameters = args.check.parameters;
     // The name of a rule is not that of its file, and `--set` may name each of the rules.
     if !values.definitions.has_rules() {
-        command += &format!(" --{} {variant}", parameters[0].name);
+        command += &format!(" --rule {rule}");
         parameters = &parameters[1..];
     }
     for name in parameters.iter().map(|parameter| parameter.name) {
-        match cell.and_then(|cell| cell.condition.as_deref()) {
+        match &cell.condition {
             Some(condition) if name == "condition" => {
                 command += &format!(" --condition {condition}")
             }
@@ -179,13 +167,14 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
             })),
         }
     }
-    Some(format!("{command} --property {property}"))
+    Some(format!("{command} --property {}", cell.property))
 }
 
 fn view(common: &Common) -> CheckView {
     let counterexamples = common.show.and_then(|show| match show {
         Show::None => None,
         Show::Ends => Some(Detail::Conclusion),
+        Show::Story => Some(Detail::Story),
         Show::Steps => Some(Detail::Changes),
         Show::Full => Some(Detail::States),
     });
@@ -201,32 +190,21 @@ fn view(common: &Common) -> CheckView {
     }
 }
 
-/// Returns the cells for `properties`, or all cells if it is empty. Failures and violations come
-/// first.
-fn selected_cells<'a>(results: &'a Results, properties: &[String]) -> Vec<&'a Cell> {
-    let is_selected =
-        |cell: &&Cell| properties.is_empty() || properties.iter().any(|name| name == cell.property);
-    let mut cells: Vec<&Cell> = results.matrix.iter().filter(is_selected).collect();
-    cells.sort_by_key(|cell| (!cell.fails, cell.verdict != Verdict::Violated));
-    cells
-}
-
 /// Writes the files of `--traces` and `--save`. Returns the path of the most important scenario among them.
 fn write_counterexamples(common: &Common, results: &Results) -> Result<Option<PathBuf>, RunError> {
     let mut first = None;
     if let Some(folder) = &common.traces {
         std::fs::create_dir_all(folder)
             .map_err(|source| RunError::io("create folder", folder, source))?;
-        let files = counterexample_files(results, &common.properties, true);
+        let files = counterexample_files(results, true);
         first = first_scenario(folder, &files);
         for (name, content) in files {
             AtomicFile::write(&folder.join(name), &content)?;
         }
     }
     if let Some(file) = &common.save {
-        let cells = selected_cells(results, &common.properties);
-        let scenario = cells
-            .into_iter()
+        let scenario = results
+            .selected_cells()
             .find_map(|cell| results.scenario(cell).transpose());
         let scenario = scenario
             .ok_or_else(|| {
@@ -245,32 +223,23 @@ fn first_scenario(folder: &Path, files: &[(String, Vec<u8>)]) -> Option<PathBuf>
 
 /// Returns each counterexample as text and, if the simulator can replay it, as a scenario. `machine_readable` adds JSON
 /// and ITF.
-fn counterexample_files(
-    results: &Results,
-    properties: &[String],
-    machine_readable: bool,
-) -> Vec<(String, Vec<u8>)> {
+fn counterexample_files(results: &Results, machine_readable: bool) -> Vec<(String, Vec<u8>)> {
     let text = |trace: &Trace| {
         Counterexample::deserialize(json!(trace))
             .expect("a trace")
             .text(Detail::States)
     };
     let (mut files, mut names) = (Vec::new(), BTreeSet::new());
-    for cell in selected_cells(results, properties) {
+    for cell in results.selected_cells() {
         let Some(trace) = results.trace(cell) else {
             continue;
         };
         let labels = [
-            Some(cell.variant.as_str()),
+            Some(cell.rule.as_str()),
             cell.condition.as_deref(),
             Some(cell.property),
         ];
-        let stem = labels
-            .into_iter()
-            .flatten()
-            .collect::<Vec<_>>()
-            .join("-")
-            .replace([' ', '='], "-");
+        let stem = labels.into_iter().flatten().collect::<Vec<_>>().join("-");
         let mut candidates = [stem.clone()]
             .into_iter()
             .chain((2..).map(|number| format!("{stem}-{number}")));

@@ -206,7 +206,7 @@ pub fn options_of(model: &clap::Command) -> Vec<String> {
         .filter_map(clap::Arg::get_long)
         .filter(|name| *name != "help");
     names
-        .chain(["property", "claim", "max-states", "symmetry"])
+        .chain(["property", "require", "allow", "max-states", "symmetry"])
         .map(str::to_owned)
         .collect()
 }

@@ -11,9 +11,9 @@ pub fn run(line: &str) -> (u8, String, String) {
     (got.code as u8, got.out, got.err)
 }
 
-const SMALL: &str = "replication --replicas 2 --variant";
-const GENERATIONS: &str = "replication --replicas 2 --variant truncate-to-hw --variant kip-101 --variant kip-279 \
-                           --variant kip-320-first-try --variant kip-320";
+const SMALL: &str = "replication --replicas 2 --rule";
+const GENERATIONS: &str = "replication --replicas 2 --rule truncate-to-hw --rule kip-101 --rule kip-279 \
+                           --rule kip-320-first-try --rule kip-320";
 
 #[test]
 fn the_summary_of_two_replicas() {
@@ -25,11 +25,11 @@ fn the_summary_of_two_replicas() {
 #[test]
 fn the_lag_checks_begin_with_whether_lag_is_monotone() {
     assert_data_eq!(
-        run("mirror-lag --offsets 2 --rule jira-corrected").1,
+        run("mirror-lag --records 2 --rule jira-corrected").1,
         file!["../golden/check-mirror-lag.txt"].raw()
     );
     assert_data_eq!(
-        run("share-lag --records 1 --variant kip-1226").1,
+        run("share-lag --records 1 --rule kip-1226").1,
         file!["../golden/check-share-lag.txt"].raw()
     );
 }
@@ -37,25 +37,21 @@ fn the_lag_checks_begin_with_whether_lag_is_monotone() {
 #[test]
 fn the_engine_is_named_and_obeyed() {
     for (line, default) in [
-        ("isr --rule post-4485", "stateright"),
-        ("timestamps --max-records 1", "stateright"),
-        ("mirror-lag --offsets 1 --condition plain", "stateright"),
+        ("timestamps --records 1", "stateright"),
+        ("mirror-lag --records 1 --condition plain", "stateright"),
         ("share-lag --records 1 --condition plain", "stateright"),
-        ("replication --replicas 2 --variant kip-320", "fast"),
+        ("replication --replicas 2 --rule kip-320", "fast"),
     ] {
         let other = if default == "fast" {
             "stateright"
         } else {
             "fast"
         };
-        assert!(
-            run(line).1.contains(&format!("engine: {default}\n")),
-            "{line}"
-        );
+        assert!(run(line).1.contains(&format!("({default})")), "{line}");
         assert!(
             run(&format!("{line} --engine {other}"))
                 .1
-                .contains(&format!("engine: {other}\n")),
+                .contains(&format!("({other})")),
             "{line}"
         );
     }
@@ -64,7 +60,7 @@ fn the_engine_is_named_and_obeyed() {
 #[test]
 fn a_violated_guarantee_of_kafka_fails_everywhere() {
     let lab = Lab::new();
-    let line = "isrlab check kip-966 --variant as-released --min-isr 1 --wipes 0 --shrinks 1 --junit junit.xml --out out";
+    let line = "isrlab check kip-966 --rule as-released --min-isr 1 --wipes 0 --shrinks 1 --junit junit.xml --out out";
     lab.run_line(line)
         .code(1)
         .out_has("✗ Kafka 4.4 (as-released) can lose acknowledged records.");
@@ -93,13 +89,14 @@ fn a_violated_guarantee_of_kafka_fails_everywhere() {
 
 #[test]
 fn a_broken_variant_fails_at_its_default_bound() {
-    let (code, out, _) = run("kip-966 --variant no-partition-epoch");
+    let (code, out, _) = run("kip-966 --rule no-partition-epoch");
     assert_eq!(code, ExitCode::Violated as u8, "{out}");
-    let command = out
-        .split_once("Show a counterexample: isrlab check ")
-        .expect("a command")
-        .1;
-    let command = command.lines().next().unwrap();
+    let last = out.lines().last().expect("a command");
+    let command = last
+        .trim_start_matches("  isrlab check ")
+        .split('#')
+        .next()
+        .unwrap();
     assert!(
         run(command)
             .1
@@ -110,23 +107,20 @@ fn a_broken_variant_fails_at_its_default_bound() {
 
 #[test]
 fn a_violated_probe_does_not_fail() {
-    let (code, out, _) = run("timestamps --variant append-2024 --max-records 2");
+    let (code, out, _) = run("timestamps --rule append-2024 --records 2");
     assert_eq!(code, ExitCode::Held as u8, "{out}");
-    assert!(
-        out.contains("[append-time-rises]\n    ✗ append-2024"),
-        "{out}"
-    );
+    assert!(out.contains('✗'), "{out}");
 }
 
 #[test]
 fn no_result_depends_on_threads_or_the_clock() {
-    let timestamps = "timestamps --max-records 1";
+    let timestamps = "timestamps --records 1";
     let isr = "isr --followers 1 --lag 2 --gap 1 --start established";
     for check in [
         GENERATIONS,
         timestamps,
-        "mirror-lag --offsets 1 --rule jira",
-        "share-lag --records 1 --variant kip-1226",
+        "mirror-lag --records 1 --rule jira",
+        "share-lag --records 1 --rule kip-1226",
         isr,
     ] {
         // The text is made from the JSON.
@@ -173,7 +167,6 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
         assert_eq!(code, ExitCode::Inconclusive as u8);
         for part in [
             "? Incomplete: a search was stopped (max-states)",
-            "? kip-320: inconclusive",
             "2,000 states in 2 models",
         ] {
             assert!(out.contains(part), "{part}\n{out}");
@@ -200,13 +193,12 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
 #[test]
 fn strict_is_inconclusive_about_what_was_not_exercised() {
     // With one replica nothing is ever fetched.
-    let alone = "replication --variant kip-320 --replicas 1 --log-size 1 --max-records 1 --max-leader-epoch 0";
+    let alone =
+        "replication --rule kip-320 --replicas 1 --log-size 1 --records 1 --max-leader-epoch 0";
     let (code, out, _) = run(alone);
     assert_eq!(code, ExitCode::Held as u8);
     assert!(
-        out.contains("? kip-320: not tested")
-            && out.contains("action \"fetch\"")
-            && !out.contains('✓'),
+        out.contains("? not tested") && out.contains("action \"fetch\"") && !out.contains('✓'),
         "{out}"
     );
     assert_eq!(
@@ -217,7 +209,7 @@ fn strict_is_inconclusive_about_what_was_not_exercised() {
         run(&format!("{SMALL} kip-320 --strict")).0,
         ExitCode::Held as u8
     );
-    let idle = "timestamps --variant append-2024 --max-records 1 --max-epoch 0 --max-clock 1";
+    let idle = "timestamps --rule append-2024 --records 1 --max-leader-epoch 0 --max-clock 1";
     assert_eq!(run(idle).0, ExitCode::Held as u8);
     assert_eq!(
         run(&format!("{idle} --strict")).0,
@@ -233,7 +225,7 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
             "error: --replicas 9 is out of range; accepted are 1 to 8",
         ),
         (
-            "replication --variant kip-497 --replicas 5",
+            "replication --rule kip-497 --replicas 5",
             "--replicas 5 is out of range; accepted are 1 to 4",
         ),
         (
@@ -245,8 +237,8 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
             "--max-clock 1000 is out of range",
         ),
         (
-            "mirror-lag --offsets 9",
-            "--offsets 9 is out of range; accepted are 1 to 4",
+            "mirror-lag --records 9",
+            "--records 9 is out of range; accepted are 1 to 4",
         ),
         (
             "share-lag --records 0",
@@ -272,8 +264,7 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
             "isr --lag 99999",
             "--lag 99999 is out of range; accepted are 1 to 50",
         ),
-        ("isr --grid --lag 3", "leave out --lag"),
-        ("mirror-lag --claim never", "accepted are never-negative"),
+        ("mirror-lag --property never", "accepted are never-negative"),
     ] {
         let (code, out, progress) = run(line);
         assert_eq!(
@@ -288,7 +279,7 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
 #[test]
 fn models_that_do_not_go_as_far_are_left_out_only_if_they_were_not_asked_for() {
     let (code, out, note) =
-        run("replication --replicas 5 --log-size 1 --max-records 0 --max-leader-epoch 0");
+        run("replication --replicas 5 --log-size 1 --records 0 --max-leader-epoch 0");
     assert_eq!(code, ExitCode::Held as u8, "{note}");
     assert!(
         note.contains("note: kip-497 is left out: --replicas 5 is out of range"),
@@ -304,12 +295,12 @@ fn models_that_do_not_go_as_far_are_left_out_only_if_they_were_not_asked_for() {
 fn every_check_prints_the_same_json() {
     let mut keys = Vec::new();
     for check in [
-        "replication --replicas 2 --variant kip-101",
-        "timestamps --max-records 1 --variant create-2024",
-        "mirror-lag --offsets 1 --rule jira --condition plain",
-        "share-lag --records 1 --variant kip-1226 --condition plain",
-        "isr --followers 1 --lag 2 --gap 1 --start established --rule pre-4485 --question removal",
-        "kip-966 --variant kafka-3.5 --stops 1 --fencings 0",
+        "replication --replicas 2 --rule kip-101",
+        "timestamps --records 1 --rule create-2024",
+        "mirror-lag --records 1 --rule jira --condition plain",
+        "share-lag --records 1 --rule kip-1226 --condition plain",
+        "isr --followers 1 --lag 2 --gap 1 --start established --rule pre-4485",
+        "kip-966 --rule kafka-3.5 --stops 1 --fencings 0",
     ] {
         let (code, out, _) = run(&format!("{check} --format json"));
         let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");
@@ -324,7 +315,7 @@ fn every_check_prints_the_same_json() {
                 .collect()
         };
         let (matrix, report) = (&value["matrix"][0], &value["reports"][0]);
-        keys.push([&value, matrix, report, &report["claims"][0]].map(of));
+        keys.push([&value, matrix, report, &report["properties"][0]].map(of));
     }
     assert!(keys.iter().all(|found| *found == keys[0]), "{keys:#?}");
 }
@@ -333,15 +324,15 @@ fn every_check_prints_the_same_json() {
 fn json_has_the_results_and_the_reports() {
     let (_, out, _) = run(&format!("{SMALL} kip-101 --format json"));
     let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");
-    assert_eq!(value["matrix"][0]["variant"], "kip-101");
+    assert_eq!(value["matrix"][0]["rule"], "kip-101");
     assert_eq!(value["matrix"][0]["verdict"], "violated");
     assert_eq!(value["matrix"][0]["counterexample_states"], 12);
     assert_eq!(value["matrix"][0]["comparison"], "as expected");
-    assert_eq!(value["matrix"][3]["claim"], "committed-is-forever");
+    assert_eq!(value["matrix"][3]["property"], "committed-is-forever");
     assert_eq!(value["reports"][0]["distinct_states"], 9045);
     assert_eq!(value["reports"][0]["stopped"], serde_json::Value::Null);
     assert_eq!(
-        value["reports"][0]["claims"][0]["counterexample"]["steps"][11]["number"],
+        value["reports"][0]["properties"][0]["counterexample"]["steps"][11]["number"],
         11
     );
     assert!(
@@ -376,9 +367,9 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     assert_eq!(code, ExitCode::Inconclusive as u8);
     assert_eq!(xml.matches("<skipped ").count(), 4);
     for check in [
-        "timestamps --max-records 1",
-        "mirror-lag --offsets 1 --rule jira",
-        "isr --rule post-4485",
+        "timestamps --records 1",
+        "mirror-lag --records 1 --rule jira",
+        "isr --rule post-4485 --followers 1",
     ] {
         let (_, xml) = write(check);
         assert!(
@@ -413,7 +404,7 @@ fn every_counterexample_is_written_in_each_format() {
     });
     assert_eq!(files(&format!("{SMALL} kip-101")), expected.concat());
     let one =
-        "mirror-lag --offsets 2 --rule jira --condition source-recreated --claim never-negative";
+        "mirror-lag --records 2 --rule jira --condition source-recreated --property never-negative";
     let expected = ["itf.json", "json", "toml", "txt"]
         .map(|ending| format!("jira-source-recreated-never-negative.{ending}"));
     assert_eq!(files(one), expected);
@@ -422,7 +413,7 @@ fn every_counterexample_is_written_in_each_format() {
 #[test]
 fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
     for option in ["junit", "save", "traces"] {
-        let line = "mirror-lag --offsets 1 --rule jira-corrected --condition plain";
+        let line = "mirror-lag --records 1 --rule jira-corrected --condition plain";
         let (code, _, error) = run(&format!("{line} --{option} /proc/nowhere/file"));
         assert_eq!(code, ExitCode::Inconclusive as u8, "{error}");
         assert!(error.contains("/proc/nowhere/file"), "{error}");
@@ -433,7 +424,7 @@ fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
 #[test]
 fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
     let line =
-        "mirror-lag --offsets 2 --condition plain --rule jira --rule last-polled --engine fast";
+        "mirror-lag --records 2 --condition plain --rule jira --rule last-polled --engine fast";
     let (_, _, progress) = run(line);
     assert!(
         progress.contains("jira, plain (1 of 2): done, 672 states"),
@@ -446,9 +437,8 @@ fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
 #[test]
 fn the_command_line_refuses_unknown_names_and_values() {
     for (wrong, accepted) in [
-        ("replication --variant kip-1", "kip-320-first-try"),
+        ("replication --rule kip-1", "kip-320-first-try"),
         ("share-lag --condition none", "fail-over"),
-        ("isr --question why", "invariants"),
         ("timestamps --threads 0", "1..=256"),
         ("timestamps --timeout 5", "such as 90s"),
         ("timestamps --engine quick", "stateright"),
@@ -469,10 +459,10 @@ fn a_resumed_check_gives_the_same_bytes() {
     // Whole states, and fingerprints. The memory limits end both in the middle of a round.
     let checks = [
         (
-            "replication --variant kip-101 --max-leader-epoch 1",
+            "replication --rule kip-101 --max-leader-epoch 1",
             ["400kB", "800kB"],
         ),
-        ("kip-966 --variant kafka-3.5", ["3MB", "4500kB"]),
+        ("kip-966 --rule kafka-3.5", ["3MB", "4500kB"]),
     ];
     for (check, [small, larger]) in checks {
         let folder = tempfile::tempdir().unwrap();
@@ -516,7 +506,7 @@ fn a_resumed_check_gives_the_same_bytes() {
 fn resume_is_refused_where_it_cannot_work() {
     let file = tempfile::NamedTempFile::new().unwrap();
     for (check, message) in [
-        ("isr", "`check isr` cannot be resumed"),
+        ("isr", "`check isr` only runs on stateright"),
         ("kip-966 --engine stateright", "accepted is --engine fast"),
         ("kip-966", "accepted is a folder"),
     ] {
@@ -531,11 +521,11 @@ fn resume_is_refused_where_it_cannot_work() {
 #[test]
 fn a_counterexample_reads_as_a_story() {
     let (code, text, _) =
-        run("share-lag --variant start-offset-moves-back --condition log-start-moves --show steps");
+        run("share-lag --rule start-offset-moves-back --condition log-start-moves --show steps");
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("the log start moves to 2"), "{text}");
     let (code, text, _) =
-        run("mirror-lag --offsets 2 --rule jira --condition source-recreated --show ends");
+        run("mirror-lag --records 2 --rule jira --condition source-recreated --show ends");
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("jira reports -"), "{text}");
 }
@@ -545,7 +535,7 @@ fn only_the_chosen_property_is_shown_and_saved() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("saved.toml");
     let check = |claim: &str| {
-        let line = "mirror-lag --offsets 2 --rule jira --condition plain --claim";
+        let line = "mirror-lag --records 2 --rule jira --condition plain --property";
         run(&format!("{line} {claim} --save {}", file.display()))
     };
     let (code, text, _) = check("quiet-ends-true");

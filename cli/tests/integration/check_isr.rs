@@ -1,170 +1,128 @@
 //! Tests of `isrlab check isr`.
 
+use isrlab_checker::Verdict;
+use snapbox::{assert_data_eq, file};
+
 use crate::check::run;
 use crate::common::Lab;
 use crate::counterexample::results;
 
 const SMALL: &str = "isr --followers 1 --lag 2 --gap 1 --start established";
 
-#[test]
-fn the_default_fits_on_a_screen() {
-    let (code, out, _) = run("isr");
-    assert!(
-        code == 0
-            && out.lines().count() <= 40
-            && out.lines().all(|line| line.chars().count() <= 100),
-        "{out}"
-    );
-    let command = out
-        .split_once("Show a counterexample: isrlab check ")
-        .expect("a command")
-        .1;
-    let command = command.lines().next().unwrap();
-    assert!(
-        run(command).1.contains("diligent-removed violated after"),
-        "{command}"
-    );
+/// Checks with one follower, and returns the exit code and the properties that fail.
+fn failures(lab: &Lab, options: &str) -> (u8, String) {
+    let got = lab.run_line(&format!("{PATIENT} --followers 1 {options} --format json"));
+    let json: serde_json::Value = serde_json::from_str(&got.out).expect(&got.err);
+    let cells = json["matrix"].as_array().unwrap().iter();
+    let names = cells
+        .filter(|it| it["fails"] == true)
+        .map(|it| it["property"].as_str().unwrap());
+    (
+        got.code as u8,
+        Vec::from_iter(std::collections::BTreeSet::from_iter(names)).join(" "),
+    )
 }
 
 #[test]
-fn only_a_selected_rule_that_violates_a_guarantee_fails() {
-    for (rule, code) in [
-        ("pre-4485", 1),
-        ("max-messages", 1),
-        ("proposed-4485", 0),
-        ("post-4485", 0),
-        ("equal-leo", 0),
+fn a_rule_fails_by_the_guarantees_that_it_violates() {
+    let lab = Lab::new();
+    for (options, expected) in [
+        ("pre-4485", "no-flapping rejoins-isr stays-in-isr"),
+        ("proposed-4485", "rejoins-isr"),
+        ("post-4485 --strict", ""),
+        ("equal-leo --strict", ""),
+        ("hybrid --writes 1", "leaves-isr"),
+        ("equal-leo --gap 3", "no-flapping rejoins-isr stays-in-isr"),
+        ("proposed-4485 --allow rejoins-isr", ""),
+        ("pre-4485 --allow rejoins-isr", "no-flapping stays-in-isr"),
+        ("pre-4485 --allow all --require g1", ""),
+        ("pre-4485 --allow all --require no-flapping", "no-flapping"),
+        ("post-4485 --require g2-at-removal", "g2-at-removal"),
+        ("post-4485 --require commits-alone", "commits-alone"),
     ] {
-        assert_eq!(run(&format!("isr --rule {rule}")).0, code, "{rule}");
-    }
-    for options in ["--gap 3", "--reads 1"] {
+        let expected = ((!expected.is_empty()).into(), expected.to_owned());
         assert_eq!(
-            run(&format!("isr --rule pre-4485 {options}")).0,
-            1,
+            failures(&lab, &format!("--rule {options}")),
+            expected,
             "{options}"
         );
     }
-    // A shorter gap does not hide the violation either, and an idle partition has none.
-    assert_eq!(run("isr --rule max-messages --gap 1").0, 1);
-    assert_eq!(run("isr --rule post-4485 --writes 0").0, 0);
-    // With longer fetch gaps the removal is a probe.
-    let (code, out, _) = run("isr --rule post-4485 --gap 3");
-    assert!(
-        code == 0 && out.contains("is never removed.\n    ✗ post-4485"),
-        "{out}"
-    );
-}
-
-#[test]
-fn a_guarantee_that_no_setting_tests_is_not_green() {
-    for options in ["--start election", "--behaviour any", "--lag 1"] {
-        let (code, out, _) = run(&format!("isr --rule pre-4485 {options} --strict"));
-        assert!(code == 3 && out.contains("? pre-4485: not tested"), "{out}");
-    }
-}
-
-#[test]
-fn a_property_that_holds_has_no_counterexample() {
-    for property in ["diligent-removed", "g2-outside"] {
-        let out = run(&format!("isr --rule post-4485 --property {property}")).1;
-        assert!(
-            out.contains("no counterexample") && !out.contains("violated after"),
-            "{out}"
+    for (rule, expected) in [
+        ("joins = 'false'", "rejoins-isr"),
+        ("leaves = 'false'", "leaves-isr"),
+        // This only goes wrong after an election.
+        ("leaves = 'base && offset >= 0'", "leaves-isr"),
+        ("leaves = 'base && offset != hw'", "leaves-isr"),
+        (
+            "high.watermark.waits = 'false'\njoins = 'true'",
+            "g1 has-committed",
+        ),
+    ] {
+        lab.write("mine.toml", rule);
+        assert_eq!(
+            failures(&lab, "--rule mine.toml"),
+            (1, expected.to_owned()),
+            "{rule}"
         );
     }
 }
 
 #[test]
-fn the_junit_report_of_a_survey_names_the_documented_violations() {
-    let lab = crate::common::Lab::new();
-    lab.run_line("isrlab check isr --junit out.xml").code(0);
-    let xml = lab.read("out.xml");
-    assert!(
-        xml.contains("diligent-removed is violated as documented") && !xml.contains("<failure"),
-        "{xml}"
-    );
-}
-
-#[test]
-fn a_question_shows_exact_bounds_and_their_confirmation() {
-    let (code, out, _) = run(&format!(
-        "{SMALL} --rule pre-4485 --question removal --full"
-    ));
-    assert_eq!(code, 1, "{out}");
-    assert!(
-        out.contains("diligent-removed: 1; formula") && out.contains("tighter bound"),
-        "{out}"
-    );
-}
-
-#[test]
-fn a_named_engine_also_confirms_large_state_spaces() {
-    let line = "isr --rule post-4485 --question removal --followers 2 --behaviour diligent --start established";
-    let evidence = |line: &str| results(line).matrix[0].evidence.clone().unwrap();
-    assert_eq!(evidence(line), "not confirmed");
-    assert!(evidence(&format!("{line} --engine stateright")).starts_with("confirmed"));
-}
-
-#[test]
-#[ignore = "a large search: .ci/full searches"]
-fn all_exact_bounds_are_as_documented() {
-    let results = results("isr --all");
-    assert_eq!((results.fails(), results.matrix.len()), (false, 2_036));
-    assert!(
-        results
-            .matrix
-            .iter()
-            .all(|cell| cell.comparison == isrlab_models::check::Comparison::AsExpected)
-    );
-}
-
-#[test]
-fn a_result_without_a_bound_comes_with_a_run_that_goes_round_its_cycle() {
-    let results = results(&format!(
-        "{SMALL} --rule proposed-4485 --behaviour returning --question g2"
-    ));
-    let outside = results
+fn a_new_leader_removes_a_follower_only_if_it_has_two() {
+    let results = results("isr --rule post-4485 --start election --behaviour diligent");
+    let cells = results
         .matrix
         .iter()
-        .find(|cell| cell.property == "g2-outside")
-        .expect("asked");
-    assert_eq!(outside.value.as_deref(), Some("unbounded"));
-    let trace = results.trace(outside).expect("a counterexample");
-    assert!(trace.steps.len() > 6 && trace.steps[trace.steps.len() - 1].properties[0].premise);
-    let scenario = results
-        .scenario(outside)
-        .expect("expressible")
-        .expect("refuted");
-    assert!(scenario.contains("There is none"), "{scenario}");
-    assert!(
-        results
-            .sentences
-            .iter()
-            .any(|sentence| sentence.results[0].detail == "may stay out for good")
+        .filter(|it| it.property == "new-leader");
+    assert_eq!(
+        Vec::from_iter(cells.map(|it| it.verdict)),
+        [Verdict::Holds, Verdict::Violated]
     );
 }
 
 #[test]
-fn a_premise_that_is_never_true_makes_a_strict_run_inconclusive() {
-    let never = format!("{SMALL} --rule proposed-4485 --behaviour diligent --question g2");
-    assert_eq!(run(&never).0, 0);
-    let (code, out, _) = run(&format!("{never} --strict"));
-    assert_eq!(code, 3);
+fn an_untested_guarantee_is_not_green() {
+    for options in ["--start election", "--behaviour any", "--reads 1"] {
+        for (gate, expected) in [("", 0), ("--strict", 3), ("--require stays-in-isr", 3)] {
+            let (code, out, _) = run(&format!(
+                "isr --rule post-4485 --followers 1 {options} {gate}"
+            ));
+            assert!(
+                code == expected && out.contains("? not tested") && !out.contains("\n✓"),
+                "{out}"
+            );
+        }
+    }
+    let (code, out, _) = run(&format!("{SMALL} --rule equal-leo --writes 0 --strict"));
+    assert!(code == 3 && out.contains("\"append\""), "{out}");
+}
+
+#[test]
+fn counterexamples_are_stories() {
+    let names = [
+        "stays-in-isr",
+        "g1",
+        "leaves-isr",
+        "rejoins-isr",
+        "no-flapping",
+        "g2",
+        "new-leader",
+    ];
+    let properties = names.map(|name| format!(" --property {name}")).concat();
+    let out = run(&format!("isr --rule pre-4485 --followers 1{properties}")).1;
+    assert_data_eq!(out, file!["../golden/check-isr-stories.txt"].raw());
+}
+
+#[test]
+fn bounds_follow_the_lag_time() {
+    let out = run(
+        "isr --rule equal-leo --followers 1 --set replica.lag.time.max.ms=30s --property g1-strict",
+    )
+    .1;
     assert!(
-        out.contains("Never tested: property \"g2-at-removal\""),
+        out.contains("✓ 45 s") && out.contains("Broker 2 does not fetch for 45 s."),
         "{out}"
     );
-}
-
-#[test]
-fn an_action_that_is_never_taken_makes_a_strict_run_inconclusive() {
-    // There are no formulas for a steady producer, so only what is not exercised can matter.
-    let common = format!("{SMALL} --rule equal-leo --behaviour any --question invariants");
-    let (code, out, _) = run(&format!("{common} --writes 0 --steady"));
-    assert_eq!(code, 0, "{out}");
-    assert!(out.contains("action \"append\""), "{out}");
-    assert_eq!(run(&format!("{common} --writes 0 --steady --strict")).0, 3);
-    assert_eq!(run(&format!("{common} --strict")).0, 0);
 }
 
 #[test]
@@ -184,9 +142,8 @@ fn an_own_rule_mixes_with_a_built_in_one() {
     let line =
         format!("{PATIENT} {ESTABLISHED} --rule post-4485 --rule rejoin-wait --set rule.wait=20s");
     (Lab::new().run_line(&line).code(0))
-        .out_has("stays outside for up to 22.5s (2.25 × replica.lag.time.max.ms)")
-        .out_has("post-4485: within replica.lag.time.max.ms")
-        .out_has("1 tick = 2.5s");
+        .out_has("✓ 10 s      ✓ 22.5 s")
+        .out_has("For rejoin-wait: Runs have any length, ticks of 2.5 s, 1 follower");
 }
 
 #[test]
@@ -195,7 +152,7 @@ fn the_summary_says_what_the_model_leaves_out() {
     let lab = Lab::new();
     let out = lab.run_line(&line).code(0).out;
     assert!(
-        out.contains("--reads)") && !out.contains("Warning"),
+        out.contains("--followers)") && !out.contains("Warning"),
         "{out}"
     );
     (lab.run_line(&format!("{line} --lag 4")).code(0))
@@ -223,7 +180,9 @@ fn the_model_refuses_what_it_cannot_represent() {
         ("--rule hybird", "hybrid"),
         ("--rule hybrid --set rule.record=5", "records"),
         ("--rule hybrid --set duration=5s", "no such setting"),
-        ("--rule hybrid --grid", "--grid"),
+        ("--engine fast", "only runs on stateright"),
+        ("--allow g3", "accepted are stays-in-isr"),
+        ("--allow g1 --require g1", "contradicts"),
         ("--set min.insync.replicas=2", "needs your own --rule"),
         ("--invariants named.toml", "unknown name fault("),
     ] {
@@ -237,12 +196,12 @@ fn a_counterexample_of_an_own_rule_replays() {
     let lab = Lab::new();
     for (options, property) in [
         (
-            "hybrid --start election --behaviour any --writes 1 --set rule.max_time=15s",
-            "g1-as-written",
+            "hybrid --start election --behaviour any --writes 1 --set rule.max_time=15s --allow leaves-isr",
+            "leaves-isr",
         ),
         (
-            "rejoin-wait --start established --set rule.wait=20s --engine fast",
-            "g2-outside",
+            "rejoin-wait --start established --set rule.wait=20s",
+            "rejoins-isr",
         ),
     ] {
         let line = format!("{PATIENT} --rule {options} --property {property} --save saved.toml");
@@ -261,11 +220,10 @@ fn an_invariant_is_a_guarantee_of_a_built_in_rule() {
             "fresh.toml",
             format!("[[invariant]]\n{invariant}\nwithin = '{within}'"),
         );
-        let options =
-            "--start established --behaviour any --invariants fresh.toml --property fresh";
+        let options = "--followers 1 --start established --behaviour any --invariants fresh.toml --property fresh";
         (lab.run_line(&format!("{PATIENT} {options} --save saved.toml"))
             .code(code))
-        .out_has("equal-leo: takes up to 5s (0.5 × replica.lag.time.max.ms)");
+        .out_has("has been false for 5 s");
         assert_eq!(lab.read("saved.toml").contains("[[invariant]]"), code == 1);
         lab.run_line("isrlab replay saved.toml").code(code);
     }

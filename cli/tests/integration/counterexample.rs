@@ -58,7 +58,7 @@ pub fn replay_all(line: &str) -> (usize, Vec<String>) {
     let (mut replayed, mut refused) = (0, Vec::new());
     for cell in &results.matrix {
         match results.scenario(cell) {
-            Err(reason) => refused.push(format!("{}, {}: {reason}", cell.variant, cell.property)),
+            Err(reason) => refused.push(format!("{}, {}: {reason}", cell.rule, cell.property)),
             Ok(None) => {}
             Ok(Some(text)) => {
                 let violation = format!("violates = \"{}\"", cell.property);

@@ -6,9 +6,7 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use isrlab_checker::{Compact, Options};
-use isrlab_models::isr::{IsrModel, Measure, Setting};
 use isrlab_models::replication::{Constants, Replication, Variant};
-use isrlab_sim::protocol::IsrCriterion;
 use serde_json::Value;
 
 use crate::common::Lab;
@@ -31,11 +29,12 @@ fn serve(line: &str) -> Server {
     let args: Vec<&str> = ["explore"]
         .into_iter()
         .chain(line.split(' '))
-        .chain(["--port", "0"])
+        .chain(["--port", "0", "--quiet"])
         .collect();
     let lab = Lab::new();
     let mut process = lab
         .command(&args)
+        .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
         .expect("it starts");
@@ -54,14 +53,6 @@ fn serve(line: &str) -> Server {
         process,
         address,
         title: title.to_owned(),
-    }
-}
-
-#[test]
-fn the_name_of_a_variant_selects_it() {
-    for variant in ["kip-101", "kip-497"] {
-        let server = serve(&format!("{variant} --replicas 2"));
-        assert!(server.title.contains(variant), "{}", server.title);
     }
 }
 
@@ -120,7 +111,7 @@ fn get(address: SocketAddr, path: &str) -> (String, String) {
 
 #[test]
 fn a_counterexample_can_be_followed_page_by_page() {
-    let server = serve("kip-101 --replicas 2");
+    let server = serve("replication --rule kip-101 --replicas 2");
     let address = server.address;
     assert!(address.ip().is_loopback());
     let (status, page) = get(address, "/");
@@ -151,28 +142,49 @@ fn a_counterexample_can_be_followed_page_by_page() {
 }
 
 #[test]
-fn the_isr_model_takes_its_numbers() {
-    let server = serve("isr --lag 3 --gap 2");
-    let address = server.address;
-    let setting = Setting {
-        lag: 3,
-        period: 3,
-        ..Setting::of(IsrCriterion::Pre4485)
-    };
-    follow(
-        &IsrModel {
-            setting,
-            measure: Measure::DiligentRemoved,
-            bound: 0,
-        },
-        address,
+fn the_model_with_the_violation_is_opened_and_named() {
+    let lab = Lab::new();
+    lab.write(
+        "rule.toml",
+        "base = 'post-4485'\njoins = 'base && caught_up'",
     );
+    lab.write(
+        "fresh.toml",
+        "[[invariant]]\nname = 'fresh'\npremise = 'in_isr'\ncondition = 'since_caught_up <= 12s'",
+    );
+    let [rule, fresh] = ["rule.toml", "fresh.toml"].map(|it| lab.path(it).display().to_string());
+    for (options, property) in [
+        (&*format!("--rule {rule} --invariants {fresh}"), "fresh"),
+        ("--rule proposed-4485 --followers 1", "rejoins-isr"),
+        ("--rule post-4485 --followers 1 --require g2", "g2"),
+    ] {
+        let server = serve(&format!("isr {options} --strict --timeout 1h"));
+        let mut stream = TcpStream::connect(server.address).expect("it listens");
+        write!(
+            stream,
+            "POST /.runtocompletion HTTP/1.0\r\nHost: localhost\r\n\r\n"
+        )
+        .expect("sent");
+        let discovery = (0..1_200).find_map(|_| {
+            std::thread::sleep(Duration::from_millis(50));
+            let status: Value =
+                serde_json::from_str(&get(server.address, "/.status").1).expect("JSON");
+            status["properties"][0][2].is_string().then_some(status)
+        });
+        let status = discovery.expect("the Explorer finds the violation");
+        assert_eq!(status["properties"][0][1], property);
+        assert!(
+            server
+                .title
+                .contains(status["model"].as_str().expect("a name"))
+        );
+    }
 }
 
 /// Requests that stateright's own server aborts on, waits for, or takes into memory.
 #[test]
 fn no_request_ends_it() {
-    let server = serve("kip-101 --replicas 2");
+    let server = serve("replication --rule kip-101 --replicas 2");
     let address = server.address;
     get(address, "/.status");
     let send = |request: &[u8]| {
@@ -229,16 +241,18 @@ fn refused(line: &str) -> String {
 fn errors_say_what_would_be_accepted() {
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = taken.local_addr().expect("bound").port();
-    let text = refused(&format!("kip-497 --replicas 2 --port {port}"));
+    let text = refused(&format!(
+        "replication --rule kip-497 --replicas 2 --port {port}"
+    ));
     assert!(
         text.contains("cannot listen on 127.0.0.1:") && text.contains("--port"),
         "{text}"
     );
     assert!(refused("isr --lag 0").contains("accepted are 1 to 50"));
-    assert!(refused("isr --measure g3").contains("g2-outside"));
+    assert!(refused("isr --property g3").contains("g2-at-removal"));
     assert!(refused("kip-1").contains("unrecognized subcommand"));
     assert!(
-        serve("timestamps --variant append-2024")
+        serve("timestamps --rule append-2024 --records 1")
             .title
             .contains("append-2024")
     );

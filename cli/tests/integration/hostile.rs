@@ -117,7 +117,7 @@ fn counterexamples_and_shrunk_scenarios_replace_links() {
     for file in files {
         symlink(lab.path("precious"), lab.path(file)).unwrap();
     }
-    lab.run_line("isrlab check kip-966 --variant kafka-3.5 --property not-lost-globally --save lost.toml --traces .").code(1);
+    lab.run_line("isrlab check kip-966 --rule kafka-3.5 --property not-lost-globally --save lost.toml --traces .").code(1);
     lab.run_line("isrlab shrink lost.toml --out small.toml")
         .code(0);
     assert_eq!(lab.read("precious"), "mine");

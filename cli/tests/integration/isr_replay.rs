@@ -1,13 +1,14 @@
-//! Refutations of the ISR models in the simulator: the saved scenario goes through the same states.
+//! Runs of the ISR models in the simulator: the saved scenario goes through the same states.
 
-use isrlab_checker::{Engine, Limits, Options};
+use isrlab_checker::Limits;
 use isrlab_models::isr::{
-    Event, Graph, Measure, Refutation, Schedule, Setting, Snapshot, TABLE, TimedEvent, exact_bound,
-    expected, grid_settings, scenario,
+    Action, Behaviour, Graph, Measure, Schedule, Setting, Snapshot, Start, TimedEvent, Witness,
+    exact_bound, scenario, verify,
 };
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{Observer, Sample, Step, StepKind};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::IsrCriterion;
 
 use crate::common::Lab;
 use crate::counterexample::{parse, run};
@@ -36,7 +37,7 @@ impl Observer for Follower<'_> {
             return;
         };
         let found = snapshot(&self.schedule.setting, step, &wanted.after);
-        let same_time = step.at == SimTime::from_nanos(1_000 * wanted.micros());
+        let same_time = step.at == SimTime::from_nanos(1_000 * wanted.micros);
         if !same_time || !is_event(step.kind, wanted) || found != wanted.after {
             self.differences.push(format!(
                 "step {}: {step:?} gives {found:?}, not {wanted:?}",
@@ -53,6 +54,7 @@ fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
     let followers = || (1..=usize::from(setting.followers)).map(|slot| step.leader.follower(slot));
     let cap = i64::from(setting.caught_up_cap());
     Snapshot {
+        tick: wanted.tick,
         log_end_offset: step.leader.log_end_offset(),
         high_watermark: step.leader.high_watermark(),
         isr: step.leader.isr(),
@@ -61,27 +63,30 @@ fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
             .collect(),
         actual_leo: wanted.actual_leo.clone(),
         caught_up_age: followers()
-            .map(|follower| follower.caught_up_age(step.clock_ms).min(cap))
+            .map(|follower| follower.caught_up_age(step.clock_ms) / setting.tick_ms)
+            .map(|age| (age < cap + i64::from(wanted.tick)).then_some(age))
             .collect(),
     }
 }
 
 fn is_event(kind: StepKind, wanted: &TimedEvent) -> bool {
-    match (kind, wanted.event) {
-        (StepKind::Appended { records }, Event::Append(wanted)) => records == i64::from(wanted),
-        (StepKind::Fetched { slot, .. }, Event::Fetch(wanted)) => slot == usize::from(wanted),
-        (StepKind::Checked, Event::Check { .. }) => true,
+    match (kind, wanted.action) {
+        (StepKind::Appended { records }, Action::Append(wanted)) => records == i64::from(wanted),
+        (StepKind::Fetched { slot, .. }, Action::Fetch(wanted) | Action::Return(wanted)) => {
+            slot == usize::from(wanted)
+        }
+        (StepKind::Checked, Action::Check) => true,
         _ => false,
     }
 }
 
-/// Replays a refutation, and returns what differs.
-fn replay_refutation(refutation: &Refutation) -> Vec<String> {
-    let read = parse(&scenario(refutation).expect("a profile has these rules"));
+/// Replays a witness, and returns what differs.
+fn replay_witness(witness: &Witness) -> Vec<String> {
+    let read = parse(&scenario(witness).expect("a profile has these rules"));
     let [profile] = read.variants() else {
         panic!("one profile is compared")
     };
-    let schedule = refutation.schedule();
+    let schedule = witness.schedule();
     let expectations = ExpectationObserver::new(&read, profile);
     let mut follower = Follower {
         schedule: &schedule,
@@ -98,7 +103,7 @@ fn replay_refutation(refutation: &Refutation) -> Vec<String> {
             schedule.events.len()
         ));
     }
-    // Some refutations need no ISR check, so the premise of an expectation may not hold.
+    // Some runs need no ISR check, so the premise of an expectation may not hold.
     let verdicts = read.evaluate(profile, &follower.expectations, &summary);
     let wrong = verdicts.iter().filter(|verdict| !verdict.held);
     differences.extend(wrong.map(|verdict| {
@@ -110,160 +115,70 @@ fn replay_refutation(refutation: &Refutation) -> Vec<String> {
     differences
 }
 
-/// Returns the refutation of the next tighter bound, if there is one.
-fn refutation(setting: &Setting, measure: Measure) -> Option<Refutation> {
-    let graph = Graph::explore(setting, &Limits::default()).expect("no limit");
-    let extent = &exact_bound(&graph, measure).extent;
-    let options = Options {
-        engine: Engine::Fast,
-        ..Options::default()
-    };
-    Refutation::of_extent(setting, measure, extent, &options).expect("no limit")
-}
-
-/// Replays the refutations of these questions; how many there were, and what differed.
-fn replay_all(questions: &[(Setting, Measure)]) -> (usize, Vec<String>) {
+/// Replays the worst case of each property under each rule, and returns their number.
+fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
     let mut replayed = 0;
-    let mut differences = Vec::new();
-    for (setting, measure) in questions {
-        let Some(refutation) = refutation(setting, *measure) else {
-            continue;
-        };
-        replayed += 1;
-        differences.extend(
-            replay_refutation(&refutation)
-                .first()
-                .map(|what| format!("{setting}, {measure}: {what}")),
-        );
+    for rule in IsrCriterion::ALL {
+        for start in Start::ALL {
+            for behaviour in [Behaviour::Diligent, Behaviour::Returning] {
+                let setting = Setting {
+                    followers,
+                    start,
+                    behaviour,
+                    tick_ms,
+                    gap: lag / 2,
+                    ..Setting::of(rule).with_lag(lag)
+                };
+                let graph = Graph::explore(&setting, &Limits::default()).expect("no limit");
+                let measures = Measure::ALL.into_iter().filter(|it| it.applies(&setting));
+                let bounds = Vec::from_iter(measures.map(|it| (it, exact_bound(&graph, it))));
+                for witness in verify(&setting, &bounds).unwrap().1.iter().flatten() {
+                    assert_eq!(
+                        replay_witness(witness),
+                        [""; 0],
+                        "{setting}: {}",
+                        witness.measure
+                    );
+                    replayed += 1;
+                }
+            }
+        }
     }
-    (replayed, differences)
+    replayed
 }
 
 #[test]
-fn the_simulator_follows_a_refutation_of_every_line_of_the_table() {
-    let grid = grid_settings();
-    let speaks_of = |line: &isrlab_models::isr::Expectation| {
-        let applies = |setting: &&Setting| {
-            line.measure.applies(setting)
-                && expected(setting, line.measure).is_some_and(|found| std::ptr::eq(found, line))
-        };
-        // Some lines have nothing to refute in the smallest setting that they speak of.
-        grid.iter()
-            .filter(applies)
-            .take(3)
-            .map(|setting| (*setting, line.measure))
-            .collect::<Vec<_>>()
-    };
-    let questions: Vec<(Setting, Measure)> = TABLE.iter().flat_map(speaks_of).collect();
-    let (replayed, differences) = replay_all(&questions);
-    assert_eq!(differences, Vec::<String>::new());
-    assert!(replayed > 100, "{replayed} of {}", questions.len());
+fn the_simulator_follows_each_worst_case_of_one_follower() {
+    for tick_ms in [1, 2_500, 7_500] {
+        assert!(replay_all(1, 4, tick_ms) > 80);
+    }
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
-fn the_simulator_follows_every_refutation_of_small_settings() {
-    let small = grid_settings().into_iter().filter(|setting| {
-        setting.lag == 2
-            && setting.period <= 2
-            && [1, 3].contains(&setting.gap)
-            && setting.followers == 1
-    });
-    let questions: Vec<(Setting, Measure)> = small
-        .flat_map(|setting| Measure::ALL.map(|measure| (setting, measure)))
-        .filter(|(setting, measure)| measure.applies(setting))
-        .collect();
-    let (replayed, differences) = replay_all(&questions);
-    assert_eq!(differences, Vec::<String>::new());
-    assert!(replayed > 500, "{replayed} of {}", questions.len());
-}
-
-#[test]
-fn a_schedule_that_is_changed_is_noticed() {
-    let setting = Setting::of(isrlab_sim::protocol::IsrCriterion::Pre4485);
-    let refutation = refutation(&setting, Measure::DiligentRemoved).expect("refuted");
-    assert_eq!(replay_refutation(&refutation), Vec::<String>::new());
-    let other = Setting {
-        criterion: isrlab_sim::protocol::IsrCriterion::Proposed4485,
-        ..setting
-    };
-    let wrong = scenario(&refutation)
-        .expect("a profile")
-        .replace("pre-4485", "proposed-4485");
-    let read = parse(&wrong);
-    assert!(
-        !crate::counterexample::replay(&read, &read.variants()[0]).is_empty(),
-        "{other} removes nobody"
-    );
+fn the_simulator_follows_each_worst_case_of_two_followers() {
+    assert!(replay_all(2, 2, 5_000) > 80);
 }
 
 #[test]
 fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     let lab = Lab::new();
-    let asked = [
-        "check",
-        "isr",
-        "--rule",
-        "pre-4485",
-        "--lag",
-        "2",
-        "--gap",
-        "1",
-        "--followers",
-        "1",
-    ];
-    let more = [
-        "--behaviour",
-        "diligent",
-        "--question",
-        "removal",
-        "--quiet",
-        "--save",
-        "saved.toml",
-    ];
-    lab.run(&[&asked[..], &more].concat()).code(1).err_is("");
-    lab.run(&["replay", "saved.toml", "--no-files"])
-        .code(0)
-        .out_has("the check removes follower 1");
-
-    let text = lab.read("saved.toml");
-    assert!(
-        text.contains("Property: whether a diligent follower is ever removed"),
-        "{text}"
-    );
-    let at = text.find("shrinks = [\"").expect("it is removed");
-    let end = at + text[at..].find('\n').expect("a line");
+    let line = "isrlab check isr --rule pre-4485 --followers 1 --quiet --save saved.toml";
+    lab.run_line(line).code(1).err_is("");
+    let replay = || lab.run_line("isrlab replay saved.toml --no-files");
+    replay().code(0).out_has("the ISR check removes broker 2");
     lab.write(
         "saved.toml",
-        format!("{}shrinks = []{}", &text[..at], &text[end..]),
+        lab.read("saved.toml").replace("pre-4485", "post-4485"),
     );
-    lab.run(&["replay", "saved.toml", "--no-files"]).code(1);
+    replay().code(1);
 }
 
 #[test]
-fn where_nothing_is_refuted_nothing_is_saved() {
+fn a_property_without_a_counterexample_saves_nothing() {
     let lab = Lab::new();
-    let asked = [
-        "check",
-        "isr",
-        "--rule",
-        "equal-leo",
-        "--lag",
-        "2",
-        "--followers",
-        "1",
-        "--gap",
-        "1",
-    ];
-    let more = [
-        "--question",
-        "removal",
-        "--behaviour",
-        "diligent",
-        "--start",
-        "established",
-    ];
-    lab.run(&[&asked[..], &more, &["--save", "saved.toml"]].concat())
+    let line = "isrlab check isr --rule equal-leo --followers 1 --property g1 --save saved.toml";
+    lab.run_line(line)
         .code(3)
         .err_has("there is no counterexample");
     assert!(!lab.path("saved.toml").exists());

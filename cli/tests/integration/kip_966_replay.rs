@@ -5,7 +5,7 @@ use crate::counterexample::replay_all;
 
 #[test]
 fn one_lost_log_loses_records_before_kip_966_and_not_since() {
-    assert_eq!(replay_all("kip-966 --variant kafka-3.5"), (4, vec![]));
+    assert_eq!(replay_all("kip-966 --rule kafka-3.5"), (4, vec![]));
 }
 
 #[test]
@@ -16,7 +16,7 @@ fn as_many_lost_logs_as_min_isr_lose_records() {
         "--min-isr 1 --fencings 0 --stops 1",
     ] {
         assert_eq!(
-            replay_all(&format!("kip-966 --variant elr {options}")),
+            replay_all(&format!("kip-966 --rule elr {options}")),
             (1, vec![]),
             "{options}"
         );
@@ -35,7 +35,7 @@ fn the_simulator_needs_each_check() {
     ] {
         let count = if check == "min-isr-guard" { 3 } else { 4 };
         assert_eq!(
-            replay_all(&format!("kip-966 --variant no-{check} --max-states 230000")),
+            replay_all(&format!("kip-966 --rule no-{check} --max-states 230000")),
             (count, vec![]),
             "{check}"
         );
@@ -45,7 +45,7 @@ fn the_simulator_needs_each_check() {
 #[test]
 fn the_simulator_shows_that_kafka_forgets_a_proposed_isr() {
     assert_eq!(
-        replay_all("kip-966 --variant as-released --min-isr 1 --wipes 0 --shrinks 1"),
+        replay_all("kip-966 --rule as-released --min-isr 1 --wipes 0 --shrinks 1"),
         (5, vec![])
     );
 }
@@ -53,7 +53,7 @@ fn the_simulator_shows_that_kafka_forgets_a_proposed_isr() {
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn the_simulator_shows_what_a_stop_and_a_lost_log_do_to_kafka() {
-    let (replayed, refused) = replay_all("kip-966 --variant as-released --fencings 0 --stops 1");
+    let (replayed, refused) = replay_all("kip-966 --rule as-released --fencings 0 --stops 1");
     assert_eq!((replayed, refused.len()), (4, 1));
     assert!(
         refused[0].contains("does not show recovery-quorum"),
@@ -63,7 +63,7 @@ fn the_simulator_shows_what_a_stop_and_a_lost_log_do_to_kafka() {
 
 #[test]
 fn what_a_cluster_does_not_show_is_not_saved() {
-    let line = "check kip-966 --variant elr --replicas 3 --min-isr 3 --wipes 0 --fencings 2 --max-states 100000";
+    let line = "check kip-966 --rule elr --replicas 3 --min-isr 3 --wipes 0 --fencings 2 --max-states 100000";
     let args: Vec<&str> = line
         .split(' ')
         .chain(["--quiet", "--save", "saved.toml"])

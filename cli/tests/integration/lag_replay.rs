@@ -176,7 +176,7 @@ fn replay_all(line: &str) -> usize {
         let steps: Vec<Sample> = recorder.samples.iter().filter(between).cloned().collect();
         let missed = unmet(&scenario, profile, &recorder.expectations, &summary);
         differences.extend(missed.iter().map(|what| format!("{case}: {what}")));
-        if !violates(&cell.variant, cell.property, &steps) {
+        if !violates(&cell.rule, cell.property, &steps) {
             differences.push(format!(
                 "{case}: the simulator does not show it: {:?}",
                 steps.last()
@@ -190,14 +190,14 @@ fn replay_all(line: &str) -> usize {
 
 #[test]
 fn the_simulator_replays_every_counterexample_of_the_lag_models() {
-    assert!(replay_all("mirror-lag --offsets 2") > 100);
+    assert!(replay_all("mirror-lag --records 2") > 100);
     assert!(replay_all("share-lag --records 1") > 40);
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn the_simulator_replays_every_counterexample_of_the_larger_lag_models() {
-    assert!(replay_all("mirror-lag --offsets 3") > 100);
+    assert!(replay_all("mirror-lag --records 3") > 100);
     assert!(replay_all("share-lag --records 2") > 80);
 }
 
@@ -207,13 +207,13 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     let asked = [
         "check",
         "share-lag",
-        "--variant",
+        "--rule",
         "kip-1226",
         "--condition",
         "response-lost",
     ];
     let more = [
-        "--claim",
+        "--property",
         "quiet-does-not-rise",
         "--quiet",
         "--save",
@@ -263,7 +263,7 @@ fn nothing_is_saved_without_a_counterexample() {
         "plain",
     ];
     let more = [
-        "--claim",
+        "--property",
         "never-negative",
         "--quiet",
         "--save",
@@ -305,7 +305,7 @@ fn the_former_name_of_a_condition_is_an_alias() {
     let asked = [
         "check",
         "share-lag",
-        "--variant",
+        "--rule",
         "kip-1226",
         "--records",
         "1",

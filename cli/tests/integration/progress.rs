@@ -15,11 +15,11 @@ fn isrlab(arguments: &[&str]) -> (i32, String) {
 #[test]
 fn every_check_tells_progress_unless_it_is_to_be_quiet() {
     let checks: [&[&str]; 4] = [
-        &["check", "timestamps", "--variant", "append-2024"],
+        &["check", "timestamps", "--rule", "append-2024"],
         &[
             "check",
             "mirror-lag",
-            "--offsets",
+            "--records",
             "2",
             "--rule",
             "jira",
@@ -31,7 +31,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
             "share-lag",
             "--records",
             "1",
-            "--variant",
+            "--rule",
             "kip-1226",
             "--condition",
             "plain",
@@ -39,7 +39,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
         &[
             "check",
             "replication",
-            "--variant",
+            "--rule",
             "kip-101",
             "--replicas",
             "2",

@@ -14,7 +14,7 @@ fn the_simulator_shows_the_violations_of_other_bounds() {
     for (options, count) in [
         ("--replicas 2", 7),
         ("--replicas 2 --symmetry", 7),
-        ("--replicas 2 --crashes 1 --variant truncate-to-hw", 4),
+        ("--replicas 2 --crashes 1 --rule truncate-to-hw", 4),
         ("--max-leader-epoch 1 --max-version 1", 5),
     ] {
         assert_eq!(
@@ -32,9 +32,9 @@ fn a_saved_counterexample_shows_nothing_under_a_fixed_version() {
     let asked = [
         "check",
         "replication",
-        "--variant",
+        "--rule",
         "kip-279",
-        "--claim",
+        "--property",
         "committed-is-forever",
     ];
     lab.run(&[&asked[..], &["--quiet", "--save", "lost.toml"]].concat())
@@ -57,7 +57,7 @@ fn a_saved_counterexample_shows_nothing_under_a_fixed_version() {
 #[test]
 fn a_step_that_kafka_cannot_take_is_named() {
     let line =
-        "check replication --variant kip-101 --replicas 2 --crashes 1 --claim committed-is-forever";
+        "check replication --rule kip-101 --replicas 2 --crashes 1 --property committed-is-forever";
     let args: Vec<&str> = line
         .split(' ')
         .chain(["--quiet", "--save", "lost.toml"])

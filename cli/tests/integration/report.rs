@@ -157,7 +157,7 @@ fn a_check_leaves_a_folder_and_its_report() {
             "replication",
             "--replicas",
             "2",
-            "--variant",
+            "--rule",
             "kip-101",
             "--threads",
             "2",
@@ -171,9 +171,9 @@ fn a_check_leaves_a_folder_and_its_report() {
             "--followers",
             "1",
         ],
-        &["timestamps", "--variant", "create-0.10"],
+        &["timestamps", "--rule", "create-0.10"],
         &["mirror-lag", "--rule", "jira", "--condition", "plain"],
-        &["share-lag", "--variant", "kip-1226", "--condition", "plain"],
+        &["share-lag", "--rule", "kip-1226", "--condition", "plain"],
     ];
     for (check, code) in checks.into_iter().zip([1, 0, 0, 1, 0]) {
         let mut args = vec!["check"];
@@ -232,7 +232,7 @@ fn a_check_does_not_touch_a_folder_of_somebody_elses() {
     let args = [
         "check",
         "timestamps",
-        "--variant",
+        "--rule",
         "create-0.10",
         "--out",
         "mine",
@@ -250,7 +250,7 @@ fn answers_that_are_missing_or_changed_are_named() {
     lab.run(&[
         "check",
         "timestamps",
-        "--variant",
+        "--rule",
         "create-0.10",
         "--out",
         "out",

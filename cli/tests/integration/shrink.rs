@@ -247,7 +247,7 @@ fn bad_requests_are_refused() {
 #[test]
 fn a_saved_counterexample_has_only_the_faults_that_it_needs() {
     let lab = Lab::new();
-    lab.run_line("isrlab check kip-966 --variant kafka-3.5 --quiet --save lost.toml")
+    lab.run_line("isrlab check kip-966 --rule kafka-3.5 --quiet --save lost.toml")
         .code(1);
     let text = lab.read("lost.toml");
     assert_eq!(text.matches("[[fault]]").count(), 6, "{text}");

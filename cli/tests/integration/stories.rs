@@ -71,24 +71,24 @@ fn a_finding_of_fuzz_is_a_story() {
 #[test]
 fn a_counterexample_of_each_model_is_a_story() {
     for (check, property, profile) in [
-        ("isr --rule pre-4485", "diligent-removed", "pre-4485"),
         (
-            "replication --variant truncate-to-hw --replicas 2",
+            "isr --rule pre-4485 --followers 1",
+            "stays-in-isr",
+            "pre-4485",
+        ),
+        (
+            "replication --rule truncate-to-hw --replicas 2",
             "weak-isr",
             "kafka-0.10.2",
         ),
+        ("kip-966 --rule kafka-3.5", "not-lost-globally", "kafka-3.5"),
         (
-            "kip-966 --variant kafka-3.5",
-            "not-lost-globally",
-            "kafka-3.5",
-        ),
-        (
-            "mirror-lag --rule jira --condition restart --offsets 2",
+            "mirror-lag --rule jira --condition restart --records 2",
             "quiet-does-not-rise",
             "kafka-3.9",
         ),
         (
-            "share-lag --variant kip-1226 --condition response-lost --records 1",
+            "share-lag --rule kip-1226 --condition response-lost --records 1",
             "quiet-does-not-rise",
             "kafka-4.4",
         ),
@@ -107,8 +107,7 @@ fn a_counterexample_of_each_model_is_a_story() {
 #[test]
 fn a_check_and_its_page_say_how_to_watch_a_counterexample() {
     let lab = Lab::new();
-    let check =
-        "isrlab check replication --variant truncate-to-hw --replicas 2 --property weak-isr";
+    let check = "isrlab check replication --rule truncate-to-hw --replicas 2 --property weak-isr";
     lab.run_line(check)
         .err_has("add --save run.toml, and then: isrlab play run.toml");
     let got = lab.run_line(&format!("{check} --out c"));

@@ -107,7 +107,7 @@ pub fn trace<M: Describe>(
                     message,
                 )
             }
-            _ => ("the initial state".to_owned(), None, None),
+            _ => (model.start(&step.state), None, None),
         };
         let results = model.evaluate(&step.state);
         let values = properties
@@ -135,6 +135,7 @@ pub fn trace<M: Describe>(
             name: violated.name,
             statement: violated.statement,
         },
+        holds: false,
         participants,
         steps,
         conclusion: model.conclusion(property, path),

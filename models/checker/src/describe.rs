@@ -74,6 +74,11 @@ pub trait Describe: Searchable + Clone {
         true
     }
 
+    /// Describes an initial state. It is the first sentence of a counterexample.
+    fn start(&self, _state: &Self::State) -> String {
+        "the initial state".to_owned()
+    }
+
     /// Describes an action that is taken in the state `from`.
     fn action_label(&self, _from: &Self::State, action: &Self::Action) -> String {
         self.format_action(action)

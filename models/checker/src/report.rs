@@ -113,7 +113,6 @@ pub struct Report {
     /// bits: n² / 2ᵇ⁺¹. `None` if the search compared whole states.
     pub collision_chance: Option<f64>,
     pub actions: Vec<ActionCount>,
-    #[serde(rename = "claims")]
     pub properties: Vec<PropertyReport>,
 }
 
@@ -177,10 +176,9 @@ impl Report {
     /// Describes each action that was never taken and each premise that was never true.
     pub fn unexercised(&self) -> Vec<String> {
         let actions = self.actions.iter().filter(|action| action.taken == 0);
-        let properties = self
-            .properties
-            .iter()
-            .filter(|property| property.premise_states == 0);
+        let properties = self.properties.iter().filter(|property| {
+            property.premise_states == 0 && property.verdict != Verdict::Violated
+        });
         actions
             .map(|action| format!("action \"{}\" never happened", action.kind))
             .chain(properties.map(|property| {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub use expected::{Comparison, Expectation, compare, table};
 use isrlab_checker::{Checker, Compact, Engine, Limits};
 use itertools::Itertools;
-pub use results::{Cell, Results, Sentence, Tables, VariantResult};
+pub use results::{Cell, Results, RuleResult, Sentence};
 pub use search::Event;
 pub(crate) use search::Search;
 
@@ -27,19 +27,26 @@ pub struct Check {
     pub name: &'static str,
     /// The help text.
     pub about: &'static str,
-    /// The first parameter selects the variants.
+    /// The first parameter selects the rules.
     pub parameters: &'static [Parameter],
     /// The default engine.
     pub(crate) engine: Engine,
-    /// Returns [`Results::summary`].
-    pub(crate) summarize: fn(&Results) -> Vec<String>,
-    /// Builds the models, in the order of the results.
-    pub(crate) models: fn(&Values) -> Result<Vec<StateSpace>, ParameterError>,
-    /// If present, runs instead of the default search of each model. It cannot be resumed.
-    pub(crate) custom_search: Option<CustomSearch>,
+    /// Sets [`Results::summary`]. It may also reword the other texts.
+    pub(crate) summarize: fn(&mut Results),
+    pub(crate) models: Models,
 }
 
-type CustomSearch = fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>;
+/// The source of a check's models.
+#[derive(Debug)]
+pub(crate) enum Models {
+    /// Builds the models, in the order of the results.
+    Listed(fn(&Values) -> Result<Vec<StateSpace>, ParameterError>),
+    /// Derives each model from an analysis, and searches it with stateright.
+    Derived(fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>),
+}
+
+/// The name in [`Request::allowed`] that stands for every guarantee.
+pub(crate) const ALL: &str = "all";
 
 /// The input of [`Check::run`].
 #[derive(Clone, Debug, Default)]
@@ -55,8 +62,60 @@ pub struct Request {
     pub limits: Limits,
     /// The folder to continue searches from, and to save them to.
     pub resume: Option<PathBuf>,
-    /// Names of properties that the results must include.
+    /// The properties whose counterexamples are wanted: see [`Results::selected`].
     pub properties: Vec<String>,
+    /// The properties that must hold, even if they are probes or their violation is documented.
+    pub required: Vec<String>,
+    /// The guarantees that may be violated. `all` stands for each one that is not required.
+    pub allowed: Vec<String>,
+}
+
+impl Request {
+    /// Returns each property that the request names, after the option that names it.
+    pub(crate) fn named_properties(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let lists = [
+            ("property", &self.properties),
+            ("require", &self.required),
+            ("allow", &self.allowed),
+        ];
+        (lists.into_iter())
+            .flat_map(|(option, names)| names.iter().map(move |name| (option, name.as_str())))
+            .filter(|named| *named != ("allow", ALL))
+    }
+
+    /// Checks that each named property is one of `accepted`, and that none is both required and allowed.
+    pub(crate) fn validate(&self, accepted: Vec<&'static str>) -> Result<(), CheckError> {
+        if let Some((option, name)) = self
+            .named_properties()
+            .find(|(_, name)| !accepted.contains(name))
+        {
+            return Err(CheckError::UnknownProperty {
+                option,
+                name: name.to_owned(),
+                accepted,
+            });
+        }
+        match self
+            .required
+            .iter()
+            .find(|name| self.allowed.contains(name))
+        {
+            Some(name) => Err(CheckError::RequiredAndAllowed(name.clone())),
+            None => Ok(()),
+        }
+    }
+
+    fn requires(&self, property: &str) -> bool {
+        self.required.iter().any(|name| name == property)
+    }
+
+    fn allows(&self, property: &str) -> bool {
+        !self.requires(property)
+            && self
+                .allowed
+                .iter()
+                .any(|name| name == property || name == ALL)
+    }
 }
 
 /// The reason why a [`Request`] cannot be run.
@@ -64,13 +123,19 @@ pub struct Request {
 pub enum CheckError {
     #[error(transparent)]
     Parameter(#[from] ParameterError),
-    #[error("--property {name}: accepted are {}", .accepted.join(", "))]
+    #[error("--{option} {name}: no such property; accepted are {}", .accepted.join(", "))]
     UnknownProperty {
+        option: &'static str,
         name: String,
         accepted: Vec<&'static str>,
     },
-    #[error("--resume: `check {0}` cannot be resumed; all other checks can")]
-    CheckNotResumable(&'static str),
+    #[error("--require {0} contradicts --allow {0}; give only one of them")]
+    RequiredAndAllowed(String),
+    #[error("`check {0}` only runs on stateright; leave out --engine fast and --resume")]
+    OnlyStateright(&'static str),
+    /// Two searches of one model disagree.
+    #[error("{0}; this is a bug in isrlab")]
+    Contradiction(String),
     #[error("--resume: stateright cannot save a search; accepted is --engine fast")]
     EngineNotResumable,
     #[error(transparent)]
@@ -78,14 +143,6 @@ pub enum CheckError {
 }
 
 impl Check {
-    /// Builds the models that `values` describe.
-    ///
-    /// # Errors
-    /// If a model rejects the values.
-    pub fn state_spaces(&self, values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
-        (self.models)(values).map_err(|error| values.restore_argument(error))
-    }
-
     /// Runs the check. A search that reaches a limit is not an error: see [`isrlab_checker::Report::stopped`].
     ///
     /// # Errors
@@ -107,35 +164,38 @@ impl Check {
             survey,
             ..Results::default()
         };
-        match self.custom_search {
-            Some(_) if request.resume.is_some() => {
-                return Err(CheckError::CheckNotResumable(self.name));
+        match self.models {
+            Models::Derived(_)
+                if request.resume.is_some() || request.engine == Some(Engine::Fast) =>
+            {
+                return Err(CheckError::OnlyStateright(self.name));
             }
-            Some(custom_search) => custom_search(search, &mut results)?,
-            None => {
-                let spaces = self.state_spaces(values)?;
+            Models::Derived(derive_and_search) => derive_and_search(search, &mut results)?,
+            Models::Listed(models) => {
+                let spaces = models(values).map_err(|error| values.restore_argument(error))?;
                 values
                     .notes
                     .take()
                     .iter()
                     .for_each(|note| (search.on_event)(Event::Note(note)));
                 let properties = spaces.iter().flat_map(|space| &space.checker.properties);
-                search.validate_properties(properties.map(|info| info.name).unique().collect())?;
+                request.validate(properties.map(|info| info.name).unique().collect())?;
                 results.add(&spaces, search.run(&spaces)?);
                 results.sentences = summary::sentences(&results);
             }
         }
-        results.finish();
-        results.summary = (self.summarize)(&results);
+        results.finish(request);
+        (self.summarize)(&mut results);
+        summary::lead_with_required(&mut results);
         Ok(results)
     }
 }
 
 /// One model of a check, with the labels of its results.
-pub struct StateSpace {
-    pub checker: Checker,
+pub(crate) struct StateSpace {
+    pub(crate) checker: Arc<Checker>,
     /// The name of the version of the rules, such as `as-released`.
-    pub(crate) variant: String,
+    pub(crate) rule: String,
     /// The value of the parameter `condition` that selects it.
     pub(crate) condition: Option<&'static str>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
@@ -145,11 +205,11 @@ pub struct StateSpace {
 }
 
 impl StateSpace {
-    pub(crate) fn new(variant: &str, model: impl Compact + Replay) -> Self {
-        let (checker, replay) = (Checker::compact(model.clone()), Arc::new(model));
+    pub(crate) fn new(rule: &str, model: impl Compact + Replay) -> Self {
+        let (checker, replay) = (Arc::new(Checker::compact(model.clone())), Arc::new(model));
         Self {
             checker,
-            variant: variant.to_owned(),
+            rule: rule.to_owned(),
             condition: None,
             when: String::new(),
             replay,
@@ -166,7 +226,7 @@ impl StateSpace {
     }
 }
 
-/// A named set of faults under which each variant of a model is searched.
+/// A named set of faults under which each rule of a model is searched.
 #[derive(Clone, Copy)]
 pub(crate) struct Condition<Constants> {
     pub name: &'static str,

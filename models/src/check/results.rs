@@ -1,19 +1,20 @@
 //! The results of a check, in one structure for all models. It serializes to the input of reports.
 //!
-//! A *cell* is the result for one property of one model. A *variant* is a version of the rules, and
+//! A *cell* is the result for one property of one model. A *rule* is a version of the protocol, and
 //! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
 //! must hold.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::identity;
 use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
-use isrlab_checker::{PropertyKind, PropertyReport, Report, Verdict};
+use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
 use itertools::Itertools;
 use serde::Serialize;
 
-use super::StateSpace;
 use super::expected::{Comparison, compare, table};
+use super::{Request, StateSpace};
 use crate::script::ReplayError;
 
 /// The output of [`Check::run`](super::Check::run). It contains nothing that depends on the clock.
@@ -23,73 +24,61 @@ pub struct Results {
     pub check: &'static str,
     /// The help text of the check.
     pub about: &'static str,
-    /// Whether the user selected no variant, rule or bound. Such a run is called a survey. It
+    /// Whether the user selected no rule or bound. Such a run is called a survey. It
     /// passes if its violations are the ones in `models/expected`. Any other run fails on each
     /// violated guarantee.
     pub survey: bool,
     /// The result in a few sentences, the most important first.
     pub summary: Vec<String>,
-    /// Each property as a sentence, with its result under each variant.
+    /// Each property as a sentence, with its result under each rule.
     pub sentences: Vec<Sentence>,
-    /// The engine and the bounds, in sentences.
+    /// For some rules, where they come from in a word or two, such as "since 2.1".
+    pub origins: BTreeMap<&'static str, &'static str>,
+    /// The bounds of the search, in sentences.
     pub searched: Vec<String>,
-    /// Whether the user asked for `matrix`, and not only for the sentences.
-    pub detailed: bool,
-    pub tables: Tables,
     /// The individual results, in display order.
     pub matrix: Vec<Cell>,
+    /// The indices in `matrix` for [`Request::properties`], or all if that is empty. The most important comes first.
+    pub selected: Vec<usize>,
     /// One for each state space that was searched.
     pub reports: Vec<Report>,
     /// Actions that were never taken and premises that were never true, one sentence each.
     pub unexercised: Vec<String>,
     /// The properties and actions that no search has tested.
     pub untested: Vec<String>,
-}
-
-/// The layout of the results on a page.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Tables {
-    /// A table for each condition: properties by variants.
-    #[default]
-    Condition,
-    /// A table for each property: variants by conditions.
-    #[serde(rename = "claim")]
-    Property,
+    /// Whether one of [`Request::required`] is among them.
+    pub lacks_required: bool,
 }
 
 /// The result for one property of one model.
 #[derive(Serialize)]
 pub struct Cell {
-    pub variant: String,
+    pub rule: String,
     pub condition: Option<String>,
     /// [`Report::model`] of its search.
     pub model: String,
-    #[serde(rename = "claim")]
     pub property: &'static str,
     pub kind: PropertyKind,
     pub verdict: Verdict,
     /// Whether this result fails the check.
     pub fails: bool,
-    /// The exact bound, for properties that are about one: a number, `unbounded` or `never`.
+    /// The exact bound, for properties that are about one: a number or `unbounded`.
     pub value: Option<String>,
+    /// The unit of `value`: `ms` or `removals`.
+    pub unit: Option<&'static str>,
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
     pub comparison: Comparison,
     /// False only if `comparison` is [`Comparison::Changed`].
     pub as_expected: bool,
-    /// The expected exact bound as a formula.
-    pub formula: Option<&'static str>,
-    /// The reason for the formula.
-    pub why: Option<&'static str>,
-    /// The cross-check of an exact bound.
-    pub evidence: Option<String>,
     /// The circumstances of the search as a phrase, such as "after a task restart". May be empty.
     #[serde(skip)]
     pub(crate) when: String,
     /// An index into [`Results::reports`].
-    #[serde(skip)]
     pub(crate) report: usize,
+    /// A model that has the property, for stateright's Explorer.
+    #[serde(skip)]
+    pub checker: Arc<Checker>,
     #[serde(skip)]
     pub(crate) scenario: ToScenario,
 }
@@ -102,10 +91,11 @@ impl Cell {
     pub(crate) fn new(
         property: &PropertyReport,
         comparison: Comparison,
+        checker: Arc<Checker>,
         scenario: ToScenario,
     ) -> Self {
         Self {
-            variant: String::new(),
+            rule: String::new(),
             condition: None,
             model: String::new(),
             property: property.name,
@@ -116,52 +106,67 @@ impl Cell {
             counterexample_states: property.counterexample_states(),
             as_expected: !matches!(comparison, Comparison::Changed(_)),
             comparison,
-            formula: None,
-            why: None,
-            evidence: None,
+            unit: None,
+            checker,
             when: String::new(),
             report: 0,
             scenario,
         }
     }
 
-    fn is_failure(&self, survey: bool) -> bool {
-        let violated = self.kind == PropertyKind::Guarantee && self.verdict == Verdict::Violated;
-        if survey {
-            !self.as_expected || violated && self.comparison == Comparison::NotInTable
-        } else {
-            // An exact bound is a guarantee, too.
-            violated || self.value.is_some() && !self.as_expected
-        }
+    fn is_failure(&self, survey: bool, request: &Request) -> bool {
+        let is_documented = survey && self.comparison != Comparison::NotInTable;
+        let must_hold = request.requires(self.property)
+            || self.kind == PropertyKind::Guarantee
+                && !is_documented
+                && !request.allows(self.property);
+        must_hold && self.verdict == Verdict::Violated || survey && !self.as_expected
     }
 }
 
-/// A property as a sentence, with its result under each variant.
+/// A property as a sentence, with its result under each rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Sentence {
     pub sentence: String,
-    #[serde(rename = "claim")]
     pub property: &'static str,
     pub kind: PropertyKind,
-    pub results: Vec<VariantResult>,
+    /// Whether it is a guarantee that [`Request::allowed`] excuses.
+    pub allowed: bool,
+    pub results: Vec<RuleResult>,
 }
 
-/// The worst result of one variant over all its searches.
+/// The worst result of one rule over all its searches under one condition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct VariantResult {
-    pub variant: String,
+pub struct RuleResult {
+    pub rule: String,
+    pub condition: Option<String>,
+    /// Its index in [`Results::matrix`]; `None` if no model has the property.
+    pub cell: Option<usize>,
     pub verdict: Verdict,
-    /// The conditions under which it is violated, or its exact bound. May be empty.
+    /// A few words beside the mark, such as the exact bound. May be empty.
     pub detail: String,
 }
 
 impl Sentence {
-    /// Returns the variants with this verdict.
-    pub fn variants_with(&self, verdict: Verdict) -> Vec<&str> {
+    /// Whether it was not tested under any rule. A guarantee must be tested under each.
+    fn is_untested(&self) -> bool {
+        let mut is_untested = self.results.iter().map(|result| {
+            let mut of_rule = self.results.iter().filter(|it| it.rule == result.rule);
+            of_rule.all(|it| it.verdict == Verdict::NotTested)
+        });
+        match self.kind {
+            PropertyKind::Guarantee if !self.allowed => is_untested.any(identity),
+            _ => is_untested.all(identity),
+        }
+    }
+
+    /// Returns the rules that have this verdict under some condition.
+    pub fn rules_with(&self, verdict: Verdict) -> Vec<&str> {
         self.results
             .iter()
             .filter(|result| result.verdict == verdict)
-            .map(|result| result.variant.as_str())
+            .map(|result| result.rule.as_str())
+            .unique()
             .collect()
     }
 }
@@ -175,19 +180,24 @@ impl Results {
             for property in &report.properties {
                 // A model may be searched a second time with a history in its states, to check one
                 // more property. Keep only the first result of each property.
-                if !seen.insert((&space.variant, report.bound.clone(), property.name)) {
+                if !seen.insert((&space.rule, report.bound.clone(), property.name)) {
                     continue;
                 }
                 let replay = Arc::clone(&space.replay);
                 let scenario: ToScenario =
                     Box::new(move |trace| trace.map(|trace| replay.scenario(trace)).transpose());
                 self.matrix.push(Cell {
-                    variant: space.variant.clone(),
+                    rule: space.rule.clone(),
                     condition: space.condition.map(str::to_owned),
                     model: report.model.clone(),
                     when: space.when.clone(),
                     report: self.reports.len(),
-                    ..Cell::new(property, compare(&table, &report, property), scenario)
+                    ..Cell::new(
+                        property,
+                        compare(&table, &report, property),
+                        Arc::clone(&space.checker),
+                        scenario,
+                    )
                 });
             }
             self.reports.push(report);
@@ -201,10 +211,23 @@ impl Results {
     }
 
     /// Fills in the fields that depend on all searches.
-    pub(super) fn finish(&mut self) {
-        self.matrix
-            .iter_mut()
-            .for_each(|cell| cell.fails = cell.is_failure(self.survey));
+    pub(super) fn finish(&mut self, request: &Request) {
+        for cell in &mut self.matrix {
+            if request.requires(cell.property) {
+                cell.kind = PropertyKind::Guarantee;
+            }
+            cell.fails = cell.is_failure(self.survey, request);
+        }
+        for sentence in &mut self.sentences {
+            if request.requires(sentence.property) {
+                sentence.kind = PropertyKind::Guarantee;
+            }
+            sentence.allowed =
+                sentence.kind == PropertyKind::Guarantee && request.allows(sentence.property);
+        }
+        self.selected = self.select(&request.properties);
+        self.lacks_required =
+            (self.sentences.iter()).any(|it| request.requires(it.property) && it.is_untested());
         self.untested = self.untested();
         for report in &self.reports {
             self.unexercised.extend(
@@ -246,44 +269,39 @@ impl Results {
         (cell.scenario)(self.trace(cell))
     }
 
-    /// Keeps one counterexample for each property, variant and verdict. It only changes
-    /// [`Results::detailed`] results, which have hundreds of conditions.
-    pub fn drop_similar_counterexamples(&mut self) {
-        let mut seen = BTreeSet::new();
-        for cell in self.matrix.iter().filter(|_| self.detailed) {
-            let properties = &mut self.reports[cell.report].properties;
-            for property in properties
-                .iter_mut()
-                .filter(|property| property.name == cell.property)
-            {
-                property
-                    .counterexample
-                    .take_if(|_| !seen.insert((cell.property, &cell.variant, cell.verdict)));
-            }
-        }
+    fn select(&self, properties: &[String]) -> Vec<usize> {
+        let worst = self
+            .sentences
+            .iter()
+            .flat_map(|it| &it.results)
+            .filter_map(|it| it.cell);
+        let indices = worst.chain(0..self.matrix.len()).unique().filter(|&index| {
+            properties.is_empty()
+                || properties
+                    .iter()
+                    .any(|name| name == self.matrix[index].property)
+        });
+        Vec::from_iter(indices.sorted_by_key(|&index| {
+            let cell = &self.matrix[index];
+            (
+                !cell.fails,
+                cell.verdict != Verdict::Violated,
+                cell.kind == PropertyKind::Probe,
+            )
+        }))
+    }
+
+    /// Returns the cells of [`Results::selected`].
+    pub fn selected_cells(&self) -> impl Iterator<Item = &Cell> {
+        self.selected.iter().map(|&index| &self.matrix[index])
     }
 
     fn untested(&self) -> Vec<String> {
         let properties = self
-            .matrix
+            .sentences
             .iter()
-            .map(|cell| cell.property)
-            .unique()
-            .filter(|name| {
-                self.matrix
-                    .iter()
-                    .all(|cell| cell.property != *name || cell.verdict == Verdict::NotTested)
-            });
-        let guarantees = self.sentences.iter().filter(|sentence| {
-            sentence.kind == PropertyKind::Guarantee
-                && sentence
-                    .results
-                    .iter()
-                    .all(|result| result.verdict == Verdict::NotTested)
-        });
-        let properties = properties
-            .chain(guarantees.map(|sentence| sentence.property))
-            .unique();
+            .filter(|it| it.is_untested())
+            .map(|it| it.property);
         let counts = || self.reports.iter().flat_map(|report| &report.actions);
         let actions = counts().map(|count| &count.kind).unique();
         let actions =

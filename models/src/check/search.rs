@@ -68,24 +68,8 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the options of a search that starts now.
-    pub fn options(&self) -> Options {
+    fn options(&self) -> Options {
         with_remaining_timeout(&self.options, self.started)
-    }
-
-    /// Checks that each requested property is one of `accepted`.
-    pub fn validate_properties(&self, accepted: Vec<&'static str>) -> Result<(), CheckError> {
-        match self
-            .request
-            .properties
-            .iter()
-            .find(|name| !accepted.contains(&name.as_str()))
-        {
-            Some(name) => Err(CheckError::UnknownProperty {
-                name: name.clone(),
-                accepted,
-            }),
-            None => Ok(()),
-        }
     }
 
     /// Searches each model. The fast engine searches one model at a time with all threads.
@@ -115,11 +99,7 @@ impl<'a> Search<'a> {
             let condition = space
                 .condition
                 .map_or(String::new(), |condition| format!(", {condition}"));
-            let search = &format!(
-                "{}{condition} ({number} of {})",
-                space.variant,
-                spaces.len()
-            );
+            let search = &format!("{}{condition} ({number} of {})", space.rule, spaces.len());
             let report =
                 space
                     .checker

@@ -1,13 +1,12 @@
 //! Summarises the results of a check in sentences.
-//!
-//! A *cell* is the result for one property of one model. A *variant* is a version of the rules, and
-//! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
-//! must hold.
+
+use std::borrow::Borrow;
 
 use isrlab_checker::{PropertyKind, Verdict};
 use itertools::Itertools;
 
-use super::results::{Cell, Results, Sentence, VariantResult};
+use super::results::{Cell, Results, RuleResult, Sentence};
+use crate::text::capitalize;
 
 /// The name of the property "lag is monotone" in both `mirror_lag` and `share_lag`.
 pub(crate) const MONOTONE: &str = "quiet-does-not-rise";
@@ -15,10 +14,10 @@ pub(crate) const MONOTONE: &str = "quiet-does-not-rise";
 pub(crate) const NO_FAULTS: &str = "without faults";
 
 /// Joins items as in `a, b or c`.
-pub(crate) fn listed(items: &[&str], conjunction: &str) -> String {
+pub(crate) fn listed(items: &[impl Borrow<str>], conjunction: &str) -> String {
     match items {
         [most @ .., last] if !most.is_empty() => {
-            format!("{} {conjunction} {last}", most.join(", "))
+            format!("{} {conjunction} {}", most.join(", "), last.borrow())
         }
         _ => items.concat(),
     }
@@ -38,115 +37,145 @@ pub(crate) fn violated_when<'a>(cells: impl IntoIterator<Item = &'a Cell>) -> Ve
 
 /// Returns a sentence for each property, with lag monotonicity first.
 pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
-    let mut names = results
-        .matrix
-        .iter()
-        .map(|cell| cell.property)
-        .unique()
-        .collect_vec();
-    names.sort_by_key(|name| *name != MONOTONE);
-    let sentence = |name| {
-        let cells: Vec<&Cell> = results
+    let result = |first: &Cell| {
+        let cells = results.matrix.iter().enumerate().filter(|(_, cell)| {
+            (cell.property, &cell.rule, &cell.condition)
+                == (first.property, &first.rule, &first.condition)
+        });
+        let (index, worst) = cells
+            .clone()
+            .rev()
+            .max_by_key(|(_, cell)| cell.verdict)
+            .expect("`first` is one");
+        RuleResult {
+            rule: first.rule.clone(),
+            condition: first.condition.clone(),
+            cell: Some(index),
+            verdict: worst.verdict,
+            detail: match first.condition {
+                Some(_) => String::new(),
+                None => listed(&violated_when(cells.map(|(_, cell)| cell)), "or"),
+            },
+        }
+    };
+    let sentence = |first: &Cell| {
+        let cells = results
             .matrix
             .iter()
-            .filter(|cell| cell.property == name)
-            .collect();
-        let result = |variant: &String| {
-            let cells = || {
-                cells
-                    .iter()
-                    .copied()
-                    .filter(|cell| cell.variant == *variant)
-            };
-            let when = violated_when(cells());
-            VariantResult {
-                variant: variant.clone(),
-                verdict: cells()
-                    .map(|cell| cell.verdict)
-                    .max()
-                    .expect("the variant has a result"),
-                detail: if when.contains(&NO_FAULTS) {
-                    format!("even {NO_FAULTS}")
-                } else {
-                    listed(&when, "or")
-                },
-            }
-        };
-        let (first, rest) = results.property(cells[0]).statement.split_at(1);
+            .filter(|cell| cell.property == first.property);
         Sentence {
-            sentence: format!("{}{rest}.", first.to_uppercase()),
-            property: name,
-            kind: cells[0].kind,
+            sentence: capitalize(results.property(first).statement) + ".",
+            property: first.property,
+            kind: first.kind,
+            allowed: false,
             results: cells
-                .iter()
-                .map(|cell| &cell.variant)
-                .unique()
+                .unique_by(|cell| (&cell.rule, &cell.condition))
                 .map(result)
                 .collect(),
         }
     };
-    names.into_iter().map(sentence).collect()
+    let cells = results.matrix.iter().unique_by(|cell| cell.property);
+    cells
+        .sorted_by_key(|cell| cell.property != MONOTONE)
+        .map(sentence)
+        .collect()
 }
 
-/// Says which variants violate a guarantee, and which keep all of them.
-pub(crate) fn guarantees(results: &Results) -> Vec<String> {
-    let guarantees = || {
+/// Returns the guarantees that are not allowed to fail.
+pub(crate) fn enforced(results: &Results) -> impl Iterator<Item = &Sentence> {
+    results
+        .sentences
+        .iter()
+        .filter(|it| it.kind == PropertyKind::Guarantee && !it.allowed)
+}
+
+/// Returns the rules under which an [`enforced`] guarantee has this verdict.
+pub(crate) fn rules_with(results: &Results, verdict: Verdict) -> Vec<&str> {
+    enforced(results)
+        .flat_map(|it| it.rules_with(verdict))
+        .unique()
+        .collect()
+}
+
+/// Says which rules keep all [`enforced`] guarantees, and which violations are allowed.
+pub(crate) fn passing(results: &Results) -> Option<String> {
+    let others = [Verdict::Violated, Verdict::Inconclusive]
+        .map(|it| rules_with(results, it))
+        .concat();
+    let mut rules = rules_with(results, Verdict::Holds);
+    rules.retain(|rule| !others.contains(rule));
+    let allowed = results
+        .sentences
+        .iter()
+        .filter(|it| it.allowed && !it.rules_with(Verdict::Violated).is_empty());
+    let allowed = listed(&allowed.map(|it| it.property).collect_vec(), "and");
+    match (&*listed(&rules, "or"), &*allowed) {
+        ("", "") => None,
+        ("", _) => Some(format!("Violated, but allowed: {allowed}.")),
+        (rules, "") => Some(format!(
+            "No guarantee is violated under {rules}, within the bounds searched."
+        )),
+        (rules, _) => Some(format!(
+            "Violated, but allowed: {allowed}. No other guarantee is violated under {rules}."
+        )),
+    }
+}
+
+/// Puts the violations that fail a survey, although they are documented, in front of its summary.
+pub(super) fn lead_with_required(results: &mut Results) {
+    let failures = || {
         results
-            .sentences
+            .matrix
             .iter()
-            .filter(|sentence| sentence.kind == PropertyKind::Guarantee)
+            .filter(|cell| results.survey && cell.fails && cell.as_expected)
     };
-    let variants_with = |verdict| {
-        guarantees()
-            .flat_map(|sentence| sentence.variants_with(verdict))
-            .unique()
-            .collect_vec()
-    };
-    let (violating, unfinished) = (
-        variants_with(Verdict::Violated),
-        variants_with(Verdict::Inconclusive),
-    );
-    let mut passing = variants_with(Verdict::Holds);
-    passing.retain(|variant| !violating.contains(variant) && !unfinished.contains(variant));
-    let mut summary = Vec::new();
-    if let [variant] = violating[..] {
-        let violated =
-            guarantees().filter(|sentence| sentence.variants_with(Verdict::Violated) == [variant]);
-        let names: Vec<&str> = violated.map(|sentence| sentence.property).collect();
-        summary.push(format!("{variant} violates {}.", listed(&names, "and")));
-    } else if !violating.is_empty() {
-        summary.push(format!(
-            "{} violate a guarantee.",
-            listed(&violating, "and")
-        ));
-    }
-    if !passing.is_empty() {
-        let sentence = format!(
-            "No guarantee is violated under {}, within the bounds searched.",
-            listed(&passing, "or")
-        );
-        summary.push(sentence);
-    }
-    summary
+    let lines = failures()
+        .map(|cell| cell.property)
+        .unique()
+        .map(|property| {
+            let rules = failures()
+                .filter(|cell| cell.property == property)
+                .map(|cell| &*cell.rule);
+            format!(
+                "{property} must hold, but is violated under {}.",
+                listed(&rules.unique().collect_vec(), "and")
+            )
+        });
+    results.summary.splice(..0, lines);
 }
 
-/// Says whether lag is monotone, and when it is not. If `main` is among the variants, the sentence is about it.
-pub(crate) fn monotonicity(results: &Results, main: Option<&str>) -> Vec<String> {
+/// Adds to the summary which rules violate a guarantee, and which keep all of them.
+pub(crate) fn guarantees(results: &mut Results) {
+    let violating = match &rules_with(results, Verdict::Violated)[..] {
+        [] => None,
+        [rule] => {
+            let violated =
+                enforced(results).filter(|it| !it.rules_with(Verdict::Violated).is_empty());
+            let names = violated.map(|it| it.property).collect_vec();
+            Some(format!("{rule} violates {}.", listed(&names, "and")))
+        }
+        rules => Some(format!("{} violate a guarantee.", listed(rules, "and"))),
+    };
+    results
+        .summary
+        .extend(violating.into_iter().chain(passing(results)));
+}
+
+/// Says whether lag is monotone, and when it is not. If `main` is among the rules, the sentence is about it.
+pub(crate) fn monotonicity(results: &mut Results, main: Option<&str>) {
+    if !results.survey {
+        guarantees(results);
+    }
     let mut cells: Vec<&Cell> = results
         .matrix
         .iter()
         .filter(|cell| cell.property == MONOTONE)
         .collect();
-    if cells.iter().any(|cell| Some(cell.variant.as_str()) == main) {
-        cells.retain(|cell| Some(cell.variant.as_str()) == main);
+    if cells.iter().any(|cell| Some(cell.rule.as_str()) == main) {
+        cells.retain(|cell| Some(cell.rule.as_str()) == main);
     }
-    let subject = match cells
-        .iter()
-        .map(|cell| &cell.variant)
-        .unique()
-        .collect_vec()[..]
-    {
-        [variant] => format!("Under {variant} lag"),
+    let subject = match cells.iter().map(|cell| &cell.rule).unique().collect_vec()[..] {
+        [rule] => format!("Under {rule} lag"),
         _ => "Lag".to_owned(),
     };
     let rises = violated_when(cells.iter().copied());
@@ -166,11 +195,7 @@ pub(crate) fn monotonicity(results: &Results, main: Option<&str>) -> Vec<String>
             .then(|| format!("can rise without new records {}", listed(&rises, "or"))),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
-    let mut summary = if results.survey {
-        Vec::new()
-    } else {
-        guarantees(results)
-    };
+    let mut summary = results.summary.clone();
     if !parts.is_empty() {
         let mut headline = format!("{subject} {}.", parts.join(". It "));
         if rises.is_empty() && results.fails() && !summary.is_empty() {
@@ -178,5 +203,5 @@ pub(crate) fn monotonicity(results: &Results, main: Option<&str>) -> Vec<String>
         }
         summary.insert(0, headline);
     }
-    summary
+    results.summary = summary;
 }

@@ -1,57 +1,50 @@
-//! Finds the exact extreme of a measure over all runs of a setting, or proves that it has none.
+//! Finds the largest value of a measure over all runs of a setting, or proves that it has none.
 //!
-//! The update of a counter depends only on the step, and is monotone. So the largest value with
-//! which a run can reach each state is a fixed point over the graph, and runs of any length are
-//! covered. A counter is unbounded exactly if some reachable cycle increases it and never resets
-//! it.
-//!
-//! A *measure* is a quantity that is counted along a run, such as the ticks outside the ISR. A
-//! *setting* is one ISR rule with one choice of parameters. A step *observes* a measure if the
-//! measure's premise is true for it. Only observed values count.
+//! The update of a counter depends only on the step, and is monotone. So the largest value with which a run can reach
+//! each state is a fixed point over the graph, and runs of any length are covered. A step *observes* a measure if the
+//! premise of its property is true. Only observed values count.
 
-use isrlab_checker::{Limits, StopReason};
+use std::collections::VecDeque;
+
+use isrlab_checker::{Limits, StopReason, Verdict};
 
 use super::budget::Budget;
-use super::custom::COUNTER_CAP as CAP;
 use super::cycle::{Cycle, growing_cycle};
 use super::graph::Graph;
-use super::measure::{Counters, Extreme, Measure, Update, updated};
+use super::measure::{Measure, Update};
 
-/// The extreme of a measure over all runs.
+/// The largest value of a measure over all runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Extent {
-    /// The premise of the measure is never true.
+pub enum Bound {
+    /// The premise is never true.
     Never,
-    /// The extreme in ticks, as a count, or as 0 or 1 for a yes/no measure.
-    Exactly(u8),
+    /// In ticks, as a count, or as 0 or 1 for a yes/no measure.
+    Exactly(u16),
     /// The measure grows forever in this cycle.
     Unbounded(Cycle),
 }
 
-impl Extent {
-    /// Returns a key that orders the extents of a measure with an upper bound.
-    pub(super) fn size(&self) -> Option<u8> {
+impl Bound {
+    /// Returns the value: `None` if there is none, and `u16::MAX` if it is unbounded.
+    pub fn size(&self) -> Option<u16> {
         match *self {
-            Extent::Never => None,
-            Extent::Exactly(value) => Some(value),
-            Extent::Unbounded(_) => Some(u8::MAX),
+            Bound::Never => None,
+            Bound::Exactly(value) => Some(value),
+            Bound::Unbounded(_) => Some(u16::MAX),
+        }
+    }
+
+    /// Compares it with a [`Measure::limit`].
+    pub(super) fn verdict(&self, limit: Option<u16>) -> Verdict {
+        match *self {
+            Bound::Never => Verdict::NotTested,
+            Bound::Exactly(value) if limit.is_none_or(|limit| value <= limit) => Verdict::Holds,
+            _ => Verdict::Violated,
         }
     }
 }
 
-/// The result of [`exact_bound`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bound {
-    /// The extreme value.
-    pub extent: Extent,
-    /// The number of edges on which the premise is true.
-    pub observations: u64,
-}
-
-/// Returns the extreme of a measure over all runs in the graph.
-///
-/// # Panics
-/// If a bounded counter reaches 250. The setting is then too large.
+/// Returns the largest value of a measure over all runs in the graph.
 pub fn exact_bound(graph: &Graph, measure: Measure) -> Bound {
     exact_bound_within(graph, measure, &Budget::new(&Limits::default(), None)).expect("no limit")
 }
@@ -61,119 +54,65 @@ pub(super) fn exact_bound_within(
     measure: Measure,
     budget: &Budget<'_>,
 ) -> Result<Bound, StopReason> {
-    let effects = EdgeEffects::of(graph, measure, budget)?;
-    let observations = effects
-        .observed
-        .iter()
-        .filter(|&&observed| observed)
-        .count() as u64;
-    let bound = |extent| {
-        Ok(Bound {
-            extent,
-            observations,
-        })
-    };
-    if observations == 0 {
-        return bound(Extent::Never);
+    let mut effects = Vec::with_capacity(graph.edge_count());
+    for (from, edge) in graph.all_edges() {
+        budget.poll(effects.len())?;
+        let (before, after) = (&graph.states()[from], &graph.states()[edge.to as usize]);
+        effects.push(measure.follow(&graph.setting, before, edge.action, &edge.effect, after));
     }
-    if measure.extreme() == Extreme::Largest
-        && let Some(cycle) = growing_cycle(graph, &effects.updates, &effects.observed)
-    {
-        return bound(Extent::Unbounded(cycle.outlasting(measure.own_limit())));
-    }
-    let values = fixed_point(graph, measure, &effects, budget)?;
-    let observed_values = graph
-        .all_edges()
-        .enumerate()
-        .filter(|(index, _)| effects.observed[*index]);
-    let extreme = observed_values
-        .map(|(index, (from, _))| updated(values[from], effects.updates[index], CAP)[0])
-        .reduce(|one, other| more_extreme(measure.extreme(), one, other))
-        .expect("some edge is observed");
-    assert!(
-        extreme < CAP,
-        "{measure} reaches {CAP} without a cycle: choose a smaller setting"
-    );
-    bound(Extent::Exactly(extreme))
-}
-
-fn more_extreme(extreme: Extreme, one: u8, other: u8) -> u8 {
-    match extreme {
-        Extreme::Largest => one.max(other),
-        Extreme::Smallest => one.min(other),
+    // Most bounds are small. The search for a cycle costs more, and only runs if a counter saturates.
+    let mut cap = 2 * u16::from(graph.setting.lag) + 2;
+    loop {
+        match largest_value(graph, measure, &effects, cap, budget)? {
+            None => return Ok(Bound::Never),
+            Some(value) if value < cap => return Ok(Bound::Exactly(value)),
+            Some(_) => {}
+        }
+        if let Some(cycle) = growing_cycle(graph, &effects) {
+            return Ok(Bound::Unbounded(cycle));
+        }
+        cap = cap.checked_mul(4).ok_or(StopReason::MaxStates)?;
     }
 }
 
-/// The effect of each edge on a measure, in the order of [`Graph::all_edges`].
-struct EdgeEffects {
-    /// How the edge changes each of the two counters.
-    updates: Vec<[Update; 2]>,
-    /// Whether the measure's premise is true after the edge.
-    observed: Vec<bool>,
-}
-
-impl EdgeEffects {
-    fn of(graph: &Graph, measure: Measure, budget: &Budget<'_>) -> Result<Self, StopReason> {
-        let effects = graph.all_edges().enumerate().map(|(step, (from, edge))| {
-            budget.poll(step)?;
-            let (before, after) = (&graph.states()[from], &graph.states()[edge.to as usize]);
-            Ok(measure.follow(&graph.setting, before, edge.action, &edge.effect, after))
-        });
-        let (updates, observed) = effects.collect::<Result<_, StopReason>>()?;
-        Ok(EdgeEffects { updates, observed })
-    }
-}
-
-/// Returns for each state the extreme value of each counter over all runs that end there.
-fn fixed_point(
+/// Returns the largest observed value of a counter that saturates at `cap`. `effects` has the result of
+/// [`Measure::follow`] for each of [`Graph::all_edges`].
+fn largest_value(
     graph: &Graph,
     measure: Measure,
-    effects: &EdgeEffects,
+    effects: &[(Update, bool)],
+    cap: u16,
     budget: &Budget<'_>,
-) -> Result<Vec<Counters>, StopReason> {
-    let extreme = measure.extreme();
-    let always_overwritten = effects
-        .updates
-        .iter()
-        .all(|updates| matches!(updates[0], Update::Set(_)));
-    if always_overwritten {
-        // No value depends on an earlier one.
-        return Ok(vec![Counters::default(); graph.states().len()]);
-    }
-    let mut values: Vec<Option<Counters>> = vec![None; graph.states().len()];
-    let mut queued = vec![false; graph.states().len()];
-    let mut queue = std::collections::VecDeque::new();
-    for state in 0..graph.initial_count() {
-        values[state] = Some(Counters::default());
-        queued[state] = true;
-        queue.push_back(state as u32);
-    }
+) -> Result<Option<u16>, StopReason> {
+    // Every state is reachable, so 0 is a lower bound for each.
+    let mut values = vec![0; graph.states().len()];
+    values[..graph.initial_count()].fill(measure.initial(&graph.setting));
+    let mut queued = vec![true; values.len()];
+    let mut queue = VecDeque::from_iter(0..values.len() as u32);
+    let mut largest = None;
     for step in 0.. {
-        let Some(from) = queue.pop_front() else { break };
+        let Some(from) = queue.pop_front().filter(|_| largest < Some(cap)) else {
+            break;
+        };
         budget.poll(step)?;
         queued[from as usize] = false;
-        let counters = values[from as usize].expect("a state in the queue has been reached");
-        let first = graph.first_edge(from);
-        for (offset, edge) in graph.edges(from).iter().enumerate() {
-            let new = updated(counters, effects.updates[first + offset], CAP);
-            let merged = match values[edge.to as usize] {
-                None => new,
-                Some(old) => [
-                    more_extreme(extreme, old[0], new[0]),
-                    more_extreme(extreme, old[1], new[1]),
-                ],
-            };
-            if values[edge.to as usize] != Some(merged) {
-                values[edge.to as usize] = Some(merged);
-                if !queued[edge.to as usize] {
-                    queued[edge.to as usize] = true;
+        for (edge, &(update, observed)) in graph
+            .edges(from)
+            .iter()
+            .zip(&effects[graph.first_edge(from)..])
+        {
+            let (value, to) = (
+                update.apply(values[from as usize]).min(cap),
+                edge.to as usize,
+            );
+            largest = largest.max(observed.then_some(value));
+            if value > values[to] {
+                values[to] = value;
+                if !std::mem::replace(&mut queued[to], true) {
                     queue.push_back(edge.to);
                 }
             }
         }
     }
-    Ok(values
-        .into_iter()
-        .map(|value| value.expect("every state of the graph is reached"))
-        .collect())
+    Ok(largest)
 }

@@ -4,7 +4,9 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use isrlab_checker::{Compact, Limits, Options, Report, StopReason, check, resident_memory};
+use isrlab_checker::{
+    Checker, Describe, Engine, Limits, Options, Report, StopReason, resident_memory,
+};
 
 /// The number of steps between two checks of the time and memory limits.
 const POLL_EVERY: usize = 4_096;
@@ -12,7 +14,7 @@ const POLL_EVERY: usize = 4_096;
 pub(super) struct Budget<'a> {
     limits: Limits,
     started: Instant,
-    /// Receives the number of states that all phases have visited.
+    /// Receives the number of states that the current phase has visited.
     visited: Option<&'a AtomicU64>,
 }
 
@@ -43,13 +45,21 @@ impl<'a> Budget<'a> {
         }
     }
 
-    /// Searches a model with the engine of `options`, in the time that is left.
-    pub fn search(&self, model: &impl Compact, options: &Options) -> Report {
-        let mut options = options.clone();
-        options.limits.timeout =
+    /// Searches a model with stateright, in the time that is left.
+    pub fn search(&self, model: &impl Describe) -> Report {
+        let timeout =
             (self.limits.timeout).map(|total| total.saturating_sub(self.started.elapsed()));
-        let before = self.visited.map_or(0, |visited| visited.load(Relaxed));
-        check(model, &options, &mut |it| self.report(before + it.states))
+        let options = Options {
+            engine: Engine::Stateright,
+            limits: Limits {
+                timeout,
+                ..self.limits.clone()
+            },
+            ..Options::default()
+        };
+        let report =
+            Checker::described(model.clone()).run(&options, &mut |it| self.report(it.states));
+        report.expect("only the fast engine can fail")
     }
 
     fn report(&self, states: u64) {

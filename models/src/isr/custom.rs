@@ -15,14 +15,14 @@ use itertools::Itertools;
 use super::analysis::{Analysis, Compared, Threshold};
 use crate::parameter::{ParameterError, Values};
 
-/// The largest time in a setting, in ticks. Ages are packed into up to six bits.
+/// The largest time in a setting, in ticks.
 pub(super) const MAX_TICKS: u8 = 50;
 
 /// The largest constant in batches. Eight offsets with such gaps still fit into a byte.
 const MAX_BATCHES: i64 = 24;
 
-/// Counters saturate here. This is above any bound of a small setting.
-pub(super) const COUNTER_CAP: u8 = 250;
+/// A longer `within` counts as this many ticks. No finite bound is that large.
+const MAX_WITHIN: i64 = 50_000;
 
 /// The fields of the finite state. Each `cap` is the age in ticks at which it saturates; with 0, the
 /// state lacks that age.
@@ -49,23 +49,17 @@ impl Abstraction {
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub struct OwnInvariant {
     pub(super) invariant: Invariant,
-    /// The definition of its measure.
-    pub(super) statement: String,
     /// The largest value of the measure that satisfies it.
-    pub(super) limit: u8,
+    pub(super) limit: u16,
 }
 
 impl OwnInvariant {
     fn new(invariant: &Invariant, lag_time_ms: i64, tick_ms: i64) -> Self {
-        let (text, within) = (&invariant.text, invariant.within.as_ref());
+        let within = invariant.within.as_ref();
         let ticks = within.map_or(0, |within| within.evaluate(&|_| lag_time_ms) / tick_ms);
         OwnInvariant {
             invariant: invariant.clone(),
-            statement: match within {
-                Some(_) => format!("ticks in a row without the condition of: {text}"),
-                None => format!("whether this is ever violated (1) or never (0): {text}"),
-            },
-            limit: ticks.clamp(0, i64::from(COUNTER_CAP) - 1) as u8,
+            limit: ticks.clamp(0, MAX_WITHIN) as u16,
         }
     }
 
@@ -199,10 +193,6 @@ impl Custom {
     /// Whether the rule or the invariant reads the quantity with this name.
     pub(super) fn reads(&self, name: &str) -> bool {
         self.quantities.contains(&name)
-    }
-
-    pub(super) fn duration(&self, ticks: impl Into<i64>) -> SimDuration {
-        duration(ticks.into() * self.tick_ms)
     }
 }
 

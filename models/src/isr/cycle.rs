@@ -1,11 +1,7 @@
 //! Finds cycles that increase a counter without bound.
 //!
-//! A measure has two counters, and may copy one into the other. The data-flow graph follows one
-//! value through these copies. Its nodes are pairs of a state and the counter that holds the value.
-//! Its edges keep, increase or copy the value. The measure is unbounded if a cycle has an
-//! increasing edge, and an observation of the first counter is reachable from it.
-//!
-//! An *observation* is a step for which the measure's premise is true, so that its value counts.
+//! The data-flow graph has the steps that keep or increase the counter. It is unbounded if a cycle there has an
+//! increasing step, and a step that observes the counter is reachable from it.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -29,29 +25,6 @@ pub struct Cycle {
     pub round: Vec<Action>,
     /// The actions from the cycle up to the first that observes the measure.
     pub tail: Vec<Action>,
-    /// The number of rounds in a counterexample: at least 3.
-    pub rounds: usize,
-}
-
-impl Cycle {
-    /// Repeats the cycle until it lasts longer than `ticks`.
-    pub(super) fn outlasting(self, ticks: u8) -> Cycle {
-        let round = self.round.iter().filter(|&&action| action == Action::Tick);
-        let rounds = self
-            .rounds
-            .max(usize::from(ticks) / round.count().max(1) + 1);
-        Cycle { rounds, ..self }
-    }
-
-    /// Returns the actions of a run with [`Cycle::rounds`] rounds.
-    pub(super) fn unrolled(&self) -> Vec<Action> {
-        [
-            &self.prefix[..],
-            &self.round.repeat(self.rounds),
-            &self.tail,
-        ]
-        .concat()
-    }
 }
 
 /// An edge of the data-flow graph.
@@ -60,28 +33,18 @@ struct Link {
     action: Action,
     /// Whether the step adds 1 to the value.
     grows: bool,
-    /// Whether the step observes the measure while the value is in the first counter.
+    /// Whether the step observes the measure.
     observed: bool,
 }
 
-/// The data-flow graph. The index of a node is `counters * state + counter`.
+/// The data-flow graph. The index of a node is that of its state.
 type DataFlow = DiGraph<(), Link>;
 
 /// Returns a reachable cycle that increases the measure, if there is one.
 ///
-/// `updates` and `observed` are in the order of [`Graph::all_edges`].
-pub(super) fn growing_cycle(
-    graph: &Graph,
-    updates: &[[Update; 2]],
-    observed: &[bool],
-) -> Option<Cycle> {
-    let any = |wanted| updates.iter().flatten().any(|&update| update == wanted);
-    if !any(Update::Grow) {
-        return None;
-    }
-    // The second counter matters only if it is ever copied.
-    let counters = if any(Update::CopyOther) { 2 } else { 1 };
-    let flow = data_flow(graph, updates, observed, counters);
+/// `effects` has the update, and whether the premise is true, for each of [`Graph::all_edges`].
+pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option<Cycle> {
+    let flow = data_flow(graph, effects);
     let mut component = vec![0; flow.node_count()];
     for (number, members) in kosaraju_scc(&flow).into_iter().enumerate() {
         members
@@ -112,7 +75,7 @@ pub(super) fn growing_cycle(
             .contains(link.source().index())
     })?;
     let node = growing.source();
-    let (start, prefix) = graph.path_to(node.index() as u32 / counters);
+    let (start, prefix) = graph.path_to(node.index() as u32);
     let mut round = vec![growing.weight().action];
     round.extend(shortest_path(
         &flow,
@@ -131,42 +94,23 @@ pub(super) fn growing_cycle(
         prefix,
         round,
         tail,
-        rounds: 3,
     })
 }
 
-fn data_flow(graph: &Graph, updates: &[[Update; 2]], observed: &[bool], counters: u32) -> DataFlow {
+fn data_flow(graph: &Graph, effects: &[(Update, bool)]) -> DataFlow {
     let mut flow = DataFlow::default();
-    for _ in 0..graph.states().len() as u32 * counters {
+    for _ in graph.states() {
         flow.add_node(());
     }
-    // A node's edges come back in the reverse order of their insertion.
-    for state in (0..graph.states().len() as u32).rev() {
-        for (offset, edge) in graph.edges(state).iter().enumerate().rev() {
-            let step = graph.first_edge(state) + offset;
-            for counter in (0..counters).rev() {
-                let [this_update, other_update] =
-                    [counter, 1 - counter].map(|counter| updates[step][counter as usize]);
-                let mut link = |to_counter: u32, grows: bool| {
-                    let observed = to_counter == 0 && observed[step];
-                    let [from, to] = [counters * state + counter, counters * edge.to + to_counter];
-                    flow.add_edge(
-                        from.into(),
-                        to.into(),
-                        Link {
-                            action: edge.action,
-                            grows,
-                            observed,
-                        },
-                    );
-                };
-                if counters == 2 && other_update == Update::CopyOther {
-                    link(1 - counter, false);
-                }
-                if matches!(this_update, Update::Keep | Update::Grow) {
-                    link(counter, this_update == Update::Grow);
-                }
-            }
+    // petgraph returns a node's edges in reverse, so paths prefer ticks to fetches and appends.
+    for ((from, edge), &(update, observed)) in graph.all_edges().zip(effects) {
+        if matches!(update, Update::Keep | Update::Increment) {
+            let link = Link {
+                action: edge.action,
+                grows: update == Update::Increment,
+                observed,
+            };
+            flow.add_edge(NodeIndex::new(from), edge.to.into(), link);
         }
     }
     flow

@@ -32,7 +32,6 @@ pub struct Graph {
     /// For each state, its predecessor on a shortest path and the action from there. The entries of
     /// initial states are placeholders.
     parents: Vec<(u32, Action)>,
-    depth: u32,
 }
 
 impl Graph {
@@ -57,7 +56,6 @@ impl Graph {
             first_edge: vec![0],
             edges: Vec::new(),
             parents: Vec::new(),
-            depth: 1,
         };
         for state in initial_states_within(setting, budget)? {
             budget.poll(graph.states.len())?;
@@ -67,12 +65,7 @@ impl Graph {
         }
         graph.initial = graph.states.len();
         let mut at = 0;
-        let mut level_end = graph.states.len();
         while at < graph.states.len() {
-            if at == level_end {
-                graph.depth += 1;
-                level_end = graph.states.len();
-            }
             budget.poll_states(at, graph.states.len())?;
             let state = graph.states[at];
             for_each_step(setting, &state, |action, effect, next| {
@@ -102,12 +95,6 @@ impl Graph {
 
     pub fn edge_count(&self) -> usize {
         self.edges.len()
-    }
-
-    /// Returns the number of states on the longest of the shortest paths, including the initial
-    /// one.
-    pub fn depth(&self) -> u32 {
-        self.depth
     }
 
     pub(super) fn edges(&self, state: u32) -> &[Edge] {

@@ -3,18 +3,18 @@
 //! 1. A [`Setting`] describes one leader with its followers. Its [`State`] is finite. Each [`step`](step()) expands it
 //!    into the protocol's own [`PartitionLeader`](isrlab_sim::protocol::PartitionLeader), and compresses it again.
 //! 2. A [`Graph`] holds all reachable states.
-//! 3. A [`Measure`] is a counter along a run. [`exact_bound`] finds its extreme value in the graph, or a cycle that
+//! 3. A [`Measure`] is the counter of a property along a run. [`exact_bound`] finds its largest value in the graph, or a cycle that
 //!    makes it grow forever.
-//! 4. [`verify`](verify()) confirms that bound with a second search, of an [`IsrModel`].
-//! 5. The bound is compared with its formula: see [`expected`](expected()).
-//! 6. A [`Refutation`] of a tighter bound becomes a [`Schedule`], and then a [`scenario`](scenario()).
+//! 4. [`verify`](verify()) confirms these bounds with stateright's search of an [`IsrModel`].
+//! 5. A [`Witness`] of a bound becomes a story, or a [`Schedule`] and then a [`scenario`](scenario()).
 //!
 //! A setting can have the user's own rule and invariants: see [`Custom`]. Their expressions decide what the state keeps.
 //!
 //! `docs/findings/isr.md` describes the results.
 //!
-//! A *tick* is the unit of time. A *diligent* follower fetches at least once every F ticks
-//! (`Setting::gap`). A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers.
+//! A *tick* is the unit of time. A *diligent* follower fetches at least once every [`Setting::gap`] ticks; the results
+//! say that it *keeps up*. A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers. Slot `n` is
+//! broker `n + 1`, as in the simulator.
 
 mod analysis;
 mod bound;
@@ -22,34 +22,31 @@ mod budget;
 mod check;
 mod custom;
 mod cycle;
-mod expected;
 mod graph;
-mod grid;
 mod measure;
 mod model;
 mod monitor;
-mod promises;
-mod question;
-mod refutation;
 mod scenario;
 mod schedule;
+mod selection;
 mod setting;
 mod state;
 mod step;
+mod summary;
 mod verify;
+mod witness;
 
-pub use bound::{Extent, exact_bound};
-pub use check::{CHECK, settings};
+pub use bound::{Bound, exact_bound};
+pub use check::CHECK;
 pub use custom::{Custom, OwnInvariant};
-pub use expected::{Expectation, Predicted, TABLE, expected};
 pub use graph::Graph;
-pub use grid::{default_settings, grid_settings};
 pub use measure::Measure;
 pub use model::{IsrModel, MonitoredState};
-pub use refutation::Refutation;
 pub use scenario::{profile_of, scenario};
-pub use schedule::{Event, Schedule, Snapshot, TimedEvent};
+pub use schedule::{Schedule, Snapshot, TimedEvent};
+pub use selection::settings;
 pub use setting::{Behaviour, LimitedReads, Setting, Start};
 pub use state::{Expanded, Leader, State, UNKNOWN, compress, expand};
 pub use step::{Action, Effect, Invariant, for_each_step, initial_states, is_enabled, step};
-pub use verify::{CrossCheck, verify};
+pub use verify::{Mismatch, verify};
+pub use witness::Witness;

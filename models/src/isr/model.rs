@@ -1,64 +1,81 @@
-//! The stateright model that checks a bound on one [`Measure`] for one [`Setting`].
+//! The stateright model that checks limits on [`Measure`]s for one [`Setting`].
 //!
 //! A liveness question, such as how long a follower can stay outside the ISR, becomes an `always`
 //! property about a counter in the state. stateright's `eventually` only checks acyclic paths, and
 //! can miss a violation where two paths join.
-//!
-//! A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers.
 
-use isrlab_checker::trace::{PathStep, Value, Variable};
-use isrlab_checker::{
-    Compact, Describe, Fields, PropertyDef, PropertyInfo, properties_of, variant_names,
-};
-use isrlab_sim::invariant::StateQuantity;
+use isrlab_checker::trace::{Value, Variable};
+use isrlab_checker::{Describe, Indexed, PropertyInfo, indexed_properties, variant_names};
 use stateright::{Model, Property};
 
-use super::measure::{Counters, Extreme, Measure, updated};
-use super::schedule::Schedule;
+use super::measure::{Measure, Update};
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
-use super::step::{Action, Invariant, for_each_action, initial_states, step};
+use super::step::{Action, for_each_action, initial_states, step};
 
-/// The stateright model of one ISR rule, with a bound on one measure as its property.
+/// The stateright model of one ISR rule.
 ///
 /// ```
 /// use isrlab_models::isr::{IsrModel, Measure, Setting};
 /// use isrlab_sim::protocol::IsrCriterion;
 /// use stateright::{Checker, Model};
 ///
-/// let model = |rule| IsrModel { setting: Setting::of(rule), measure: Measure::DiligentRemoved, bound: 0 };
+/// let model = |rule| IsrModel::new(Setting::of(rule), Measure::StaysInIsr, 0);
 /// // The old rule removes a follower that keeps up. The rule of KAFKA-4485 does not.
-/// model(IsrCriterion::Pre4485).checker().spawn_bfs().join().assert_any_discovery("diligent-removed");
+/// model(IsrCriterion::Pre4485).checker().spawn_bfs().join().assert_any_discovery("stays-in-isr");
 /// model(IsrCriterion::Post4485).checker().spawn_bfs().join().assert_properties();
 /// ```
 #[derive(Clone, Debug)]
 pub struct IsrModel {
-    pub setting: Setting,
-    pub measure: Measure,
-    /// The upper or lower bound to test, depending on the measure.
-    pub bound: u8,
+    pub(super) setting: Setting,
+    /// One for each property.
+    pub(super) limits: Vec<Limit>,
 }
 
-/// A state with the counters of a measure. A state that violates the bound has no successors.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limit {
+    pub measure: Measure,
+    /// The largest value for which the measure's property holds in this model.
+    pub max: u16,
+    /// The largest value for which [`IsrModel::EXACT`] holds; at least `max`.
+    pub exact: Option<u16>,
+}
+
+/// A state with a counter for each property.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MonitoredState {
-    pub state: State,
-    /// `counters[0]` is the measured value. Both saturate at `bound + 1` for an upper bound, and at
-    /// `bound` for a lower bound.
-    pub counters: Counters,
-    /// Whether the measure applied to the step into this state. This is the property's premise.
-    pub observed: bool,
-    /// Whether that step violated the bound.
-    pub violated: bool,
+    pub(super) state: State,
+    /// A counter stops growing when it is above its limits.
+    counters: [u16; Measure::ALL.len()],
+    /// For each counter, a bit that says whether the step into this state met the premise.
+    observed: u16,
+}
+
+impl MonitoredState {
+    /// Returns the counter at `index`, if the premise of its property is true.
+    fn value(&self, index: usize) -> Option<u16> {
+        (self.observed >> index & 1 == 1).then(|| self.counters[index])
+    }
 }
 
 impl IsrModel {
-    /// The bits of a packed state beside those of its [`State`]: two counters and two flags.
-    const MONITOR_BITS: u32 = 18;
+    /// The last property of a model that confirms exact bounds.
+    pub(super) const EXACT: PropertyInfo = PropertyInfo::guarantee(
+        "within the exact bounds",
+        "no measure exceeds its exact bound",
+        "a state exists",
+    );
 
-    /// Whether the states of a setting can be packed.
-    pub(super) fn can_pack(setting: &Setting) -> bool {
-        State::bits(setting) + Self::MONITOR_BITS < u128::BITS
+    /// Returns a model with one property: the measure is at most `max`.
+    pub fn new(setting: Setting, measure: Measure, max: u16) -> Self {
+        IsrModel {
+            setting,
+            limits: vec![Limit {
+                measure,
+                max,
+                exact: None,
+            }],
+        }
     }
 
     /// Formats a distance below the leader's log end offset, in records.
@@ -70,18 +87,24 @@ impl IsrModel {
         }
     }
 
-    /// Returns the value at which counters saturate.
-    fn cap(&self) -> u8 {
-        match self.measure.extreme() {
-            Extreme::Largest => self.bound.saturating_add(1),
-            Extreme::Smallest => self.bound,
-        }
+    /// Formats an age that saturates at `cap` ticks.
+    fn format_age(&self, ticks: u8, cap: u8) -> String {
+        self.setting.time(ticks) + if ticks < cap { "" } else { " or more" }
     }
 }
 
 impl Describe for IsrModel {
     fn property_info(&self) -> Vec<PropertyInfo> {
-        vec![self.measure.info()]
+        let exact = self
+            .limits
+            .iter()
+            .any(|it| it.exact.is_some())
+            .then_some(Self::EXACT);
+        self.limits
+            .iter()
+            .map(|it| it.measure.info())
+            .chain(exact)
+            .collect()
     }
 
     fn action_kinds(&self) -> Vec<String> {
@@ -97,164 +120,95 @@ impl Describe for IsrModel {
     }
 
     fn title(&self) -> String {
-        let IsrModel {
-            setting,
-            measure,
-            bound,
-        } = self;
-        format!(
-            "isr [{setting}]: {measure} is {} {bound}",
-            measure.extreme()
-        )
+        format!("isr {}", self.setting)
     }
 
-    fn bound(&self) -> String {
-        match self.setting.reads {
-            None => "runs of any length; no bound".to_owned(),
-            Some(reads) => {
-                format!(
-                    "runs of any length in which a follower lacks at most {} records",
-                    self.setting.records(reads.backlog)
-                )
-            }
-        }
-    }
-
-    fn action_label(&self, from: &MonitoredState, action: &Action) -> String {
-        match action {
-            Action::Fetch(slot) | Action::Return(slot) => {
-                let actual_leo = from.state.followers[usize::from(*slot) - 1].actual_leo;
-                format!(
-                    "{action} (reads from {})",
-                    self.format_below_leo(actual_leo)
-                )
-            }
-            _ => action.label(&self.setting),
-        }
-    }
-
-    fn participants(&self) -> Vec<String> {
-        let followers = (1..=self.setting.followers).map(|slot| format!("follower {slot}"));
-        ["producer".to_owned(), "leader".to_owned()]
-            .into_iter()
-            .chain(followers)
-            .collect()
-    }
-
-    fn message(&self, action: &Action) -> Option<(usize, usize)> {
-        match action {
-            Action::Append(_) => Some((0, 1)),
-            Action::Fetch(slot) | Action::Return(slot) => Some((1 + usize::from(*slot), 1)),
-            Action::Check => Some((1, 1)),
-            Action::Tick => None,
-        }
+    fn action_label(&self, _: &MonitoredState, action: &Action) -> String {
+        action.label(&self.setting)
     }
 
     fn variables(&self, monitored: &MonitoredState) -> Vec<Variable> {
-        let state = &monitored.state;
-        let members = (0..3i64)
-            .filter(|slot| state.isr & 1 << slot != 0)
-            .map(Value::Int);
+        let (setting, state) = (&self.setting, &monitored.state);
+        let members = (1..=3u8).filter(|broker| state.isr >> (broker - 1) & 1 == 1);
+        let until_check = if state.check_due {
+            0
+        } else {
+            setting.period - state.phase
+        };
         let mut variables = vec![
             Variable::new(
                 "high watermark",
                 self.format_below_leo(state.high_watermark),
             ),
-            Variable::new("ISR", Value::Set(members.collect())),
-            // P is the number of ticks between two ISR checks.
-            Variable::new("ticks since a multiple of P", i64::from(state.phase)),
-            Variable::new("check due", state.check_due),
+            Variable::new("ISR", Value::set(members)),
+            Variable::new("next ISR check in", setting.time(until_check)),
         ];
-        for (index, follower) in state
-            .followers
-            .iter()
-            .enumerate()
-            .take(usize::from(self.setting.followers))
-        {
-            let slot = index + 1;
-            let mut add = |name: &str, value: Value| {
-                variables.push(Variable::new(format!("follower {slot}: {name}"), value));
-            };
-            add(
-                "holds up to",
-                self.format_below_leo(follower.actual_leo).into(),
-            );
-            add(
-                "known to hold up to",
-                self.format_below_leo(follower.known_leo).into(),
-            );
-            add(
-                "LEO at its last fetch",
-                self.format_below_leo(follower.leader_leo_at_fetch).into(),
-            );
-            add(
-                "ticks since caught up",
-                capped(follower.caught_up_age, self.setting.caught_up_cap()),
-            );
-            add(
-                "ticks since its last fetch",
-                capped(follower.fetch_age, self.setting.fetch_cap()),
-            );
-            let kept = self.setting.abstraction();
-            for (name, age, cap) in [
+        let kept = setting.abstraction();
+        for (broker, follower) in (2..).zip(&state.followers[..setting.followers.into()]) {
+            let offsets = [
+                ("log end", follower.actual_leo),
+                ("last fetch offset", follower.known_leo),
+                ("LEO at its last fetch", follower.leader_leo_at_fetch),
+            ];
+            let ages = [
                 (
-                    "ticks since its ISR change",
+                    "since caught up",
+                    follower.caught_up_age,
+                    kept.caught_up_cap,
+                ),
+                // The age of a diligent follower's fetch is always exact.
+                (
+                    "since its last fetch",
+                    follower.fetch_age,
+                    setting.fetch_cap(follower.diligent) + u8::from(follower.diligent),
+                ),
+                (
+                    "since its ISR change",
                     follower.isr_change_age,
                     kept.isr_change_cap,
                 ),
-                ("ticks on its timer", follower.timer_age, kept.timer_cap),
-            ] {
-                if cap > 0 {
-                    add(name, capped(age, cap));
-                }
-            }
-            // A diligent follower fetches at least once every `setting.gap` ticks.
-            add("diligent", follower.diligent.into());
+                ("timer", follower.timer_age, kept.timer_cap),
+            ];
+            let ages = ages.into_iter().filter(|&(.., cap)| cap > 0);
+            let values = (offsets
+                .into_iter()
+                .map(|(name, distance)| (name, self.format_below_leo(distance))))
+            .chain(ages.map(|(name, age, cap)| (name, self.format_age(age, cap))))
+            .chain([("keeps up", follower.diligent.to_string())]);
+            variables.extend(
+                values
+                    .map(|(name, value)| Variable::new(format!("broker {broker}: {name}"), value)),
+            );
         }
-        let violated_invariant =
-            Invariant::violated_in(state).map_or("nothing", Invariant::sentence);
-        variables.push(Variable::new("broken", violated_invariant));
-        variables.push(Variable::new(
-            self.measure.name(),
-            capped(monitored.counters[0], self.cap()),
-        ));
+        for (&Limit { measure, max, .. }, counter) in self.limits.iter().zip(monitored.counters) {
+            let [counter, max] = [counter, max].map(|it| {
+                if measure.is_duration() {
+                    setting.time(it)
+                } else {
+                    it.to_string()
+                }
+            });
+            variables.push(Variable::new(
+                format!("{measure}, with a limit of {max}"),
+                counter,
+            ));
+        }
         variables
     }
+}
 
-    fn conclusion(
-        &self,
-        _property: usize,
-        path: &[PathStep<MonitoredState, Action>],
-    ) -> Vec<String> {
-        let actions: Vec<Action> = path.iter().filter_map(|step| step.action).collect();
-        let schedule = Schedule::of(&self.setting, &path[0].state.state, &actions);
-        let last = path[path.len() - 1].state;
-        let comparison = match self.measure.extreme() {
-            Extreme::Largest => "or more, which is above",
-            Extreme::Smallest => "which is below",
-        };
-        let (tick, value) = (schedule.ticks, last.counters[0]);
-        let violation = match (self.measure, self.setting.custom) {
-            (Measure::Own(own, index), Some(custom)) => {
-                let subject = match own.reads(StateQuantity::is_of_follower) {
-                    true => format!("the condition for follower {}", index + 1),
-                    false => "the condition".to_owned(),
-                };
-                let state = match own.invariant.within {
-                    Some(_) => format!("has been false for {}", custom.duration(value)),
-                    None => "is false".to_owned(),
-                };
-                format!(
-                    "at tick {tick} ({}) {subject} {state}",
-                    custom.duration(tick)
-                )
+impl Indexed for IsrModel {
+    fn condition(&self, index: usize, state: &MonitoredState) -> bool {
+        let (property, is_premise) = (index / 2, index % 2 == 1);
+        match self.limits.get(property) {
+            Some(_) if is_premise => state.value(property).is_some(),
+            Some(limit) => state.value(property) <= Some(limit.max),
+            None => {
+                is_premise
+                    || (self.limits.iter().enumerate())
+                        .all(|(index, it)| state.value(index) <= it.exact)
             }
-            _ => format!(
-                "at tick {tick} it is {value}, {comparison} the tested bound of {}",
-                self.bound
-            ),
-        };
-        vec![violation, format!("as a schedule: {schedule}")]
+        }
     }
 }
 
@@ -263,69 +217,43 @@ impl Model for IsrModel {
     type Action = Action;
 
     fn init_states(&self) -> Vec<MonitoredState> {
-        let begin = |state| MonitoredState {
-            state,
-            ..MonitoredState::default()
-        };
-        initial_states(&self.setting)
-            .into_iter()
-            .map(begin)
+        let mut counters = [0; Measure::ALL.len()];
+        for (counter, limit) in counters.iter_mut().zip(&self.limits) {
+            *counter = limit.measure.initial(&self.setting);
+        }
+        let states = initial_states(&self.setting).into_iter();
+        states
+            .map(|state| MonitoredState {
+                state,
+                counters,
+                observed: 0,
+            })
             .collect()
     }
 
     fn actions(&self, from: &MonitoredState, actions: &mut Vec<Action>) {
-        if !from.violated {
-            for_each_action(&self.setting, &from.state, |action| actions.push(action));
-        }
+        for_each_action(&self.setting, &from.state, |action| actions.push(action));
     }
 
     fn next_state(&self, from: &MonitoredState, action: Action) -> Option<MonitoredState> {
-        let (effect, next) = step(&self.setting, &from.state, action);
-        let (updates, observed) =
-            (self.measure).follow(&self.setting, &from.state, action, &effect, &next);
-        let counters = updated(from.counters, updates, self.cap());
-        let violated = observed
-            && match self.measure.extreme() {
-                Extreme::Largest => counters[0] > self.bound,
-                Extreme::Smallest => counters[0] < self.bound,
-            };
-        Some(MonitoredState {
-            state: next,
-            counters,
-            observed,
-            violated,
-        })
+        let (effect, state) = step(&self.setting, &from.state, action);
+        let mut next = MonitoredState {
+            state,
+            observed: 0,
+            ..*from
+        };
+        for (index, (limit, counter)) in self.limits.iter().zip(&mut next.counters).enumerate() {
+            let (update, observed) =
+                (limit.measure).follow(&self.setting, &from.state, action, &effect, &state);
+            if update != Update::Increment || *counter <= limit.exact.unwrap_or(limit.max) {
+                *counter = update.apply(*counter);
+            }
+            next.observed |= u16::from(observed) << index;
+        }
+        Some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let info = self.measure.info();
-        properties_of([PropertyDef::<Self> {
-            info,
-            premise: |_, state| state.observed,
-            holds: |_, state| !state.violated,
-        }])
-    }
-}
-
-impl Compact for IsrModel {
-    type Word = u128;
-
-    fn visit_fields(&self, state: &mut MonitoredState, fields: &mut Fields) {
-        state.state.visit_fields(&self.setting, fields);
-        state
-            .counters
-            .iter_mut()
-            .for_each(|counter| fields.number(counter, 8));
-        fields.flag(&mut state.observed);
-        fields.flag(&mut state.violated);
-    }
-}
-
-/// Formats a number that saturates at `cap`.
-fn capped(value: u8, cap: u8) -> Value {
-    if value >= cap {
-        Value::Text(format!("{cap} or more"))
-    } else {
-        Value::Int(i64::from(value))
+        indexed_properties(self)
     }
 }

@@ -33,7 +33,7 @@ pub(super) fn statuses(
     let at = |state, delay_ms| status(invariant, index, setting, &leader, state, delay_ms);
     let first = at(before, 0);
     let during = match action {
-        Action::Tick => at(before, setting.tick_ms() / 2),
+        Action::Tick => at(before, setting.tick_ms / 2),
         _ => first,
     };
     [first, during, at(after, 0)]

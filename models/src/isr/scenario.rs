@@ -1,11 +1,7 @@
-//! Converts a refutation into a scenario. Its expectations are the model's state after each step.
+//! Converts a witness into a scenario. Its expectations are the model's state after each step.
 //!
-//! One tick is one millisecond, the unit of the brokers' clocks, unless the user's expressions need real times.
-//! Microseconds order the events within the first millisecond of a tick. A record
-//! has one byte, so a limit on bytes is a limit on records. Links take no time, and fetches return immediately.
-//!
-//! A *refutation* is a run that violates a bound. A *slot* numbers a replica: 0 is the leader, and
-//! 1 and 2 are the followers. Slot `n` is broker `n + 1`.
+//! Microseconds order the events within the first millisecond of a tick. A record has one byte, so a limit on bytes is
+//! a limit on records. Links take no time, and fetches return immediately.
 
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
@@ -15,34 +11,37 @@ use isrlab_scenarios::file::{
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
-use itertools::Itertools;
 
-use super::refutation::Refutation;
-use super::schedule::{CHECK_AT, EVENT_SPACING, Event, Schedule, Snapshot, TimedEvent};
+use super::measure::Measure;
+use super::schedule::{CHECK_AT, EVENT_SPACING, Schedule, Snapshot, TimedEvent};
 use super::setting::{Setting, Start};
 use super::state::UNKNOWN;
 use super::step::Action;
+use super::witness::{Witness, describe_action};
 use crate::script::{ReplayError, timed_step};
 
-/// Returns the scenario of a refutation, as TOML.
+/// Returns the scenario of a witness, as TOML.
 ///
 /// # Errors
 /// If no profile of the simulator has both the ISR rule and the reset of the setting.
-pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
-    let (setting, schedule) = (&refutation.setting, refutation.schedule());
+pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
+    let (setting, schedule) = (&witness.setting, witness.schedule());
     let profile =
         profile_of(setting).ok_or_else(|| ReplayError::NoProfile(format!("[{setting}]")))?;
     let delay = |value| Some(SimDuration::from_micros(value).into());
     let (leader, tick) = (setting.leader(), ticks(setting, 1u8));
-    let (sample_every, end) = match setting.tick_ms() {
+    let (sample_every, end) = match setting.tick_ms {
         1 => (
-            EVENT_SPACING.into(),
-            schedule.events.last().map_or(0, TimedEvent::micros) + u64::from(EVENT_SPACING),
+            EVENT_SPACING,
+            schedule.events.last().map_or(0, |it| it.micros) + EVENT_SPACING,
         ),
-        _ => (tick / 2, ticks(setting, schedule.ticks) + tick / 2),
+        _ => (
+            tick / 2,
+            ticks(setting, schedule.states[witness.actions.len()].tick) + tick / 2,
+        ),
     };
     // An expectation needs a sample, and sees only the last event before it.
-    let sampled_at = |timed: &TimedEvent| (timed.micros() + 1).next_multiple_of(sample_every);
+    let sampled_at = |timed: &TimedEvent| (timed.micros + 1).next_multiple_of(sample_every);
     let next_events = schedule.events.iter().skip(1).map(Some).chain([None]);
     let states =
         (1..)
@@ -53,22 +52,24 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
                 is_last.then(|| expect_state(setting, step, timed, sampled_at(timed)))
             });
     let mut states = Vec::from_iter(states);
-    let bound = refutation.title.rsplit("]: ").next().unwrap_or_default();
+    let trace = witness.trace();
+    let (name, statement) = (trace.violated.name, trace.violated.statement);
+    let (title, outcome) = match witness.violates() {
+        true => ("A counterexample to", "is violated"),
+        false => ("The worst case of", "reaches its bound"),
+    };
     if let Some(last) = states.last_mut() {
-        last.that += &format!("; {COUNTEREXAMPLE_MARK}\"{bound}\" is violated");
+        last.that += &format!("; {COUNTEREXAMPLE_MARK}{name} {outcome}");
     }
     let steps = (1..).zip(&schedule.events).map(|(step, timed)| {
-        let at = SimDuration::from_micros(timed.micros());
-        let broker = |slot| format!("broker {}", slot + 1);
-        timed_step(at, step, &describe(timed.event, setting, broker))
+        let at = SimDuration::from_micros(timed.micros);
+        timed_step(at, step, &describe(setting, timed))
     });
     let mut file = ScenarioFile {
-        title: format!("A counterexample to \"{bound}\""),
+        title: format!("{title} {name}"),
         about: Some(format!(
-            "{}\n\nThe model is isr [{setting}].\nOne tick of the model is {} ms here. Events within a tick are ordered by microseconds.\n\
-             The leader is broker 1, and follower N is broker N + 1.\n\n{}At {}, the counterexample is complete.\n",
-            refutation.explanation.join("\n"),
-            setting.tick_ms(),
+            "Property: {statement}.\nResult: {}\n\nThe model is isr: {setting}.\n\n{}At {}, the run is complete.\n",
+            trace.conclusion.join(" "),
             String::from_iter(steps),
             SimDuration::from_micros(end)
         )),
@@ -117,7 +118,7 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
             .collect(),
         ..ScenarioFile::default()
     };
-    add_definitions(&mut file, refutation, &profile);
+    add_definitions(&mut file, witness, &profile);
     let mut document = file.to_document();
     document.comment(
         "settings/replica.fetch.wait.max.ms",
@@ -132,11 +133,18 @@ pub fn scenario(refutation: &Refutation) -> Result<String, ReplayError> {
 
 /// Adds the user's rule, and the invariant that the run violates. An invariant about `faults` is left
 /// out, because the scenario scripts its fetches without faults.
-fn add_definitions(file: &mut ScenarioFile, refutation: &Refutation, profile: &Profile) {
-    let Some(custom) = refutation.setting.custom else {
+fn add_definitions(file: &mut ScenarioFile, witness: &Witness, profile: &Profile) {
+    let Some(custom) = witness.setting.custom else {
         return;
     };
-    let violated = (refutation.violated).filter(|own| !own.reads(|it| it == StateQuantity::Faults));
+    let violated = match witness.measure {
+        Measure::Own(own, _)
+            if witness.violates() && !own.reads(|it| it == StateQuantity::Faults) =>
+        {
+            Some(own)
+        }
+        _ => None,
+    };
     let is_violated = |name: &str| violated.is_some_and(|own| own.invariant.name == name);
     file.invariants.clone_from(&custom.invariant_tables);
     file.invariants.retain(|table| is_violated(&table.name));
@@ -179,7 +187,7 @@ fn micros<T: From<SimDuration>>(value: u64) -> T {
 
 /// Converts ticks into microseconds.
 fn ticks(setting: &Setting, count: impl Into<u64>) -> u64 {
-    1_000 * setting.tick_ms().unsigned_abs() * count.into()
+    1_000 * setting.tick_ms.unsigned_abs() * count.into()
 }
 
 fn broker_id(slot: usize) -> i32 {
@@ -197,8 +205,7 @@ fn log_ends(leader: Offset, followers: &[Offset]) -> Option<Vec<Offset>> {
 /// Returns the leader, then the followers.
 fn brokers(schedule: &Schedule) -> Vec<Broker> {
     let (setting, period) = (&schedule.setting, schedule.setting.period);
-    let first_check =
-        ticks(setting, (period - schedule.start.phase) % period) + u64::from(CHECK_AT);
+    let first_check = ticks(setting, (period - schedule.start.phase) % period) + CHECK_AT;
     let leader = Broker {
         id: 1,
         isr_check_first: Some(micros(first_check)),
@@ -208,8 +215,8 @@ fn brokers(schedule: &Schedule) -> Vec<Broker> {
         let fetches = schedule
             .events
             .iter()
-            .filter(|timed| timed.event == Event::Fetch(slot));
-        let fetches = Some(fetches.map(|timed| micros(timed.micros())).collect());
+            .filter(|timed| [Action::Fetch(slot), Action::Return(slot)].contains(&timed.action));
+        let fetches = Some(fetches.map(|timed| micros(timed.micros)).collect());
         Broker {
             id: broker_id(slot.into()),
             fetches,
@@ -236,7 +243,7 @@ fn topic(schedule: &Schedule) -> Topic {
         isr,
         ref actual_leo,
         ..
-    } = schedule.before;
+    } = schedule.states[0];
     let ages = followers
         .iter()
         .map(|follower| micros(ticks(&schedule.setting, follower.caught_up_age)));
@@ -263,11 +270,11 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
     let appends = schedule
         .events
         .iter()
-        .filter_map(|timed| match timed.event {
-            Event::Append(batches) => {
+        .filter_map(|timed| match timed.action {
+            Action::Append(batches) => {
                 let records = u32::try_from(schedule.setting.records(batches));
                 Some((
-                    micros::<Duration>(timed.micros()),
+                    micros::<Duration>(timed.micros),
                     records.unwrap_or(u32::MAX),
                 ))
             }
@@ -290,9 +297,12 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
 
 /// Expects the times at which a follower leaves and joins the ISR. Returns `None` if it does neither.
 fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
-    let mut was_member = schedule.before.isr.contains(slot);
+    let mut was_member = schedule.states[0].isr.contains(slot);
     let mut expect = Expect {
-        that: format!("follower {slot} leaves and joins the ISR as in the model"),
+        that: format!(
+            "broker {} leaves and joins the ISR as in the model",
+            broker_id(slot)
+        ),
         broker: Some(broker_id(slot)),
         ..Expect::default()
     };
@@ -303,7 +313,7 @@ fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
             } else {
                 &mut expect.expands
             };
-            times.get_or_insert_default().push(micros(timed.micros()));
+            times.get_or_insert_default().push(micros(timed.micros));
             was_member = !was_member;
         }
     }
@@ -312,10 +322,9 @@ fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
 
 /// Expects the state after an event, at `when` in microseconds.
 fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -> Expect {
-    let event = describe(timed.event, setting, |slot| format!("follower {slot}"));
     let after = &timed.after;
     Expect {
-        that: format!("step {step}, in tick {}: {event}", timed.tick),
+        that: format!("step {step}: {}", describe(setting, timed)),
         when: Some(micros(when)),
         isr: Some(broker_ids(after.isr)),
         high_watermark: Some(after.high_watermark),
@@ -325,17 +334,6 @@ fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -
     }
 }
 
-/// `name` returns the name of the follower in a slot.
-fn describe(event: Event, setting: &Setting, name: fn(usize) -> String) -> String {
-    match event {
-        Event::Append(batches) => Action::Append(batches).label(setting),
-        Event::Fetch(slot) => format!("a fetch of {} arrives", name(slot.into())),
-        Event::Check { removed } if removed.is_empty() => {
-            "the check removes no follower".to_owned()
-        }
-        Event::Check { removed } => format!(
-            "the check removes {}",
-            removed.iter().map(name).join(" and ")
-        ),
-    }
+fn describe(setting: &Setting, timed: &TimedEvent) -> String {
+    describe_action(setting, timed.action, &timed.before, &timed.after)
 }

@@ -3,58 +3,35 @@
 //! A *slot* numbers a replica: 0 is the leader, and 1 and 2 are the followers. Lists of followers
 //! start with slot 1.
 
-use std::fmt;
-
 use isrlab_sim::protocol::{Offset, ReplicaSet};
-use itertools::Itertools;
 
 use super::setting::{Setting, Start};
-use super::state::{Expanded, State, expand};
-use super::step::{Action, advance, is_enabled, step};
+use super::state::{Expanded, NOW, State, expand};
+use super::step::{Action, advance};
 
-/// An [`Action`] other than a tick.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Event {
-    /// The producer appends this many batches.
-    Append(u8),
-    /// A fetch of the follower in this slot arrives.
-    Fetch(u8),
-    Check {
-        removed: ReplicaSet,
-    },
-}
-
-/// An event, its time, and the state after it.
+/// An action other than a tick, with its time in the simulator and the states around it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimedEvent {
-    /// Counted from 0 at the start of the path.
-    pub tick: u32,
-    /// The length of a tick.
-    pub tick_ms: u64,
-    /// The time within the tick, in thousandths of its first millisecond. Every ISR check is at `CHECK_AT`, so
-    /// that checks are whole periods apart.
-    pub thousandths: u32,
-    pub event: Event,
+    /// The time in microseconds. It lies in the first millisecond of the tick. Every ISR check is at `CHECK_AT`
+    /// there, so that checks are whole periods apart.
+    pub micros: u64,
+    pub action: Action,
+    pub before: Snapshot,
     pub after: Snapshot,
 }
 
-impl TimedEvent {
-    /// Returns its time in the simulator.
-    pub fn micros(&self) -> u64 {
-        1_000 * self.tick_ms * u64::from(self.tick) + u64::from(self.thousandths)
-    }
-}
+/// The time of an ISR check within its tick, in microseconds.
+pub const CHECK_AT: u64 = 500;
 
-/// The time of an ISR check within its tick, in thousandths.
-pub const CHECK_AT: u32 = 500;
-
-/// The time between two events of a tick, in thousandths. At most three come before or after an ISR
+/// The time between two events of a tick, in microseconds. At most three come before or after an ISR
 /// check.
-pub const EVENT_SPACING: u32 = 100;
+pub const EVENT_SPACING: u64 = 100;
 
 /// A state with offsets from the start of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
+    /// Counted from 0 at the start of the path.
+    pub tick: u32,
     pub log_end_offset: Offset,
     pub high_watermark: Offset,
     /// The ISR, as slots.
@@ -63,8 +40,8 @@ pub struct Snapshot {
     pub known_leo: Vec<Offset>,
     /// The actual log end offset of each follower.
     pub actual_leo: Vec<Offset>,
-    /// Ticks since each follower was last caught up as the leader knows, up to the cap.
-    pub caught_up_age: Vec<i64>,
+    /// Ticks since each follower was last caught up as the leader knows; `None` if that was long before the start.
+    pub caught_up_age: Vec<Option<i64>>,
 }
 
 impl Snapshot {
@@ -73,11 +50,13 @@ impl Snapshot {
         let offset = |offset: Offset| if offset < 0 { offset } else { offset - base };
         let followers = 0..usize::from(setting.followers);
         let tracked = |index: usize| *expanded.leader.follower(index + 1);
+        let tick = expanded.now / setting.tick_ms - NOW;
         let age = |index| {
-            (tracked(index).caught_up_age(expanded.now) / setting.tick_ms())
-                .min(i64::from(setting.caught_up_cap()))
+            let age = tracked(index).caught_up_age(expanded.now) / setting.tick_ms;
+            (age - tick < setting.caught_up_cap().into()).then_some(age)
         };
         Snapshot {
+            tick: tick as u32,
             log_end_offset: offset(expanded.leader.log_end_offset()),
             high_watermark: offset(expanded.leader.high_watermark()),
             isr: expanded.leader.isr(),
@@ -99,18 +78,13 @@ impl Snapshot {
 pub struct Schedule {
     pub setting: Setting,
     pub start: State,
-    /// The state before the first event.
-    pub before: Snapshot,
+    /// The state before each action, and the one after the last.
+    pub states: Vec<Snapshot>,
     pub events: Vec<TimedEvent>,
-    /// The length of the path in ticks.
-    pub ticks: u32,
 }
 
 impl Schedule {
     /// Returns the schedule of `actions` from `start`.
-    ///
-    /// # Panics
-    /// If an action is not enabled.
     pub fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
         let followers = usize::from(setting.followers);
         let mut expanded = expand(setting, start);
@@ -121,63 +95,33 @@ impl Schedule {
             // An unknown offset must be further behind than every constant.
             base_offset -= setting.records(setting.abstraction().far());
         }
-        let mut schedule = Schedule {
+        let mut states = vec![Snapshot::of(setting, &expanded, base_offset)];
+        let (mut events, mut within_tick) = (Vec::new(), 0);
+        for (index, &action) in actions.iter().enumerate() {
+            expanded = advance(setting, &expanded, action);
+            let after = Snapshot::of(setting, &expanded, base_offset);
+            within_tick = match action {
+                Action::Tick => 0,
+                Action::Check => CHECK_AT,
+                _ => within_tick + EVENT_SPACING,
+            };
+            if action != Action::Tick {
+                let micros =
+                    1_000 * setting.tick_ms.unsigned_abs() * u64::from(after.tick) + within_tick;
+                events.push(TimedEvent {
+                    micros,
+                    action,
+                    before: states[index].clone(),
+                    after: after.clone(),
+                });
+            }
+            states.push(after);
+        }
+        Schedule {
             setting: *setting,
             start: *start,
-            before: Snapshot::of(setting, &expanded, base_offset),
-            events: Vec::new(),
-            ticks: 0,
-        };
-        let mut state = *start;
-        for &action in actions {
-            assert!(
-                is_enabled(setting, &state, action),
-                "{action:?} is not enabled in {state:?}"
-            );
-            let next = advance(setting, &expanded, action);
-            let event = match action {
-                Action::Append(records) => Some(Event::Append(records)),
-                Action::Fetch(slot) | Action::Return(slot) => Some(Event::Fetch(slot)),
-                Action::Check => Some(Event::Check {
-                    removed: expanded.leader.isr().without(next.leader.isr()),
-                }),
-                Action::Tick => None,
-            };
-            expanded = next;
-            state = step(setting, &state, action).1;
-            match event {
-                Some(event) => schedule.push(event, Snapshot::of(setting, &expanded, base_offset)),
-                None => schedule.ticks += 1,
-            }
+            states,
+            events,
         }
-        schedule
-    }
-
-    fn push(&mut self, event: Event, after: Snapshot) {
-        let tick = self.ticks;
-        let before = self.events.last().filter(|timed| timed.tick == tick);
-        let thousandths = match event {
-            Event::Check { .. } => CHECK_AT,
-            _ => before.map_or(0, |timed| timed.thousandths) + EVENT_SPACING,
-        };
-        self.events.push(TimedEvent {
-            tick,
-            tick_ms: self.setting.tick_ms().unsigned_abs(),
-            thousandths,
-            event,
-            after,
-        });
-    }
-}
-
-impl fmt::Display for Schedule {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let describe = |TimedEvent { tick, event, .. }: &TimedEvent| match event {
-            Event::Append(batches) => format!("t{tick} append {}", self.setting.records(*batches)),
-            Event::Fetch(slot) => format!("t{tick} fetch {slot}"),
-            Event::Check { removed } if removed.is_empty() => format!("t{tick} check"),
-            Event::Check { removed } => format!("t{tick} check removes {removed:?}"),
-        };
-        f.write_str(&self.events.iter().map(describe).join(", "))
     }
 }

@@ -13,7 +13,6 @@
 //!
 //! `analysis.rs` finds these limits for the user's rules and invariants. A bisimulation test compares this with the unbounded protocol on random runs.
 
-use isrlab_checker::Fields;
 use isrlab_sim::protocol::criterion::{CaughtUpRule, JoinRule, RuleQuantity};
 use isrlab_sim::protocol::{
     FollowerLog, FollowerState, FollowerTimers, Offset, PartitionLeader, ReplicaSet, UNKNOWN_OFFSET,
@@ -74,8 +73,6 @@ pub struct State {
     pub check_due: bool,
     /// Whether the producer has appended in this tick.
     pub appended: bool,
-    /// 1 + the index of the [`Invariant`](super::Invariant) that the last step violated, or 0.
-    pub violated_invariant: u8,
 }
 
 impl State {
@@ -83,49 +80,6 @@ impl State {
     pub fn in_isr(&self, index: usize) -> bool {
         self.isr & (2 << index) != 0
     }
-
-    /// Returns the bits of a packed state.
-    pub(super) fn bits(setting: &Setting) -> u32 {
-        let follower = 3 * 8 + age_widths(setting).iter().sum::<u32>() + 1;
-        u32::from(setting.followers) * follower + 2 * 8 + 3 + width(setting.period - 1) + 2 + 4
-    }
-
-    pub(super) fn visit_fields(&mut self, setting: &Setting, fields: &mut Fields) {
-        let [caught_up, fetch, isr_change, timer] = age_widths(setting);
-        for follower in &mut self.followers[..setting.followers.into()] {
-            fields.number(&mut follower.known_leo, 8);
-            fields.number(&mut follower.actual_leo, 8);
-            fields.number(&mut follower.leader_leo_at_fetch, 8);
-            fields.number(&mut follower.caught_up_age, caught_up);
-            fields.number(&mut follower.fetch_age, fetch);
-            fields.number(&mut follower.isr_change_age, isr_change);
-            fields.number(&mut follower.timer_age, timer);
-            fields.flag(&mut follower.diligent);
-        }
-        fields.number(&mut self.high_watermark, 8);
-        fields.number(&mut self.epoch_start, 8);
-        fields.number(&mut self.isr, 3);
-        fields.number(&mut self.phase, width(setting.period - 1));
-        fields.flag(&mut self.check_due);
-        fields.flag(&mut self.appended);
-        fields.number(&mut self.violated_invariant, 4);
-    }
-}
-
-/// Returns the bits of a number up to `largest`.
-fn width(largest: u8) -> u32 {
-    u8::BITS - largest.leading_zeros()
-}
-
-fn age_widths(setting: &Setting) -> [u32; 4] {
-    let kept = setting.abstraction();
-    [
-        kept.caught_up_cap,
-        setting.fetch_cap(),
-        kept.isr_change_cap,
-        kept.timer_cap,
-    ]
-    .map(width)
 }
 
 /// A state in the protocol's own types.
@@ -147,7 +101,7 @@ pub fn expand(setting: &Setting, state: &State) -> Expanded {
             setting.records(LEO - Offset::from(distance))
         }
     };
-    let time = |age: u8| (NOW - i64::from(age)) * setting.tick_ms();
+    let time = |age: u8| (NOW - i64::from(age)) * setting.tick_ms;
     let followers = usize::from(setting.followers);
     let log = FollowerLog {
         log_end_offset: offset(0),
@@ -221,8 +175,7 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     state.high_watermark = distances[0];
     state.epoch_start = distances[1];
     state.isr = leader.isr().bits() as u8;
-    let age =
-        |time: i64, cap: u8| ((expanded.now - time) / setting.tick_ms()).min(cap.into()) as u8;
+    let age = |time: i64, cap: u8| ((expanded.now - time) / setting.tick_ms).min(cap.into()) as u8;
     for index in 0..followers {
         let (tracked, timers) = (leader.follower(index + 1), leader.timers(index + 1));
         let follower = &mut state.followers[index];
@@ -290,39 +243,5 @@ mod tests {
         ] {
             assert_eq!(shorten(distances, exact, gaps), expected);
         }
-    }
-
-    #[test]
-    fn packing_is_undone_by_unpacking() {
-        let follower = |n: u8| Follower {
-            known_leo: 200 + n,
-            actual_leo: 100 + n,
-            leader_leo_at_fetch: UNKNOWN,
-            caught_up_age: 51,
-            fetch_age: 40 + n,
-            diligent: n == 1,
-            ..Follower::default()
-        };
-        let state = State {
-            followers: [follower(1), follower(2)],
-            high_watermark: 77,
-            epoch_start: UNKNOWN,
-            isr: 0b101,
-            phase: 49,
-            check_due: true,
-            appended: false,
-            violated_invariant: 8,
-        };
-        let setting = Setting {
-            followers: 2,
-            ..Setting::of(isrlab_sim::protocol::IsrCriterion::Pre4485).with_lag(50)
-        };
-        assert_eq!(State::bits(&setting), 105);
-        let (mut packed, mut read) = (state, State::default());
-        Fields::unpack(
-            Fields::pack(|fields| packed.visit_fields(&setting, fields)),
-            |fields| read.visit_fields(&setting, fields),
-        );
-        assert_eq!(read, state);
     }
 }

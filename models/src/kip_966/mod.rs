@@ -11,7 +11,7 @@ use isrlab_sim::protocol::profile::Defect;
 use strum::VariantArray;
 
 use crate::check::summary::{guarantees, listed, violated_when};
-use crate::check::{Check, Results, StateSpace};
+use crate::check::{Check, Models, Results, StateSpace};
 use crate::parameter::{Parameter, ParameterError, Values};
 
 mod action;
@@ -50,7 +50,7 @@ pub static CHECK: Check = Check {
     about: "Guarantees of eligible leader replicas (KIP-966)",
     parameters: &[
         Parameter::names(
-            "variant",
+            "rule",
             || {
                 Variant::VARIANTS
                     .iter()
@@ -59,7 +59,7 @@ pub static CHECK: Check = Check {
             },
             "elr: the specification of KIP-966. as-released: Kafka 4.4, by the rules of the simulator. kafka-3.5: the \
              protocol before KIP-966. no-...: KIP-966 without one of its checks. Repeatable. Without any of the bounds \
-             below, each variant is searched at bounds that show its flaws",
+             below, each rule is searched at bounds that show its flaws",
         ),
         Parameter::names(
             "fixed",
@@ -107,10 +107,9 @@ pub static CHECK: Check = Check {
         )
         .keeps_survey(),
     ],
-    models,
+    models: Models::Listed(models),
     engine: Engine::Fast,
     summarize,
-    custom_search: None,
 };
 
 fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
@@ -180,10 +179,10 @@ fn variants_and_fixes(
     if !values.is_given("fixed") {
         fixed.clear();
     }
-    if !values.is_given("variant") && (!fixed.is_empty() || limits.min_isr_changes > 0) {
+    if !values.is_given("rule") && (!fixed.is_empty() || limits.min_isr_changes > 0) {
         return Ok((vec![Variant::AsReleased], fixed));
     }
-    let variants = values.chosen("variant", Variant::VARIANTS, Variant::name);
+    let variants = values.chosen("rule", Variant::VARIANTS, Variant::name);
     match variants
         .iter()
         .find(|&&variant| variant != Variant::AsReleased)
@@ -243,12 +242,12 @@ fn default_bounds(variant: Variant, common: Limits, fixed: &[Defect]) -> Vec<Lim
     }
 }
 
-fn summarize(results: &Results) -> Vec<String> {
+fn summarize(results: &mut Results) {
     let released = Variant::AsReleased.name();
     let cells = results
         .matrix
         .iter()
-        .filter(|cell| cell.variant == released && cell.property == properties::NOT_LOST);
+        .filter(|cell| cell.rule == released && cell.property == properties::NOT_LOST);
     let headline = cells
         .clone()
         .any(|cell| cell.verdict == Verdict::Violated)
@@ -259,5 +258,6 @@ fn summarize(results: &Results) -> Vec<String> {
             );
             format!("{}.", sentence.trim_end())
         });
-    headline.into_iter().chain(guarantees(results)).collect()
+    guarantees(results);
+    results.summary.splice(..0, headline);
 }

@@ -104,7 +104,7 @@ impl MirrorConstants {
     }
 
     pub(super) fn validate(self) -> Result<(), ParameterError> {
-        in_range("offsets", self.offsets, 1..=4)?;
+        in_range("records", self.offsets, 1..=4)?;
         in_range("gaps", self.gaps, 0..=2)?;
         in_range("restarts", self.restarts, 0..=2)?;
         in_range("recreations", self.recreations, 0..=1)

@@ -19,7 +19,7 @@
 use isrlab_checker::Engine;
 
 use crate::check::summary::{NO_FAULTS, monotonicity};
-use crate::check::{Check, Condition, StateSpace};
+use crate::check::{Check, Condition, Models, StateSpace};
 use crate::parameter::Parameter;
 
 mod constants;
@@ -85,13 +85,13 @@ pub static CHECK: Check = Check {
             || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this condition; repeatable",
         ),
-        Parameter::number("offsets", 3, "Number of offsets in the source log (1 to 4)"),
+        Parameter::number("records", 3, "Number of offsets in the source log (1 to 4)"),
     ],
-    models: |values| {
+    models: Models::Listed(|values| {
         let mut models = Vec::new();
         for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
             let constants = MirrorConstants {
-                offsets: values.number("offsets"),
+                offsets: values.number("records"),
                 ..condition.faults
             };
             for rule in values.chosen("rule", &MirrorRule::ALL, MirrorRule::name) {
@@ -102,8 +102,7 @@ pub static CHECK: Check = Check {
             }
         }
         Ok(models)
-    },
+    }),
     engine: Engine::Stateright,
     summarize: |results| monotonicity(results, None),
-    custom_search: None,
 };

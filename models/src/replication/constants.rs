@@ -42,11 +42,7 @@ impl Constants {
     pub(super) fn validate(self) -> Result<(), ParameterError> {
         in_range("replicas", self.replicas, 1..=Self::MAX_REPLICAS as u32)?;
         in_range("log-size", self.log_size, 1..=Self::MAX_LOG_SIZE as u32)?;
-        in_range(
-            "max-records",
-            self.max_records,
-            0..=Self::MAX_RECORDS as u32,
-        )?;
+        in_range("records", self.max_records, 0..=Self::MAX_RECORDS as u32)?;
         in_range(
             "max-leader-epoch",
             self.max_leader_epoch,

@@ -15,7 +15,7 @@ use isrlab_checker::Engine;
 use strum::VariantArray;
 
 use crate::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
-use crate::check::{Check, StateSpace, summary};
+use crate::check::{Check, Models, StateSpace, summary};
 use crate::parameter::{Parameter, ParameterError, Values};
 
 mod action;
@@ -43,14 +43,14 @@ pub static CHECK: Check = Check {
     about: "Data safety in five generations of log truncation, and with pending ISR changes (KIP-497)",
     parameters: &[
         Parameter::names(
-            "variant",
+            "rule",
             || {
                 let replication = Variant::ALL.into_iter().map(Variant::name);
                 replication
                     .chain(AsyncIsrVariant::VARIANTS.iter().map(Into::into))
                     .collect()
             },
-            "Check only this variant; repeatable",
+            "Check only this rule; repeatable",
         ),
         Parameter::number(
             "replicas",
@@ -58,11 +58,7 @@ pub static CHECK: Check = Check {
             "Number of replicas (1 to 8; 1 to 4 for kip-497)",
         ),
         Parameter::number("log-size", 2, "Maximum records in a log (1 to 8)"),
-        Parameter::number(
-            "max-records",
-            2,
-            "Maximum records written in total (0 to 14)",
-        ),
+        Parameter::number("records", 2, "Maximum records written in total (0 to 14)"),
         Parameter::number(
             "max-leader-epoch",
             2,
@@ -79,16 +75,10 @@ pub static CHECK: Check = Check {
             3,
             "kip-497: highest version of the ISR (0 to 6)",
         ),
-        Parameter::flag(
-            "history",
-            "Track in each state which records were ever committed",
-        )
-        .explore_only(),
     ],
-    models,
+    models: Models::Listed(models),
     engine: Engine::Fast,
     summarize: summary::guarantees,
-    custom_search: None,
 };
 
 fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
@@ -102,7 +92,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     ] = [
         "replicas",
         "log-size",
-        "max-records",
+        "records",
         "max-leader-epoch",
         "max-offset",
         "max-version",
@@ -113,12 +103,9 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         ..Constants::new(replicas, log_size, max_records, max_leader_epoch)
     };
     let mut models = Vec::new();
-    for variant in values.chosen("variant", &Variant::ALL, Variant::name) {
+    for variant in values.chosen("rule", &Variant::ALL, Variant::name) {
         // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
-        for history in [false, true]
-            .into_iter()
-            .filter(|&history| history || !values.is_given("history"))
-        {
+        for history in [false, true] {
             let space = match Replication::<u64>::new(variant, constants, history) {
                 Ok(narrow) => StateSpace::new(variant.name(), narrow),
                 Err(_) => StateSpace::new(
@@ -130,11 +117,11 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         }
     }
     let constants = AsyncIsrConstants::new(replicas, max_offset, max_version);
-    for variant in values.chosen("variant", AsyncIsrVariant::VARIANTS, Into::into) {
+    for variant in values.chosen("rule", AsyncIsrVariant::VARIANTS, Into::into) {
         match AsyncIsr::new(variant, constants) {
             Ok(model) => models.push(StateSpace::new(variant.into(), model)),
             // The KIP-497 model accepts smaller bounds than the others.
-            Err(error) if values.names("variant").is_empty() => {
+            Err(error) if values.names("rule").is_empty() => {
                 values.note(format!("{} is left out: {error}", <&str>::from(variant)));
             }
             Err(error) => return Err(error),

@@ -9,7 +9,7 @@
 use isrlab_checker::Engine;
 
 use crate::check::summary::{NO_FAULTS, monotonicity};
-use crate::check::{Check, Condition, StateSpace};
+use crate::check::{Check, Condition, Models, StateSpace};
 use crate::parameter::Parameter;
 
 mod constants;
@@ -81,26 +81,25 @@ pub static CHECK: Check = Check {
     about: "Accuracy of the reported lag of a share partition (KIP-1226)",
     parameters: &[
         Parameter::names(
-            "variant",
+            "rule",
             || ShareVariant::ALL.map(ShareVariant::name).to_vec(),
-            "Check only this variant; repeatable",
+            "Check only this rule; repeatable",
         ),
         Parameter::names(
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this condition; repeatable",
-        )
-        .alias("answer-lost", "response-lost"),
+        ),
         Parameter::number("records", 2, "Number of records produced (1 to 3)"),
     ],
-    models: |values| {
+    models: Models::Listed(|values| {
         let mut models = Vec::new();
         for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
             let constants = ShareConstants {
                 records: values.number("records"),
                 ..condition.faults
             };
-            for variant in values.chosen("variant", &ShareVariant::ALL, ShareVariant::name) {
+            for variant in values.chosen("rule", &ShareVariant::ALL, ShareVariant::name) {
                 models.push(
                     StateSpace::new(variant.name(), ShareLag::new(variant, constants)?)
                         .under(condition.name, condition.when),
@@ -108,8 +107,7 @@ pub static CHECK: Check = Check {
             }
         }
         Ok(models)
-    },
+    }),
     engine: Engine::Stateright,
     summarize: |results| monotonicity(results, Some(ShareVariant::Kip1226.name())),
-    custom_search: None,
 };

@@ -8,7 +8,7 @@
 
 use isrlab_checker::Engine;
 
-use crate::check::{Check, StateSpace, summary};
+use crate::check::{Check, Models, StateSpace, summary};
 use crate::parameter::Parameter;
 
 mod describe;
@@ -27,28 +27,28 @@ pub static CHECK: Check = Check {
     about: "How leaders check and change record timestamps (KIP-32, KAFKA-3026)",
     parameters: &[
         Parameter::names(
-            "variant",
+            "rule",
             || {
                 TimestampVariant::ALL
                     .iter()
                     .map(|variant| variant.name)
                     .collect()
             },
-            "Check only this variant; repeatable",
+            "Check only this rule; repeatable",
         ),
         Parameter::number("max-clock", 2, "Highest time of a clock, in ticks (1 to 4)"),
-        Parameter::number("max-records", 3, "Maximum records in the log (1 to 4)"),
+        Parameter::number("records", 3, "Maximum records in the log (1 to 4)"),
         Parameter::number(
-            "max-epoch",
+            "max-leader-epoch",
             1,
             "Highest leader epoch; the first is 0 (0 to 3)",
         ),
     ],
-    models: |values| {
+    models: Models::Listed(|values| {
         let [clock, records, epoch] =
-            ["max-clock", "max-records", "max-epoch"].map(|name| values.number(name));
+            ["max-clock", "records", "max-leader-epoch"].map(|name| values.number(name));
         let constants = TimestampConstants::new(clock, records, epoch);
-        let variants = values.chosen("variant", &TimestampVariant::ALL, |variant| variant.name);
+        let variants = values.chosen("rule", &TimestampVariant::ALL, |variant| variant.name);
         let model = |variant: TimestampVariant| {
             Ok(StateSpace::new(
                 variant.name,
@@ -56,8 +56,7 @@ pub static CHECK: Check = Check {
             ))
         };
         variants.into_iter().map(model).collect()
-    },
+    }),
     engine: Engine::Stateright,
     summarize: summary::guarantees,
-    custom_search: None,
 };

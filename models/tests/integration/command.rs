@@ -48,7 +48,7 @@ pub fn results(line: &str) -> Results {
                 request.engine = Some(engine.expect("a known engine"));
             }
             "max-states" => request.limits.max_states = Some(value().parse().expect("a number")),
-            "property" | "claim" => request.properties.push(value().to_owned()),
+            "property" => request.properties.push(value().to_owned()),
             "symmetry" => request.symmetry = true,
             "quiet" => {}
             _ => panic!("{line}: unknown option {option}"),

@@ -1,8 +1,8 @@
 //! The pages in `docs` show the results of checks. Above each such block a comment says which:
 //!
 //! - `<!-- check mirror-lag --condition plain: table 1 -->`
-//! - `<!-- check replication --variant kip-101: strong-isr -->`, the counterexample to a property
-//! - `<!-- check kip-966 --variant kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
+//! - `<!-- check replication --rule kip-101: strong-isr -->`, the counterexample to a property
+//! - `<!-- check kip-966 --rule kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
 
 use isrlab_checker::trace::Trace;
 use isrlab_models::check::Results;
@@ -89,8 +89,8 @@ fn table(results: &Results, number: usize) -> String {
             .map(str::to_owned)
             .collect(),
     ];
-    for variant in cells().map(|cell| &cell.variant).unique().collect_vec() {
-        let cells = || cells().filter(|cell| cell.variant == *variant);
+    for variant in cells().map(|cell| &cell.rule).unique().collect_vec() {
+        let cells = || cells().filter(|cell| cell.rule == *variant);
         let mut column = vec![variant.clone()];
         column.extend(properties.iter().map(|name| {
             cells()

@@ -12,7 +12,7 @@ use crate::command::results;
 /// Checks that take seconds, and the number of rows that the tables have for them.
 const SMALL: [(&str, usize); 10] = [
     (
-        "kip-966 --min-isr 1 --wipes 0 --shrinks 1 --variant elr --variant no-partition-epoch --variant as-released",
+        "kip-966 --min-isr 1 --wipes 0 --shrinks 1 --rule elr --rule no-partition-epoch --rule as-released",
         24,
     ),
     (
@@ -22,17 +22,17 @@ const SMALL: [(&str, usize); 10] = [
     ("replication --replicas 2", 22),
     ("replication --replicas 2 --crashes 1 --max-offset 1", 20),
     (
-        "replication --replicas 2 --log-size 3 --max-records 3 --max-offset 2",
+        "replication --replicas 2 --log-size 3 --records 3 --max-offset 2",
         20,
     ),
     (
         "replication --max-leader-epoch 1 --max-offset 1 --max-version 2",
         20,
     ),
-    ("timestamps --max-records 2", TIMESTAMPS),
-    ("mirror-lag --offsets 2", 6 * 5 * 9),
+    ("timestamps --records 2", TIMESTAMPS),
+    ("mirror-lag --records 2", 6 * 5 * 9),
     ("share-lag --records 1", SHARE),
-    ("timestamps --max-records 2 --engine fast", 0),
+    ("timestamps --records 2 --engine fast", 0),
 ];
 
 const TIMESTAMPS: usize = 95;
@@ -42,16 +42,16 @@ const SHARE: usize = 6 * 8 * 8;
 const LARGE: [(&str, usize); 8] = [
     ("kip-966", 112),
     (
-        "kip-966 --wipes 1 --variant as-released --variant no-partition-epoch",
+        "kip-966 --wipes 1 --rule as-released --rule no-partition-epoch",
         16,
     ),
     (
-        "kip-966 --fencings 0 --wipes 2 --variant elr --variant kafka-3.5",
+        "kip-966 --fencings 0 --wipes 2 --rule elr --rule kafka-3.5",
         14,
     ),
     ("replication", 22),
     (
-        "replication --log-size 1 --max-records 1 --max-leader-epoch 3 --variant kip-320-first-try --variant kip-320",
+        "replication --log-size 1 --records 1 --max-leader-epoch 3 --rule kip-320-first-try --rule kip-320",
         8,
     ),
     ("timestamps", TIMESTAMPS),
@@ -145,7 +145,7 @@ fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
 
 #[test]
 fn any_changed_result_is_a_change() {
-    let results = results("replication --replicas 2 --max-leader-epoch 1 --variant truncate-to-hw");
+    let results = results("replication --replicas 2 --max-leader-epoch 1 --rule truncate-to-hw");
     let (report, property) = (&results.reports[0], &results.reports[0].properties[0]);
     let row = table()
         .into_iter()
@@ -179,7 +179,7 @@ fn any_changed_result_is_a_change() {
 #[test]
 fn an_unfinished_search_is_never_as_expected() {
     for engine in ["fast", "stateright"] {
-        let line = "replication --replicas 2 --variant kip-320 --max-states 100 --engine";
+        let line = "replication --replicas 2 --rule kip-320 --max-states 100 --engine";
         let results = results(&format!("{line} {engine}"));
         assert!(
             results

@@ -1,10 +1,9 @@
 //! Compares the model with the unbounded protocol on random runs. Each step has the same effect on
 //! both, so saturated ages and ranked offsets lose nothing that a rule can observe.
 
-use isrlab_checker::Compact;
 use isrlab_models::isr::{
-    Action, Behaviour, Effect, Expanded, IsrModel, LimitedReads, Measure, MonitoredState, Setting,
-    Start, State, compress, expand, for_each_step, initial_states, settings,
+    Action, Behaviour, Effect, Expanded, LimitedReads, Setting, Start, State, compress, expand,
+    for_each_step, initial_states, settings,
 };
 use isrlab_sim::protocol::{Acks, IsrCriterion, NewLeaderReset};
 use proptest::prelude::*;
@@ -68,7 +67,7 @@ impl Unbounded {
                 )
             }
             Action::Tick => {
-                self.real.now += self.setting.tick_ms();
+                self.real.now += self.setting.tick_ms;
                 self.rest.phase = (self.rest.phase + 1) % self.setting.period;
                 self.rest.check_due = self.rest.phase == 0;
                 self.rest.appended = false;
@@ -86,9 +85,8 @@ impl Unbounded {
 
     fn compact(&self) -> State {
         let mut rest = self.rest;
-        let cap = u64::from(self.setting.fetch_cap());
         for (follower, age) in rest.followers.iter_mut().zip(self.fetch_ages) {
-            follower.fetch_age = age.min(cap) as u8;
+            follower.fetch_age = age.min(self.setting.fetch_cap(follower.diligent).into()) as u8;
         }
         compress(&self.setting, &self.real, &rest)
     }
@@ -180,11 +178,6 @@ fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), Te
     let starts = initial_states(&setting);
     let mut compact = starts[usize::from(start) % starts.len()];
     let mut unbounded = Unbounded::begin(setting, &compact);
-    let model = IsrModel {
-        setting,
-        measure: Measure::InvariantViolated,
-        bound: 0,
-    };
     for (number, choice) in choices.into_iter().enumerate() {
         let mut steps: Vec<(Action, Effect, State)> = Vec::new();
         for_each_step(&setting, &compact, |action, effect, next| {
@@ -197,29 +190,20 @@ fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), Te
         }
         let (action, effect, next) = steps[usize::from(choice) % steps.len()];
         let (removed, joined) = unbounded.take(action);
-        if setting.custom.is_some() {
-            // Some of these rules are unsafe, and only the model stores that.
-            unbounded.rest.violated_invariant = next.violated_invariant;
-        }
         prop_assert_eq!(
-            (effect.removed, effect.joined),
+            (effect.removed, next.in_isr(0) && !compact.in_isr(0)),
             (removed, joined),
-            "{} in {:?}",
+            "{:?} in {:?}",
             action,
             compact
         );
         prop_assert_eq!(
             next,
             unbounded.compact(),
-            "after {} in {:?}",
+            "after {:?} in {:?}",
             action,
             compact
         );
-        let monitored = MonitoredState {
-            state: next,
-            ..MonitoredState::default()
-        };
-        prop_assert_eq!(model.unpack(model.pack(&monitored)), monitored);
         compact = next;
     }
     Ok(())

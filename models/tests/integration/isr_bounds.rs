@@ -1,278 +1,169 @@
-//! Compares the exact bounds with their formulas, and tests the cross-check.
+//! Compares the exact bounds with the formulas of `docs/findings/isr.md`, and tests their confirmation.
 
-use isrlab_checker::{Engine, Limits, Options};
+use isrlab_checker::Limits;
 use isrlab_models::isr::{
-    Behaviour, CrossCheck, Extent, Graph, Measure, Refutation, Setting, Start, TABLE,
-    default_settings, exact_bound, expected, grid_settings, verify,
+    Behaviour, Bound, Graph, LimitedReads, Measure, Mismatch, Setting, Start, exact_bound, verify,
 };
-use isrlab_sim::protocol::{IsrCriterion, NewLeaderReset};
+use isrlab_sim::protocol::IsrCriterion::{self, *};
+use isrlab_sim::protocol::NewLeaderReset;
+use itertools::{Itertools, iproduct};
+use proptest::prelude::*;
+use snapbox::{assert_data_eq, file};
 
-/// Returns the extreme of each measure that applies to a setting.
-fn extents(setting: &Setting) -> Vec<(Measure, Extent)> {
-    let graph = Graph::explore(setting, &Limits::default()).expect("no limit");
-    let measures = Measure::ALL
-        .into_iter()
-        .filter(|measure| measure.applies(setting));
-    measures
-        .map(|measure| (measure, exact_bound(&graph, measure).extent))
-        .collect()
+use crate::command::results;
+
+pub const UNBOUNDED: u16 = u16::MAX;
+
+fn graph(setting: &Setting) -> Graph {
+    Graph::explore(setting, &Limits::default()).expect("no limit")
 }
 
-fn extent(setting: &Setting, measure: Measure) -> Extent {
-    exact_bound(
-        &Graph::explore(setting, &Limits::default()).expect("no limit"),
-        measure,
+/// Returns the bound that follows from reading the rule, or `None` if there is no closed formula.
+fn formula(setting: &Setting, measure: Measure) -> Option<u16> {
+    let [lag, period, gap, writes, messages] = [
+        setting.lag,
+        setting.period,
+        setting.gap,
+        setting.writes,
+        setting.messages_max,
+    ]
+    .map(u16::from);
+    let rule = setting.criterion;
+    let merged = matches!(rule, Post4485 | EpochStart | EqualLeo);
+    let removable = match rule {
+        MaxMessages => gap > lag || writes * (2 * gap + 1) > messages,
+        // One record before each fetch is enough.
+        Pre4485 => true,
+        Proposed4485 => gap > lag,
+        // A fetch only proves that the follower was caught up at the fetch before it.
+        Post4485 | EpochStart | EqualLeo => 2 * gap > lag,
+    };
+    let resets_members = merged && setting.reset != NewLeaderReset::ForgetAll;
+    Some(match measure {
+        Measure::HasCommitted | Measure::Monotone | Measure::G1 => 0,
+        Measure::StaysInIsr => removable.into(),
+        // Of two followers, one can join with an old caught-up time while the other holds the high watermark back.
+        Measure::NewLeader if rule == MaxMessages => return None,
+        Measure::NewLeader => (removable || !resets_members || setting.followers == 2).into(),
+        // The first check after the lag time removes it.
+        Measure::LeavesIsr | Measure::G1Strict => lag + period,
+        // The high watermark waits for it from its second fetch on, so it joins at its third.
+        Measure::RejoinsIsr if merged && !removable => 2 * gap,
+        Measure::RejoinsIsr => UNBOUNDED,
+        Measure::NoFlapping if removable => UNBOUNDED,
+        Measure::NoFlapping | Measure::G2AtRemoval if rule == MaxMessages => return None,
+        Measure::NoFlapping => (merged || setting.start == Start::Election).into(),
+        Measure::G2AtRemoval if rule == Proposed4485 => 0,
+        Measure::G2 | Measure::G2AtRemoval => lag + 1,
+        Measure::NoInstantRejoin => 1,
+        // One fetch reads all records, and the next confirms them.
+        Measure::LagDrains => 2 * gap,
+        Measure::CommitsAlone if merged => UNBOUNDED,
+        Measure::CommitsAlone => 0,
+        Measure::Own(..) => return None,
+    })
+}
+
+fn small_setting(followers: u8, largest: u8) -> impl Strategy<Value = Setting> {
+    let rules = prop::sample::select(&IsrCriterion::ALL[..]);
+    (rules, prop::array::uniform4(1..=largest), 1..=3 - followers).prop_map(
+        move |(rule, [lag, period, gap, messages_max], writes)| Setting {
+            followers,
+            lag,
+            period: period.min(lag + 1),
+            gap,
+            messages_max,
+            writes,
+            ..Setting::of(rule)
+        },
     )
-    .extent
 }
 
-/// Analyses all settings on two threads, and returns the differences from the table.
-fn differences(settings: &[Setting]) -> Vec<String> {
-    let halves: Vec<Vec<String>> = std::thread::scope(|scope| {
-        let work = |half: usize| {
-            scope.spawn(move || {
-                let mut faults = Vec::new();
-                for setting in settings.iter().skip(half).step_by(2) {
-                    for (measure, extent) in extents(setting) {
-                        let Some(line) = expected(setting, measure) else {
-                            continue;
-                        };
-                        let wanted = line.predict(setting);
-                        if wanted != (&extent).into() {
-                            faults.push(format!(
-                                "{setting}: {measure} = {}: {extent:?} instead of {wanted}",
-                                line.formula
-                            ));
-                        }
-                    }
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn the_bounds_follow_their_formulas(setting in prop_oneof![4 => small_setting(1, 6), 1 => small_setting(2, 2)]) {
+        for (start, behaviour) in iproduct!(Start::ALL, [Behaviour::Diligent, Behaviour::Returning]) {
+            let setting = Setting { start, behaviour, ..setting };
+            let graph = graph(&setting);
+            for measure in Measure::ALL.into_iter().filter(|it| it.applies(&setting)) {
+                if let Some(expected) = formula(&setting, measure) {
+                    prop_assert_eq!(exact_bound(&graph, measure).size(), Some(expected), "{} in {}", measure, setting);
                 }
-                faults
-            })
-        };
-        let workers = [work(0), work(1)];
-        workers
-            .into_iter()
-            .map(|worker| worker.join().expect("no panic"))
-            .collect()
-    });
-    halves.concat()
-}
-
-#[test]
-fn the_formulas_give_every_number_of_the_small_grid() {
-    let small: Vec<Setting> = grid_settings()
-        .into_iter()
-        .filter(|setting| setting.followers == 1 && setting.lag <= 2 && setting.messages_max <= 4)
-        .collect();
-    assert!(small.len() > 500, "{}", small.len());
-    assert_eq!(differences(&small), Vec::<String>::new());
-}
-
-#[test]
-#[ignore = "a large search: .ci/full searches"]
-fn the_formulas_give_every_number_of_the_whole_grid() {
-    assert_eq!(differences(&grid_settings()), Vec::<String>::new());
-}
-
-#[test]
-#[ignore = "a large search: .ci/full searches"]
-fn the_table_covers_every_default_setting() {
-    let settings = default_settings();
-    assert_eq!(differences(&settings), Vec::<String>::new());
-    for setting in &settings {
-        for measure in Measure::ALL
-            .into_iter()
-            .filter(|measure| measure.applies(setting))
-        {
-            assert!(
-                expected(setting, measure).is_some(),
-                "{setting}: {measure} is not in the table"
-            );
-        }
-    }
-}
-
-#[test]
-fn every_line_of_the_table_applies_to_some_setting_of_the_grid() {
-    let grid = grid_settings();
-    for line in TABLE {
-        let speaks = grid.iter().any(|setting| {
-            line.measure.applies(setting)
-                && expected(setting, line.measure).is_some_and(|found| std::ptr::eq(found, line))
-        });
-        assert!(speaks, "{line:?} ({})", line.why);
-    }
-}
-
-fn base(criterion: IsrCriterion) -> Setting {
-    Setting::of(criterion)
-}
-
-#[test]
-fn state_spaces_have_the_sizes_they_had() {
-    let size = |setting: Setting| {
-        let graph = Graph::explore(&setting, &Limits::default()).expect("no limit");
-        (graph.states().len(), graph.edge_count(), graph.depth())
-    };
-    let any = |criterion| Setting {
-        behaviour: Behaviour::Any,
-        ..base(criterion)
-    };
-    assert_eq!(size(base(IsrCriterion::Pre4485)), (256, 498, 23));
-    assert_eq!(size(base(IsrCriterion::Proposed4485)), (51, 105, 9));
-    assert_eq!(size(base(IsrCriterion::Post4485)), (78, 159, 11));
-    assert_eq!(size(any(IsrCriterion::Post4485)), (341, 789, 25));
-    assert_eq!(size(any(IsrCriterion::EqualLeo)), (341, 786, 25));
-    assert_eq!(size(any(IsrCriterion::MaxMessages)), (1476, 3600, 21));
-    let two = Setting {
-        followers: 2,
-        ..base(IsrCriterion::Post4485)
-    };
-    assert_eq!(size(two), (8643, 24016, 33));
-}
-
-#[test]
-fn both_engines_confirm_bounds_and_refute_the_next_tighter_ones() {
-    for criterion in IsrCriterion::ALL {
-        for behaviour in Behaviour::ALL {
-            let setting = Setting {
-                behaviour,
-                ..base(criterion).with_lag(2)
-            };
-            for (measure, extent) in extents(&setting) {
-                let lengths = [Engine::Stateright, Engine::Fast].map(|engine| {
-                    let options = Options {
-                        engine,
-                        ..Options::default()
-                    };
-                    match verify(&setting, measure, &extent, &options) {
-                        CrossCheck::Agrees(evidence) => evidence.counterexample.map(|found| {
-                            let refutation = Refutation::of_counterexample(&found);
-                            assert_eq!(refutation.actions.len() + 1, found.trace.steps.len());
-                            assert_eq!(refutation.schedule().ticks, ticks(&refutation.actions));
-                            found.trace.steps.len()
-                        }),
-                        other => panic!("{setting}: {}: {other:?}", measure),
-                    }
-                });
-                assert_eq!(lengths[0], lengths[1], "{setting}: {}", measure);
             }
         }
     }
 }
 
-fn ticks(actions: &[isrlab_models::isr::Action]) -> u32 {
-    actions
-        .iter()
-        .filter(|action| **action == isrlab_models::isr::Action::Tick)
-        .count() as u32
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn the_documented_results_are_those_of_all_rules() {
+    let results = results("isr --all");
+    let rows = results.matrix.iter().map(|cell| {
+        let bound = cell.value.as_deref().into_iter().chain(cell.unit).join(" ");
+        let row = format!(
+            "{}; {}; {}; {bound}",
+            cell.model,
+            cell.property,
+            cell.verdict.name()
+        );
+        row.trim_end().to_owned() + "\n"
+    });
+    let table = "model; property; verdict; bound\n".to_owned() + &String::from_iter(rows);
+    assert_data_eq!(table, file!["../../expected/isr.csv"].raw());
 }
 
 #[test]
-fn a_wrong_bound_is_contradicted() {
-    let setting = base(IsrCriterion::Pre4485);
-    let wrong = |value| match verify(
-        &setting,
-        Measure::BehindByHeld,
-        &Extent::Exactly(value),
-        &Options::default(),
-    ) {
-        CrossCheck::Differs(mismatch) => mismatch.to_string(),
-        other => panic!("{other:?}"),
+fn a_follower_must_read_the_appends_of_one_more_tick_than_its_gap() {
+    for (gap, spare) in iproduct!(1..=2, 0..=1) {
+        let reads = Some(LimitedReads {
+            records: gap + spare,
+            backlog: 8,
+        });
+        let setting = Setting {
+            gap,
+            reads,
+            ..Setting::of(EqualLeo)
+        };
+        assert_eq!(
+            exact_bound(&graph(&setting), Measure::StaysInIsr),
+            Bound::Exactly((spare == 0).into())
+        );
+    }
+}
+
+#[test]
+fn stateright_contradicts_a_wrong_bound() {
+    let setting = Setting {
+        behaviour: Behaviour::Any,
+        ..Setting::of(Post4485)
     };
-    assert!(wrong(1).contains("is refuted"));
-    assert!(wrong(3).contains("is not refuted"));
-    let never = verify(
-        &setting,
-        Measure::DiligentRemoved,
-        &Extent::Never,
-        &Options::default(),
-    );
-    assert!(matches!(never, CrossCheck::Differs(_)));
+    let measure = Measure::LeavesIsr;
+    for (bound, mismatch) in [
+        (Bound::Never, Some(Mismatch::Exceeded)),
+        (Bound::Exactly(5), Some(Mismatch::Exceeded)),
+        (Bound::Exactly(6), None),
+        (Bound::Exactly(7), Some(Mismatch::NotConfirmed(measure))),
+    ] {
+        assert_eq!(verify(&setting, &[(measure, bound)]).err(), mismatch);
+    }
+    let never = verify(&setting, &[(Measure::G1, Bound::Never)]);
+    assert_eq!(never.err(), Some(Mismatch::NotConfirmed(Measure::G1)));
 }
 
 #[test]
 fn a_cycle_that_does_not_grow_is_contradicted() {
-    let setting = base(IsrCriterion::Pre4485);
-    let Extent::Unbounded(cycle) = extent(&setting, Measure::Removals) else {
-        panic!("it flaps for ever")
-    };
-    let agreed = verify(
-        &setting,
-        Measure::Removals,
-        &Extent::Unbounded(cycle.clone()),
-        &Options::default(),
-    );
-    match agreed {
-        CrossCheck::Agrees(evidence) => {
-            let rounds = evidence.rounds.expect("walked");
-            assert!(rounds[0] < rounds[1] && rounds[1] < rounds[2], "{rounds:?}");
-        }
-        other => panic!("{other:?}"),
-    }
-    let mut idle = cycle;
-    idle.round.clear();
-    let refuted = verify(
-        &setting,
-        Measure::Removals,
-        &Extent::Unbounded(idle),
-        &Options::default(),
-    );
-    assert!(matches!(refuted, CrossCheck::Differs(_)), "{refuted:?}");
-}
-
-fn removals(setting: Setting) -> Extent {
-    extent(&setting, Measure::Removals)
-}
-
-#[test]
-fn complaint_one_is_true_of_the_old_rule_and_cured_where_two_gaps_fit_into_the_lag() {
-    let returning = |criterion, gap| Setting {
+    let setting = Setting {
         behaviour: Behaviour::Returning,
-        gap,
-        ..base(criterion)
+        ..Setting::of(Pre4485)
     };
-    assert!(matches!(
-        removals(returning(IsrCriterion::Pre4485, 1)),
-        Extent::Unbounded(_)
-    ));
+    let outside = exact_bound(&graph(&setting), Measure::RejoinsIsr);
+    assert!(verify(&setting, &[(Measure::RejoinsIsr, outside.clone())]).is_ok());
+    // A follower that stays outside is not removed again.
+    let removals = verify(&setting, &[(Measure::NoFlapping, outside)]);
     assert_eq!(
-        removals(returning(IsrCriterion::Post4485, 2)),
-        Extent::Exactly(1)
+        removals.err(),
+        Some(Mismatch::NoGrowth(Measure::NoFlapping))
     );
-    assert!(matches!(
-        removals(returning(IsrCriterion::Post4485, 3)),
-        Extent::Unbounded(_)
-    ));
-    assert_eq!(
-        removals(returning(IsrCriterion::Proposed4485, 4)),
-        Extent::Exactly(0)
-    );
-    assert!(matches!(
-        removals(returning(IsrCriterion::Proposed4485, 5)),
-        Extent::Unbounded(_)
-    ));
-}
-
-#[test]
-fn what_was_merged_and_what_was_released_differ_at_an_election() {
-    let elected = |reset| {
-        let setting = Setting {
-            start: Start::Election,
-            reset,
-            ..base(IsrCriterion::Post4485)
-        };
-        extent(&setting, Measure::DiligentRemoved)
-    };
-    assert_eq!(elected(NewLeaderReset::ForgetAll), Extent::Exactly(1));
-    assert_eq!(elected(NewLeaderReset::IsrNow), Extent::Exactly(0));
-}
-
-#[test]
-fn limits_end_a_search_without_a_result() {
-    let limits = Limits {
-        max_states: Some(100),
-        ..Limits::default()
-    };
-    assert!(Graph::explore(&base(IsrCriterion::Pre4485), &limits).is_err());
 }

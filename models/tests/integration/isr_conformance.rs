@@ -1,8 +1,8 @@
 //! Trace conformance: the model allows each step of the simulator, and reaches the same state.
 
 use isrlab_models::isr::{
-    Action, Behaviour, Expanded, Invariant, Leader, Setting, Start, State, compress,
-    initial_states, is_enabled, profile_of, step,
+    Action, Behaviour, Expanded, Leader, Setting, Start, State, compress, initial_states,
+    is_enabled, profile_of, step,
 };
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
@@ -185,13 +185,14 @@ impl Conformance {
             return;
         }
         if is_enabled(&self.setting, &self.state, action) {
-            self.state = step(&self.setting, &self.state, action).1;
-            if let Some(rule) = Invariant::violated_in(&self.state) {
-                self.problem = Some(format!("{action} breaks: {}", rule.sentence()));
+            let (effect, next) = step(&self.setting, &self.state, action);
+            self.state = next;
+            if let Some(rule) = effect.violated {
+                self.problem = Some(format!("{action:?} breaks: {}", rule.sentence()));
             }
         } else {
             self.problem = Some(format!(
-                "tick {}: the model does not allow \"{action}\" in {:?}",
+                "tick {}: the model does not allow \"{action:?}\" in {:?}",
                 self.tick, self.state
             ));
         }

@@ -5,14 +5,14 @@ use std::time::Duration;
 use isrlab_checker::{Limits, Verdict};
 use isrlab_models::Definitions;
 use isrlab_models::check::Request;
-use isrlab_models::isr::{
-    Behaviour, CHECK, Graph, Measure, Predicted, Setting, Start, exact_bound, settings,
-};
+use isrlab_models::isr::{Behaviour, CHECK, Graph, Measure, Setting, Start, exact_bound, settings};
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
 use isrlab_sim::invariant::Observed;
 use isrlab_sim::protocol::IsrCriterion;
 use isrlab_sim::protocol::expression::Expression;
+
+use crate::isr_bounds::UNBOUNDED;
 
 /// Returns the values for the text of a rule file. `options` has words such as `gap=1`, `start=election` or
 /// `rule.wait=5s`.
@@ -37,15 +37,15 @@ fn library(name: &str) -> &'static str {
     entry.expect("a rule of the library").text
 }
 
-fn bounds(setting: &Setting, measures: &[Measure]) -> Vec<Predicted> {
+fn bounds(setting: &Setting, measures: &[Measure]) -> Vec<Option<u16>> {
     let graph = Graph::explore(setting, &Limits::default()).expect("no limit");
     let measures = measures.iter().filter(|measure| measure.applies(setting));
-    Vec::from_iter(measures.map(|&it| Predicted::from(&exact_bound(&graph, it).extent)))
+    Vec::from_iter(measures.map(|&it| exact_bound(&graph, it).size()))
 }
 
-fn bound(rule: &str, options: &str, measure: Measure) -> Predicted {
+fn bound(rule: &str, options: &str, measure: Measure) -> u16 {
     let settings = settings(&values(rule, options)).expect("the model has the rule");
-    bounds(&settings[0], &[measure])[0]
+    bounds(&settings[0], &[measure])[0].expect("tested")
 }
 
 #[test]
@@ -71,20 +71,12 @@ const RETURNING: &str = "start=established behaviour=returning";
 
 #[test]
 fn the_bounds_of_hybrid() {
-    use Predicted::{Exactly, Unbounded};
     let hybrid = library("hybrid");
     // A follower that stops within 100 records of an idle leader stays.
-    assert_eq!(bound(hybrid, RETURNING, Measure::BehindByHeld), Unbounded);
+    assert_eq!(bound(hybrid, RETURNING, Measure::LeavesIsr), UNBOUNDED);
     // The first fetch after its return reads everything. The second makes the high watermark wait
     // for it, and the third joins: 2F.
-    assert_eq!(bound(hybrid, RETURNING, Measure::Outside), Exactly(4));
-    // A member that never fetches from a new leader lacks the whole log. The first check after
-    // `max_time` removes it: T + P.
-    for (max_time, ticks) in [("10s", 6), ("15s", 8)] {
-        let options = format!("start=election behaviour=any writes=1 rule.max_time={max_time}");
-        let measure = Measure::KnownBelowHighWatermark;
-        assert_eq!(bound(hybrid, &options, measure), Exactly(ticks));
-    }
+    assert_eq!(bound(hybrid, RETURNING, Measure::RejoinsIsr), 4);
 }
 
 #[test]
@@ -93,12 +85,12 @@ fn the_bounds_of_rejoin_wait() {
     // later. Catching up takes 2F. So the bound is max(2F, W + F − 1).
     for (wait, ticks) in [("5s", 4), ("10s", 5), ("20s", 9)] {
         let options = format!("{RETURNING} rule.wait={wait}");
-        let outside = bound(library("rejoin-wait"), &options, Measure::Outside);
-        assert_eq!(outside, Predicted::Exactly(ticks), "{wait}");
+        let outside = bound(library("rejoin-wait"), &options, Measure::RejoinsIsr);
+        assert_eq!(outside, ticks, "{wait}");
     }
     // It leaves as under its base: D + P.
-    let behind = bound(library("rejoin-wait"), RETURNING, Measure::BehindByHeld);
-    assert_eq!(behind, Predicted::Exactly(6));
+    let behind = bound(library("rejoin-wait"), RETURNING, Measure::LeavesIsr);
+    assert_eq!(behind, 6);
 }
 
 #[test]
@@ -107,8 +99,8 @@ fn a_strict_comparison_of_records_differs_from_a_weak_one() {
     for (leaves, removed) in [("lag > 125", 0), ("lag >= 125", 1)] {
         let options = "start=established behaviour=diligent writes=1";
         let rule = format!("leaves = '{leaves}'");
-        let found = bound(&rule, options, Measure::DiligentRemoved);
-        assert_eq!(found, Predicted::Exactly(removed), "{leaves}");
+        let found = bound(&rule, options, Measure::StaysInIsr);
+        assert_eq!(found, removed, "{leaves}");
     }
 }
 
@@ -125,7 +117,6 @@ fn verdict(rule: &str, options: &str, property: &str) -> (Verdict, String) {
         ..Request::default()
     };
     let results = CHECK.run(&request, &mut |_| ()).expect("a valid request");
-    assert!(results.matrix.iter().all(|cell| cell.as_expected), "{rule}");
     let sentence = results.sentences.iter().find(|it| it.property == property);
     let result = &sentence.expect("the property has a sentence").results[0];
     assert!(result.verdict != Verdict::Violated || results.fails());
@@ -145,7 +136,7 @@ fn unsafe_rules_violate_a_guarantee() {
         // This needs a minimum that an ISR can be below.
         "joins = 'base || min_isr > 1'",
     ] {
-        let found = verdict(rule, "start=established behaviour=any", "invariants");
+        let found = verdict(rule, "start=established behaviour=any", "has-committed");
         assert_eq!(found.0, Verdict::Violated, "{rule}");
     }
 }
@@ -156,7 +147,7 @@ fn a_rule_that_counts_replicas_gets_two_followers() {
         let values = values(&format!("joins = 'base || {joins}'"), "");
         let settings = settings(&values).expect("the model has the rule");
         assert!(
-            settings.iter().all(|it| it.followers == followers),
+            settings.iter().map(|it| it.followers).max() == Some(followers),
             "{joins}"
         );
     }
@@ -169,41 +160,13 @@ fn invariants_have_exact_bounds() {
     let (recovers, lags) = ("faults == 0", "since_caught_up <= 15s");
     let old_base = "start=established behaviour=any base=pre-4485";
     for (premise, condition, within, options, expected, detail) in [
-        (recovers, "in_isr", "10s", RETURNING, Holds, "up to 10s"),
-        (
-            recovers,
-            "in_isr",
-            "9999ms",
-            RETURNING,
-            Violated,
-            "up to 10s",
-        ),
+        (recovers, "in_isr", "10s", RETURNING, Holds, "10 s"),
+        (recovers, "in_isr", "9999ms", RETURNING, Violated, "10 s"),
         (recovers, "in_isr", "10s", established, NotTested, ""),
-        (
-            "true",
-            "in_isr",
-            "1m",
-            established,
-            Violated,
-            "without limit",
-        ),
+        ("true", "in_isr", "1m", established, Violated, "no limit"),
         // Under this base only a fetch at the log end resets the age. `<` and `<=` differ only at an instant.
-        (
-            lags,
-            "since_caught_up < 10s",
-            "5s",
-            old_base,
-            Holds,
-            "up to 5s",
-        ),
-        (
-            lags,
-            "since_caught_up <= 10s",
-            "5s",
-            old_base,
-            Holds,
-            "up to 5s",
-        ),
+        (lags, "since_caught_up < 10s", "5s", old_base, Holds, "5 s"),
+        (lags, "since_caught_up <= 10s", "5s", old_base, Holds, "5 s"),
         ("in_isr", "follower_leo >= hw", "", established, Holds, ""),
         ("has_leader", "leo >= hw", "", established, Holds, ""),
         // This is false only between two ticks.
@@ -292,17 +255,21 @@ fn an_invariant_enlarges_no_other_search() {
             Measure::own(it).map(Measure::name),
             it.followers,
             it.writes,
-            it.tick_ms(),
+            it.tick_ms,
         )
     };
     let expected = [
         (None, 1, 3, 2_500),
         (Some("full"), 1, 3, 2_500),
+        (Some("almost-full"), 1, 3, 2_500),
         (Some("almost-full"), 2, 3, 2_500),
         (Some("close"), 1, 21, 2_500),
         (Some("fresh"), 1, 3, 1_000),
     ];
-    assert_eq!(Vec::from_iter(settings.iter().map(scale)), expected);
+    assert_eq!(
+        Vec::from_iter(settings.iter().filter(|it| it.reads.is_none()).map(scale)),
+        expected
+    );
 }
 
 #[test]
@@ -317,7 +284,7 @@ fn the_scale_fits_every_constant() {
     ] {
         let setting = settings(&values(rule, options)).expect("the model has the rule")[0];
         assert_eq!(
-            (setting.tick_ms(), setting.records(1)),
+            (setting.tick_ms, setting.records(1)),
             (tick_ms, batch),
             "{options}"
         );
@@ -386,11 +353,6 @@ fn what_the_state_cannot_represent_is_refused() {
             "accepted is --lag 2 or 4 or 8",
         ),
         (
-            "leaves = 'timer > 1m && since_isr_change > 1m && since_caught_up > 1m'",
-            "followers=2",
-            "--followers 1",
-        ),
-        (
             &invariant("late", "time < 5s"),
             "",
             "invariant.late.condition: time does not exist",
@@ -412,9 +374,9 @@ fn what_the_state_cannot_represent_is_refused() {
             "follower does not exist",
         ),
         (
-            &invariant("removals", "in_isr"),
+            &invariant("no-flapping", "in_isr"),
             "",
-            "\"removals\" is taken",
+            "\"no-flapping\" is taken",
         ),
     ] {
         let error = settings(&values(rule, options))

@@ -52,7 +52,7 @@ fn command(columns: &[&str]) -> String {
         "shrinks",
         "reassignments",
     ];
-    let mut line = format!("kip-966 --variant {}", variant_name(columns[0]));
+    let mut line = format!("kip-966 --rule {}", variant_name(columns[0]));
     for (option, value) in OPTIONS.iter().zip(&columns[1..]) {
         line += &format!(" --{option} {value}");
     }
@@ -174,8 +174,7 @@ fn large_spaces_are_those_of_the_specification() {
 /// proposal. No broker fails.
 #[test]
 fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
-    let line =
-        "kip-966 --variant as-released --replicas 3 --isr 1 --min-isr 1 --wipes 0 --fencings 0";
+    let line = "kip-966 --rule as-released --replicas 3 --isr 1 --min-isr 1 --wipes 0 --fencings 0";
     let results = results(line);
     let report = &results.reports[0];
     assert_eq!((report.distinct_states, report.depth), (14_945, Some(31)));
@@ -193,7 +192,7 @@ fn kafka_can_commit_a_record_that_a_member_of_the_isr_lacks() {
 #[test]
 fn kafka_can_elect_a_replica_that_a_reassignment_removed() {
     let results = results(
-        "kip-966 --variant as-released --wipes 0 --fencings 2 --reassignments 2 --no-delays --max-states 110000",
+        "kip-966 --rule as-released --wipes 0 --fencings 2 --reassignments 2 --no-delays --max-states 110000",
     );
     let lost = &results.matrix[0];
     assert_eq!(
@@ -299,12 +298,18 @@ fn only_as_released_has_fixes_and_changes_of_min_isr() {
                 .unwrap(),
             argument,
         );
+        let request = isrlab_models::check::Request {
+            values,
+            ..Default::default()
+        };
+        let error = CHECK.run(&request, &mut |_| ()).err().expect("refused");
         assert_eq!(
-            CHECK.state_spaces(&values).err(),
-            Some(ParameterError::OnlyAsReleased {
+            error.to_string(),
+            ParameterError::OnlyAsReleased {
                 name,
                 variant: "elr"
-            })
+            }
+            .to_string()
         );
     }
 }

@@ -9,7 +9,6 @@ mod grid;
 mod isr_bisimulation;
 mod isr_bounds;
 mod isr_conformance;
-mod isr_documentation;
 mod isr_own_rules;
 mod kip_966;
 mod kip_966_conformance;

@@ -160,7 +160,7 @@ fn json_holds_every_step_with_the_whole_state() {
     assert_eq!(value["steps"][2]["action"], "walks Right");
     assert_eq!(value["steps"][2]["changed"][0]["after"], 2);
     assert_eq!(value["steps"][2]["state"][1]["name"], "point: y");
-    assert_eq!(value["steps"][2]["claims"][0]["holds"], false);
+    assert_eq!(value["steps"][2]["properties"][0]["holds"], false);
     assert_eq!(value["conclusion"][0], "2 steps away; too far.");
 }
 

@@ -1,14 +1,13 @@
 //! The document of `isrlab check`. It has the same form for every model.
 //!
-//! This crate does not depend on the models: it reads their results from JSON, where a property is called a `claim`.
+//! This crate does not depend on the models: it reads their results from JSON.
 //!
 //! A violated *guarantee* can fail the check; a *probe* does not affect the exit code. A property's
 //! *premise* is true in the states that test it. A *bound* is the size limit of a model, but an
 //! *exact bound* is a value that the search computed for a property.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use isrlab_kafka::group::grouped;
 use isrlab_runner::RunError;
 use isrlab_runner::folder::{CheckManifest, Source};
 use itertools::Itertools;
@@ -16,14 +15,14 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::counterexample::{Counterexample, Detail, unquoted};
+use super::property_table::{PropertyTable, Sentence, status};
 use super::{
-    Action, Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty,
-    sections,
+    Block, Cell, Document, Item, Section, Status, TableBuilder, Verdict, non_empty, sections,
 };
 use crate::ci::{Case, Outcome};
 use crate::human::{count, counted};
 
-/// The maximum number of failures, and of bounds, that the terminal lists.
+/// The maximum number of changed results that the terminal lists.
 const LIST_MAX: usize = 6;
 
 /// The results of `isrlab check`, read from their JSON form.
@@ -33,19 +32,19 @@ pub struct CheckResults {
     about: String,
     exit_code: u8,
     strict: bool,
-    /// Whether all variants ran because the user selected none. Documented violations then do not fail.
+    lacks_required: bool,
+    /// Whether all rules ran because the user selected none. Documented violations then do not fail.
     survey: bool,
     summary: Vec<String>,
     sentences: Vec<Sentence>,
     /// A line about each searched bound.
     searched: Vec<String>,
     counterexample_command: Option<String>,
-    /// Whether the terminal lists each result even without `--full`.
-    detailed: bool,
-    /// `claim` for one table per property; anything else for one per bound.
-    tables: String,
+    origins: BTreeMap<String, String>,
     /// One result for each property of each model.
     matrix: Vec<PropertyResult>,
+    /// Indices in `matrix`, with the most important result first.
+    selected: Vec<usize>,
     reports: Vec<ModelReport>,
     /// Actions and premises that some search never reached.
     unexercised: Vec<String>,
@@ -67,12 +66,12 @@ pub struct CheckView {
 /// The result for one property of one model.
 #[derive(Deserialize)]
 struct PropertyResult {
-    variant: String,
+    rule: String,
     /// The name of the assumptions that the model was checked under, such as its allowed faults.
     condition: Option<String>,
-    /// The `model` of the matching entry in `CheckResults::reports`.
+    /// An index in `CheckResults::reports`.
+    report: usize,
     model: String,
-    #[serde(rename = "claim")]
     property: String,
     /// `guarantee` or `probe`.
     kind: String,
@@ -82,20 +81,16 @@ struct PropertyResult {
     fails: bool,
     /// The exact bound that the search computed, if the property has one.
     value: Option<String>,
+    unit: Option<String>,
     counterexample_states: Option<u64>,
     /// The comparison with the documented result, in words.
     comparison: String,
     as_expected: bool,
-    /// The documented formula for the exact bound.
-    formula: Option<String>,
-    why: Option<String>,
-    evidence: Option<String>,
 }
 
 #[derive(Deserialize)]
 struct ModelReport {
     model: String,
-    bound: String,
     engine: String,
     distinct_states: u64,
     transitions: u64,
@@ -105,7 +100,6 @@ struct ModelReport {
     /// An upper limit on the probability that two states had the same hash.
     collision_chance: Option<f64>,
     actions: Vec<ActionCount>,
-    #[serde(rename = "claims")]
     properties: Vec<PropertyReport>,
 }
 
@@ -123,23 +117,6 @@ struct PropertyReport {
     premise_states: u64,
     violating_states: u64,
     counterexample: Option<Counterexample>,
-}
-
-/// A property as a sentence, with its result under each variant.
-#[derive(Deserialize)]
-struct Sentence {
-    sentence: String,
-    #[serde(rename = "claim")]
-    property: String,
-    kind: String,
-    results: Vec<VariantResult>,
-}
-
-#[derive(Deserialize)]
-struct VariantResult {
-    variant: String,
-    verdict: String,
-    detail: String,
 }
 
 /// Renders the HTML page of a check's result folder.
@@ -173,27 +150,22 @@ impl CheckResults {
 
     pub fn document(&self, view: &CheckView) -> Document {
         let sections = [
-            Section::new("results", "Single results", result_list(self, view)).text_only(),
-            Section::new("guarantee", "Guarantees", sentences(self, "guarantee")),
-            Section::new(
-                "probe",
-                "Probes: questions that do not affect the exit code",
-                sentences(self, "probe"),
-            ),
-            Section::new("claims", "Single results", result_tables(self)).html_only(),
+            Section::new("properties", "Properties", overview(self, view)),
             Section::new(
                 "counterexamples",
                 "Counterexamples",
                 counterexample_diagrams(self),
             )
             .html_only(),
-            Section::new("meaning", "Properties", [statements(self)]).html_only(),
-            search_summary(self),
+            Section {
+                in_text: view.full,
+                ..Section::new("results", "Single results", [result_table(self, view)])
+            },
             Section {
                 in_text: view.full,
                 ..Section::new("searched", "Searches", searches(self, view))
             },
-            counterexample_texts(self, view).text_only(),
+            Section::new("traces", "", counterexample_texts(self, view)).text_only(),
         ];
         Document {
             kind: "check",
@@ -210,39 +182,43 @@ impl CheckResults {
     pub fn cases(&self) -> Vec<Case> {
         let results = self.matrix.iter().map(|result| {
             let outcome = if result.fails {
-                let violated = format!("violated: {}", self.statement(&result.property));
+                let violated = format!(
+                    "violated: {}",
+                    self.property(result).map_or("", |it| &it.statement)
+                );
                 Outcome::Failed {
-                    message: if result.as_expected {
+                    message: if result.as_expected || !self.survey {
                         violated
                     } else {
                         result.comparison.clone()
                     },
                     details: self
                         .counterexample(result)
-                        .map(|counterexample| counterexample.text(Detail::Changes))
+                        .map(|counterexample| counterexample.text(Detail::Story))
                         .unwrap_or_default(),
                 }
             } else {
                 match status(&result.verdict) {
                     Status::Inconclusive => Outcome::Skipped(result.verdict.clone()),
-                    Status::Failed if !self.survey => {
-                        Outcome::Skipped("violated, but a probe".into())
-                    }
                     _ => Outcome::Passed,
                 }
             };
-            let expected = if result.is_violated() && outcome == Outcome::Passed {
-                " is violated as documented"
-            } else {
-                ""
+            let expected = match result.is_violated() && !result.fails {
+                false => "",
+                true if self.survey => " is violated as documented",
+                true if result.kind == "probe" => " is violated, but a probe",
+                true => " is violated, but allowed",
             };
             Case::new(
-                &result.variant,
+                &result.rule,
                 format!("{}{expected} [{}]", result.property, result.model),
                 outcome,
             )
         });
-        let untested = self.untested.iter().filter(|_| self.strict);
+        let untested = self
+            .untested
+            .iter()
+            .filter(|_| self.strict || self.lacks_required);
         results
             .chain(
                 untested
@@ -258,7 +234,7 @@ impl CheckResults {
             .from_writer(Vec::new());
         let header = [
             "check",
-            "variant",
+            "rule",
             "condition",
             "model",
             "property",
@@ -266,7 +242,7 @@ impl CheckResults {
             "verdict",
             "fails",
             "exact_bound",
-            "formula",
+            "unit",
             "counterexample_steps",
             "premise_states",
             "distinct_states",
@@ -277,7 +253,7 @@ impl CheckResults {
             .expect("writing to a Vec cannot fail");
         for result in &self.matrix {
             let PropertyResult {
-                variant,
+                rule,
                 condition,
                 model,
                 property,
@@ -285,7 +261,7 @@ impl CheckResults {
                 verdict,
                 fails,
                 value,
-                formula,
+                unit,
                 ..
             } = result;
             let steps = result
@@ -300,7 +276,7 @@ impl CheckResults {
                 .unzip();
             let row = (
                 &self.check,
-                variant,
+                rule,
                 condition,
                 model,
                 property,
@@ -308,7 +284,7 @@ impl CheckResults {
                 verdict,
                 fails,
                 value,
-                formula,
+                unit,
                 steps,
                 premise_states,
                 states,
@@ -321,14 +297,8 @@ impl CheckResults {
         writer.into_inner().expect("writing to a Vec cannot fail")
     }
 
-    fn has_table_per_property(&self) -> bool {
-        self.tables == "claim"
-    }
-
     fn report(&self, result: &PropertyResult) -> Option<&ModelReport> {
-        self.reports
-            .iter()
-            .find(|report| report.model == result.model)
+        self.reports.get(result.report)
     }
 
     fn property(&self, result: &PropertyResult) -> Option<&PropertyReport> {
@@ -341,16 +311,6 @@ impl CheckResults {
     fn counterexample(&self, result: &PropertyResult) -> Option<&Counterexample> {
         self.property(result)?.counterexample.as_ref()
     }
-
-    fn properties(&self) -> impl Iterator<Item = &PropertyReport> {
-        self.reports.iter().flat_map(|report| &report.properties)
-    }
-
-    fn statement(&self, name: &str) -> &str {
-        self.properties()
-            .find(|property| property.name == name)
-            .map_or("", |property| &property.statement)
-    }
 }
 
 impl PropertyResult {
@@ -360,18 +320,15 @@ impl PropertyResult {
 
     fn describe(&self) -> String {
         match (&self.value, self.counterexample_states) {
-            (Some(value), _) => value.clone(),
+            (Some(value), _) if value == "unbounded" => format!("{}: no limit", self.verdict),
+            (Some(value), _) => format!(
+                "{}: {value} {}",
+                self.verdict,
+                self.unit.as_deref().unwrap_or_default()
+            ),
             (None, Some(states)) => format!("violated after {} steps", states.saturating_sub(1)),
             (None, None) => self.verdict.replace('-', " "),
         }
-    }
-}
-
-fn status(verdict: &str) -> Status {
-    match verdict {
-        "holds" => Status::Ok,
-        "violated" => Status::Failed,
-        _ => Status::Inconclusive,
     }
 }
 
@@ -389,7 +346,7 @@ fn verdict(check: &CheckResults) -> Verdict {
     let changed = check
         .matrix
         .iter()
-        .filter(|result| result.fails && !result.as_expected);
+        .filter(|result| check.survey && !result.as_expected);
     let changed: Vec<String> = changed
         .map(|result| {
             format!(
@@ -420,24 +377,15 @@ fn verdict(check: &CheckResults) -> Verdict {
     if let Some(caveat) = caveat {
         lines.insert(if check.exit_code == 3 { 0 } else { lines.len() }, caveat);
     }
-    let violates = check.matrix.iter().any(PropertyResult::is_violated);
-    let is_documented = check
-        .matrix
-        .iter()
-        .all(|result| result.comparison == "as expected");
+    let violates = (check.matrix.iter()).any(|it| it.is_violated() && it.kind == "guarantee");
     let status = match check.exit_code {
         1 => Status::Failed,
-        0 if violates && (check.survey || !is_unsure) => Status::Warning,
-        0 if !is_unsure && (!lines.is_empty() || is_documented) => Status::Ok,
+        0 if violates || is_unsure => Status::Warning,
+        0 => Status::Ok,
         _ => Status::Inconclusive,
     };
-    let fallback = match check.matrix.len() {
-        0 => "Nothing was checked.".to_owned(),
-        count if is_documented => format!("Each exact bound matches its formula ({count} in all)."),
-        _ => "Some of these exact bounds have no formula to compare them with.".to_owned(),
-    };
     let headline = if lines.is_empty() {
-        fallback
+        "No guarantee had to hold.".to_owned()
     } else {
         lines.remove(0)
     };
@@ -448,293 +396,103 @@ fn verdict(check: &CheckResults) -> Verdict {
     }
 }
 
-/// Lists the properties of one kind. Variants with the same result share an entry.
-fn sentences(check: &CheckResults, kind: &str) -> Vec<Block> {
-    let total = check
-        .matrix
-        .iter()
-        .map(|result| &result.variant)
-        .unique()
-        .count();
-    let block = |sentence: &Sentence| {
-        let mut groups = grouped(
-            sentence
-                .results
-                .iter()
-                .map(|result| ((&result.verdict, &result.detail), &result.variant)),
-        );
-        groups.sort_by_key(|((verdict, _), _)| *verdict != "holds");
-        let entries = groups.into_iter().map(|((verdict, detail), variants)| {
-            let is_all = variants.len() == total && total > 3 && !check.has_table_per_property();
-            let variants = if is_all {
-                format!("all {total}")
-            } else {
-                variants.iter().join(", ")
-            };
-            let detail = if status(verdict) == Status::Inconclusive {
-                &verdict.replace('-', " ")
-            } else {
-                detail
-            };
-            (
-                status(verdict),
-                if detail.is_empty() {
-                    variants
-                } else {
-                    format!("{variants}: {detail}")
-                },
-            )
-        });
-        // The ISR check has several sentences about one property, so its names would only confuse.
-        let name = if check.has_table_per_property() {
-            String::new()
-        } else {
-            format!(" [{}]", sentence.property)
-        };
-        Block::Property(format!("{}{name}", sentence.sentence), entries.collect())
+/// Returns the table of properties, and below it what was searched.
+fn overview(check: &CheckResults, view: &CheckView) -> Vec<Block> {
+    let has_counterexample = |index: usize| {
+        (check.matrix.get(index)).is_some_and(|it| check.counterexample(it).is_some())
+    };
+    let table = PropertyTable::new(&check.sentences, &check.origins, &has_counterexample);
+    let states: u64 = check.reports.iter().map(|it| it.distinct_states).sum();
+    let mut extent = format!(
+        "Searched {} in {} ({}).",
+        counted(states, "state"),
+        counted(check.reports.len(), "model"),
+        check
+            .reports
+            .iter()
+            .map(|it| &it.engine)
+            .unique()
+            .join(", ")
+    );
+    if check.survey && check.exit_code == 0 {
+        extent += " With --rule, a violated guarantee exits with 1.";
+    }
+    let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
+    let command = (check.counterexample_command.iter().filter(|_| shows_none))
+        .map(|command| Block::Preformatted(format!("{command}  # a counterexample")));
+    let notes = check.searched.iter().chain([&extent]).map(Block::note);
+    [Block::Properties(table)]
+        .into_iter()
+        .chain(notes)
+        .chain(command)
+        .collect()
+}
+
+/// Lists the result of each property in each model.
+fn result_table(check: &CheckResults, view: &CheckView) -> Block {
+    let table = TableBuilder::new("Single results", &check.matrix)
+        .text("model", |result| result.model.clone())
+        .text("property", |result| result.property.clone())
+        .text("result", |result| {
+            let mut text = result.describe();
+            if !result.as_expected {
+                text += &format!("; {}", result.comparison);
+            }
+            Cell {
+                status: Some(status(&result.verdict)),
+                ..text.into()
+            }
+        })
+        .build();
+    if view.full {
+        table
+    } else {
+        Block::collapsed("Each property in each model", [table])
+    }
+}
+
+/// Shows the requested counterexamples.
+fn counterexample_texts(check: &CheckResults, view: &CheckView) -> Vec<Block> {
+    let selected = || {
+        check
+            .selected
+            .iter()
+            .filter_map(|&index| check.matrix.get(index))
+    };
+    let block = |result| {
+        Some(Block::Counterexample(Box::new(Counterexample {
+            detail: view.counterexamples.unwrap_or_default(),
+            ..check.counterexample(result)?.clone()
+        })))
+    };
+    if view.counterexamples.is_some() {
+        return selected().filter_map(block).collect();
+    }
+    let first = |name: &String| {
+        let found = selected().filter(|it| it.property == *name).find_map(block);
+        found.unwrap_or(Block::Note(format!(
+            "The search gave no counterexample to {name}."
+        )))
+    };
+    view.properties.iter().map(first).collect()
+}
+
+/// Shows the counterexample of each rule to each property under each condition.
+fn counterexample_diagrams(check: &CheckResults) -> Vec<Block> {
+    let diagram = |index: usize| {
+        let result = check.matrix.get(index)?;
+        Some(Block::Counterexample(Box::new(Counterexample {
+            id: format!("trace-{index}"),
+            title: format!("{}: {}", result.property, result.model),
+            ..check.counterexample(result)?.clone()
+        })))
     };
     check
         .sentences
         .iter()
-        .filter(|sentence| sentence.kind == kind)
-        .map(block)
+        .flat_map(Sentence::cells)
+        .filter_map(diagram)
         .collect()
-}
-
-/// Reports how many states were searched, and by which engine.
-fn search_summary(check: &CheckResults) -> Section {
-    let engine = check
-        .reports
-        .iter()
-        .map(|report| report.engine.as_str())
-        .find(|engine| *engine != "graph");
-    let states = counted(
-        check
-            .reports
-            .iter()
-            .map(|report| report.distinct_states)
-            .sum::<u64>(),
-        "state",
-    );
-    let models = counted(check.reports.len(), "model");
-    let title = format!(
-        "Searched {states} in {models}, engine: {}",
-        engine.unwrap_or("graph analysis")
-    );
-    let mut lines = shortened(check.searched.clone());
-    if check.survey && check.exit_code == 0 {
-        lines.push("These violations are known. With a rule or variant selected, a violated guarantee exits with 1.".into());
-    }
-    Section::new("extent", &title, lines.into_iter().map(Block::Text))
-}
-
-/// Lists every result, for the terminal.
-fn result_list(check: &CheckResults, view: &CheckView) -> Vec<Block> {
-    let entry = |result: &PropertyResult| {
-        let parts = [
-            Some(format!("{}: {}", result.property, result.describe())),
-            (!result.as_expected).then(|| result.comparison.clone()),
-            result
-                .formula
-                .as_ref()
-                .map(|formula| format!("formula {formula}")),
-            result.evidence.clone().filter(|_| view.full),
-        ];
-        (status(&result.verdict), parts.iter().flatten().join("; "))
-    };
-    let by_model = check
-        .matrix
-        .chunk_by(|a, b| a.model == b.model)
-        .filter(|_| view.full || check.detailed);
-    by_model
-        .map(|results| {
-            Block::Property(
-                results[0].model.clone(),
-                results.iter().map(entry).collect(),
-            )
-        })
-        .collect()
-}
-
-/// Shows the requested counterexamples, or else the command that shows one.
-fn counterexample_texts(check: &CheckResults, view: &CheckView) -> Section {
-    let show_all = view.counterexamples.is_some();
-    let is_requested = |result: &&PropertyResult| {
-        view.properties.contains(&result.property) || view.properties.is_empty() && show_all
-    };
-    let mut shown = BTreeSet::new();
-    let mut blocks = Vec::new();
-    for result in check
-        .matrix
-        .iter()
-        .filter(is_requested)
-        .sorted_by_key(|result| (!result.fails, !result.is_violated()))
-    {
-        if let Some(counterexample) = check.counterexample(result)
-            && (show_all || result.is_violated() && !shown.contains(&result.property))
-        {
-            shown.insert(&result.property);
-            let note = if result.is_violated() {
-                ""
-            } else {
-                "This property holds. Only a tighter bound does not:\n"
-            };
-            blocks.push(Block::Preformatted(
-                note.to_owned()
-                    + &counterexample.text(view.counterexamples.unwrap_or(Detail::Changes)),
-            ));
-        }
-    }
-    let missing = view.properties.iter().filter(|name| !shown.contains(name));
-    blocks.extend(
-        missing.map(|name| Block::Text(format!("The search gave no counterexample to {name}."))),
-    );
-    let Some(command) = check
-        .counterexample_command
-        .as_ref()
-        .filter(|_| blocks.is_empty())
-    else {
-        return Section::new("traces", "Counterexamples", blocks);
-    };
-    blocks.push(Block::Preformatted(format!(
-        "Show a counterexample: {command}"
-    )));
-    // The ISR check prints its sentences without property names, so list the names here.
-    let violated = check.sentences.iter().filter(|sentence| {
-        check.has_table_per_property()
-            && !command.ends_with(&sentence.property)
-            && sentence
-                .results
-                .iter()
-                .any(|result| result.verdict == "violated")
-    });
-    let others = violated
-        .map(|sentence| &sentence.property)
-        .unique()
-        .join(", ");
-    blocks.extend(
-        (!others.is_empty())
-            .then(|| Block::Text(format!("Other violated properties, in order: {others}"))),
-    );
-    Section::new("command", "", blocks)
-}
-
-/// Tabulates every result, with a row for each variant. There is a table for each bound with a column per
-/// property, or a table for each property with a column per condition.
-fn result_tables(check: &CheckResults) -> Vec<Block> {
-    let cells = check.matrix.iter().enumerate().map(|(index, result)| {
-        let (table, column) = if check.has_table_per_property() {
-            (
-                result.property.as_str(),
-                result.condition.as_deref().unwrap_or_default(),
-            )
-        } else {
-            (
-                check.report(result).map_or("", |report| &report.bound),
-                result.property.as_str(),
-            )
-        };
-        (
-            table,
-            (&result.variant, (column, result_cell(check, index, result))),
-        )
-    });
-    let mut blocks = Vec::new();
-    for (name, cells) in grouped(cells) {
-        // Variants with other columns get a table of their own.
-        let rows = grouped(cells).into_iter().map(|row| {
-            (
-                row.1
-                    .iter()
-                    .map(|(column, _)| *column)
-                    .unique()
-                    .collect_vec(),
-                row,
-            )
-        });
-        for (columns, rows) in grouped(rows) {
-            let mut table = TableBuilder::new(name, rows);
-            table.text("variant", |(variant, _)| *variant);
-            for title in columns {
-                let cell = |cells: &[(&str, Cell)]| {
-                    cells
-                        .iter()
-                        .find(|(column, _)| *column == title)
-                        .map(|(_, cell)| cell.clone())
-                };
-                table
-                    .text(title, |(_, cells)| cell(cells).unwrap_or_default())
-                    .help(check.statement(title));
-            }
-            if check.has_table_per_property() {
-                blocks.push(Block::collapsed(
-                    format!("{name}: {}", check.statement(name)),
-                    [table.build()],
-                ));
-            } else {
-                blocks.extend([Block::Text(format!("Bound: {name}")), table.build()]);
-            }
-        }
-    }
-    blocks
-}
-
-/// A violated property links to its counterexample.
-fn result_cell(check: &CheckResults, index: usize, result: &PropertyResult) -> Cell {
-    let action = check
-        .counterexample(result)
-        .map(|_| Action::Link(format!("#trace-{index}")));
-    let mut cell = Cell {
-        status: Some(status(&result.verdict)),
-        action,
-        ..result.describe().into()
-    };
-    if !result.as_expected {
-        let formula = result
-            .formula
-            .iter()
-            .zip(&result.why)
-            .map(|(formula, why)| format!("{formula}: {why} "));
-        cell.subtext = formula.collect::<String>() + &result.comparison;
-        cell.status = Some(Status::Failed);
-    }
-    cell
-}
-
-fn counterexample_diagrams(check: &CheckResults) -> Vec<Block> {
-    let diagrams = check
-        .matrix
-        .iter()
-        .enumerate()
-        .filter_map(|(index, result)| {
-            let condition = result
-                .condition
-                .as_ref()
-                .map_or(String::new(), |condition| format!(", {condition}"));
-            let value = result.value.as_deref().unwrap_or("violated");
-            Some(Block::Counterexample(Box::new(Counterexample {
-                id: format!("trace-{index}"),
-                title: format!("{}{condition}: {} {value}", result.variant, result.property),
-                ..check.counterexample(result)?.clone()
-            })))
-        });
-    let mut blocks = diagrams.collect_vec();
-    if !blocks.is_empty() {
-        blocks.insert(0, Block::note("Each is a shortest path from the initial state to a state that violates the property."));
-    }
-    blocks
-}
-
-fn statements(check: &CheckResults) -> Block {
-    let statement = |property: &PropertyReport| {
-        format!("{} (tested when {})", property.statement, property.premise)
-    };
-    Block::definitions(
-        check
-            .properties()
-            .map(|property| (&property.name, statement(property)))
-            .unique(),
-    )
 }
 
 fn searches(check: &CheckResults, view: &CheckView) -> [Block; 3] {
@@ -774,8 +532,8 @@ fn searches(check: &CheckResults, view: &CheckView) -> [Block; 3] {
                 count(property.violating_states),
             );
             format!(
-                "{} tested in {tested} states, false in {violating}",
-                property.name
+                "{} tested in {tested} states ({}), false in {violating}",
+                property.name, property.premise
             )
         });
         let collision = report

@@ -8,13 +8,17 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Block;
+use super::text::wrap;
 use crate::human::counted;
 
 /// The level of detail of a counterexample as text.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Detail {
     /// No steps.
     Conclusion,
+    /// Each step in a sentence.
+    #[default]
+    Story,
     /// Each step with the variables that it changed.
     Changes,
     /// Each step with all variables.
@@ -28,9 +32,15 @@ pub struct Counterexample {
     pub(super) id: String,
     #[serde(default)]
     pub(super) title: String,
+    /// The detail in the terminal.
+    #[serde(skip)]
+    pub(super) detail: Detail,
     #[serde(default)]
     pub(super) model: String,
     pub(super) violated: ViolatedProperty,
+    /// Whether it only shows the worst case of a property that holds.
+    #[serde(default)]
+    pub(super) holds: bool,
     /// The columns of the sequence diagram. Empty if the model has none.
     pub(super) participants: Vec<String>,
     /// The first step is the initial state.
@@ -77,40 +87,52 @@ struct Variable {
 impl Counterexample {
     /// Renders a heading, the steps and the conclusion as text.
     pub fn text(&self, detail: Detail) -> String {
+        let ViolatedProperty { name, statement } = &self.violated;
         let length = counted(self.steps.len().saturating_sub(1), "step");
-        let mut lines = vec![format!(
-            "{} violated after {length} ({})",
-            self.violated.name, self.model
-        )];
+        let (heading, verdict) = match self.holds {
+            true => (
+                format!("{name} holds; its worst case has {length}"),
+                "holds",
+            ),
+            false => (format!("{name} violated after {length}"), "violated"),
+        };
+        let mut text = wrap(&format!("{heading} ({})", self.model), 0, 2);
         for step in self.steps.iter().filter(|_| detail != Detail::Conclusion) {
-            lines.push(format!("  {:>2}. {}", step.number, step.action));
-            if detail == Detail::Changes {
-                lines.extend(step.changed.iter().map(|change| match appended(change) {
-                    Some(elements) => format!("        {}: + {elements}", change.name),
-                    None => format!(
-                        "        {}: {} → {}",
-                        change.name,
-                        unquoted(&change.before),
-                        unquoted(&change.after)
-                    ),
-                }));
-                continue;
-            }
-            for Variable { name, value } in &step.state {
-                let change = step.changed.iter().find(|change| change.name == *name);
-                let was = change.map_or(String::new(), |change| {
-                    format!("   (was {})", unquoted(&change.before))
-                });
-                lines.push(format!("        {name} = {}{was}", unquoted(value)));
-            }
+            text += &wrap(&format!("{:>2}. {}", step.number, step.action), 2, 6);
+            text.extend(
+                step.variables(detail)
+                    .iter()
+                    .map(|line| format!("        {line}\n")),
+            );
         }
-        lines.push(format!("  violated: {}", self.violated.statement));
-        lines.extend(
-            self.conclusion
-                .iter()
-                .map(|sentence| format!("  {sentence}")),
-        );
-        lines.join("\n") + "\n"
+        text += &wrap(&format!("{verdict}: {statement}"), 2, 4);
+        text.extend(self.conclusion.iter().map(|sentence| wrap(sentence, 2, 4)));
+        text
+    }
+}
+
+impl Step {
+    /// Returns a line for each variable that `detail` asks for.
+    fn variables(&self, detail: Detail) -> Vec<String> {
+        let change = |change: &Change| match appended(change) {
+            Some(elements) => format!("{}: + {elements}", change.name),
+            None => format!(
+                "{}: {} → {}",
+                change.name,
+                unquoted(&change.before),
+                unquoted(&change.after)
+            ),
+        };
+        let variable = |Variable { name, value }: &Variable| {
+            let change = self.changed.iter().find(|change| change.name == *name);
+            let was = change.map(|change| format!("   (was {})", unquoted(&change.before)));
+            format!("{name} = {}{}", unquoted(value), was.unwrap_or_default())
+        };
+        match detail {
+            Detail::Conclusion | Detail::Story => Vec::new(),
+            Detail::Changes => self.changed.iter().map(change).collect(),
+            Detail::States => self.state.iter().map(variable).collect(),
+        }
     }
 }
 
@@ -119,7 +141,7 @@ impl Render for Counterexample {
         let columns = self.participants.len().max(1);
         html! { details.trace id=(self.id) {
             summary { (self.title) }
-            p { "Must hold: " (self.violated.statement) }
+            p { @if self.holds { "Holds: " } @else { "Violated: " } (self.violated.statement) }
             @for sentence in &self.conclusion { p { (sentence) } }
             div.scroll role="region" aria-label="Steps of the counterexample" tabindex="0" {
                 table.sequence {

@@ -184,10 +184,7 @@ impl Render for Block {
             Block::Note(text) => p.hint { (text) },
             Block::Table(table) => (table),
             Block::Items(items) => ul.items { @for item in items { (item) } },
-            Block::Property(statement, results) => {
-                p { (statement) }
-                ul.items { @for (status, text) in results { li { p.item { (status) " " (text) } } } }
-            },
+            Block::Properties(table) => (table),
             Block::Command { label, command } => (command_line(label, command)),
             Block::Definitions(pairs) => dl.facts { @for (name, value) in pairs { dt { (name) } dd { (value) } } },
             Block::Preformatted(text) => div.command { div.line {
@@ -277,7 +274,6 @@ impl Render for Cell {
             @match &self.action {
                 Some(Action::Copy(text)) => (copy_button(text)),
                 Some(Action::ShowTime(ms)) => button type="button" data-time=(ms.to_string()) title="Show it in the timeline" { (self.text) },
-                Some(Action::Link(href)) => a href=(href) { (self.text) },
                 None => (self.text),
             }
             @if !self.subtext.is_empty() { small { (self.subtext) } }

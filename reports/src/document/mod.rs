@@ -12,6 +12,7 @@ pub mod html;
 mod load;
 mod log_finding;
 mod logs;
+mod property_table;
 mod replay;
 mod sections;
 mod shrink;
@@ -144,8 +145,7 @@ enum Block {
     Note(String),
     Table(Table),
     Items(Vec<Item>),
-    /// A property's statement, and its result under each variant.
-    Property(String, Vec<(Status, String)>),
+    Properties(property_table::PropertyTable),
     /// A shell command for the reader to copy.
     Command {
         label: &'static str,

@@ -36,7 +36,6 @@ pub struct Cell {
 /// The effect of a click on a cell.
 #[derive(Clone, PartialEq)]
 pub enum Action {
-    Link(String),
     /// Zooms the timeline to this virtual time, in milliseconds.
     ShowTime(f64),
     /// Copies this text to the clipboard.

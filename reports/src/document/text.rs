@@ -10,7 +10,7 @@ use super::table::Column;
 use super::{Block, Document, Section, Table};
 
 /// The maximum line width. Only commands, names and paths may exceed it.
-const WIDTH: usize = 100;
+pub(super) const WIDTH: usize = 100;
 /// A wide table is split rather than wrapped into columns narrower than this.
 const WRAPPED_WIDTH_MIN: usize = 20;
 
@@ -37,7 +37,8 @@ impl Document {
 
 fn section(section: &Section) -> String {
     // A table's headers replace the title.
-    let has_title = !section.title.is_empty() && !matches!(section.blocks[0], Block::Table(_));
+    let has_title = !section.title.is_empty()
+        && !matches!(section.blocks[0], Block::Table(_) | Block::Properties(_));
     let title = if has_title {
         format!("{}\n", section.title)
     } else {
@@ -64,30 +65,15 @@ fn block(block: &Block) -> String {
             }
             out
         }
-        Block::Property(statement, results) => {
-            let results = results
-                .iter()
-                .map(|(status, text)| format!("{} {text}", status.symbol()));
-            // Put as many results on a line as fit.
-            let lines = results.coalesce(|line, next| {
-                let longer = format!("{line}    {next}");
-                if 4 + display_width(&longer) <= WIDTH {
-                    Ok(longer)
-                } else {
-                    Err((line, next))
-                }
-            });
-            wrap(statement, 2, 2) + &lines.map(|line| wrap(&line, 4, 6)).join("")
-        }
+        Block::Properties(table) => table.text(),
         Block::Command { label, command } => format!("  {label}\n    {command}\n"),
         Block::Definitions(pairs) => pairs
             .iter()
             .map(|(name, value)| wrap(&format!("{name}: {value}"), 2, 4))
             .collect(),
         Block::Preformatted(text) => text.lines().map(|line| format!("  {line}\n")).collect(),
-        Block::Figure(_) | Block::HeatMap(_) | Block::Counterexample(_) | Block::Collapsed(..) => {
-            String::new()
-        }
+        Block::Counterexample(counterexample) => counterexample.text(counterexample.detail),
+        Block::Figure(_) | Block::HeatMap(_) | Block::Collapsed(..) => String::new(),
     }
 }
 
@@ -221,7 +207,7 @@ fn header_lines(title: &str, cell_width: usize) -> impl Iterator<Item = String> 
 }
 
 /// Wraps a paragraph at [`WIDTH`]. The first line is indented by `indent` spaces, the others by `hanging_indent`.
-fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
+pub(super) fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
     let (first, others) = (" ".repeat(indent), " ".repeat(hanging_indent));
     let options = Options::new(WIDTH)
         .initial_indent(&first)
@@ -231,7 +217,7 @@ fn wrap(text: &str, indent: usize, hanging_indent: usize) -> String {
 }
 
 /// Never breaks a line at a hyphen, or between a number and its unit.
-fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
+pub(super) fn wrapped_lines(text: &str, options: Options<'_>) -> Vec<String> {
     const NO_BREAK_SPACE: &str = "\u{a0}";
     let words = text.split(' ').map(Cow::from).coalesce(|word, next| {
         match next.trim_end_matches([',', '.', ';', ')', ':']) {

@@ -101,7 +101,6 @@ pub struct Step {
     pub message: Option<Message>,
     pub changed: Vec<Change>,
     /// The properties in `state`.
-    #[serde(rename = "claims")]
     pub properties: Vec<PropertyValue>,
     /// The state after the action.
     pub state: Vec<Variable>,
@@ -113,6 +112,8 @@ pub struct Trace {
     pub model: String,
     /// The property that the last state violates.
     pub violated: ViolatedProperty,
+    /// Whether the property holds, and the path only shows its worst case.
+    pub holds: bool,
     /// The columns of a sequence diagram.
     pub participants: Vec<String>,
     /// The steps; the first is the initial state, the last the violation.

@@ -69,8 +69,8 @@ impl Timestamps {
         constants: TimestampConstants,
     ) -> Result<Self, ParameterError> {
         in_range("max-clock", constants.max_clock, 1..=4)?;
-        in_range("max-records", constants.max_records, 1..=RECORDS_MAX as u32)?;
-        in_range("max-epoch", constants.max_epoch, 0..=3)?;
+        in_range("records", constants.max_records, 1..=RECORDS_MAX as u32)?;
+        in_range("max-leader-epoch", constants.max_epoch, 0..=3)?;
         Ok(Self { variant, constants })
     }
 

@@ -529,7 +529,7 @@ fn share_offsets(report: &Report) -> Vec<Block> {
         });
     }
     variant_column(&mut table, report, |(_, variants)| variant_names(variants));
-    let source = "The group coordinator's last response, as kafka-share-groups --describe --offsets prints it.";
+    let source = "The group coordinator's last response, as kafka-share-groups --describe --records prints it.";
     let note = sections::note_of(&[source, &omitted_rows(rows.len())]);
     vec![table.build(), note]
 }

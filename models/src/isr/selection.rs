@@ -1,0 +1,206 @@
+//! Turns the options of `check isr` into settings.
+
+use isrlab_sim::invariant::StateQuantity;
+use isrlab_sim::protocol::IsrCriterion::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
+use isrlab_sim::protocol::{NewLeaderReset, Profile};
+use itertools::{Itertools, iproduct};
+
+use super::custom::{Custom, MAX_TICKS};
+use super::measure::Measure;
+use super::setting::{Behaviour, LimitedReads, Setting, Start};
+use crate::check::ALL;
+use crate::parameter::{ParameterError, Values, in_range};
+
+/// Returns the settings that `check isr` searches for these values.
+///
+/// # Errors
+/// If a value is out of range, or the model cannot represent one of the user's expressions.
+pub fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
+    let mut settings = Vec::from_iter(
+        rules(values)?
+            .into_iter()
+            .flat_map(|rule| settings_of(rule, values)),
+    );
+    if !values.is_given("reads") {
+        let limited = settings
+            .iter()
+            .filter_map(|it| with_limited_reads(it, values));
+        settings.extend(limited.unique().collect_vec());
+    }
+    settings.iter().try_for_each(Setting::validate)?;
+    Ok(settings)
+}
+
+/// Returns the defaults of each rule to check: the built-in ones, and then the user's. The defaults
+/// for its invariants follow each rule.
+fn rules(values: &Values) -> Result<Vec<Setting>, ParameterError> {
+    let definitions = &values.definitions;
+    let criteria = if values.is_given("rule") || values.is_given("all") {
+        values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name)
+    } else if definitions.has_rules() {
+        Vec::new()
+    } else if definitions.invariants.is_empty() {
+        vec![Pre4485, Proposed4485, Post4485, EqualLeo]
+    } else {
+        vec![EqualLeo]
+    };
+    let own = definitions
+        .rules
+        .iter()
+        .map(|rule| (rule.1.rule.base(), Some(rule)));
+    let mut defaults = Vec::new();
+    for (criterion, rule) in criteria.into_iter().map(|it| (it, None)).chain(own) {
+        let shared = definitions.invariants.iter().map(|it| &it.1);
+        let invariants = rule.iter().flat_map(|it| &it.1.invariants).chain(shared);
+        let mut names = [&Measure::ALL.map(Measure::name)[..], &[ALL]].concat();
+        for invariant in [None].into_iter().chain(invariants.map(Some)) {
+            if rule.is_none() && invariant.is_none() {
+                defaults.push(built_in(criterion, values)?);
+                continue;
+            }
+            let custom = Custom::new(criterion, rule, invariant, values)?;
+            names.extend(custom.invariant.as_ref().map(|it| &*it.invariant.name));
+            defaults.push(Setting {
+                custom: Some(custom),
+                tick_ms: custom.tick_ms,
+                lag: (custom.limits.time_max / custom.tick_ms) as u8,
+                period: custom.period,
+                // No expression can tell a larger append from this one.
+                writes: custom.abstraction.far(),
+                ..Setting::of(criterion)
+            });
+        }
+        if let Some(name) = names.into_iter().duplicates().next() {
+            return Err(ParameterError::NameTaken(name));
+        }
+    }
+    Ok(defaults)
+}
+
+/// Returns the defaults of a built-in rule. If `--lag` does not divide the default lag time, a tick is 1 s.
+fn built_in(criterion: IsrCriterion, values: &Values) -> Result<Setting, ParameterError> {
+    let setting = Setting::of(criterion);
+    let lag = values.optional("lag").unwrap_or(setting.lag);
+    in_range("lag", lag, 1..=MAX_TICKS.into())?;
+    let given = values
+        .definitions
+        .settings
+        .replica_lag_time_max_ms
+        .map(|time| time.0 as i64);
+    let lag_ms = given.unwrap_or(
+        Profile::of_criterion(criterion)
+            .defaults
+            .replica_lag_time_max_ms,
+    );
+    let tick_ms = match (lag_ms % i64::from(lag), given) {
+        (0, _) => lag_ms / i64::from(lag),
+        (_, None) => 1_000,
+        _ => {
+            return Err(ParameterError::Unrepresentable(format!(
+                "a lag time of {lag_ms} ms in {lag} ticks; choose a --lag that divides it"
+            )));
+        }
+    };
+    Ok(Setting {
+        tick_ms,
+        ..setting.with_lag(lag)
+    })
+}
+
+/// Returns a setting for each number of followers, start and behaviour. `base` has the defaults.
+fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
+    let number = |name, default: u8| values.optional(name).unwrap_or(default);
+    let backlog = values.number("backlog");
+    let reads = values
+        .optional("reads")
+        .map(|records| LimitedReads { records, backlog });
+    let steady = values.is_given("steady");
+    let base = Setting {
+        reads,
+        alike: reads.is_some(),
+        gap: number("gap", (base.lag / 2).max(1)),
+        writes: number(
+            "writes",
+            if steady || reads.is_some() {
+                1
+            } else {
+                base.writes
+            },
+        ),
+        steady,
+        messages_max: values.number("messages"),
+        period: number("period", base.period),
+        ..base
+    };
+    let followers = match values.optional("followers") {
+        Some(count) => count..=count,
+        // Exact offsets make two followers too expensive for a default.
+        None if base.custom.is_none() && reads.is_some() => 1..=1,
+        None => 1..=base.custom.map_or(2, |custom| custom.followers),
+    };
+    let behaviours = match values.is_given("behaviour") {
+        true => values.chosen("behaviour", &Behaviour::ALL, Behaviour::name),
+        // A returning follower can do everything that one with `Behaviour::Any` can.
+        false => vec![Behaviour::Diligent, Behaviour::Returning],
+    };
+    let starts = values.chosen("start", &Start::ALL, Start::name);
+    let counts_faults = base
+        .custom
+        .is_some_and(|it| it.reads(StateQuantity::Faults.name()));
+    let mut settings = Vec::new();
+    for (followers, start, behaviour) in iproduct!(followers, starts, behaviours) {
+        for reset in resets(&base, start) {
+            let setting = Setting {
+                followers,
+                start,
+                behaviour,
+                reset,
+                ..base
+            };
+            settings.push(setting);
+            // There is no fault only if the second follower is diligent too.
+            if counts_faults && followers == 2 && !base.alike && behaviour != Behaviour::Any {
+                settings.push(Setting {
+                    alike: true,
+                    ..setting
+                });
+            }
+        }
+    }
+    settings
+}
+
+/// Returns the ways in which a new leader resets its followers. KAFKA-4485 was merged with one that KAFKA-4441
+/// replaced before any release. The simulator runs the user's rule on that base with either.
+fn resets(base: &Setting, start: Start) -> Vec<NewLeaderReset> {
+    match (base.criterion, start, base.own_rule()) {
+        (Post4485, Start::Election, None) => vec![NewLeaderReset::IsrNow],
+        (Post4485, Start::Election, Some(_)) => {
+            vec![NewLeaderReset::IsrNow, NewLeaderReset::ForgetAll]
+        }
+        _ => vec![base.reset],
+    }
+}
+
+/// Returns a setting in which a fetch reads only one batch, if `setting` is the one to derive it
+/// from. It tests the safety of the user's rule, or an invariant without `within`.
+fn with_limited_reads(setting: &Setting, values: &Values) -> Option<Setting> {
+    let custom = setting.custom?;
+    let is_needed = match &custom.invariant {
+        // Its follower may stop, so there is always a fault.
+        Some(own) => own.invariant.within.is_none() && !custom.reads(StateQuantity::Faults.name()),
+        None => custom.rule.is_some(),
+    };
+    // After a fetch, the follower can still lack more than every constant.
+    let backlog = (custom.abstraction.far() + 2).max(setting.writes);
+    let is_source = setting.start == Start::Established && setting.behaviour != Behaviour::Diligent;
+    (is_needed && is_source).then_some(Setting {
+        reads: Some(LimitedReads {
+            records: 1,
+            backlog,
+        }),
+        writes: values.optional("writes").unwrap_or(setting.writes.max(2)),
+        behaviour: Behaviour::Any,
+        ..*setting
+    })
+}

@@ -1,0 +1,366 @@
+//! A run that reaches the bound of a measure, and its story in Kafka's terms.
+
+use std::ops::Range;
+
+use isrlab_checker::trace::{Change, Message, Step, Trace, Value, Variable, ViolatedProperty};
+use isrlab_sim::protocol::ReplicaSet;
+use itertools::Itertools;
+use strum::VariantNames;
+
+use super::measure::Measure;
+use super::schedule::{Schedule, Snapshot};
+use super::setting::{Setting, Start};
+use super::state::State;
+use super::step::{Action, Effect, step};
+use crate::parameter::counted;
+use crate::text::{capitalize, or_unknown};
+
+/// A run at whose end a measure has its largest value. It is a counterexample if that is above the measure's limit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Witness {
+    pub setting: Setting,
+    pub measure: Measure,
+    /// The value of the measure at the end.
+    pub value: u16,
+    pub start: State,
+    pub actions: Vec<Action>,
+    /// If the measure has no bound: the indices in `actions` of each round of its cycle.
+    pub rounds: Vec<Range<usize>>,
+}
+
+impl Witness {
+    /// Whether the run violates the property.
+    pub fn violates(&self) -> bool {
+        !self.rounds.is_empty()
+            || self
+                .measure
+                .limit(&self.setting)
+                .is_some_and(|limit| self.value > limit)
+    }
+
+    /// Returns the timed events of the run. If a tick is longer than 1 ms, they include the ISR check
+    /// of the last tick, because a simulation cannot stop before it.
+    pub fn schedule(&self) -> Schedule {
+        let mut actions = self.actions.clone();
+        if self.setting.tick_ms > 1 && self.last_step().1.check_due {
+            actions.push(Action::Check);
+        }
+        Schedule::of(&self.setting, &self.start, &actions)
+    }
+
+    fn last_step(&self) -> (Effect, State) {
+        let take = |(_, state), &action| step(&self.setting, &state, action);
+        self.actions
+            .iter()
+            .fold((Effect::default(), self.start), take)
+    }
+
+    /// Returns the story of the run. A pause is one step, and so are all repetitions of a cycle.
+    pub fn trace(&self) -> Trace {
+        let mut story = Story {
+            witness: self,
+            states: Schedule::of(&self.setting, &self.start, &self.actions).states,
+            steps: Vec::new(),
+        };
+        story.push(story.start(), None, 0);
+        match &self.rounds[..] {
+            [first, .., last] if !first.clone().all(|index| story.is_idle(index)) => {
+                story.narrate(0..first.start);
+                let from = story.steps.len();
+                story.narrate(first.clone());
+                let ticks = story.states[first.end].tick - story.states[first.start].tick;
+                let text = format!(
+                    "The steps from {from} on repeat every {}, here until {}.",
+                    self.setting.time(ticks),
+                    self.setting.time(story.states[last.end].tick)
+                );
+                story.push(text, None, last.end);
+                story.narrate(last.end..self.actions.len());
+            }
+            _ => story.narrate(0..self.actions.len()),
+        }
+        let info = self.measure.info();
+        let brokers = (0..=self.setting.followers.into()).map(broker);
+        Trace {
+            model: self.setting.to_string(),
+            violated: ViolatedProperty {
+                name: info.name,
+                statement: info.statement,
+            },
+            holds: !self.violates(),
+            participants: [PRODUCER.to_owned()].into_iter().chain(brokers).collect(),
+            conclusion: self.conclusion(&story.states[self.actions.len()]),
+            steps: story.steps,
+        }
+    }
+
+    fn conclusion(&self, end: &Snapshot) -> Vec<String> {
+        let setting = &self.setting;
+        let time = setting.time(self.value);
+        let finding = match self.measure {
+            Measure::StaysInIsr | Measure::NewLeader => {
+                format!(
+                    "broker 2 is outside the ISR, although it has fetched at least every {}",
+                    setting.time(setting.gap)
+                )
+            }
+            Measure::HasCommitted => {
+                let violated = self
+                    .last_step()
+                    .0
+                    .violated
+                    .expect("the last step sets the counter");
+                format!("it is not true that {}", violated.sentence())
+            }
+            Measure::Monotone => {
+                "a follower's lag has risen without an append, or faster than the clock".to_owned()
+            }
+            Measure::G1 => {
+                format!("broker 2 is in the ISR, and has been below the high watermark for {time}")
+            }
+            Measure::LeavesIsr => format!(
+                "broker 2 is in the ISR, and has lacked records without fetching for {time}"
+            ),
+            Measure::RejoinsIsr => format!("broker 2 has kept up outside the ISR for {time}"),
+            Measure::NoFlapping => format!(
+                "broker 2 has had {} while it kept up",
+                counted(&[(self.value.into(), "removal")])
+            ),
+            Measure::G1Strict => {
+                format!("broker 2 is in the ISR, and lacks a record that is {time} old")
+            }
+            Measure::G2 | Measure::G2AtRemoval => format!(
+                "broker 2 is outside the ISR, although it read to the log end {} ago",
+                setting.time(u16::from(setting.lag) + 1 - self.value)
+            ),
+            Measure::NoInstantRejoin => "a fetch would add broker 2 to the ISR again".to_owned(),
+            Measure::LagDrains => {
+                format!("broker 2 has kept up for {time} without an append, and its lag is not 0")
+            }
+            Measure::CommitsAlone => {
+                format!("broker 1 has been alone in the ISR with uncommitted records for {time}")
+            }
+            Measure::Own(_, index) => {
+                let index = usize::from(index);
+                let state = if self.measure.is_duration() {
+                    format!("has been false for {time}")
+                } else {
+                    "has been false".to_owned()
+                };
+                let offset = or_unknown(Some(end.known_leo[index]).filter(|&it| it >= 0));
+                format!(
+                    "the condition {state}. The last fetch offset of {} is {offset}, and it {}",
+                    broker(index + 1),
+                    caught_up(setting, end, index)
+                )
+            }
+        };
+        let forever = if self.rounds.is_empty() {
+            ""
+        } else {
+            " There is no limit to that."
+        };
+        vec![
+            format!("At {} {finding}.{forever}", setting.time(end.tick)),
+            describe_state(end),
+        ]
+    }
+}
+
+const PRODUCER: &str = "producer";
+
+/// Builds the steps of a [`Trace`].
+struct Story<'a> {
+    witness: &'a Witness,
+    /// See [`Schedule::states`].
+    states: Vec<Snapshot>,
+    steps: Vec<Step>,
+}
+
+impl Story<'_> {
+    fn start(&self) -> String {
+        let (setting, state) = (&self.witness.setting, &self.states[0]);
+        let leader = match setting.start {
+            Start::Established => {
+                "Broker 1 is the leader, and each follower has just fetched.".to_owned()
+            }
+            Start::Election => {
+                let follower =
+                    |index| format!("{} {}", broker(index + 1), caught_up(setting, state, index));
+                format!(
+                    "Broker 1 has just been elected. In its view {}.",
+                    (0..state.actual_leo.len()).map(follower).join(", and ")
+                )
+            }
+        };
+        format!(
+            "{leader} {} The lag time is {}, and the ISR check runs every {}, first at {}.",
+            describe_state(state),
+            setting.time(setting.lag),
+            setting.time(setting.period),
+            setting.time((setting.period - self.witness.start.phase) % setting.period)
+        )
+    }
+
+    /// Whether the action at `index` is a tick, or an ISR check without an effect.
+    fn is_idle(&self, index: usize) -> bool {
+        let [before, after] =
+            [index, index + 1].map(|it| (self.states[it].isr, self.states[it].high_watermark));
+        matches!(self.witness.actions[index], Action::Tick | Action::Check) && before == after
+    }
+
+    /// Adds the steps for the actions at these indices.
+    fn narrate(&mut self, indices: Range<usize>) {
+        let Witness {
+            setting, actions, ..
+        } = self.witness;
+        let mut index = indices.start;
+        while index < indices.end {
+            let pause_end = (index..indices.end)
+                .find(|&it| !self.is_idle(it))
+                .unwrap_or(indices.end);
+            let end = pause_end.max(index + 1);
+            let (before, after) = (&self.states[index], &self.states[end]);
+            let (at, ticks) = (setting.time(before.tick), after.tick - before.tick);
+            let is_last = end == actions.len();
+            if pause_end == index || is_last && ticks == 0 {
+                let text = capitalize(&describe_action(setting, actions[index], before, after));
+                self.push(format!("{at}: {text}."), Some(actions[index]), end);
+            } else if ticks > setting.gap.into() || is_last {
+                let subject = if setting.followers == 1 {
+                    "Broker 2 does"
+                } else {
+                    "Brokers 2 and 3 do"
+                };
+                self.push(
+                    format!("{at}: {subject} not fetch for {}.", setting.time(ticks)),
+                    Some(Action::Tick),
+                    end,
+                );
+            }
+            index = end;
+        }
+    }
+
+    /// Adds a step that ends in the state with this index.
+    fn push(&mut self, text: String, action: Option<Action>, state: usize) {
+        let after = &self.states[state];
+        let mut state = vec![
+            Variable::new(
+                "ISR",
+                Value::set(after.isr.iter().map(|slot| slot as i64 + 1)),
+            ),
+            Variable::new("high watermark", after.high_watermark),
+        ];
+        state.extend(
+            log_ends(after).map(|(broker, end)| Variable::new(format!("{broker}: log end"), end)),
+        );
+        let sender = action.and_then(|action| match action {
+            Action::Append(_) => Some(PRODUCER.to_owned()),
+            Action::Fetch(slot) | Action::Return(slot) => Some(broker(slot.into())),
+            Action::Check => Some(broker(0)),
+            Action::Tick => None,
+        });
+        self.steps.push(Step {
+            number: self.steps.len(),
+            kind: action.map(|action| Action::VARIANTS[action.kind()].to_owned()),
+            message: sender.map(|from| Message {
+                from,
+                to: broker(0),
+                text: text.clone(),
+            }),
+            action: text,
+            changed: self
+                .steps
+                .last()
+                .map_or(Vec::new(), |last| Change::between(&last.state, &state)),
+            properties: Vec::new(),
+            state,
+        });
+    }
+}
+
+/// Returns the name of the replica in a slot, as in the simulator.
+pub(super) fn broker(slot: usize) -> String {
+    format!("broker {}", slot + 1)
+}
+
+fn isr(members: ReplicaSet) -> String {
+    format!("[{}]", members.iter().map(|slot| slot + 1).join(", "))
+}
+
+fn log_ends(state: &Snapshot) -> impl Iterator<Item = (String, i64)> {
+    (0..).map(broker).zip(
+        [state.log_end_offset]
+            .into_iter()
+            .chain(state.actual_leo.clone()),
+    )
+}
+
+fn describe_state(state: &Snapshot) -> String {
+    format!(
+        "The ISR is {}, and the high watermark is {}. The log ends at {}.",
+        isr(state.isr),
+        state.high_watermark,
+        log_ends(state)
+            .map(|(broker, end)| format!("{end} on {broker}"))
+            .join(", at ")
+    )
+}
+
+fn caught_up(setting: &Setting, state: &Snapshot, index: usize) -> String {
+    match state.caught_up_age[index] {
+        Some(0) => "is caught up".to_owned(),
+        Some(ticks) => format!("was last caught up {} ago", setting.time(ticks)),
+        None => format!(
+            "has not been caught up for more than {}",
+            setting.time(setting.caught_up_cap() - 1)
+        ),
+    }
+}
+
+/// Describes an action and its effects, in lower case and without a final full stop.
+pub(super) fn describe_action(
+    setting: &Setting,
+    action: Action,
+    before: &Snapshot,
+    after: &Snapshot,
+) -> String {
+    let (removed, leo) = (before.isr.without(after.isr), after.log_end_offset);
+    let mut text = match action {
+        Action::Append(_) => format!("{}, so its log ends at {leo}", action.label(setting)),
+        Action::Fetch(slot) | Action::Return(slot) => {
+            let [from, to] = [before, after].map(|it| it.actual_leo[usize::from(slot) - 1]);
+            let read = match (from == leo, to == leo) {
+                (true, _) => "which is the log end".to_owned(),
+                (_, true) => "and reads to the log end".to_owned(),
+                _ => format!("and reads to offset {to}"),
+            };
+            format!("{} fetches from offset {from}, {read}", broker(slot.into()))
+        }
+        Action::Check if !removed.is_empty() => {
+            let reason = |slot| {
+                format!(
+                    "{}, which {}",
+                    broker(slot),
+                    caught_up(setting, before, slot - 1)
+                )
+            };
+            format!(
+                "the ISR check removes {}",
+                removed.iter().map(reason).join(", and ")
+            )
+        }
+        Action::Check | Action::Tick => action.label(setting),
+    };
+    if matches!(action, Action::Return(_)) {
+        text += ". From now on it keeps up";
+    }
+    if !after.isr.is_subset_of(before.isr) {
+        text += ". It joins the ISR";
+    }
+    if after.high_watermark != before.high_watermark {
+        text += &format!(". The high watermark is {}", after.high_watermark);
+    }
+    text
+}

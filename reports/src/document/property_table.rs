@@ -1,0 +1,307 @@
+//! The main table of `isrlab check`, with a row for each property.
+//!
+//! It has a column for each rule. If the check has conditions, or too many rules, it has a column for each condition
+//! instead. A row then has a line for each group of rules with the same results.
+
+use std::collections::BTreeMap;
+
+use isrlab_kafka::group::grouped;
+use itertools::Itertools;
+use maud::{Markup, Render, html};
+use serde::Deserialize;
+use textwrap::Options;
+use textwrap::core::display_width;
+
+use super::Status;
+use super::text::{WIDTH, wrapped_lines};
+
+/// The narrowest column for the sentences, in characters.
+const SENTENCE_WIDTH_MIN: usize = 24;
+/// Longer results are wrapped, if there are several columns of them.
+const RESULT_WIDTH: usize = 10;
+/// Longer lists of rules are wrapped, and so is a single column of results.
+const LIST_WIDTH: usize = 24;
+const GAP: &str = "  ";
+
+/// A property with its results, in the JSON form that the models write.
+#[derive(Deserialize)]
+pub struct Sentence {
+    sentence: String,
+    property: String,
+    kind: String,
+    allowed: bool,
+    results: Vec<RuleResult>,
+}
+
+#[derive(Deserialize)]
+struct RuleResult {
+    rule: String,
+    condition: Option<String>,
+    /// The index among all results of the check.
+    cell: Option<usize>,
+    verdict: String,
+    detail: String,
+}
+
+pub struct PropertyTable {
+    /// The lines of each title, without that of the sentences.
+    titles: Vec<Vec<String>>,
+    /// Whether the first of these columns lists rules.
+    lists_rules: bool,
+    /// The guarantees and the probes, each after its heading.
+    groups: Vec<(&'static str, Vec<Row>)>,
+}
+
+struct Row {
+    name: String,
+    sentence: String,
+    /// Each line has an entry for each title.
+    lines: Vec<Vec<Entry>>,
+}
+
+#[derive(Clone, Default)]
+struct Entry {
+    status: Option<Status>,
+    text: String,
+    /// The index of the result whose counterexample it links to.
+    counterexample: Option<usize>,
+}
+
+pub fn status(verdict: &str) -> Status {
+    match verdict {
+        "holds" => Status::Ok,
+        "violated" => Status::Failed,
+        _ => Status::Inconclusive,
+    }
+}
+
+impl Sentence {
+    /// Returns the indices of its results among all results of the check.
+    pub fn cells(&self) -> impl Iterator<Item = usize> {
+        self.results.iter().filter_map(|result| result.cell)
+    }
+
+    fn entry(
+        &self,
+        rule: &str,
+        condition: Option<&str>,
+        has_counterexample: &dyn Fn(usize) -> bool,
+    ) -> Entry {
+        let is_wanted = |it: &&RuleResult| it.rule == rule && it.condition.as_deref() == condition;
+        let Some(result) = self.results.iter().find(is_wanted) else {
+            return Entry::plain("–".to_owned());
+        };
+        let (status, text) = match &*result.verdict {
+            "not-tested" => (Status::Inconclusive, "not tested"),
+            "violated" if self.allowed => (Status::Warning, &*result.detail),
+            verdict => (status(verdict), &*result.detail),
+        };
+        Entry {
+            status: Some(status),
+            text: text.to_owned(),
+            counterexample: result.cell.filter(|&cell| has_counterexample(cell)),
+        }
+    }
+}
+
+impl Entry {
+    fn plain(text: String) -> Self {
+        Entry {
+            text,
+            ..Entry::default()
+        }
+    }
+
+    fn lines(&self, width: usize) -> Vec<String> {
+        let options = Options::new(width).break_words(false);
+        match self.status {
+            Some(status) => {
+                let mark = format!("{}\u{a0}{}", status.symbol(), self.text);
+                wrapped_lines(mark.trim_end(), options)
+            }
+            None => wrapped_lines(&self.text, options),
+        }
+    }
+}
+
+impl PropertyTable {
+    /// `origins` has the subtitles of rules.
+    pub fn new(
+        sentences: &[Sentence],
+        origins: &BTreeMap<String, String>,
+        has_counterexample: &dyn Fn(usize) -> bool,
+    ) -> Self {
+        let results = || sentences.iter().flat_map(|it| &it.results);
+        let rules = results().map(|it| &it.rule).unique().collect_vec();
+        let conditions = results()
+            .map(|it| it.condition.as_deref())
+            .unique()
+            .collect_vec();
+        let width: usize = rules
+            .iter()
+            .map(|it| it.len().max(RESULT_WIDTH) + GAP.len())
+            .sum();
+        let by_rule = conditions == [None] && SENTENCE_WIDTH_MIN + width <= WIDTH;
+        let lists_rules = !by_rule && rules.len() > 1;
+        let titles = if by_rule {
+            let title = |&rule| {
+                [rule]
+                    .into_iter()
+                    .chain(origins.get(rule))
+                    .cloned()
+                    .collect()
+            };
+            rules.iter().map(title).collect()
+        } else {
+            let names = conditions.iter().map(|it| it.unwrap_or("result"));
+            let names = lists_rules.then_some("rule").into_iter().chain(names);
+            names
+                .map(|name| name.split_inclusive('-').map_into().collect())
+                .collect()
+        };
+        let row = |sentence: &Sentence| {
+            let entries = |rule: &str| {
+                Vec::from_iter(
+                    conditions
+                        .iter()
+                        .map(|&it| sentence.entry(rule, it, has_counterexample)),
+                )
+            };
+            let lines = if lists_rules {
+                let own = sentence.results.iter().map(|it| &it.rule).unique();
+                let look = |rule| entries(rule).iter().map(|it| it.lines(WIDTH)).collect_vec();
+                let line = |(_, alike): (_, Vec<&String>)| {
+                    let names = if alike == rules {
+                        "all".to_owned()
+                    } else {
+                        alike.iter().join(", ")
+                    };
+                    [vec![Entry::plain(names)], entries(alike[0])].concat()
+                };
+                grouped(own.map(|rule| (look(rule), rule)))
+                    .into_iter()
+                    .map(line)
+                    .collect()
+            } else {
+                vec![rules.iter().flat_map(|rule| entries(rule)).collect()]
+            };
+            Row {
+                name: sentence.property.clone(),
+                sentence: sentence.sentence.clone(),
+                lines,
+            }
+        };
+        let groups = [
+            ("Guarantees", "guarantee"),
+            ("Probes, which fail only with --require", "probe"),
+        ]
+        .map(|(heading, kind)| {
+            (
+                heading,
+                sentences
+                    .iter()
+                    .filter(|it| it.kind == kind)
+                    .map(row)
+                    .collect_vec(),
+            )
+        });
+        let groups = groups
+            .into_iter()
+            .filter(|(_, rows)| !rows.is_empty())
+            .collect();
+        PropertyTable {
+            titles,
+            lists_rules,
+            groups,
+        }
+    }
+
+    /// Renders the table for a terminal.
+    pub fn text(&self) -> String {
+        let widths = (0..self.titles.len())
+            .map(|it| self.width(it))
+            .collect_vec();
+        let results_width: usize = widths.iter().map(|width| width + GAP.len()).sum();
+        let left = WIDTH.saturating_sub(results_width).max(SENTENCE_WIDTH_MIN);
+        let mut lines = Vec::new();
+        for (heading, rows) in &self.groups {
+            if lines.is_empty() {
+                let titles = side_by_side(&self.titles, &widths);
+                let mut corner = vec![String::new(); titles.len().saturating_sub(1)];
+                corner.push(format!("{:─<left$}", format!("{heading} ")));
+                lines = side_by_side(&[corner, titles], &[left, 0]);
+            } else {
+                lines.push(format!("{:─<left$}", format!("{heading} ")));
+            }
+            for row in rows {
+                let options = Options::new(left).subsequent_indent(GAP);
+                let sentence = wrapped_lines(&format!("{}: {}", row.name, row.sentence), options);
+                let results = row.lines.iter().flat_map(|entries| {
+                    let columns = entries
+                        .iter()
+                        .zip(&widths)
+                        .map(|(it, &width)| it.lines(width));
+                    side_by_side(&columns.collect_vec(), &widths)
+                });
+                lines.extend(side_by_side(&[sentence, results.collect()], &[left, 0]));
+            }
+        }
+        lines.join("\n") + "\n"
+    }
+
+    fn width(&self, column: usize) -> usize {
+        let lists = usize::from(self.lists_rules);
+        let limit = if column < lists || self.titles.len() == lists + 1 {
+            LIST_WIDTH
+        } else {
+            RESULT_WIDTH
+        };
+        let rows = self.groups.iter().flat_map(|(_, rows)| rows);
+        let lines = rows
+            .flat_map(|row| &row.lines)
+            .flat_map(|it| it[column].lines(limit));
+        lines
+            .chain(self.titles[column].clone())
+            .map(|it| display_width(&it))
+            .fold(0, usize::max)
+    }
+}
+
+/// Joins columns of lines, which are aligned at the top.
+fn side_by_side(columns: &[Vec<String>], widths: &[usize]) -> Vec<String> {
+    let line = |index: usize| {
+        let texts = columns
+            .iter()
+            .map(|it| it.get(index).map_or("", String::as_str));
+        let mut padded = texts
+            .zip(widths)
+            .map(|(text, width)| format!("{text:width$}"));
+        padded.join(GAP).trim_end().to_owned()
+    };
+    (0..columns.iter().map(Vec::len).fold(0, usize::max))
+        .map(line)
+        .collect()
+}
+
+impl Render for PropertyTable {
+    fn render(&self) -> Markup {
+        html! { div.scroll.properties role="region" aria-label="Properties" tabindex="0" { table {
+            @for (heading, rows) in &self.groups { tbody {
+                tr.heading {
+                    th scope="col" { (heading) }
+                    @for title in &self.titles { th scope="col" { @for line in title { div { (line) } } } }
+                }
+                @for row in rows { @for (index, entries) in row.lines.iter().enumerate() { tr {
+                    @if index == 0 {
+                        th scope="row" rowspan=(row.lines.len()) { code { (row.name) } " " (row.sentence) }
+                    }
+                    @for entry in entries { td {
+                        @if let Some(status) = entry.status { (status) " " }
+                        (entry.text)
+                        @if let Some(index) = entry.counterexample { " " a href={ "#trace-" (index) } { "run" } }
+                    } }
+                } } }
+            } }
+        } } }
+    }
+}
