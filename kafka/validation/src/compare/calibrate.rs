@@ -1,4 +1,5 @@
-//! Copies into a scenario the values that the simulator cannot predict: timer phases and start-up times.
+//! Copies into a scenario the values that the simulator cannot predict: timer phases, start-up times
+//! and the order of fencing. `docs/findings/validation.md` must list each of them.
 //!
 //! The phase of a periodic timer is the offset of its ticks from the start of the scenario, modulo
 //! its interval. Times are milliseconds since the start of the scenario.

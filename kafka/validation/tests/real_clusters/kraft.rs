@@ -64,8 +64,8 @@ fn each_recording_has_its_scenario() {
 }
 
 const ABOUT: &str = "\
-Three brokers, one topic with six partitions, and Kafka's own producer and consumer. The faults, the heartbeat
-phases and the start-up times are those of the recorded run.
+Three brokers, one topic with six partitions, and Kafka's own producer and consumer. The faults and the start-up
+times are those of the recorded run. The heartbeat phases are chosen to repeat its fencing.
 ";
 
 fn scenario(recording: &Recording, json: &Value) -> ScenarioFile {

@@ -215,8 +215,8 @@ pub fn kraft_section(runs: &[Comparison]) -> String {
         "\n## Kafka 3.9, longer runs\n\n\
          These runs have Kafka's default timeouts. The producer wrote with acks=all to six partitions. The runs called \"elr\" had the preview of eligible leader \
          replicas enabled. A range gives the lowest and the highest value of all partitions.\n\n\
-         | run | first broker fenced at | longest time without an acknowledgement | longest time without a record for the consumer | producer errors | records truncated |\n\
-         | --- | --- | --- | --- | --- | --- |\n",
+         | run | longest time without an acknowledgement | longest time without a record for the consumer | producer errors | records truncated |\n\
+         | --- | --- | --- | --- | --- |\n",
     );
     for Comparison {
         recording,
@@ -229,8 +229,7 @@ pub fn kraft_section(runs: &[Comparison]) -> String {
             |cell: fn(&Timeline) -> String| format!("{} · {}", cell(observed), cell(simulated));
         writeln!(
             text,
-            "| [{name}](../../scenarios/recorded/kafka-3.9/{name}.toml) | {} | {} | {} | {} | {} |",
-            both(|timeline| first_fenced(timeline).map_or_else(|| "–".to_owned(), seconds)),
+            "| [{name}](../../scenarios/recorded/kafka-3.9/{name}.toml) | {} | {} | {} | {} |",
             both(|timeline| range(timeline, |partition| partition.longest_gap_ms)),
             both(|timeline| range(timeline, |partition| partition.consumer_longest_gap_ms)),
             both(|timeline| error_names(&[timeline])),
@@ -240,9 +239,10 @@ pub fn kraft_section(runs: &[Comparison]) -> String {
         .expect("writing to a String cannot fail");
     }
     text.push_str(
-        "\nThe scenarios take two things from the recordings: when each broker sent its heartbeats, which decides the \
-         moment and the order of fencing, and how long each process took to start. Everything else follows from the \
-         simulated protocol. Truncated records are not compared: their number depends on differences of a millisecond.\n\nThe recorded machine was small and busy. After a controlled shutdown its new leaders took up to 1.1 s to \
+        "\nThe table omits the time of fencing, because most scenarios \
+         [take it from the recording](#what-the-simulation-takes-from-the-recordings). A wait that ends with a fencing or \
+         a restart mostly repeats such an input. It only tests which event ends the wait, and how soon. \
+         Truncated records are not compared: their number depends on differences of a millisecond.\n\nThe recorded machine was small and busy. After a controlled shutdown its new leaders took up to 1.1 s to \
          start, and without any fault it needed 0.2 s and more to acknowledge a record. Simulated brokers act on new \
          metadata immediately, so there the recorded times are longer.\n",
     );

@@ -34,8 +34,6 @@ pub struct Run {
     pub description: String,
     pub recorded: Vec<IsrEvent>,
     pub simulated: Vec<IsrEvent>,
-    /// The longest time without a produce response, recorded and simulated; `None` if it was not recorded.
-    pub gaps_ms: Option<(i64, i64)>,
     pub differences: Vec<String>,
 }
 
@@ -109,7 +107,6 @@ impl Run {
             description: text(&json["what"]).to_owned(),
             recorded,
             simulated: simulated.isr,
-            gaps_ms,
             differences,
         }
     }
@@ -369,9 +366,11 @@ pub fn table(runs: &[Run]) -> String {
         These runs are of Kafka 0.10.1.1, before KAFKA-4485, and 0.10.2.1, after it. They compare the changes of the \
         ISR. Each cell shows recorded · simulated: how often a replica was removed by the leader, because it lagged, and \
         by the controller, because its session had expired or it shut down; and when the first one was removed, in seconds. \
-        The last column is the longest time in which the producers got no response.\n\n\
-        | run | description | removed by the leader | removed by the controller | first removal | no response for |\n\
-        | --- | --- | --- | --- | --- | --- |\n"
+        A leader removes replicas at its ISR checks, whose phase \
+        [comes from the recording](#what-the-simulation-takes-from-the-recordings). So that time only tests which check it was. \
+        The table omits the longest time without a response, because gaps below 1 s are an input.\n\n\
+        | run | description | removed by the leader | removed by the controller | first removal |\n\
+        | --- | --- | --- | --- | --- |\n"
         .to_owned();
     for run in runs {
         let cell = |of: &dyn Fn(&[IsrEvent]) -> String| {
@@ -395,17 +394,12 @@ pub fn table(runs: &[Run]) -> String {
         };
         writeln!(
             text,
-            "| {} | {} | {} | {} | {} | {} |",
+            "| {} | {} | {} | {} | {} |",
             run.name,
             run.description,
             cell(&count(false)),
             cell(&count(true)),
             cell(&first),
-            run.gaps_ms.map_or("–".to_owned(), |gaps| format!(
-                "{} · {}",
-                seconds(gaps.0),
-                seconds(gaps.1)
-            ))
         )
         .expect("writing to a String cannot fail");
     }
