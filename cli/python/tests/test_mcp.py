@@ -73,7 +73,7 @@ class Server(unittest.IsolatedAsyncioTestCase):
     async def test_models_and_logs(self):
         shutil.copy(LOG, self.root / "--follow")
         async with self.serve():
-            check = await self.call("check", model="timestamps", options={"variant": "append-2024"})
+            check = await self.call("check", model="timestamps", options={"rule": "append-2024"})
             self.assertEqual(check["status"], "as-expected")
             self.assertIn("No guarantee is violated", check["verdict"])
             self.assertIn("verdict: violated", check["findings"][0])

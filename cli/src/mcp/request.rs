@@ -62,7 +62,7 @@ pub struct Sweep {
 pub struct Check {
     /// A model that `list` names, such as "kip-966".
     model: String,
-    /// Options that `list` names for the model, such as {"variant": "as-released", "records": 2}.
+    /// Options that `list` names for the model, such as {"rule": "as-released", "records": 2}.
     #[serde(default)]
     options: Settings,
 }

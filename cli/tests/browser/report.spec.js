@@ -212,25 +212,25 @@ test("a check links from its table to the counterexample", async ({ report, open
     page = await open(url, view);
     await expectLayout(page, view);
   }
-  const link = page.locator("#claims a").first();
+  const link = page.locator("#properties a").first();
   const trace = page.locator("details.trace[open]");
   await link.click();
   await expect(trace.first()).toContainText("the initial state");
-  await expect(trace.first()).toContainText("Must hold");
-  const rows = await trace.locator(".sequence tbody tr").count();
-  await expect(link).toHaveText(`violated after ${rows - 1} steps`);
+  await expect(trace.first()).toContainText("Violated");
 
   await trace.locator(".scroll").first().press("ArrowDown");
   await page.keyboard.press("ArrowDown");
   await expect(page.locator(".sequence tr.now td").first()).toHaveText("1");
 });
 
-test("a check of the ISR model shows its details", async ({ report, open }) => {
-  const url = report(["check", "isr", "--rule", "post-4485", "--question", "g2"]);
+test("a check of the ISR model has each mark in the row of its property", async ({ report, open }) => {
+  const url = report(["check", "isr", "--rule", "post-4485", "--followers", "1"]);
   for (const view of [DESKTOP_DARK, PHONE]) {
     const page = await open(url, view);
     await expectLayout(page, view);
-    await expect(page.locator("#claims details")).not.toHaveCount(0);
+    const row = (name) => page.locator("#properties tr", { hasText: name });
+    await expect(row("leaves-isr")).toContainText("✓ 15 s");
+    await expect(row("g1-strict")).toContainText("✗ 15 s");
   }
 });
 

@@ -143,7 +143,7 @@ fn an_own_rule_mixes_with_a_built_in_one() {
         format!("{PATIENT} {ESTABLISHED} --rule post-4485 --rule rejoin-wait --set rule.wait=20s");
     (Lab::new().run_line(&line).code(0))
         .out_has("✓ 10 s      ✓ 22.5 s")
-        .out_has("For rejoin-wait: Runs have any length, ticks of 2.5 s, 1 follower");
+        .out_has("For rejoin-wait: Runs have any length, ticks of 2.5 s, only 1 follower");
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn the_summary_says_what_the_model_leaves_out() {
     let lab = Lab::new();
     let out = lab.run_line(&line).code(0).out;
     assert!(
-        out.contains("--followers)") && !out.contains("Warning"),
+        out.contains("only 1 follower") && !out.contains("Warning"),
         "{out}"
     );
     (lab.run_line(&format!("{line} --lag 4")).code(0))

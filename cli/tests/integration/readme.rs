@@ -35,17 +35,23 @@ fn the_readme_shows_what_the_main_command_prints() {
         "{output}"
     );
     assert!(!output.contains("(0"), "an empty file is listed: {output}");
-    let survey = lab.run_line("isrlab check isr").code(0).out;
-    let failure = lab
-        .run_line("isrlab check isr --rule pre-4485 --junit isr.xml")
-        .code(1)
-        .out;
-    let result = survey.split("\nGuarantees").next().unwrap();
+    let survey = lab.run_line("isrlab check isr --junit isr.xml").code(0).out;
+    assert!(
+        survey.lines().count() <= 35 && survey.lines().all(|line| line.chars().count() <= 100),
+        "{survey}"
+    );
+    let xml = lab.read("isr.xml");
+    assert!(xml.contains("stays-in-isr is violated as documented") && !xml.contains("<failure"));
+    let line = "isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr";
+    let failure = lab.run_line(line).code(1).out;
     assert_shows(
         "README.md",
-        &[&output, result, failure.lines().nth(2).unwrap()],
+        &[&output, survey.split("\n\n").nth(1).unwrap()],
     );
-    assert_shows("docs/findings/isr.md", &[&survey]);
+    assert_shows(
+        "docs/findings/isr.md",
+        &[&survey, failure.split("\n\n").last().unwrap()],
+    );
     assert_data_eq!(
         lab.read("isrlab-out/kafka-4485/timeline.svg"),
         file!["../../../docs/findings/kafka-4485.svg"].raw()
@@ -193,7 +199,7 @@ fn the_guide_to_own_rules_shows_what_its_commands_print() {
     // The default time limit would make a check depend on the speed of the machine.
     let run = |line: &str| lab.run_line(&line.replace("check isr", "check isr --timeout 1h"));
     let outputs =
-        (commands.zip([0, 1, 0, 0, 0, 1, 0])).map(|(line, code)| run(line).code(code).out);
+        (commands.zip([0, 1, 1, 0, 0, 1, 0])).map(|(line, code)| run(line).code(code).out);
     let [replay, check, low_load, _, _, violation, recovery] = &Vec::from_iter(outputs)[..] else {
         panic!("the guide has seven commands")
     };
@@ -203,10 +209,13 @@ fn the_guide_to_own_rules_shows_what_its_commands_print() {
         &[
             &lab.run(&["show", "pre-4485"]).out,
             paragraph(replay, 2).split("\nAlways").next().unwrap(),
-            &paragraph(check, 1),
+            check,
             &paragraph(low_load, 1),
             &paragraph(violation, 2),
-            &paragraph(recovery, 1),
+            paragraph(recovery, 2)
+                .split("\nstays-in-isr")
+                .next()
+                .unwrap(),
         ],
     );
     assert_data_eq!(

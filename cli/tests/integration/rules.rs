@@ -55,15 +55,8 @@ fn the_invariants_of_a_scenario_can_be_checked_elsewhere() {
     );
     lab.run_line("isrlab replay follower-pause --invariants s.toml")
         .code(1);
-    lab.run_line("isrlab check isr --invariants s.toml").code(1);
-}
-
-#[test]
-fn a_bound_that_limited_reads_lack_is_refused_before_the_search() {
-    Lab::new()
-        .run_line("isrlab check isr --rule hybrid --reads 1 --question g1")
-        .code(2)
-        .err_has("leave out --reads");
+    lab.run_line("isrlab check isr --followers 1 --invariants s.toml")
+        .code(1);
 }
 
 #[test]

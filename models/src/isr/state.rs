@@ -17,7 +17,6 @@ use isrlab_sim::protocol::criterion::{CaughtUpRule, JoinRule, RuleQuantity};
 use isrlab_sim::protocol::{
     FollowerLog, FollowerState, FollowerTimers, Offset, PartitionLeader, ReplicaSet, UNKNOWN_OFFSET,
 };
-use itertools::Itertools;
 
 use super::setting::Setting;
 
@@ -164,9 +163,10 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
             offsets[4 + 3 * index] = tracked.last_fetch_leader_leo;
         }
     }
-    let distance = |offset| (leader.log_end_offset() - offset) / setting.records(1);
     let distances = shorten(
-        offsets.map(|offset| (offset >= 0).then(|| distance(offset))),
+        offsets,
+        leader.log_end_offset(),
+        setting.records(1),
         setting.reads.map_or(kept.distances, |_| UNKNOWN).into(),
         kept.gaps.into(),
     );
@@ -205,25 +205,29 @@ fn epoch_matters(setting: &Setting, expanded: &Expanded) -> bool {
     }
 }
 
-/// Returns the smallest distances that agree with these up to `exact_up_to`, and in each gap between
-/// two of them up to `gaps_up_to`. Larger distances and gaps stay larger.
+/// Returns the smallest distances below `leo`, in batches, that agree with the real ones up to `exact_up_to`, and in
+/// each gap between two offsets up to `gaps_up_to`. Larger distances and gaps stay larger.
 ///
 /// # Panics
 /// If a distance does not fit into a byte. The limits of a setting prevent that.
-fn shorten(distances: [Option<i64>; 8], exact_up_to: i64, gaps_up_to: i64) -> [u8; 8] {
-    let mut sorted = distances;
+fn shorten(
+    offsets: [Offset; 8],
+    leo: Offset,
+    batch: i64,
+    exact_up_to: i64,
+    gaps_up_to: i64,
+) -> [u8; 8] {
+    // Each step of a search sorts these, so an offset and its index share one number.
+    let mut sorted: [i64; 8] = std::array::from_fn(|index| offsets[index] << 3 | index as i64);
     sorted.sort_unstable();
     let mut shortened = [UNKNOWN; 8];
     let (mut previous, mut short) = (0, 0);
-    for distance in sorted.into_iter().flatten().dedup() {
+    for entry in sorted.into_iter().rev().take_while(|&entry| entry >= 0) {
+        let distance = (leo - (entry >> 3)) / batch;
         let after_gap = short + (distance - previous).min(gaps_up_to + 1);
         (previous, short) = (distance, after_gap.max(distance.min(exact_up_to + 1)));
         assert!(short < UNKNOWN.into(), "a distance of {short} does not fit");
-        for (result, original) in shortened.iter_mut().zip(distances) {
-            if original == Some(distance) {
-                *result = short as u8;
-            }
-        }
+        shortened[entry as usize & 7] = short as u8;
     }
     shortened
 }
@@ -234,14 +238,14 @@ mod tests {
 
     #[test]
     fn shortening_keeps_small_distances_small_gaps_and_the_order() {
-        let distances = [0, 9, 4, 9, -1, 30, 1, 0].map(|it| (it >= 0).then_some(it));
+        let offsets = [60, 42, 52, 42, -1, 0, 58, 60];
         for (exact, gaps, expected) in [
             (0, 0, [0, 3, 2, 3, UNKNOWN, 4, 1, 0]),
             (4, 0, [0, 5, 4, 5, UNKNOWN, 6, 1, 0]),
             (0, 3, [0, 8, 4, 8, UNKNOWN, 12, 1, 0]),
             (255, 0, [0, 9, 4, 9, UNKNOWN, 30, 1, 0]),
         ] {
-            assert_eq!(shorten(distances, exact, gaps), expected);
+            assert_eq!(shorten(offsets, 60, 2, exact, gaps), expected);
         }
     }
 }

@@ -166,7 +166,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
         .unique()
         .collect_vec()[..]
     {
-        [1] => "1 follower (see --followers)",
+        [1] => "only 1 follower",
         [_] => "2 followers",
         _ => "1 or 2 followers",
     };

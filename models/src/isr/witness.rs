@@ -100,7 +100,7 @@ impl Witness {
         let finding = match self.measure {
             Measure::StaysInIsr | Measure::NewLeader => {
                 format!(
-                    "broker 2 is outside the ISR, although it has fetched at least every {}",
+                    "broker 2 is outside the ISR, although it fetches at least every {}",
                     setting.time(setting.gap)
                 )
             }

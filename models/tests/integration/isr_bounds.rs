@@ -8,7 +8,7 @@ use isrlab_sim::protocol::IsrCriterion::{self, *};
 use isrlab_sim::protocol::NewLeaderReset;
 use itertools::{Itertools, iproduct};
 use proptest::prelude::*;
-use snapbox::{assert_data_eq, file};
+use snapbox::assert_data_eq;
 
 use crate::command::results;
 
@@ -111,7 +111,7 @@ fn the_documented_results_are_those_of_all_rules() {
         row.trim_end().to_owned() + "\n"
     });
     let table = "model; property; verdict; bound\n".to_owned() + &String::from_iter(rows);
-    assert_data_eq!(table, file!["../../expected/isr.csv"].raw());
+    assert_data_eq!(table, snapbox::file!["../../expected/isr.csv"].raw());
 }
 
 #[test]

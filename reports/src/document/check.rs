@@ -165,15 +165,17 @@ impl CheckResults {
                 in_text: view.full,
                 ..Section::new("searched", "Searches", searches(self, view))
             },
-            Section::new("traces", "", counterexample_texts(self, view)).text_only(),
         ];
+        let stories = counterexample_texts(self, view)
+            .into_iter()
+            .map(|story| Section::new("", "", [story]).text_only());
         Document {
             kind: "check",
             name: format!("check {}", self.check),
             title: String::new(),
             scope: self.about.clone(),
             verdict: verdict(self),
-            sections: non_empty(sections),
+            sections: non_empty(sections.into_iter().chain(stories)),
             data: Value::Null,
         }
     }
@@ -526,16 +528,20 @@ fn searches(check: &CheckResults, view: &CheckView) -> [Block; 3] {
             .actions
             .iter()
             .map(|action| format!("{} {}", action.kind, count(action.taken)));
-        let properties = report.properties.iter().map(|property| {
-            let (tested, violating) = (
-                count(property.premise_states),
-                count(property.violating_states),
-            );
-            format!(
-                "{} tested in {tested} states ({}), false in {violating}",
-                property.name, property.premise
-            )
-        });
+        let properties = report
+            .properties
+            .iter()
+            .filter(|it| it.premise_states > 0)
+            .map(|property| {
+                let (tested, violating) = (
+                    count(property.premise_states),
+                    count(property.violating_states),
+                );
+                format!(
+                    "{} tested in {tested} states ({}), false in {violating}",
+                    property.name, property.premise
+                )
+            });
         let collision = report
             .collision_chance
             .map(|chance| format!("chance of a hash collision below {chance:.1e}"));
