@@ -175,7 +175,10 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     state.high_watermark = distances[0];
     state.epoch_start = distances[1];
     state.isr = leader.isr().bits() as u8;
-    let age = |time: i64, cap: u8| ((expanded.now - time) / setting.tick_ms).min(cap.into()) as u8;
+    let age = |time: i64, cap: u8| match expanded.now - time {
+        elapsed if elapsed >= i64::from(cap) * setting.tick_ms => cap,
+        elapsed => (elapsed / setting.tick_ms) as u8,
+    };
     for index in 0..followers {
         let (tracked, timers) = (leader.follower(index + 1), leader.timers(index + 1));
         let follower = &mut state.followers[index];
