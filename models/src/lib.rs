@@ -12,7 +12,6 @@ pub mod check;
 mod definitions;
 pub mod isr;
 pub mod kip_966;
-mod lag_script;
 mod macros;
 pub mod mirror_lag;
 pub mod parameter;

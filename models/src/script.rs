@@ -55,8 +55,6 @@ pub enum ReplayError {
         follower: u8,
         leader: u8,
     },
-    #[error("more than {max} steps in one tick do not fit into 1 ms")]
-    TickTooFull { max: u64 },
     /// The search for the counterexample reached a limit.
     #[error("stopped by {0}")]
     Stopped(StopReason),

@@ -28,7 +28,7 @@ pub(crate) fn alternatives(key: &str) -> &'static [&'static str] {
 }
 
 /// The tables below the top level, in the order of the reference page.
-const TABLES: [&str; 18] = [
+const TABLES: [&str; 16] = [
     "Settings",
     "Broker",
     "Topic",
@@ -39,9 +39,7 @@ const TABLES: [&str; 18] = [
     "DistributionTable",
     "Fault",
     "Mirror",
-    "MirrorStep",
     "ShareGroup",
-    "ShareStep",
     "Rule",
     "Invariant",
     "Expect",

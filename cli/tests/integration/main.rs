@@ -22,7 +22,6 @@ mod invariants;
 mod isr_replay;
 mod json_documents;
 mod kip_966_replay;
-mod lag_replay;
 mod links;
 #[cfg(unix)]
 mod live;

@@ -7,8 +7,8 @@ use isrlab_scenarios::file::{ClientLibrary, Mirror};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
-    BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FirstReading, MachineSpec, Node, Operation,
-    PartitionRef, PartitionStart, TopicSpec,
+    BrokerRef, BrokerSpec, ClusterSpec, FaultKind, MachineSpec, Node, Operation, PartitionRef,
+    PartitionStart, TopicSpec,
 };
 use isrlab_sim::cluster::{Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
@@ -530,16 +530,10 @@ fn share_group(
             (".forget.every", group.forget_every.is_some()),
             (".write.latency", !group.write_latency.is_zero()),
             (".describe.gap", !group.describe_gap.is_zero()),
-            (
-                ".describe.first",
-                group.first_reading != FirstReading::Summary,
-            ),
-            (".fencing", !group.fencing),
             (".state.version", group.written_before_upgrade),
             (".fail.overs", !group.fail_overs.is_empty()),
             (".log.start.at", !group.log_starts.is_empty()),
             (".alter.at", !group.alterations.is_empty()),
-            (": a script", !group.script.is_empty()),
         ],
     )?;
     let load = format!(

@@ -25,7 +25,6 @@ use crate::parameter::Parameter;
 mod constants;
 mod describe;
 mod model;
-mod scenario;
 mod state;
 
 pub use constants::{MirrorConstants, MirrorRule};
@@ -70,6 +69,8 @@ const CONDITIONS: [Condition<MirrorConstants>; 5] = [
         },
     },
 ];
+
+impl crate::Replay for MirrorLag {}
 
 pub static CHECK: Check = Check {
     name: "mirror-lag",

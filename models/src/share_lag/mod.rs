@@ -15,7 +15,6 @@ use crate::parameter::Parameter;
 mod constants;
 mod describe;
 mod model;
-mod scenario;
 mod state;
 mod steps;
 
@@ -75,6 +74,8 @@ const CONDITIONS: [Condition<ShareConstants>; 6] = [
         },
     },
 ];
+
+impl crate::Replay for ShareLag {}
 
 pub static CHECK: Check = Check {
     name: "share-lag",

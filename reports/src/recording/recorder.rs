@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use isrlab_runner::layout::Layout;
-use isrlab_sim::cluster::spec::{FaultKind, MirrorStep, ShareStep};
+use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::cluster::{
     ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, LocalRoleChange, Observer,
     RunSummary, Sample, Step, TimestampCheck, Truncation, Utilisation,
@@ -338,56 +338,19 @@ fn scripted(spec: &ClusterSpec) -> Vec<FaultRecording> {
         }
     };
     for mirror in &spec.lag.mirrors {
-        let steps = |matches: fn(&MirrorStep) -> bool| {
-            mirror
-                .script
-                .iter()
-                .filter(move |(_, step)| matches(step))
-                .map(|(at, _)| *at)
-        };
-        let restarts = steps(|step| matches!(step, MirrorStep::Restart { .. }));
-        event(
-            &mirror.name,
-            "task restarts",
-            restarts.chain(mirror.restarts.iter().copied()).collect(),
-        );
-        let recreated = steps(|step| *step == MirrorStep::Recreate);
+        event(&mirror.name, "task restarts", mirror.restarts.clone());
         event(
             &mirror.name,
             "source recreated",
-            recreated.chain(mirror.source_recreated).collect(),
+            mirror.source_recreated.into_iter().collect(),
         );
     }
     for group in &spec.lag.share_groups {
-        let steps = |matches: fn(&ShareStep) -> bool| {
-            group
-                .script
-                .iter()
-                .filter(move |(_, step)| matches(step))
-                .map(|(at, _)| *at)
-        };
         let listed =
             |times: &[(SimTime, i64)]| times.iter().map(|(at, _)| *at).collect::<Vec<SimTime>>();
-        let fail_overs = steps(|step| *step == ShareStep::FailOver);
-        event(
-            &group.name,
-            "fail-over",
-            fail_overs.chain(group.fail_overs.iter().copied()).collect(),
-        );
-        let moves = steps(|step| matches!(step, ShareStep::MoveLogStart(_)));
-        event(
-            &group.name,
-            "log start moves",
-            moves.chain(listed(&group.log_starts)).collect(),
-        );
-        let alterations = steps(|step| matches!(step, ShareStep::Alter(_)));
-        event(
-            &group.name,
-            "offset altered",
-            alterations.chain(listed(&group.alterations)).collect(),
-        );
-        let lost = steps(|step| matches!(step, ShareStep::WriteLost | ShareStep::ResponseLost));
-        event(&group.name, "write fails", lost.collect());
+        event(&group.name, "fail-over", group.fail_overs.clone());
+        event(&group.name, "log start moves", listed(&group.log_starts));
+        event(&group.name, "offset altered", listed(&group.alterations));
     }
     events
 }

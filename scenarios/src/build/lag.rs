@@ -1,16 +1,13 @@
 //! The `[[mirror]]` and `[[share-group]]` tables.
-//!
-//! A mirror copies one partition to another. A script is a list of steps at fixed times, which the
-//! scenario gives for a mirror or share group.
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{self, LagSpec, ShareGroupSpec};
+use isrlab_sim::cluster::spec::{LagSpec, ShareGroupSpec};
 
-use super::{Blueprint, claim_name, or_millis, rising_times, script};
+use super::{Blueprint, claim_name, or_millis, rising_times};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{Duration, Fencing, ShareGroup, ShareStep, ShareStepKind};
+use crate::file::{Duration, ShareGroup};
 
 /// Maximum number of mirrors and share groups together.
 const ACTORS_MAX: usize = 1_000;
@@ -105,40 +102,7 @@ fn share_group(
             .into_iter()
             .zip(table.alter_to.clone())
             .collect(),
-        fencing: table.fencing != Some(Fencing::Off),
-        first_reading: table
-            .describe_first
-            .map(|named| named.0)
-            .unwrap_or_default(),
-        script: script(
-            table
-                .steps
-                .iter()
-                .map(|step| (step.at.time(), share_step(step)))
-                .collect(),
-            at,
-        )?,
         // The settings depend on the profile, and are set later.
         ..ShareGroupSpec::default()
     })
-}
-
-fn share_step(step: &ShareStep) -> spec::ShareStep {
-    let offset = step.offset.unwrap_or(0);
-    match step.kind {
-        ShareStepKind::Acquire => spec::ShareStep::Acquire(offset),
-        ShareStepKind::Accept => spec::ShareStep::Accept(offset),
-        ShareStepKind::Release => spec::ShareStep::Release(offset),
-        ShareStepKind::Reject => spec::ShareStep::Reject(offset),
-        ShareStepKind::LockExpires => spec::ShareStep::LockExpires(offset),
-        ShareStepKind::WriteArrives => spec::ShareStep::WriteArrives,
-        ShareStepKind::WriteLost => spec::ShareStep::WriteLost,
-        ShareStepKind::WriteResponseLost => spec::ShareStep::ResponseLost,
-        ShareStepKind::FailOver => spec::ShareStep::FailOver,
-        ShareStepKind::LogStartMoves => spec::ShareStep::MoveLogStart(offset),
-        ShareStepKind::Alter => spec::ShareStep::Alter(offset),
-        ShareStepKind::ReadAgain => spec::ShareStep::ReadAgain,
-        ShareStepKind::FirstReading => spec::ShareStep::ReadFirst,
-        ShareStepKind::Answer => spec::ShareStep::ReadSecond,
-    }
 }

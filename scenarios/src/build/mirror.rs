@@ -2,17 +2,17 @@
 //! producer. In the `ClusterSpec`, these clients come after the clients that the file declares.
 
 use isrlab_sim::cluster::spec::{
-    self, Arrivals, ConsumerSpec, LinkEnd, LinkOverride, LinkSpec, MirrorSpec, PartitionRef,
-    Partitioner, ProducerSpec,
+    Arrivals, ConsumerSpec, LinkEnd, LinkOverride, LinkSpec, MirrorSpec, PartitionRef, Partitioner,
+    ProducerSpec,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::ClientProfile;
 
-use super::{Blueprint, check_order, or_millis, rising_times, script, set};
+use super::{Blueprint, or_millis, rising_times, set};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{Duration, Mirror, MirrorStep, MirrorStepKind};
+use crate::file::{Duration, Mirror};
 
 /// Returns the names of a mirror's consumer and producer.
 pub(super) fn client_names(mirror: &str) -> [String; 2] {
@@ -84,11 +84,6 @@ pub(super) fn build(
             format!("at least {batch_bytes}, the size of a batch or of a record"),
         );
     }
-    check_order(&table.gaps, PartialOrd::lt, at.entry("gaps"))?;
-    let steps = table
-        .steps
-        .iter()
-        .map(|step| (step.at.time(), mirror_step(step)));
     Ok(MirrorSpec {
         name: table.name.clone(),
         source,
@@ -103,9 +98,7 @@ pub(super) fn build(
         restarts: rising_times(&table.restarts, at.entry("restarts"))?,
         source_recreated: table.source_recreated.map(Duration::time),
         gap_every: table.gap_every,
-        gaps: table.gaps.clone(),
         record_bytes: table.record_bytes.map(Into::into),
-        script: script(steps.collect(), at)?,
     })
 }
 
@@ -121,20 +114,6 @@ fn reaches(mirrors: &[MirrorSpec], from: PartitionRef, to: PartitionRef) -> bool
         next += 1;
     }
     reached.contains(&to)
-}
-
-fn mirror_step(step: &MirrorStep) -> spec::MirrorStep {
-    match step.kind {
-        MirrorStepKind::PollAnswered => spec::MirrorStep::PollServed,
-        MirrorStepKind::PollReturns => spec::MirrorStep::PollReturns,
-        MirrorStepKind::Callback => spec::MirrorStep::Callback(step.offset.unwrap_or(0)),
-        MirrorStepKind::Flush => spec::MirrorStep::Flush,
-        MirrorStepKind::Restart => spec::MirrorStep::Restart { written: false },
-        MirrorStepKind::RestartWritten => spec::MirrorStep::Restart { written: true },
-        MirrorStepKind::SampleAnswered => spec::MirrorStep::SampleServed,
-        MirrorStepKind::SampleReturns => spec::MirrorStep::SampleReturns,
-        MirrorStepKind::SourceRecreated => spec::MirrorStep::Recreate,
-    }
 }
 
 /// Returns a mirror's producer, without its client settings. It has no arrivals of its own, because

@@ -529,13 +529,6 @@ fn rising_times(times: &[NonZeroDuration], at: &Location) -> Result<Vec<SimTime>
     check_order(times, PartialOrd::lt, at).map(|()| Duration::times(times))
 }
 
-/// Checks that the steps of a script are in rising order of time.
-fn script<S>(steps: Vec<(SimTime, S)>, at: &Location) -> Result<Vec<(SimTime, S)>, Problem> {
-    check_order(&steps, |before, after| before.0 < after.0, at.entry("step"))
-        .map_err(|problem| problem.accepted("steps in rising order of their times"))?;
-    Ok(steps)
-}
-
 fn first_duplicate<T: Copy + Eq + std::hash::Hash>(
     values: impl IntoIterator<Item = T>,
 ) -> Option<T> {

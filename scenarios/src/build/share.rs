@@ -42,14 +42,7 @@ pub(super) fn apply_settings(
 /// Returns the rules that the table selects, or else those of the profile. Fails if neither has
 /// any.
 fn rules_of(table: &ShareGroup, at: &Location, profile: &Profile) -> Result<ShareRules, Problem> {
-    // Older releases of isrlab saved counterexamples as scripts under profiles that report no share
-    // lag. These scripts run with the 2024 rules.
-    let is_old_script =
-        !table.steps.is_empty() && !profile.share.is_some_and(ShareRules::reports_lag);
-    let selected = match table.rules {
-        Some(rules) => rules.0,
-        None => is_old_script.then_some(ShareRules::Draft2024),
-    };
+    let selected = table.rules.and_then(|rules| rules.0);
     selected.or(profile.share).ok_or_else(|| {
         let accepted = format!(
             "{}, or `rules = \"2024\"` in this table",
@@ -136,7 +129,7 @@ fn millis(duration: Millis) -> i64 {
 }
 
 /// Returns a note for each setting that Kafka refuses, whatever its other settings are
-/// (`ShareGroupConfig`, 4.0 to 4.3). Scripts get none, because models need tiny limits.
+/// (`ShareGroupConfig`, 4.0 to 4.3).
 pub(crate) fn range_notes(file: &ScenarioFile) -> Vec<String> {
     let mut notes = Vec::new();
     macro_rules! check {
@@ -164,11 +157,7 @@ pub(crate) fn range_notes(file: &ScenarioFile) -> Vec<String> {
     if let Some(broker) = &file.settings {
         check!(broker);
     }
-    for table in file
-        .share_groups
-        .iter()
-        .filter(|table| table.steps.is_empty())
-    {
+    for table in &file.share_groups {
         check!(table);
     }
     notes

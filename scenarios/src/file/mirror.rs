@@ -81,57 +81,7 @@ pub struct Mirror {
     #[serde(rename = "gap.every")]
     #[schemars(range(min = 2))]
     pub gap_every: Option<u32>,
-    /// More offsets of the source without a record, in rising order. Default: none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = TABLES_MAX))]
-    pub gaps: Vec<i64>,
-    /// A script, one table for each step. The mirror then does only these steps, and the keys about
-    /// its timing have no effect. Default: no script.
-    #[serde(rename = "step", default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = TABLES_MAX))]
-    pub steps: Vec<MirrorStep>,
     /// Size of a record in the target. Default: its size in the source.
     #[serde(rename = "record.bytes")]
     pub record_bytes: Option<Bytes>,
-}
-
-/// One step of a mirror that follows a script; `isrlab check mirror-lag --save FILE` writes such
-/// scripts. A step that is not possible at its time is skipped (`lag_script_steps_skipped`).
-#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(title = "[[mirror.step]]")]
-pub struct MirrorStep {
-    /// Time of the step; later than the previous one.
-    pub at: NonZeroDuration,
-    /// The action.
-    pub kind: MirrorStepKind,
-    /// Offset in the source of a record that is in flight. Default: none.
-    #[schemars(range(max = i64::MAX / 2))]
-    pub offset: Option<i64>,
-}
-
-/// The action of a step.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum MirrorStepKind {
-    /// The source serves a poll. The response contains its end offset.
-    #[default]
-    PollAnswered,
-    /// The response to the poll reaches the task.
-    PollReturns,
-    /// A record has been written to the target, and the producer's callback runs.
-    #[schemars(extend("x-requires" = ["offset"]))]
-    Callback,
-    /// The offsets of the task are flushed.
-    Flush,
-    /// The task restarts; records and responses in flight are lost.
-    Restart,
-    /// The task restarts; records in flight still reach the target.
-    RestartWritten,
-    /// The source serves a request for its end offset.
-    SampleAnswered,
-    /// The response with the end offset reaches the rule `end-offsets`.
-    SampleReturns,
-    /// The source topic is deleted and created again; its offsets start at 0.
-    SourceRecreated,
 }

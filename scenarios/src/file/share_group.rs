@@ -3,7 +3,6 @@
 //! A "write" is a `WriteShareGroupState` request from the share-partition leader to the share
 //! coordinator. The "summary" is the persisted start offset and delivery complete count.
 
-use isrlab_sim::cluster::spec::FirstReading;
 use isrlab_sim::protocol::profile::OffsetReset;
 use isrlab_sim::protocol::share::{AcquireMode, ShareRules};
 use schemars::JsonSchema;
@@ -26,8 +25,7 @@ pub struct ShareGroup {
     /// The partition that it reads. Default: `0`.
     pub partition: Option<usize>,
     /// Which rules apply: those of the profile, or those of Kafka's development branch in October
-    /// 2024 with the lag of KIP-1226. Not a setting of Kafka. Default: `"profile"`; `"2024"` for a
-    /// script under a profile that reports no lag.
+    /// 2024 with the lag of KIP-1226. Not a setting of Kafka. Default: `"profile"`.
     pub rules: Option<Named<Option<ShareRules>>>,
     /// When the members first fetch. The group is then new; see `share.auto.offset.reset`. Default:
     /// the group exists when the run begins, with start offset 0.
@@ -122,13 +120,6 @@ pub struct ShareGroup {
     /// Default: `"0s"`.
     #[serde(rename = "describe.gap")]
     pub describe_gap: Option<Duration>,
-    /// Which of the two it reads first. KIP-1226 reads the summary first; in the other order the
-    /// lag can be negative. Default: `"summary"`.
-    #[serde(rename = "describe.first")]
-    pub describe_first: Option<Named<FirstReading>>,
-    /// Whether the share coordinator refuses writes of leaders with an older epoch or older state,
-    /// as Kafka does. Default: `"on"`.
-    pub fencing: Option<Fencing>,
     /// 0: the persisted state at the start was written before the delivery complete count existed.
     /// Default: `1`.
     #[serde(rename = "state.version")]
@@ -164,24 +155,11 @@ pub struct ShareGroup {
     #[serde(rename = "alter.to", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub alter_to: Vec<i64>,
-    /// A script, one table for each step. The group then has one member and does only these steps,
-    /// and the keys about its timing have no effect. Default: no script.
-    #[serde(rename = "step", default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = TABLES_MAX))]
-    pub steps: Vec<ShareStep>,
     /// Replaces these two bugs of the profile. `start-offset-moves-back` (Kafka 4.0 and 4.1): the
     /// start offset moves back after the log start has passed acquired records. `loses-acquired`
     /// (4.0): acquired records are lost when another leader takes over. Default: those of the
     /// profile; none under the rules `2024`.
     pub defect: Option<ShareDefect>,
-}
-
-/// Whether the share coordinator refuses stale writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Fencing {
-    On,
-    Off,
 }
 
 /// A bug in Kafka's share-partition leader.
@@ -191,65 +169,4 @@ pub enum ShareDefect {
     None,
     StartOffsetMovesBack,
     LosesAcquired,
-}
-
-/// One step of a share group that follows a script; `isrlab check share-lag --save FILE` writes
-/// such scripts. A step that is not possible at its time is skipped (`lag_script_steps_skipped`).
-#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(title = "[[share-group.step]]")]
-pub struct ShareStep {
-    /// Time of the step; later than the previous one.
-    pub at: NonZeroDuration,
-    /// The action.
-    pub kind: ShareStepKind,
-    /// For `acquire`, the next record to be delivered. For `log-start-moves`, the new log start
-    /// offset; at most the end offset. For `alter`, the new offset of the group. Otherwise a record
-    /// that the member holds. Default: none.
-    #[schemars(range(max = i64::MAX / 2))]
-    pub offset: Option<i64>,
-}
-
-/// The action of a step.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum ShareStepKind {
-    /// The member acquires a record.
-    #[default]
-    #[schemars(extend("x-requires" = ["offset"]))]
-    Acquire,
-    /// The member accepts a record, and the leader sends a write.
-    #[schemars(extend("x-requires" = ["offset"]))]
-    Accept,
-    /// The member releases a record, and the leader sends a write.
-    #[schemars(extend("x-requires" = ["offset"]))]
-    Release,
-    /// The member rejects a record, and the leader sends a write.
-    #[schemars(extend("x-requires" = ["offset"]))]
-    Reject,
-    /// The member's lock on a record expires, and the leader sends a write.
-    #[schemars(extend("x-requires" = ["offset"]))]
-    LockExpires,
-    /// The oldest write in flight reaches the share coordinator, and the response reaches the
-    /// leader.
-    WriteArrives,
-    /// The oldest write in flight is lost, and the leader gives up on it.
-    WriteLost,
-    /// The oldest write in flight is applied, but the leader gives up on it.
-    #[schemars(extend("x-alias" = "write-answer-lost"))]
-    WriteResponseLost,
-    /// The share-partition leader fails, and another broker takes over.
-    FailOver,
-    /// The log start offset moves.
-    #[schemars(extend("x-requires" = ["offset"]))]
-    LogStartMoves,
-    /// The offset of the group is altered; the leader only notices when it reads the state again.
-    #[schemars(extend("x-requires" = ["offset"]))]
-    Alter,
-    /// The leader reads the persisted state again.
-    ReadAgain,
-    /// The group coordinator makes the first of its two reads.
-    FirstReading,
-    /// The group coordinator makes the second read and responds.
-    Answer,
 }

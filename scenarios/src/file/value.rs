@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use isrlab_sim::cluster::METRICS;
 use isrlab_sim::cluster::clock::TimestampUnit;
-use isrlab_sim::cluster::spec::{self, FaultTrigger, FirstReading, MessageKind};
+use isrlab_sim::cluster::spec::{self, FaultTrigger, MessageKind};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, OffsetReset};
 use isrlab_sim::protocol::share::{AcquireMode, ShareRules};
@@ -814,7 +814,6 @@ choices! {
     Option<Compression> => [&[("producer", None), ("uncompressed", Some(Compression::None))][..], &Compression::ALL.map(|codec| (codec.name(), Some(codec)))].concat();
     Defect => Defect::ALL.map(|defect| (defect.name(), defect));
     FaultTrigger => FaultTrigger::ALL.map(|event| (event.name(), event));
-    FirstReading => [("summary", FirstReading::Summary), ("end-offset", FirstReading::EndOffset)];
     MessageKind => MessageKind::ALL.map(|kind| (kind.name(), kind));
     OffsetReset => [("latest", OffsetReset::Latest), ("earliest", OffsetReset::Earliest)];
     TimestampRules => TimestampRules::ALL.map(|rules| (rules.name(), rules));

@@ -132,10 +132,6 @@ mod tests {
             latency: Some(<Duration>::from_millis(2).0.into()),
             ..Link::default()
         };
-        let step = MirrorStep {
-            at: Duration::from_millis(1),
-            ..MirrorStep::default()
-        };
         let arrivals = Arrivals {
             rate: Some(Rate::Events(0.5)),
             ..Arrivals::default()
@@ -158,10 +154,6 @@ mod tests {
                 ..Producer::default()
             }],
             links: [("follower".to_owned(), link)].into(),
-            mirrors: vec![Mirror {
-                steps: vec![step],
-                ..Mirror::default()
-            }],
             ..ScenarioFile::default()
         };
         let mut document = file.to_document();
@@ -201,15 +193,6 @@ arrivals = { rate = "0.5/s" }
 # link/follower
 [link.follower]
 latency = "2ms"
-
-[[mirror]]
-name = ""
-source = ""
-target = ""
-
-[[mirror.step]]
-at = "1ms"
-kind = "poll-answered"
 "#;
         assert_eq!(document.to_string(), expected);
     }

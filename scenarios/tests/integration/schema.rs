@@ -172,12 +172,11 @@ fn former_names_of_kinds_are_still_accepted() {
         .iter()
         .find(|entry| entry.name == "share-lag-failed-writes")
         .unwrap();
-    let step = "[[share-group]]\nname = 'x'\nstep = [{ at = '1s', kind = 'write-response-lost' }]";
-    let text = format!("{}\n{step}", entry.text);
+    let text = entry.text;
     let former = text.replace("write-response-lost", "write-answer-lost");
     assert_eq!(problems(&former), Vec::<String>::new());
     assert_eq!(
         Scenario::parse(&former, "s.toml").unwrap().file(),
-        Scenario::parse(&text, "s.toml").unwrap().file()
+        Scenario::parse(text, "s.toml").unwrap().file()
     );
 }

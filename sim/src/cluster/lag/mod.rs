@@ -3,8 +3,7 @@
 //! Each of these actors keeps its pending steps in its own timer queue. The scheduler's event only
 //! names the actor, which keeps all events small.
 //!
-//! A mirror is a MirrorMaker 2 task that copies one partition. A script is a list of timed steps
-//! that an actor takes instead of its normal behaviour.
+//! A mirror is a MirrorMaker 2 task that copies one partition.
 
 mod mirror;
 mod share;
@@ -105,20 +104,6 @@ impl SampleTimes {
         } else {
             next
         }
-    }
-}
-
-/// Counts the steps of a script.
-#[derive(Clone, Copy, Debug, Default)]
-struct ScriptCounts {
-    taken: u64,
-    skipped: u64,
-}
-
-impl ScriptCounts {
-    fn record(&mut self, was_taken: bool) {
-        self.taken += u64::from(was_taken);
-        self.skipped += u64::from(!was_taken);
     }
 }
 
@@ -269,10 +254,6 @@ impl LagActors {
 
     /// Copies the counters of all actors to the summary.
     pub fn copy_counters(&self, summary: &mut LagSummary) {
-        let scripts = self.mirrors.iter().map(|mirror| mirror.script);
-        let scripts = scripts.chain(self.share_groups.iter().map(|group| group.script));
-        summary.script_steps = scripts.clone().map(|script| script.taken).sum();
-        summary.script_steps_skipped = scripts.map(|script| script.skipped).sum();
         summary.groups = Default::default();
         self.share_groups
             .iter()

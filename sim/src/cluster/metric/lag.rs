@@ -53,47 +53,45 @@ macro_rules! backlog_metrics {
 }
 
 /// All lag metrics, in the order of the columns of `summary.csv`.
-pub(crate) const METRICS: &[Metric] = &concat::<
-    { 5 * 6 + 6 + MIRRORS.len() + GROUPS.len() + SCRIPTS.len() + 2 * 5 + OUTCOMES.len() },
->(&[
-    &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
-    &rule_metrics!(
-        [mirror[1]],
-        "mirror_lag_jira_corrected",
-        "`jira-corrected`",
-        Premise::MIRRORED
-    ),
-    &rule_metrics!(
-        [mirror[2]],
-        "mirror_lag_last_polled",
-        "`last-polled`",
-        Premise::MIRRORED
-    ),
-    &rule_metrics!(
-        [mirror[3]],
-        "mirror_lag_end_offsets",
-        "`end-offsets`",
-        Premise::MIRRORED
-    ),
-    &rule_metrics!(
-        [mirror[4]],
-        "mirror_lag_flushed",
-        "`flushed`",
-        Premise::MIRRORED
-    ),
-    MIRRORS,
-    &rule_metrics!(
-        [share],
-        "share_lag",
-        "the group coordinator (KIP-1226)",
-        Premise::SHARED
-    ),
-    GROUPS,
-    SCRIPTS,
-    &backlog_metrics!(true, "mirror", "mirror", Premise::MIRRORED),
-    &backlog_metrics!(false, "share", "share group", Premise::SHARED),
-    OUTCOMES,
-]);
+pub(crate) const METRICS: &[Metric] =
+    &concat::<{ 5 * 6 + 6 + MIRRORS.len() + GROUPS.len() + 2 * 5 + OUTCOMES.len() }>(&[
+        &rule_metrics!([mirror[0]], "mirror_lag_jira", "`jira`", Premise::MIRRORED),
+        &rule_metrics!(
+            [mirror[1]],
+            "mirror_lag_jira_corrected",
+            "`jira-corrected`",
+            Premise::MIRRORED
+        ),
+        &rule_metrics!(
+            [mirror[2]],
+            "mirror_lag_last_polled",
+            "`last-polled`",
+            Premise::MIRRORED
+        ),
+        &rule_metrics!(
+            [mirror[3]],
+            "mirror_lag_end_offsets",
+            "`end-offsets`",
+            Premise::MIRRORED
+        ),
+        &rule_metrics!(
+            [mirror[4]],
+            "mirror_lag_flushed",
+            "`flushed`",
+            Premise::MIRRORED
+        ),
+        MIRRORS,
+        &rule_metrics!(
+            [share],
+            "share_lag",
+            "the group coordinator (KIP-1226)",
+            Premise::SHARED
+        ),
+        GROUPS,
+        &backlog_metrics!(true, "mirror", "mirror", Premise::MIRRORED),
+        &backlog_metrics!(false, "share", "share group", Premise::SHARED),
+        OUTCOMES,
+    ]);
 
 #[rustfmt::skip]
 const OUTCOMES: &[Metric] = &[
@@ -136,14 +134,6 @@ const GROUPS: &[Metric] = {
             "Writes to the share coordinator that were delayed by a fault."),
     ]
 };
-
-#[rustfmt::skip]
-const SCRIPTS: &[Metric] = &[
-    metric("lag_script_steps", Count, Premise::LAG, |s| count(s.lag.script_steps),
-        "Steps in the scripts of mirrors and share groups that were taken."),
-    metric("lag_script_steps_skipped", Count, Premise::LAG, |s| count(s.lag.script_steps_skipped),
-        "Steps in the scripts that were skipped, because they were not possible at their time."),
-];
 
 fn has_failed(outlook: Outlook) -> bool {
     matches!(outlook, Outlook::Down(TaskState::Failed(_)))

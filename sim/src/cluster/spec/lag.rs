@@ -69,12 +69,8 @@ pub struct MirrorSpec {
     pub source_recreated: Option<SimTime>,
     /// Every Nth offset of the source holds no record; at least 2.
     pub gap_every: Option<u32>,
-    /// Further offsets of the source that hold no record, in ascending order.
-    pub gaps: Vec<Offset>,
     /// Bytes of a record in the target; at least 1. `None` keeps the size that it has in the source.
     pub record_bytes: Option<u32>,
-    /// Steps in order of time. If there are any, the mirror takes only these steps.
-    pub script: Vec<(SimTime, MirrorStep)>,
 }
 
 /// The way in which a fault stops a mirror's task.
@@ -85,30 +81,6 @@ pub enum MirrorFault {
     Restart,
     /// It flushes nothing.
     Crash,
-}
-
-/// One step of a scripted mirror. An impossible step is skipped and counted in
-/// [`LagSummary::script_steps_skipped`](crate::cluster::LagSummary::script_steps_skipped).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum MirrorStep {
-    /// The source serves a poll. The response contains its end offset.
-    PollServed,
-    /// The poll response reaches the task. This needs a response in flight.
-    PollReturns,
-    /// The record at this source offset reaches the target, and its callback runs. The record must
-    /// be in flight.
-    Callback(Offset),
-    /// The task's offsets are flushed.
-    Flush,
-    /// The task restarts, and responses in flight are lost. Records in flight reach the target if
-    /// `written`, and are lost otherwise.
-    Restart { written: bool },
-    /// The source serves a request for its end offset.
-    SampleServed,
-    /// That response reaches the rule `end-offsets`. This needs a response in flight.
-    SampleReturns,
-    /// The source topic is deleted and recreated. Responses in flight are lost.
-    Recreate,
 }
 
 /// One share group on one partition.
@@ -153,12 +125,6 @@ pub struct ShareGroupSpec {
     pub log_starts: Vec<(SimTime, Offset)>,
     /// When the group's offset is altered, and its new value, in ascending order.
     pub alterations: Vec<(SimTime, Offset)>,
-    /// Whether the share coordinator rejects writes with an old leader epoch or state epoch, as
-    /// Kafka's does.
-    pub fencing: bool,
-    pub first_reading: FirstReading,
-    /// Steps in order of time. If there are any, the group takes only these steps.
-    pub script: Vec<(SimTime, ShareStep)>,
 }
 
 impl ShareGroupSpec {
@@ -167,51 +133,6 @@ impl ShareGroupSpec {
         let index = member as usize - 1;
         self.process_times[index] + self.record_process_times[index] * records
     }
-}
-
-/// The first of the group coordinator's two reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
-pub enum FirstReading {
-    /// The share coordinator's summary, as in KIP-1226.
-    #[default]
-    Summary,
-    /// The partition's end offset.
-    EndOffset,
-}
-
-/// One step of a scripted share group. An impossible step is skipped and counted in
-/// [`LagSummary::script_steps_skipped`](crate::cluster::LagSummary::script_steps_skipped).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ShareStep {
-    /// The member acquires the record at this offset, which must be the next one to deliver.
-    Acquire(Offset),
-    /// The member accepts an acquired record, and the leader sends a write.
-    Accept(Offset),
-    /// The member releases an acquired record, and the leader sends a write.
-    Release(Offset),
-    /// The member rejects an acquired record, and the leader sends a write.
-    Reject(Offset),
-    /// The lock on a record expires, and the leader sends a write.
-    LockExpires(Offset),
-    /// The oldest write in flight is applied, and the leader receives the response.
-    WriteArrives,
-    /// The oldest write in flight is lost, and the leader treats it as failed.
-    WriteLost,
-    /// The oldest write in flight is applied, but the response is lost. The leader treats it as
-    /// failed.
-    ResponseLost,
-    /// The share-partition leader fails, and another takes over.
-    FailOver,
-    /// The log start moves to this offset.
-    MoveLogStart(Offset),
-    /// The group's offset is altered. The leader notices only when it reads the state again.
-    Alter(Offset),
-    /// The leader reads the persisted state again.
-    ReadAgain,
-    /// The group coordinator makes the first of its two reads.
-    ReadFirst,
-    /// The group coordinator makes the second read and reports the lag.
-    ReadSecond,
 }
 
 /// The effect of a fault on the writes that are sent while it is active.

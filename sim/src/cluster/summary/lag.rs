@@ -44,10 +44,6 @@ pub struct LagSummary {
     pub groups: ShareCounts,
     /// The records in all [unread](ReaderSummary::unread) partitions.
     pub records_unread: i64,
-    /// Scripted steps that were taken.
-    pub script_steps: u64,
-    /// Scripted steps that were skipped because they were impossible.
-    pub script_steps_skipped: u64,
 }
 
 /// The backlog and the reported lags of one mirror or share group.

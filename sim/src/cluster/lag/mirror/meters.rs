@@ -91,15 +91,10 @@ impl Mirror {
         // Subtracting `base` gives a source offset, which restarts at 0 when the topic is
         // recreated.
         let (at, start, end) = (clients.now(), source.start - self.base, self.end_of(source));
-        // A scripted mirror takes only the steps that its specification lists.
-        if !self.is_scripted() {
-            self.add_to_target(
-                clients.cx.environment.monitor.committed[self.spec.producer as usize],
-            );
-            // The rule `Flushed` is the source's end offset minus the offset that Connect flushed.
-            if source.is_reachable {
-                self.on_sampled(reading(end, at), at, |rule| rule == LagRule::Flushed);
-            }
+        self.add_to_target(clients.cx.environment.monitor.committed[self.spec.producer as usize]);
+        // The rule `Flushed` is the source's end offset minus the offset that Connect flushed.
+        if source.is_reachable {
+            self.on_sampled(reading(end, at), at, |rule| rule == LagRule::Flushed);
         }
         let truth = self.backlog.missing(start, end);
         let task = match self.phase {

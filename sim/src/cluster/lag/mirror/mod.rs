@@ -1,23 +1,22 @@
 //! A source task of MirrorMaker 2 (`MirrorSourceTask` in a `WorkerSourceTask`). It polls one
 //! partition with a consumer, and passes the records to a producer for another.
 //!
-//! A scripted mirror takes only the steps listed in `MirrorSpec::script`. A "simulated offset" is an
-//! offset in the simulator's log, which continues when the source topic is recreated. A "source
-//! offset" then restarts at 0. The producer numbers its records from 0; see [`Stream`].
+//! A "simulated offset" is an offset in the simulator's log, which continues when the source topic
+//! is recreated. A "source offset" then restarts at 0.
+//! The producer numbers its records from 0; see [`Stream`].
 
 mod backlog;
 mod clients;
 mod meters;
-mod script;
 
 use self::backlog::Backlog;
 pub(in crate::cluster) use self::clients::MirrorClients;
 use self::meters::{Meter, reading};
 use super::timer_queue::TimerQueue;
-use super::{RETRY_BACKOFF, SampleTimes, ScriptCounts, millis};
+use super::{RETRY_BACKOFF, SampleTimes, millis};
 use crate::cluster::event::Event;
 use crate::cluster::monitor::{Monitor, View};
-use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec, MirrorStep};
+use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec};
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::history::{HistoryEvent, Span, Stream};
 use crate::protocol::controller::PartitionIndex;
@@ -41,7 +40,6 @@ pub(super) enum Step {
     Restart,
     /// The source topic is deleted and recreated.
     Recreate,
-    Scripted(MirrorStep),
     /// The simulator compares each rule's lag with the true lag.
     SampleLag,
 }
@@ -66,22 +64,12 @@ impl Step {
             Step::SampleReturns(_) => "end-offset-returns",
             Step::Restart => "restart",
             Step::Recreate => "source-recreated",
-            Step::Scripted(step) => match step {
-                MirrorStep::PollServed => "scripted-poll-answered",
-                MirrorStep::PollReturns => "scripted-poll-returns",
-                MirrorStep::Callback(_) => "scripted-producer-callback",
-                MirrorStep::Flush => "scripted-offset-flush",
-                MirrorStep::Restart { .. } => "scripted-restart",
-                MirrorStep::SampleServed => "scripted-end-offset-read",
-                MirrorStep::SampleReturns => "scripted-end-offset-returns",
-                MirrorStep::Recreate => "scripted-source-recreated",
-            },
             Step::SampleLag => "lag-looked-at",
         }
     }
 }
 
-/// The log of the source's latest leader, in simulated offsets. Only lag measurements and scripts
+/// The log of the source's latest leader, in simulated offsets. Only lag measurements
 /// read it. The task learns about the source from its consumer.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::cluster) struct SourceLog {
@@ -143,11 +131,6 @@ pub(in crate::cluster) struct Mirror {
     /// The simulated offset that is offset 0 of the source. Recreating the source moves it to the
     /// high watermark.
     base: Offset,
-    /// For a scripted mirror: the end offset in the poll response that is in flight.
-    poll: Option<Reading>,
-    /// For a scripted mirror: the requested end offset that is in flight.
-    sample: Option<Reading>,
-    pub(super) script: ScriptCounts,
 }
 
 impl Mirror {
@@ -178,19 +161,10 @@ impl Mirror {
                 inputs: None,
             }),
             base: 0,
-            poll: None,
-            sample: None,
-            script: ScriptCounts::default(),
         };
         mirror
             .timers
             .add(mirror.samples.after(SimTime::ZERO), Step::SampleLag);
-        for &(at, step) in &spec.script {
-            mirror.timers.add(at, Step::Scripted(step));
-        }
-        if mirror.is_scripted() {
-            return mirror;
-        }
         mirror.set_first_timers(SimTime::ZERO);
         mirror.timers.add(SimTime::ZERO, Step::SampleSent);
         for &at in &spec.restarts {
@@ -200,10 +174,6 @@ impl Mirror {
             mirror.timers.add(at, Step::Recreate);
         }
         mirror
-    }
-
-    fn is_scripted(&self) -> bool {
-        !self.spec.script.is_empty()
     }
 
     /// Schedules an event for each new step. `index` is the mirror's.
@@ -226,7 +196,7 @@ impl Mirror {
     /// `Offset::MAX` if the consumer will not read again.
     pub fn first_needed(&self) -> Offset {
         let has_ended = matches!(self.phase, Phase::Failed(_)) && !self.may_restart;
-        if has_ended || self.is_scripted() {
+        if has_ended {
             return Offset::MAX;
         }
         self.base + self.flushed_offset.unwrap_or(0).min(self.task.position())
@@ -270,12 +240,10 @@ impl Mirror {
             }
             Step::Restart => self.stop(MirrorFault::Restart, clients),
             Step::Recreate => {
-                self.recreate(source);
+                self.base = source.high_watermark;
+                self.truncate_backlog(0);
+                self.meters.iter_mut().for_each(|meter| meter.inputs = None);
                 clients.consumer.seek(self.base + self.task.position());
-            }
-            Step::Scripted(step) => {
-                let was_taken = self.try_step(step, source, clients).is_some();
-                self.script.record(was_taken);
             }
             Step::SampleLag => {
                 self.timers.add(self.samples.after(now), step);
@@ -395,7 +363,7 @@ impl Mirror {
     /// Records that the target has the records with numbers below `end`.
     fn add_to_target(&mut self, end: u64) {
         for record in self.next_for_backlog..end {
-            self.backlog.add_in_order(self.offset_of(record));
+            self.backlog.add(self.offset_of(record));
         }
         self.next_for_backlog = self.next_for_backlog.max(end);
     }
@@ -405,9 +373,6 @@ impl Mirror {
     /// once no records are in flight.
     pub fn run_callbacks(&mut self, clients: &mut MirrorClients<'_>) {
         let (now, callbacks) = (clients.now(), clients.producer.take_callbacks());
-        if self.is_scripted() {
-            return;
-        }
         for callback in callbacks {
             if let Some(error) = callback.error {
                 // A failing task also flushes (`WorkerSourceTask.finalOffsetCommit`).
@@ -448,7 +413,7 @@ impl Mirror {
     /// Stops the task until the fault ends. Returns whether that has an effect.
     pub fn start_fault(&mut self, fault: MirrorFault, clients: &mut MirrorClients<'_>) -> bool {
         self.faults += 1;
-        let applies = !self.is_scripted() && self.phase != Phase::Stopped;
+        let applies = self.phase != Phase::Stopped;
         if applies {
             self.stop(fault, clients);
         }
@@ -493,25 +458,15 @@ impl Mirror {
     fn start_if_stopped(&mut self, clients: &mut MirrorClients<'_>) {
         if self.phase == Phase::Stopped && self.faults == 0 {
             self.phase = Phase::Polling;
-            self.restore(clients.now());
+            self.task = SourceTask::start(self.flushed_offset, 0);
+            for meter in &mut self.meters {
+                meter
+                    .lag
+                    .task_started(self.flushed_offset, millis(clients.now()));
+                meter.inputs = None;
+            }
             clients.consumer.seek(self.base + self.task.position());
             self.set_first_timers(clients.now());
         }
-    }
-
-    /// Begins a task after the last flushed offset.
-    fn restore(&mut self, now: SimTime) {
-        self.task = SourceTask::start(self.flushed_offset, 0);
-        for meter in &mut self.meters {
-            meter.lag.task_started(self.flushed_offset, millis(now));
-            meter.inputs = None;
-        }
-    }
-
-    /// Deletes the source topic, and creates an empty one.
-    fn recreate(&mut self, source: SourceLog) {
-        self.base = source.high_watermark;
-        self.truncate_backlog(0);
-        self.meters.iter_mut().for_each(|meter| meter.inputs = None);
     }
 }

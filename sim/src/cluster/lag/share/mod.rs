@@ -2,19 +2,18 @@
 //! coordinator.
 //!
 //! A "write" sends the state of records from the leader to the share coordinator, which persists
-//! it. A scripted group takes only the steps listed in `ShareGroupSpec::script`.
+//! it.
 
 mod member;
-mod script;
 mod writes;
 
 use std::collections::VecDeque;
 
 use self::writes::{WriteFaults, WriteOutcome};
 use super::timer_queue::TimerQueue;
-use super::{Process, SampleTimes, ScriptCounts, millis};
+use super::{Process, SampleTimes, millis};
 use crate::cluster::observer::Observer;
-use crate::cluster::spec::{FirstReading, ShareGroupSpec, ShareStep};
+use crate::cluster::spec::ShareGroupSpec;
 use crate::cluster::summary::ShareCounts;
 use crate::engine::SimTime;
 use crate::protocol::controller::BrokerId;
@@ -47,17 +46,18 @@ pub(super) enum Step {
     },
     /// The leader releases the records whose acquisition locks have expired.
     LockCheck,
-    /// To compute the lag, the group coordinator reads the state summary and the end offset at
-    /// different times. `spec.first_reading` selects their order.
+    /// To compute the lag, the group coordinator reads the state summary, and later the end offset.
     FirstRead,
     SecondRead {
         read_at: SimTime,
+        summary: StateSummary,
+        /// The true number of completed offsets at `read_at`.
+        completed: Offset,
     },
     FailOver,
     MoveLogStart(Offset),
     /// An administrator sets the group's start offset (AlterShareGroupOffsets).
     Alter(Offset),
-    Scripted(ShareStep),
     /// The simulator compares the reported lag with the true lag.
     SampleLag,
 }
@@ -76,22 +76,6 @@ impl Step {
             Step::FailOver => "fail-over",
             Step::MoveLogStart(_) => "log-start-moves",
             Step::Alter(_) => "offset-altered",
-            Step::Scripted(step) => match step {
-                ShareStep::Acquire(_) => "scripted-acquire",
-                ShareStep::Accept(_) => "scripted-accept",
-                ShareStep::Release(_) => "scripted-release",
-                ShareStep::Reject(_) => "scripted-reject",
-                ShareStep::LockExpires(_) => "scripted-lock-timeout",
-                ShareStep::WriteArrives => "scripted-write-arrives",
-                ShareStep::WriteLost => "scripted-write-lost",
-                ShareStep::ResponseLost => "scripted-answer-lost",
-                ShareStep::FailOver => "scripted-fail-over",
-                ShareStep::MoveLogStart(_) => "scripted-log-start-moves",
-                ShareStep::Alter(_) => "scripted-offset-altered",
-                ShareStep::ReadAgain => "scripted-state-read-again",
-                ShareStep::ReadFirst => "scripted-first-reading",
-                ShareStep::ReadSecond => "scripted-second-reading",
-            },
             Step::SampleLag => "lag-looked-at",
         }
     }
@@ -111,14 +95,6 @@ impl Step {
         };
         Some((records.first()?.range.first, records.last()?.range.last))
     }
-}
-
-/// The result of the group coordinator's first read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Read {
-    /// The summary, and the true number of completed offsets at that time.
-    Summary(StateSummary, Offset),
-    EndOffset(Offset),
 }
 
 /// The lag that the group coordinator last reported, and when it read the inputs.
@@ -160,17 +136,15 @@ pub(super) struct ShareGroup {
     pub(super) truncated: Offset,
     /// The members whose fetches wait for records, in the order of their arrival.
     waiting: VecDeque<MemberId>,
-    /// The log start offset that `spec.log_starts` or the script has set, only for this group.
+    /// The log start offset that `spec.log_starts` has set, only for this group.
     moved_log_start: Offset,
-    /// Whether a member has fetched, or the group is scripted.
+    /// Whether a member has fetched.
     has_started: bool,
     /// The start offset at the first fetch.
     pub(super) first_offset: Offset,
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
     pub(super) reported: ReportedLag,
-    /// The first of the group coordinator's two reads, and its time.
-    read: Option<(Read, SimTime)>,
     /// The last reported lag and its end offset. Altering the group's offset clears it.
     last_lag: Option<(i64, Offset)>,
     pub(super) counts: ShareCounts,
@@ -178,9 +152,6 @@ pub(super) struct ShareGroup {
     pub(super) faults: WriteFaults,
     /// The arrival time of the most recently sent write.
     last_arrival: SimTime,
-    /// For a scripted group: the writes in flight, oldest first.
-    in_flight: VecDeque<StateWrite>,
-    pub(super) script: ScriptCounts,
 }
 
 // Kafka's ids of the acknowledgement types (KIP-932).
@@ -222,28 +193,19 @@ impl ShareGroup {
             truncated: 0,
             waiting: VecDeque::new(),
             moved_log_start: 0,
-            has_started: !spec.script.is_empty(),
+            has_started: false,
             first_offset: 0,
             lock_check_at: None,
             reported: ReportedLag::default(),
-            read: None,
             last_lag: None,
             counts: ShareCounts::default(),
             faults: WriteFaults::default(),
             last_arrival: SimTime::ZERO,
-            in_flight: VecDeque::new(),
-            script: ScriptCounts::default(),
         };
         group.take_over();
         group
             .timers
             .add(samples.after(SimTime::ZERO), Step::SampleLag);
-        for &(at, step) in &spec.script {
-            group.timers.add(at, Step::Scripted(step));
-        }
-        if group.is_scripted() {
-            return group;
-        }
         for member in 1..=spec.members {
             group.timers.add(spec.start, Step::Fetch { member });
         }
@@ -260,10 +222,6 @@ impl ShareGroup {
             group.timers.add(at, Step::Alter(offset));
         }
         group
-    }
-
-    fn is_scripted(&self) -> bool {
-        !self.spec.script.is_empty()
     }
 
     /// Whether the next step needs a reachable leader.
@@ -292,7 +250,7 @@ impl ShareGroup {
             start: leader.log_start_offset(),
             high_watermark: leader.log().high_watermark,
         };
-        if std::mem::replace(&mut self.led_by, process) != process && !self.is_scripted() {
+        if std::mem::replace(&mut self.led_by, process) != process {
             self.take_over();
         } else if !self.has_started {
             // The reset policy applies to the log at the time of the first fetch.
@@ -308,7 +266,7 @@ impl ShareGroup {
 
     /// Tells the leader the log start offset, unless it has to find out by a fetch.
     fn notice_log_start(&mut self) {
-        if self.is_scripted() || !self.spec.settings.rules.notices_deletion_by_fetch() {
+        if !self.spec.settings.rules.notices_deletion_by_fetch() {
             self.leader.log_start_moved(self.log_start());
         }
     }
@@ -359,13 +317,7 @@ impl ShareGroup {
     /// Returns the number of records below the high watermark `end` that may still be delivered.
     /// Deleted records do not count.
     pub(super) fn true_lag(&self, end: Offset) -> Offset {
-        // A script follows the model, where only the leader's start offset excludes a record.
-        let start = if self.is_scripted() {
-            self.log.start
-        } else {
-            self.log_start()
-        };
-        self.leader.undelivered_in(start..end)
+        self.leader.undelivered_in(self.log_start()..end)
     }
 
     /// See [`LagSample::truth_since_read`](crate::cluster::LagSample::truth_since_read).
@@ -408,14 +360,21 @@ impl ShareGroup {
             }
             Step::LockCheck => self.expire_locks(now),
             Step::FirstRead => {
-                self.read_first(now, end);
                 self.timers.add(
                     now + self.spec.describe_gap,
-                    Step::SecondRead { read_at: now },
+                    Step::SecondRead {
+                        read_at: now,
+                        summary: self.summary(),
+                        completed: end - self.true_lag(end),
+                    },
                 );
             }
-            Step::SecondRead { read_at } => {
-                self.read_second(now, end);
+            Step::SecondRead {
+                read_at,
+                summary,
+                completed,
+            } => {
+                self.update_lag(summary, completed, read_at, end, now);
                 // The second read may have waited for a leader.
                 self.timers.add(
                     now.max(read_at + self.spec.describe_interval),
@@ -425,12 +384,9 @@ impl ShareGroup {
             Step::FailOver => self.take_over(),
             Step::MoveLogStart(offset) => self.move_log_start(offset),
             Step::Alter(offset) => {
-                self.alter(offset);
+                self.persisted.alter(offset);
+                self.last_lag = None;
                 self.read_state();
-            }
-            Step::Scripted(step) => {
-                let was_taken = self.try_step(step, now, end).is_some();
-                self.script.record(was_taken);
             }
             Step::SampleLag => return true,
         }
@@ -450,13 +406,7 @@ impl ShareGroup {
 
     /// Applies a write at the share coordinator. Returns the error if it is rejected.
     fn apply(&mut self, write: &StateWrite) -> Option<PersisterError> {
-        let mut write = write.clone();
-        if !self.spec.fencing {
-            // Without fencing, every write is treated as if it had the current epochs.
-            let current = self.persisted.summary();
-            (write.leader_epoch, write.state_epoch) = (current.leader_epoch, current.state_epoch);
-        }
-        self.persisted.write(&write, self.spec.settings.rules).err()
+        self.persisted.write(write, self.spec.settings.rules).err()
     }
 
     /// Passes the result of a write to the leader, and returns true.
@@ -476,31 +426,15 @@ impl ShareGroup {
         self.notice_log_start();
     }
 
-    fn alter(&mut self, offset: Offset) {
-        self.persisted.alter(offset);
-        self.last_lag = None;
-    }
-
-    /// The group coordinator makes the first of its two reads.
-    fn read_first(&mut self, now: SimTime, end: Offset) {
-        let read = match self.spec.first_reading {
-            FirstReading::Summary => Read::Summary(self.summary(), end - self.true_lag(end)),
-            FirstReading::EndOffset => Read::EndOffset(end),
-        };
-        self.read = Some((read, now));
-    }
-
-    /// The group coordinator makes the second read and reports the lag. Returns false if there was
-    /// no first read.
-    fn read_second(&mut self, now: SimTime, end: Offset) -> bool {
-        let Some((read, read_at)) = self.read.take() else {
-            return false;
-        };
-        let completed = end - self.true_lag(end);
-        let (summary, completed, end, summary_at, end_at) = match read {
-            Read::Summary(summary, completed) => (summary, completed, end, read_at, now),
-            Read::EndOffset(end) => (self.summary(), completed, end, now, read_at),
-        };
+    /// The group coordinator has read the summary and the end offset, and reports the lag.
+    fn update_lag(
+        &mut self,
+        summary: StateSummary,
+        completed: Offset,
+        summary_at: SimTime,
+        end: Offset,
+        end_at: SimTime,
+    ) {
         let is_lag_known =
             summary.start_offset >= 0 && summary.delivery_complete_count != UNKNOWN_COUNT;
         let response = share_offset(Ok(summary), Some(end));
@@ -521,16 +455,11 @@ impl ShareGroup {
             response: Some(response),
             truth: Some((end, (end - completed).max(0))),
         };
-        true
     }
 
     /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
     fn send(&mut self, write: StateWrite, now: SimTime) {
         self.counts.writes += 1;
-        if self.is_scripted() {
-            self.in_flight.push_back(write);
-            return;
-        }
         let (outcome, extra) = (self.faults.outcome(), self.faults.extra());
         self.counts.writes_failed += u64::from(outcome != WriteOutcome::Arrives);
         self.counts.writes_late += u64::from(!extra.is_zero());

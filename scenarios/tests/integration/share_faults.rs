@@ -1,0 +1,60 @@
+//! A share group under random faults.
+
+use isrlab_scenarios::Scenario;
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, WriteFault};
+use isrlab_sim::cluster::{ClusterSpec, NoObserver, RunOptions, RunSummary};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use proptest::prelude::*;
+
+fn spec(name: &str) -> ClusterSpec {
+    let scenario = Scenario::from_library(name).unwrap();
+    scenario.cluster_spec(&scenario.variants()[0]).unwrap()
+}
+
+fn run(spec: &ClusterSpec) -> RunSummary {
+    let mut cluster = Simulation::new(spec, 1).unwrap_or_else(|error| panic!("{error}"));
+    let run = cluster.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
+    run.unwrap_or_else(|violation| panic!("{violation}")).1
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// A group delivers every record once the faults have ended, however its writes failed.
+    #[test]
+    fn a_share_group_recovers_from_any_faults(
+        faults in prop::collection::vec((0u64..9_000, 1u64..3_000, 0u64..3), 0..6),
+        fail_overs in prop::collection::btree_set(1u64..15_000, 0..4),
+        alterations in prop::collection::btree_map(1u64..15_000, 0i64..100, 0..3),
+    ) {
+        let mut spec = spec("share-lag");
+        let group = &mut spec.lag.share_groups[0];
+        group.fail_overs = fail_overs.into_iter().map(SimTime::from_millis).collect();
+        // Alter only to offsets that exist by then. An offset above the end would make the lag negative.
+        let existing = |at: u64, to: i64| to.min(at as i64 / 100 - 1).max(0);
+        let alterations = alterations.into_iter();
+        group.alterations = alterations.map(|(at, to)| (SimTime::from_millis(at), existing(at, to))).collect();
+        spec.faults = faults.iter().enumerate().map(|(number, &(at, length, kind))| FaultSpec {
+            name: format!("fault-{number}"),
+            kind: FaultKind::ShareWrites {
+                group: 0,
+                fault: match kind {
+                    0 => WriteFault::Fails,
+                    1 => WriteFault::ResponseLost,
+                    _ => WriteFault::Late(SimDuration::from_millis(700)),
+                },
+                length: SimDuration::from_millis(length),
+            },
+            at: SimTime::from_millis(at),
+            spread: Default::default(), every: None,
+            after: None,
+            brokers: Vec::new(),
+            until: None,
+        }).collect();
+        spec.duration = SimDuration::from_secs(120);
+        let lag = run(&spec).lag;
+        prop_assert_eq!(lag.share.last, Some(0), "{:?}", lag);
+        prop_assert!(lag.share.min >= Some(0), "{:?}", lag);
+    }
+}
