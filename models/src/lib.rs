@@ -12,6 +12,7 @@ pub mod check;
 mod definitions;
 pub mod isr;
 pub mod kip_966;
+mod lag_summary;
 mod macros;
 pub mod mirror_lag;
 pub mod parameter;

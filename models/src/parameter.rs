@@ -209,6 +209,21 @@ impl Values {
         names.collect()
     }
 
+    /// As [`Values::chosen`], but returns only the default items if neither a name nor `--all` is given.
+    pub(crate) fn chosen_or<T: Copy>(
+        &self,
+        parameter: &str,
+        all: &[T],
+        name_of: impl Fn(T) -> &'static str,
+        is_default: impl Fn(&T) -> bool,
+    ) -> Vec<T> {
+        let mut items = self.chosen(parameter, all, name_of);
+        if !self.is_given(parameter) && !self.is_given("all") {
+            items.retain(is_default);
+        }
+        items
+    }
+
     /// Returns the named items, or all if the parameter has no argument.
     pub(crate) fn chosen<T: Copy>(
         &self,

@@ -12,7 +12,7 @@ pub(super) const RESPONSE_TIME: u8 = 1;
 pub(super) const SAMPLE_PERIOD: u8 = 2;
 /// Ticks after which [`MirrorRule::EndOffsetsExpiring`] forgets the LRO.
 pub(super) const TIME_TO_LIVE: u8 = 2;
-/// Ages stop growing here, above every rule's staleness bound. That keeps the state space finite.
+/// Ages stop growing here, above the bound of the property `fresh`. That keeps the state space finite.
 pub(super) const AGE_MAX: u8 = 6;
 
 /// A way to calculate the lag. LRO is the last replicated source offset.
@@ -48,6 +48,20 @@ impl MirrorRule {
         }
     }
 
+    /// Returns where the rule comes from, and its formula.
+    pub(super) fn definition(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Plain(LagRule::Jira) => ("the proposal", "LEO − LRO"),
+            Self::Plain(LagRule::JiraCorrected) => ("its correction", "LEO − LRO − 1"),
+            Self::Plain(LagRule::LastPolled) => {
+                ("another proposal", "last polled offset − LRO + 1")
+            }
+            Self::Plain(LagRule::EndOffsets) => ("proposal KIP-971", "sampled LEO − LRO − 1"),
+            Self::EndOffsetsExpiring => ("proposal KIP-971", "sampled LEO − expiring LRO − 1"),
+            Self::Plain(LagRule::Flushed) => ("released Kafka", "LEO − flushed offset"),
+        }
+    }
+
     /// Whether end offsets are sampled on a timer.
     pub(super) fn samples(self) -> bool {
         self.lag_rule().is_sampled()
@@ -61,50 +75,40 @@ impl MirrorRule {
     pub(super) fn expires(self) -> bool {
         self == Self::EndOffsetsExpiring
     }
-
-    /// Returns the maximum age in ticks of the end offset behind a report.
-    ///
-    /// A poll's end offset ages while its response is in flight, until the next poll, and while the
-    /// next response is in flight.
-    /// `last-polled` has no bound of its own, so it is checked against that of a poll.
-    pub fn staleness_bound(self) -> u8 {
-        if self.samples() {
-            SAMPLE_PERIOD + RESPONSE_TIME
-        } else {
-            POLL_PERIOD + 2 * RESPONSE_TIME
-        }
-    }
 }
 
 /// The size of the model, and the faults that may happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MirrorConstants {
-    /// Offsets of the source log, 1 to 4.
-    pub offsets: u32,
+    /// Records of the source log, gaps included, 1 to 4.
+    pub records: u32,
     /// Offsets that hold no record (transaction markers, compacted), 0 to 2.
     pub gaps: u32,
-    /// Restarts of the task, 0 to 2.
+    /// Restarts of the task after a crash, 0 to 2.
     pub restarts: u32,
     /// Times the source topic is deleted and recreated, 0 or 1.
     pub recreations: u32,
     /// Whether the producer's callbacks come in any order.
     pub any_order: bool,
+    /// Whether time is counted in ticks. Otherwise a response may take any time.
+    pub timed: bool,
 }
 
 impl MirrorConstants {
     /// Returns a bound without faults.
-    pub const fn plain(offsets: u32) -> Self {
+    pub const fn no_fault(records: u32) -> Self {
         Self {
-            offsets,
+            records,
             gaps: 0,
             restarts: 0,
             recreations: 0,
             any_order: false,
+            timed: false,
         }
     }
 
     pub(super) fn validate(self) -> Result<(), ParameterError> {
-        in_range("offsets", self.offsets, 1..=4)?;
+        in_range("records", self.records, 1..=4)?;
         in_range("gaps", self.gaps, 0..=2)?;
         in_range("restarts", self.restarts, 0..=2)?;
         in_range("recreations", self.recreations, 0..=1)

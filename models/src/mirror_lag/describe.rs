@@ -6,19 +6,22 @@
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
+use itertools::Itertools;
+use stateright::Model;
 
 use super::constants::MirrorConstants;
-use super::model::properties::PROPERTIES;
-use super::model::{MirrorAction, MirrorLag};
+use super::model::{MirrorAction, MirrorLag, properties};
 use super::state::{MirrorState, Response};
 use crate::bit_set::members;
 use crate::macros::action_kinds_from_variants;
 use crate::parameter::counted;
 use crate::text::or_unknown;
 
+pub(super) const REPORTED_LAG: &str = "rule: reported lag";
+
 impl Describe for MirrorLag {
     fn property_info(&self) -> Vec<PropertyInfo> {
-        PROPERTIES.map(|property| property.info).to_vec()
+        properties::of(self).map(|property| property.info).collect()
     }
 
     action_kinds_from_variants!();
@@ -30,6 +33,7 @@ impl Describe for MirrorLag {
             "flush" => self.constants.restarts > 0 || self.rule.reads_flushes(),
             "restart" => self.constants.restarts > 0,
             "recreate" => self.constants.recreations > 0,
+            "tick" => self.has_ticks(),
             _ => true,
         }
     }
@@ -40,14 +44,15 @@ impl Describe for MirrorLag {
 
     fn bound(&self) -> String {
         let MirrorConstants {
-            offsets,
+            records,
+            timed,
             gaps,
             restarts,
             recreations,
             any_order,
         } = self.constants;
         let counts = [
-            (offsets, "source offset"),
+            (records, "record"),
             (gaps, "offset gap"),
             (restarts, "task restart"),
             (recreations, "source recreation"),
@@ -58,6 +63,7 @@ impl Describe for MirrorLag {
             } else {
                 ""
             }
+            + if timed { ", timed" } else { "" }
     }
 
     fn participants(&self) -> Vec<String> {
@@ -77,46 +83,64 @@ impl Describe for MirrorLag {
         }
     }
 
+    fn start(&self, _: &MirrorState) -> String {
+        format!(
+            "The source and the target are empty. The lag is {}.",
+            self.rule.definition().1
+        )
+    }
+
     fn action_label(&self, from: &MirrorState, action: &MirrorAction) -> String {
+        let to = self.next_state(from, *action).unwrap_or(*from);
+        let (end, lag, lro) = (from.end, or_unknown(to.reported()), or_unknown(to.lro));
+        let lro_name = if self.rule.reads_flushes() {
+            "flushed offset"
+        } else {
+            "LRO"
+        };
+        let report = format!("; the {lro_name} is {lro}, and the lag is {lag}");
         match *action {
-            MirrorAction::Produce => {
-                format!("a record is appended to the source at offset {}", from.end)
-            }
-            MirrorAction::Gap => format!("offset {} of the source holds no record", from.end),
+            MirrorAction::Produce => format!("a producer writes record {end} to the source"),
+            MirrorAction::Gap => format!("a transaction marker takes offset {end} of the source"),
             MirrorAction::Stop => "the producers stop".to_owned(),
-            MirrorAction::ServePoll => {
-                format!("the source responds to a poll: end offset {}", from.end)
-            }
+            MirrorAction::ServePoll => format!("the source answers a poll with LEO {end}"),
             MirrorAction::PollReturns => {
-                format!(
-                    "the poll returns to the task: end offset {}",
-                    from.poll.unwrap_or_default().end
-                )
+                let records = match &members(to.in_flight & !from.in_flight).collect_vec()[..] {
+                    [] => "no records".to_owned(),
+                    [offset] => format!("record {offset}"),
+                    offsets => format!("records {}", offsets.iter().join(", ")),
+                };
+                let leo = from.poll.unwrap_or_default().end;
+                let report = if self.rule.samples() { "" } else { &report };
+                format!("the task receives LEO {leo} and {records}{report}")
             }
             MirrorAction::Acknowledge { offset } => {
+                format!("the target acknowledges record {offset}")
+            }
+            MirrorAction::Flush => format!("the task flushes offset {}", or_unknown(to.stored)),
+            MirrorAction::Restart { written } => {
+                let in_flight = match (from.in_flight, written) {
+                    (0, _) => "",
+                    (_, true) => "; the records in flight reach the target",
+                    (_, false) => "; the records in flight do not reach the target",
+                };
                 format!(
-                    "the record of source offset {offset} is in the target, and its callback runs"
+                    "the task crashes, and restarts at offset {}{in_flight}",
+                    to.position
                 )
             }
-            MirrorAction::Flush => "the task flushes its offsets".to_owned(),
-            MirrorAction::Restart { written: false } => {
-                "the task restarts; records in flight are lost".to_owned()
+            MirrorAction::ServeSample => {
+                format!("the source answers a ListOffsets request with LEO {end}")
             }
-            MirrorAction::Restart { written: true } => {
-                "the task restarts; records in flight reach the target".to_owned()
-            }
-            MirrorAction::ServeSample => format!(
-                "the source responds to a sample request: end offset {}",
-                from.end
+            MirrorAction::SampleReturns => format!(
+                "the ListOffsets response arrives with LEO {}{report}",
+                or_unknown(to.leo)
             ),
-            MirrorAction::SampleReturns => {
-                format!(
-                    "the sample reaches the rule: end offset {}",
-                    from.sample.unwrap_or_default().end
-                )
-            }
             MirrorAction::Recreate => "the source topic is deleted and recreated".to_owned(),
-            MirrorAction::Tick => "time moves on by one tick".to_owned(),
+            MirrorAction::Tick if from.poll.is_some() => {
+                "the poll's response is delayed by one tick".to_owned()
+            }
+            MirrorAction::Tick => "the task waits one tick before its next poll".to_owned(),
         }
     }
 
@@ -146,11 +170,8 @@ impl Describe for MirrorLag {
             Variable::new("rule: LEO", or_unknown(state.leo)),
             Variable::new("rule: ticks since it was read", state.leo_age),
             Variable::new("rule: LRO", or_unknown(state.lro)),
-            Variable::new(
-                "rule: reported lag",
-                or_unknown(state.reported()).to_string(),
-            ),
-            Variable::new("true lag", state.missing_below(state.end)),
+            Variable::new(REPORTED_LAG, or_unknown(state.reported()).to_string()),
+            Variable::new("backlog", state.backlog()),
         ]);
         variables
     }
@@ -160,32 +181,27 @@ impl Describe for MirrorLag {
         property: usize,
         path: &[PathStep<MirrorState, MirrorAction>],
     ) -> Vec<String> {
-        let state = &path[path.len() - 1].state;
-        let numbers = format!(
-            "{} reports {}; {} records are still to be replicated",
-            self.rule.name(),
-            or_unknown(state.reported()),
-            state.missing_below(state.end)
-        );
-        let missing_when_read = format!(
-            "of those that were below end offset {} when it was read, {} are",
-            state.seen_end,
-            state.missing_below(state.seen_end)
-        );
-        match PROPERTIES[property].info.name {
-            "never-below-then" => vec![numbers, missing_when_read],
-            "quiet-does-not-rise" => vec![format!(
-                "{numbers}; it was lower at the previous end offset, and nothing was produced since"
-            )],
-            "lro-never-back" => vec![format!(
-                "the LRO is {} now and was higher",
-                or_unknown(state.lro)
-            )],
-            "staleness-within-bound" | "staleness-below-bound" => vec![format!(
-                "the end offset was read {} ticks ago",
+        let [before, state] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
+        let (lag, lro) = (or_unknown(state.reported()), or_unknown(state.lro));
+        vec![match self.property_info()[property].name {
+            "monotone" | "rise-is-real" => format!(
+                "The lag rose from {} to {lag} without new records. The backlog was {} and is {}.",
+                before.quiet_lag(),
+                before.quiet_backlog,
+                state.quiet_backlog
+            ),
+            "never-understated" => format!(
+                "The lag is {lag}, but the target lacks {} of the records below LEO {}.",
+                state.missing_below(state.seen_end),
+                state.seen_end
+            ),
+            "lro-never-back" => format!("The LRO fell from {} to {lro}.", or_unknown(before.lro)),
+            "unknown-until-known" => format!("The lag is {lag}, but the LRO is {lro}."),
+            "fresh" => format!(
+                "The LEO behind the lag of {lag} is {} ticks old.",
                 state.leo_age
-            )],
-            _ => vec![numbers],
-        }
+            ),
+            _ => format!("The lag is {lag}, but the backlog is {}.", state.backlog()),
+        }]
     }
 }

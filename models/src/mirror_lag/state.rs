@@ -84,9 +84,13 @@ pub struct MirrorState {
     /// The last `reported_code` from an end offset that was read after the producers had stopped; 0
     /// if there is none. It survives a restart.
     pub(super) quiet_code: u8,
-    /// The reported lag rose between two end offsets that were both read after the producers had stopped.
-    pub rose_in_quiet: bool,
-    /// The LRO decreased without a restart.
+    /// [`Self::backlog`] at the time of `quiet_code`.
+    pub(super) quiet_backlog: u8,
+    /// The last step raised `quiet_code`.
+    pub rose: bool,
+    /// The last step raised `quiet_code`, but not `quiet_backlog`.
+    pub rose_alone: bool,
+    /// The last step, which was not a restart, lowered the LRO.
     pub lro_went_back: bool,
     /// Responses that arrived since [`Self::is_done`], up to 2.
     pub responses_since_done: u8,
@@ -104,6 +108,19 @@ impl MirrorState {
     /// Counts the records of the source below `end` that are not in the target.
     pub fn missing_below(&self, end: u8) -> i64 {
         i64::from((self.records & !self.in_target & below(end)).count_ones())
+    }
+
+    /// Counts the records that the task still has to copy. After a restart these include records
+    /// that the target already has.
+    pub fn backlog(&self) -> u8 {
+        let unacknowledged = self.in_flight & !self.acknowledged;
+        let copied = self.in_target & below(self.position) & !unacknowledged;
+        (self.records & !copied).count_ones() as u8
+    }
+
+    /// Returns the lag of `quiet_code`.
+    pub(super) fn quiet_lag(&self) -> i64 {
+        i64::from(self.quiet_code) - REPORT_ZERO
     }
 
     /// Whether all records are in the target and acknowledged.
@@ -183,7 +200,9 @@ impl MirrorState {
         fields.number(&mut self.lro_age, 3);
         fields.number(&mut self.reported_code, 4);
         fields.number(&mut self.quiet_code, 4);
-        fields.flag(&mut self.rose_in_quiet);
+        fields.number(&mut self.quiet_backlog, 3);
+        fields.flag(&mut self.rose);
+        fields.flag(&mut self.rose_alone);
         fields.flag(&mut self.lro_went_back);
         fields.number(&mut self.responses_since_done, 2);
     }

@@ -1,4 +1,4 @@
-//! The variants and the bound of the model.
+//! The rules and the bound of the model.
 
 use std::fmt;
 
@@ -9,25 +9,27 @@ use crate::parameter::{ParameterError, counted, in_range};
 
 /// How the lag is calculated, and which defect the leader has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
-#[strum(serialize_all = "kebab-case")]
-pub enum ShareVariant {
+pub enum ShareRule {
     /// KIP-1226: the group coordinator first reads the share coordinator's summary (start offset
     /// and delivery complete count), then the log end offset.
     #[strum(serialize = "kip-1226")]
     Kip1226,
     /// The group coordinator reads the end offset first, then the summary.
-    #[strum(serialize = "end-offset-first")]
+    #[strum(serialize = "broken-read-order")]
     EndFirst,
     /// The share coordinator accepts writes of earlier leaders.
+    #[strum(serialize = "broken-no-fencing")]
     NoFencing,
     /// [`ShareDefects::start_offset_moves_back`]
+    #[strum(serialize = "bug-19859")]
     StartOffsetMovesBack,
     /// [`ShareDefects::loses_acquired_at_failover`]
+    #[strum(serialize = "bug-18494")]
     LosesAcquired,
     /// [`ShareDefects::keeps_expired_locks`]
-    #[strum(serialize = "KAFKA-19476")]
+    #[strum(serialize = "bug-19476")]
     KeepsExpiredLocks,
-    /// The rules of Kafka 4.2 and 4.3. All variants above have [`ShareRules::Draft2024`].
+    /// The rules of Kafka 4.2 and 4.3. All rules above have [`ShareRules::Draft2024`].
     #[strum(serialize = "kafka-4.2")]
     Kafka42,
     /// The rules of Kafka 4.4, whose share coordinator keeps the highest start offset and count.
@@ -35,20 +37,32 @@ pub enum ShareVariant {
     Kafka44,
 }
 
-impl ShareVariant {
+impl ShareRule {
     pub const ALL: [Self; 8] = [
         Self::Kip1226,
+        Self::Kafka42,
+        Self::Kafka44,
         Self::EndFirst,
         Self::NoFencing,
         Self::StartOffsetMovesBack,
         Self::LosesAcquired,
         Self::KeepsExpiredLocks,
-        Self::Kafka42,
-        Self::Kafka44,
     ];
 
     pub fn name(self) -> &'static str {
         self.into()
+    }
+
+    /// Returns where the rule comes from.
+    pub(super) fn origin(self) -> &'static str {
+        match self {
+            Self::Kip1226 => "proposal",
+            Self::Kafka42 | Self::Kafka44 => "released Kafka",
+            Self::EndFirst | Self::NoFencing => "deliberately broken",
+            Self::StartOffsetMovesBack | Self::LosesAcquired | Self::KeepsExpiredLocks => {
+                "the proposal with a bug of Kafka 4.0"
+            }
+        }
     }
 
     pub(super) fn settings(self) -> ShareSettings {
@@ -80,7 +94,7 @@ pub struct ShareConstants {
     pub failovers: u32,
     /// Failed writes to the share coordinator, 0 to 2.
     pub failures: u32,
-    /// Whether a failed write may have been applied, with only its response lost.
+    /// Whether a failed write is applied, with only its response lost.
     pub lost_responses: bool,
     /// Moves of the log start offset, 0 to 2.
     pub log_moves: u32,
@@ -96,7 +110,7 @@ impl ShareConstants {
     pub(super) const WRITES: usize = 2;
 
     /// Returns a bound without faults.
-    pub const fn plain(records: u32) -> Self {
+    pub const fn no_fault(records: u32) -> Self {
         Self {
             records,
             failovers: 0,
@@ -129,7 +143,7 @@ impl fmt::Display for ShareConstants {
         let write = if *lost_responses {
             "lost write response"
         } else {
-            "failed write"
+            "lost write"
         };
         f.write_str(&counted(&[
             (*records, "record"),

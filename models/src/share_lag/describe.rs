@@ -7,23 +7,35 @@
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
 use isrlab_sim::protocol::share::RecordState;
+use stateright::Model;
 
-use super::constants::ShareConstants;
-use super::model::properties::PROPERTIES;
+use super::constants::{ShareConstants, ShareRule};
+use super::model::properties::{PROPERTIES, lost_records};
 use super::model::{ShareAction, ShareLag};
 use super::state::{InFlightWrite, ShareLagState};
-use crate::bit_set::{below, members};
+use crate::bit_set::members;
 use crate::macros::action_kinds_from_variants;
 use crate::text::or_unknown;
 
+/// Returns the leader of an epoch. Each fail-over moves to the next broker.
+fn broker(leader_epoch: u8) -> String {
+    format!("broker {}", leader_epoch + 1)
+}
+
 fn write_text(write: &InFlightWrite) -> String {
+    let state = write.state.name().to_lowercase();
     format!(
-        "record {} {}, start offset {}, count {} (leader epoch {})",
-        write.offset,
-        write.state.name(),
-        write.start_offset,
-        write.count,
-        write.leader_epoch
+        "{}'s write (record {} {state})",
+        broker(write.leader_epoch),
+        write.offset
+    )
+}
+
+fn summary_text(state: &ShareLagState) -> String {
+    format!(
+        "start offset {}, count {}",
+        state.persisted.start_offset,
+        or_unknown(state.persisted.count)
     )
 }
 
@@ -36,7 +48,7 @@ impl Describe for ShareLag {
 
     fn has_kind(&self, kind: &str) -> bool {
         match kind {
-            "write-lost" => self.constants.failures > 0,
+            "write-lost" => self.constants.failures > 0 && !self.constants.lost_responses,
             "response-lost" => self.constants.failures > 0 && self.constants.lost_responses,
             "fail-over" => self.constants.failovers > 0,
             "move-log-start" => self.constants.log_moves > 0,
@@ -46,13 +58,13 @@ impl Describe for ShareLag {
     }
 
     fn title(&self) -> String {
-        format!("share-lag {}, {}", self.variant.name(), self.constants)
+        format!("share-lag {}, {}", self.rule.name(), self.constants)
     }
 
     fn bound(&self) -> String {
         let (writes, deliveries) = (ShareConstants::WRITES, ShareConstants::DELIVERIES);
         format!(
-            "{}; at most {writes} writes in flight, {deliveries} deliveries of a record",
+            "{}, {writes} writes in flight, {deliveries} deliveries",
             self.constants
         )
     }
@@ -81,50 +93,62 @@ impl Describe for ShareLag {
         }
     }
 
+    fn start(&self, state: &ShareLagState) -> String {
+        format!(
+            "Broker 1 leads an empty partition. The share coordinator has start offset 0, and its \
+             delivery complete count is {}.",
+            or_unknown(state.persisted.count)
+        )
+    }
+
     fn action_label(&self, from: &ShareLagState, action: &ShareAction) -> String {
-        let oldest = from.writes[0].as_ref().map_or(String::new(), write_text);
-        match *action {
-            ShareAction::Produce => format!("a record is produced at offset {}", from.log_end),
-            ShareAction::Stop => "nothing is produced or altered any more".to_owned(),
+        let to = self.next_state(from, *action).unwrap_or(*from);
+        let (leader, summary) = (broker(to.leader_epoch), summary_text(&to));
+        let write = from.writes[0].as_ref().map_or(String::new(), write_text);
+        let mut readings = [summary.clone(), format!("end offset {}", from.log_end)];
+        if self.rule == ShareRule::EndFirst {
+            readings.reverse();
+        }
+        let label = match *action {
+            ShareAction::Produce => format!("a producer writes record {}", from.log_end),
+            ShareAction::Stop => "the producers stop".to_owned(),
             ShareAction::Acquire { offset } => format!("the member acquires record {offset}"),
-            ShareAction::Accept { offset } => {
-                format!("the member accepts record {offset}; a write is sent")
+            ShareAction::Accept { offset } => format!("the member accepts record {offset}"),
+            ShareAction::Release { offset } => format!("the member releases record {offset}"),
+            ShareAction::Expire { offset } => format!("the lock of record {offset} expires"),
+            ShareAction::WriteArrives => {
+                format!("{write} reaches the share coordinator, which then has {summary}")
             }
-            ShareAction::Release { offset } => {
-                format!("the member releases record {offset}; a write is sent")
+            ShareAction::WriteLost => format!("{write} to the share coordinator is lost"),
+            ShareAction::ResponseLost => format!(
+                "{write} reaches the share coordinator, which then has {summary}; the response \
+                 is lost, so the broker treats the write as failed"
+            ),
+            ShareAction::FailOver => format!(
+                "{} fails; {leader} takes over, and reads {summary}",
+                broker(from.leader_epoch)
+            ),
+            ShareAction::MoveLogStart { offset } => {
+                format!("the records below offset {offset} are deleted")
             }
-            ShareAction::Expire { offset } if from.records[usize::from(offset)].pending => {
-                format!("the lock of record {offset} expires while its write is in flight")
+            ShareAction::Alter { offset } => {
+                format!("an operator resets the group's offset to {offset}")
             }
-            ShareAction::Expire { offset } => {
-                format!("the lock of record {offset} expires; a write is sent")
-            }
-            ShareAction::WriteArrives => format!("a write reaches the share coordinator: {oldest}"),
-            ShareAction::WriteLost => {
-                format!("a write is lost, and the leader gives up on it: {oldest}")
-            }
-            ShareAction::ResponseLost => {
-                format!(
-                    "a write is applied, but its response is lost and the leader gives up on it: {oldest}"
-                )
-            }
-            ShareAction::FailOver => {
-                format!(
-                    "the leader fails; leader epoch {} reads the state",
-                    from.leader_epoch + 1
-                )
-            }
-            ShareAction::MoveLogStart { offset } => format!("the log start moves to {offset}"),
-            ShareAction::Alter { offset } => format!("the group's offset is altered to {offset}"),
-            ShareAction::ReadAgain => "the leader reads the altered state".to_owned(),
-            ShareAction::FirstReading => {
-                "the group coordinator makes the first of its two readings".to_owned()
-            }
+            ShareAction::ReadAgain => format!("{leader} reads the state again: {summary}"),
+            ShareAction::FirstReading => format!("the group coordinator reads {}", readings[0]),
             ShareAction::SecondReading => format!(
-                "the group coordinator makes its second reading and reports lag {}",
+                "the group coordinator reads {}, and reports lag {}",
+                readings[1],
                 or_unknown(self.lag_if_reported(from))
             ),
+        };
+        if to.start_offset == from.start_offset {
+            return label;
         }
+        format!(
+            "{label}; {leader}'s start offset becomes {}",
+            to.start_offset
+        )
     }
 
     fn variables(&self, state: &ShareLagState) -> Vec<Variable> {
@@ -173,10 +197,10 @@ impl Describe for ShareLag {
                 "lag, if answered now",
                 or_unknown(self.lag_if_reported(state)),
             ),
-            Variable::new("true lag", self.undelivered(state)),
+            Variable::new("backlog", state.backlog()),
             Variable::new(
                 "last lag since producers stopped",
-                or_unknown(state.last_quiet_lag),
+                or_unknown(state.last_quiet_lag.map(i64::from)),
             ),
         ]
     }
@@ -186,27 +210,41 @@ impl Describe for ShareLag {
         property: usize,
         path: &[PathStep<ShareLagState, ShareAction>],
     ) -> Vec<String> {
-        let state = &path[path.len() - 1].state;
+        let [before, state] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
+        let (leader, backlog) = (broker(state.leader_epoch), state.backlog());
         vec![match PROPERTIES[property].info.name {
-            "start-offset-never-back" => format!("the start offset is {}, and was {}", state.start_offset, state.start_offset_max),
-            "quiet-does-not-rise" => format!(
-                "the lag was {} and is {} now, although nothing was produced or altered",
-                or_unknown(path[path.len() - 2].state.last_quiet_lag),
-                or_unknown(state.last_quiet_lag)
+            "monotone" | "rise-is-real" => format!(
+                "The lag rose from {} to {} without new records. The backlog {}, and is {backlog}.",
+                before.last_quiet_lag.unwrap_or(0),
+                state.last_quiet_lag.unwrap_or(0),
+                if state.rose_alone {
+                    "did not rise"
+                } else {
+                    "rose too"
+                }
+            ),
+            "start-offset-never-back" => format!(
+                "The leader's start offset fell from {} to {}.",
+                state.start_offset_max, state.start_offset
             ),
             "no-record-lost" => format!(
-                "the start offset is {} and the end offset {}, but of the records below them only those at {} \
-                 are finished or in flight",
-                state.start_offset,
-                state.end_offset,
-                Value::set(members((state.done | state.tracked()) & below(state.end_offset)))
+                "Record {} is not finished, but {leader} has skipped it.",
+                members(lost_records(state)).next().unwrap_or(0)
             ),
-            "count-never-falls" => format!("the persisted count is {} and was higher", state.persisted.count.map_or(-1, i64::from)),
-            "acquired-until-expiry" => "a record is acquired and its lock has expired: no other member will ever receive it".to_owned(),
+            "count-never-falls" => format!(
+                "The delivery complete count fell from {} to {}.",
+                or_unknown(before.persisted.count),
+                or_unknown(state.persisted.count)
+            ),
+            "acquired-until-expiry" => format!(
+                "Record {} is acquired again, but its lock has already expired.",
+                (state.records.iter())
+                    .position(|slot| slot.state == Some(RecordState::Acquired) && !slot.locked)
+                    .unwrap_or(0)
+            ),
             _ => format!(
-                "the reported lag would be {}, but the number of records still to be delivered is {}",
-                or_unknown(self.lag_if_reported(state)),
-                self.undelivered(state)
+                "The backlog is {backlog}, but {}.",
+                self.action_label(state, &ShareAction::SecondReading)
             ),
         }]
     }

@@ -8,8 +8,9 @@
 
 use isrlab_checker::Engine;
 
-use crate::check::summary::{NO_FAULTS, monotonicity};
-use crate::check::{Check, Condition, StateSpace};
+use crate::check::summary::NO_FAULTS;
+use crate::check::{Check, Condition, Models, Results, StateSpace};
+use crate::lag_summary::{monotonicity, publish, recommendation};
 use crate::parameter::Parameter;
 
 mod constants;
@@ -18,26 +19,26 @@ mod model;
 mod state;
 mod steps;
 
-pub use constants::{ShareConstants, ShareVariant};
+pub use constants::{ShareConstants, ShareRule};
 pub use model::{ShareAction, ShareLag};
 pub use state::ShareLagState;
 
 /// No faults. The 0 records are replaced by the `records` parameter.
-const PLAIN: ShareConstants = ShareConstants::plain(0);
+const NO_FAULT: ShareConstants = ShareConstants::no_fault(0);
 
-/// The sets of allowed faults. Each variant is checked once under each set.
+/// The sets of allowed faults. Each rule is checked once under each set.
 const CONDITIONS: [Condition<ShareConstants>; 6] = [
     Condition {
-        name: "plain",
+        name: "no-fault",
         when: NO_FAULTS,
-        faults: PLAIN,
+        faults: NO_FAULT,
     },
     Condition {
         name: "fail-over",
         when: "after a fail-over",
         faults: ShareConstants {
             failovers: 1,
-            ..PLAIN
+            ..NO_FAULT
         },
     },
     Condition {
@@ -45,7 +46,7 @@ const CONDITIONS: [Condition<ShareConstants>; 6] = [
         when: "after a lost write",
         faults: ShareConstants {
             failures: 1,
-            ..PLAIN
+            ..NO_FAULT
         },
     },
     Condition {
@@ -54,23 +55,23 @@ const CONDITIONS: [Condition<ShareConstants>; 6] = [
         faults: ShareConstants {
             failures: 1,
             lost_responses: true,
-            ..PLAIN
+            ..NO_FAULT
         },
     },
     Condition {
-        name: "log-start-moves",
+        name: "deletion",
         when: "after a deletion",
         faults: ShareConstants {
             log_moves: 1,
-            ..PLAIN
+            ..NO_FAULT
         },
     },
     Condition {
-        name: "altered",
+        name: "offset-reset",
         when: "after an offset reset",
         faults: ShareConstants {
             alterations: 1,
-            ..PLAIN
+            ..NO_FAULT
         },
     },
 ];
@@ -79,38 +80,54 @@ impl crate::Replay for ShareLag {}
 
 pub static CHECK: Check = Check {
     name: "share-lag",
-    about: "Accuracy of the reported lag of a share partition (KIP-1226)",
+    about: "The reported lag of a share partition (KIP-1226)",
     parameters: &[
         Parameter::names(
-            "variant",
-            || ShareVariant::ALL.map(ShareVariant::name).to_vec(),
-            "Check only this variant; repeatable",
+            "rule",
+            || ShareRule::ALL.map(ShareRule::name).to_vec(),
+            "Check only this rule; repeatable. kip-1226 is the proposal, kafka-* are releases, \
+             bug-* add a fixed bug of Kafka, and broken-* are deliberately wrong \
+             [default: kip-1226, kafka-4.4]",
         ),
         Parameter::names(
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this condition; repeatable",
-        )
-        .alias("answer-lost", "response-lost"),
+        ),
+        Parameter::flag("all", "Check every rule").keeps_survey(),
         Parameter::number("records", 2, "Number of records produced (1 to 3)"),
     ],
-    models: |values| {
+    models: Models::Listed(|values| {
         let mut models = Vec::new();
+        let rules = values.chosen_or("rule", &ShareRule::ALL, ShareRule::name, |rule| {
+            matches!(rule, ShareRule::Kip1226 | ShareRule::Kafka44)
+        });
         for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
             let constants = ShareConstants {
                 records: values.number("records"),
                 ..condition.faults
             };
-            for variant in values.chosen("variant", &ShareVariant::ALL, ShareVariant::name) {
+            for &rule in &rules {
                 models.push(
-                    StateSpace::new(variant.name(), ShareLag::new(variant, constants)?)
+                    StateSpace::new(rule.name(), ShareLag::new(rule, constants)?)
                         .under(condition.name, condition.when),
                 );
             }
         }
         Ok(models)
-    },
+    }),
     engine: Engine::Stateright,
-    summarize: |results| monotonicity(results, Some(ShareVariant::Kip1226.name())),
-    custom_search: None,
+    summarize,
 };
+
+fn summarize(results: &mut Results) {
+    let mut summary = monotonicity(results);
+    let formula =
+        "end offset − start offset − delivery complete count, with the end offset read last";
+    summary.extend(recommendation(results, ShareRule::Kip1226.name(), formula));
+    let origins = ShareRule::ALL.map(|rule| (rule.name(), rule.origin()));
+    publish(results, summary, &origins);
+    let terms =
+        "Backlog: the records that the group has not finished. Writes go to the share coordinator.";
+    results.searched.push(terms.to_owned());
+}

@@ -88,7 +88,7 @@ pub(super) fn batch(offset: u8, state: RecordState, deliveries: u8) -> StateBatc
 /// The first of the two values that the group coordinator reads to compute the lag.
 ///
 /// It is the share coordinator's state summary (start offset and delivery complete count), or for
-/// `end-offset-first` the log end offset.
+/// `broken-read-order` the log end offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Reading {
     pub offset: u8,
@@ -101,7 +101,7 @@ pub struct Reading {
 pub struct ShareLagState {
     pub log_start: u8,
     pub log_end: u8,
-    /// Nothing is produced or altered any more.
+    /// Nothing is produced any more.
     pub quiet: bool,
     pub leader_epoch: u8,
     /// The leader's copy of the state epoch.
@@ -120,20 +120,24 @@ pub struct ShareLagState {
     /// The share coordinator's summary has not changed since `read`.
     pub read_is_current: bool,
     /// The last lag reported while `quiet`.
-    pub last_quiet_lag: Option<u8>,
+    pub last_quiet_lag: Option<i8>,
     /// Failed writes so far.
     pub failures: u8,
     /// Moves of the log start offset so far.
     pub log_moves: u8,
-    /// The leader's last write failed.
-    pub write_failed: bool,
     /// Bit set of the finished records: in a persisted terminal state, deleted from the log, or below a reset offset.
     pub done: u8,
     /// The highest SPSO since the last reset.
     pub start_offset_max: u8,
-    /// A lag reported while `quiet` was higher than the previous one.
-    pub rose_in_quiet: bool,
-    /// The persisted delivery complete count has decreased, other than by a reset.
+    /// The backlog has risen while `quiet`, after `read`.
+    pub backlog_rose_since_read: bool,
+    /// The backlog has risen after the first reading of `last_quiet_lag`.
+    pub backlog_rose: bool,
+    /// The last step raised `last_quiet_lag`.
+    pub rose: bool,
+    /// The last step raised `last_quiet_lag` without `backlog_rose`.
+    pub rose_alone: bool,
+    /// The last step, which was not a reset, lowered the persisted delivery complete count.
     pub count_fell: bool,
 }
 
@@ -153,6 +157,23 @@ fn visit_record_state(state: &mut Option<RecordState>, fields: &mut Fields) {
 }
 
 impl ShareLagState {
+    /// False after an offset reset, until the leader reads the persisted state again.
+    pub(super) fn leader_is_current(&self) -> bool {
+        self.state_epoch == self.persisted.state_epoch
+    }
+
+    /// Counts the records that the group has not finished. A record is not finished while the
+    /// leader waits for the write of its acknowledgement.
+    pub(super) fn backlog(&self) -> i64 {
+        if !self.leader_is_current() {
+            return (self.log_end - self.persisted.start_offset.max(self.log_start)).into();
+        }
+        (self.start_offset.max(self.log_start)..self.log_end)
+            .map(|offset| self.records[usize::from(offset)])
+            .filter(|slot| slot.pending || !slot.state.is_some_and(RecordState::is_terminal))
+            .count() as i64
+    }
+
     /// Returns the offsets that the leader tracks, as a bit set.
     pub(super) fn tracked(&self) -> u8 {
         (0..).zip(&self.records).fold(0, |set, (offset, record)| {
@@ -209,13 +230,18 @@ impl ShareLagState {
         fields.optional(&mut read.count, 3);
         self.read = has_read.then_some(read);
         fields.flag(&mut self.read_is_current);
-        fields.optional(&mut self.last_quiet_lag, 3);
+        // A lag can be as low as −6.
+        let mut code = self.last_quiet_lag.map(|lag| (lag + 6) as u8);
+        fields.optional(&mut code, 4);
+        self.last_quiet_lag = code.map(|code| code as i8 - 6);
         fields.number(&mut self.failures, 2);
         fields.number(&mut self.log_moves, 2);
-        fields.flag(&mut self.write_failed);
         fields.number(&mut self.done, 3);
         fields.number(&mut self.start_offset_max, 2);
-        fields.flag(&mut self.rose_in_quiet);
+        fields.flag(&mut self.backlog_rose_since_read);
+        fields.flag(&mut self.backlog_rose);
+        fields.flag(&mut self.rose);
+        fields.flag(&mut self.rose_alone);
         fields.flag(&mut self.count_fell);
     }
 }

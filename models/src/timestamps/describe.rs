@@ -2,9 +2,12 @@
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
+use isrlab_sim::properties::timestamps::create_time_within_limits;
+use itertools::Itertools;
 use stateright::Model;
 
-use super::model::{TimestampAction, TimestampConstants, Timestamps, properties};
+use super::model::{TimestampAction, Timestamps, properties};
+use super::rule::TimestampCondition;
 use super::state::{Entry, TimestampState, WRAPPING};
 use crate::macros::action_kinds_from_variants;
 
@@ -40,7 +43,7 @@ fn entry(entry: &Entry) -> String {
 
 impl Describe for Timestamps {
     fn property_info(&self) -> Vec<PropertyInfo> {
-        properties::of(&self.variant)
+        properties::of(self)
             .iter()
             .map(|property| property.info)
             .collect()
@@ -49,29 +52,35 @@ impl Describe for Timestamps {
     action_kinds_from_variants!();
 
     fn has_kind(&self, kind: &str) -> bool {
-        kind != "step-back" || self.variant.clock_steps_back
+        kind != "step-back" || self.condition == TimestampCondition::ClockBack
     }
 
     fn title(&self) -> String {
-        format!("timestamps {}, {}", self.variant.name, self.bound())
+        format!("timestamps {}, {}", self.rule.name, self.bound())
     }
 
     fn bound(&self) -> String {
-        let TimestampConstants {
-            max_clock,
-            max_records,
-            max_epoch,
-        } = self.constants;
-        format!(
-            "2 brokers, clocks 0 to {max_clock}, {max_records} records, leader epochs 0 to {max_epoch}"
-        )
+        format!("{}, {}", self.constants, self.condition)
+    }
+
+    fn start(&self, _: &TimestampState) -> String {
+        let limits = self.policy().limits;
+        let topic = if self.is_create_time() {
+            format!(
+                "A CreateTime may be up to {} before and {} after the leader's clock.",
+                limits.before_max, limits.after_max
+            )
+        } else {
+            "The topic uses LogAppendTime.".to_owned()
+        };
+        format!("Broker 1 leads an empty partition, and both brokers' clocks read 0. {topic}")
     }
 
     fn action_label(&self, from: &TimestampState, action: &TimestampAction) -> String {
         match *action {
             TimestampAction::Tick { broker: number } => {
                 format!(
-                    "{}'s clock moves on to {}",
+                    "{}'s clock advances to {}",
                     broker(number),
                     from.clocks[usize::from(number)] + 1
                 )
@@ -90,16 +99,24 @@ impl Describe for Timestamps {
                 second,
                 compressed,
             } => {
-                let rejected = self
-                    .next_state(from, *action)
-                    .is_some_and(|next| next.rejected.is_some());
-                let outcome = if rejected { "rejects" } else { "appends" };
+                let to = self.next_state(from, *action).unwrap_or(*from);
+                let (outcome, times) = if to.rejected.is_some() {
+                    (
+                        "rejects",
+                        std::iter::once(first).chain(second).map(time).collect_vec(),
+                    )
+                } else {
+                    let appended = &to.records()[from.length.into()..];
+                    (
+                        "appends",
+                        appended.iter().map(|entry| time(entry.stored)).collect(),
+                    )
+                };
                 let form = if compressed {
                     "a compressed batch"
                 } else {
                     "a batch"
                 };
-                let times: Vec<String> = std::iter::once(first).chain(second).map(time).collect();
                 format!(
                     "{}, whose clock reads {}, {outcome} {form} with the time{} {}",
                     broker(from.leader),
@@ -126,43 +143,50 @@ impl Describe for Timestamps {
         property: usize,
         path: &[PathStep<TimestampState, TimestampAction>],
     ) -> Vec<String> {
-        let records = path[path.len() - 1].state.records();
-        let decrease = records.windows(2).position(|pair| pair[1].stored < pair[0].stored).map(|offset| {
-            format!(
-                "The record at offset {offset} has the time {}, and the next one has the earlier time {}.",
-                time(records[offset].stored),
-                time(records[offset + 1].stored)
-            )
-        });
-        let numbered = records.iter().enumerate();
-        match self.property_info()[property].name {
-            "append-time-rises" | "append-time-rises-in-epoch" => decrease.into_iter().collect(),
-            "lookup-by-own-times" => decrease
-                .into_iter()
-                .chain(["A search that assumes sorted times skips the first match.".to_owned()])
-                .collect(),
-            "create-time-within-limits" => numbered
-                .filter(|(_, record)| record.stored < 0)
-                .map(|(offset, record)| {
+        // A counterexample is a shortest path, so its last batch causes the violation.
+        let [before, state] = [2, 1].map(|back| &path[path.len().saturating_sub(back)].state);
+        let (records, first) = (state.records(), usize::from(before.length));
+        let lookup = |search| {
+            let (time, offsets) = properties::wrong_lookup(state, search)?;
+            let [found, right] = offsets
+                .map(|offset| offset.map_or("nothing".to_owned(), |at| format!("offset {at}")));
+            Some(format!(
+                "A search for the time {time} finds {found}, but should find {right}."
+            ))
+        };
+        let sentence = match self.property_info()[property].name {
+            "monotone" | "monotone-on-election" => (records.windows(2))
+                .rfind(|pair| pair[1].stored < pair[0].stored)
+                .map(|pair| {
                     format!(
-                        "The record at offset {offset} is stored with the time {}, though the leader's clock read {}: the \
-                         64-bit difference wraps around.",
-                        time(record.stored),
-                        record.clock
+                        "LogAppendTime fell from {} to {}.",
+                        pair[0].stored, pair[1].stored
                     )
-                })
-                .collect(),
-            "rejected-leaves-log" | "whole-batch-or-nothing" => numbered
-                .filter(|(_, record)| record.batch_size == 2)
-                .take(1)
-                .map(|(offset, record)| {
+                }),
+            "index-lookup" => lookup(properties::by_running_maximum),
+            "binary-search" => lookup(properties::by_binary_search),
+            "create-time-within-limits" => (records.iter())
+                .find(|entry| !create_time_within_limits(&self.policy(), entry.stored, entry.clock))
+                .map(|entry| {
                     format!(
-                        "The record at offset {offset} is number {} of a rejected batch of 2, and the other one is missing.",
-                        record.batch_index + 1
+                        "The time {} is stored, but is outside the limits of a clock at {}.",
+                        time(entry.stored),
+                        entry.clock
                     )
-                })
-                .collect(),
-            _ => Vec::new(),
-        }
+                }),
+            "batch-time" => records[first].header.map(|header| {
+                format!(
+                    "The batch has the time {}, but should have {}.",
+                    time(header),
+                    time(properties::expected_header(self, records, first))
+                )
+            }),
+            _ => Some(format!(
+                "The log keeps {} of the batch's {} records.",
+                records.len() - first,
+                records[first].batch_size
+            )),
+        };
+        sentence.into_iter().collect()
     }
 }

@@ -6,19 +6,21 @@
 //!
 //! [`validate`]: isrlab_sim::protocol::timestamp::validate
 
-use isrlab_checker::Engine;
+use isrlab_checker::{Engine, Verdict};
 
-use crate::check::{Check, StateSpace, summary};
+use crate::check::{Check, Models, Results, StateSpace};
+use crate::lag_summary::{cells, holds_when, publish, violated_when};
 use crate::parameter::Parameter;
 
 mod describe;
 mod model;
+mod rule;
 mod state;
-mod variant;
 
 pub use model::{TimestampAction, TimestampConstants, Timestamps};
+use rule::CONDITIONS;
+pub use rule::{TimestampCondition, TimestampRule};
 pub use state::TimestampState;
-pub use variant::TimestampVariant;
 
 impl crate::Replay for Timestamps {}
 
@@ -27,37 +29,69 @@ pub static CHECK: Check = Check {
     about: "How leaders check and change record timestamps (KIP-32, KAFKA-3026)",
     parameters: &[
         Parameter::names(
-            "variant",
-            || {
-                TimestampVariant::ALL
-                    .iter()
-                    .map(|variant| variant.name)
-                    .collect()
-            },
-            "Check only this variant; repeatable",
+            "rule",
+            || TimestampRule::ALL.map(|rule| rule.name).to_vec(),
+            "Check only this rule; repeatable. proposed-3026 is the ticket, kafka-* are releases, \
+             and broken-* is deliberately wrong [default: proposed-3026, kafka-0.10, kafka-4.0]",
         ),
+        Parameter::names(
+            "condition",
+            || CONDITIONS.map(|condition| condition.name).to_vec(),
+            "Check only this condition; repeatable",
+        ),
+        Parameter::flag("all", "Check every rule").keeps_survey(),
         Parameter::number("max-clock", 2, "Highest time of a clock, in ticks (1 to 4)"),
-        Parameter::number("max-records", 3, "Maximum records in the log (1 to 4)"),
+        Parameter::number("records", 2, "Maximum records in the log (1 to 4)"),
         Parameter::number(
-            "max-epoch",
+            "max-leader-epoch",
             1,
             "Highest leader epoch; the first is 0 (0 to 3)",
         ),
     ],
-    models: |values| {
+    models: Models::Listed(|values| {
         let [clock, records, epoch] =
-            ["max-clock", "max-records", "max-epoch"].map(|name| values.number(name));
+            ["max-clock", "records", "max-leader-epoch"].map(|name| values.number(name));
         let constants = TimestampConstants::new(clock, records, epoch);
-        let variants = values.chosen("variant", &TimestampVariant::ALL, |variant| variant.name);
-        let model = |variant: TimestampVariant| {
-            Ok(StateSpace::new(
-                variant.name,
-                Timestamps::new(variant, constants)?,
-            ))
-        };
-        variants.into_iter().map(model).collect()
-    },
+        let rules = values.chosen_or(
+            "rule",
+            &TimestampRule::ALL,
+            |rule| rule.name,
+            |rule| matches!(rule.name, "proposed-3026" | "kafka-0.10" | "kafka-4.0"),
+        );
+        let mut models = Vec::new();
+        for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
+            for &rule in &rules {
+                let model = Timestamps::new(rule, condition.faults, constants)?;
+                models
+                    .push(StateSpace::new(rule.name, model).under(condition.name, condition.when));
+            }
+        }
+        Ok(models)
+    }),
     engine: Engine::Stateright,
-    summarize: summary::guarantees,
-    custom_search: None,
+    summarize,
 };
+
+fn summarize(results: &mut Results) {
+    let holds = |property, text| Some(format!("{text} {}.", holds_when(results, property)?));
+    let violated = |property, text| {
+        let when = violated_when(results, cells(results, property))?;
+        Some(format!("{text} {when}."))
+    };
+    let limits = "create-time-within-limits";
+    let falls = (cells(results, "monotone-on-election").iter())
+        .any(|cell| cell.verdict == Verdict::Violated);
+    let summary = [
+        holds(
+            "monotone",
+            "LogAppendTime is monotone within a leader epoch",
+        ),
+        violated("monotone", "LogAppendTime can fall"),
+        falls.then(|| "LogAppendTime can fall when the leader changes.".to_owned()),
+        holds(limits, "The limits on CreateTime hold"),
+        violated(limits, "The limits can fail"),
+    ];
+    let summary = summary.into_iter().flatten().collect();
+    let origins = TimestampRule::ALL.map(|rule| (rule.name, rule.origin));
+    publish(results, summary, &origins);
+}

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use isrlab_checker::{Engine, Options, Verdict, check};
 use isrlab_models::check::table;
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
-use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareVariant};
-use stateright::Model;
+use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareRule};
+use stateright::{Checker, Model, StateRecorder};
+
+use crate::command::results;
 
 /// Returns the properties that this model is expected to violate.
 fn violated(model: &str) -> BTreeSet<String> {
@@ -21,67 +23,54 @@ fn violated(model: &str) -> BTreeSet<String> {
         .collect()
 }
 
-fn names(names: &[&str]) -> BTreeSet<String> {
-    names.iter().map(|name| (*name).to_owned()).collect()
+#[test]
+fn the_bound_on_the_age_of_an_end_offset_is_exact() {
+    for rule in MirrorRule::ALL
+        .into_iter()
+        .filter(|rule| rule.name() != "last-polled")
+    {
+        let constants = MirrorConstants {
+            timed: true,
+            ..MirrorConstants::no_fault(1)
+        };
+        let (recorder, states) = StateRecorder::new_with_accessor();
+        MirrorLag::new(rule, constants)
+            .unwrap()
+            .checker()
+            .visitor(recorder)
+            .spawn_bfs()
+            .join();
+        let ages = states()
+            .into_iter()
+            .filter_map(|state| state.reported().and(Some(state.leo_age)));
+        assert_eq!(ages.max(), Some(3), "{rule:?}");
+    }
+    assert!(violated("mirror-lag last-polled, 3 records, timed").contains("fresh"));
 }
 
-/// Without faults, the corrected rule's only flaw is that its lag is stale.
 #[test]
-fn the_corrected_rule_is_only_stale() {
-    let stale = names(&["never-below-now", "staleness-below-bound"]);
-    assert_eq!(
-        violated("mirror-lag jira-corrected, 3 source offsets"),
-        stale
-    );
-    assert!(
-        violated("mirror-lag jira, 3 source offsets").contains("quiet-ends-true"),
-        "it ends at 1"
-    );
-    assert!(
-        violated("mirror-lag last-polled, 3 source offsets").contains("staleness-within-bound")
-    );
-    assert!(violated("mirror-lag end-offsets, 3 source offsets").contains("never-negative"));
-    assert!(
-        violated("mirror-lag jira, 3 source offsets, 1 source recreation")
-            .contains("never-negative")
-    );
-    for rule in MirrorRule::ALL {
-        let model = format!(
-            "mirror-lag {}, 3 source offsets, callbacks in any order",
-            rule.name()
-        );
-        // A flush stores only an offset up to which all records are acknowledged.
-        let goes_back = rule.name() != "flushed";
-        assert_eq!(
-            violated(&model).contains("lro-never-back"),
-            goes_back,
-            "{model}"
+fn a_summary_says_only_what_was_checked() {
+    for (line, said, unsaid) in [
+        ("mirror-lag --rule jira", "can stay 1", "Use "),
+        ("mirror-lag --condition restart", "That is right", "Use "),
+        (
+            "mirror-lag --condition any-order",
+            "backlog does not",
+            "That is right",
+        ),
+        ("mirror-lag --max-states 10", "", "is monotone"),
+        (
+            "share-lag --rule broken-no-fencing --condition no-fault",
+            "is monotone",
+            "Use ",
+        ),
+    ] {
+        let summary = results(line).summary.join(" ");
+        assert!(
+            summary.contains(said) && !summary.contains(unsaid),
+            "{line}: {summary}"
         );
     }
-}
-
-#[test]
-fn the_share_lag_rises_only_after_a_failed_write() {
-    let of = |bound: &str| violated(&format!("share-lag kip-1226, {bound}"));
-    let rises: Vec<&str> = [
-        "2 records",
-        "2 records, 1 fail-over",
-        "2 records, 1 failed write",
-        "2 records, 1 lost write response",
-        "2 records, 1 log start move",
-        "2 records, 1 offset reset",
-    ]
-    .into_iter()
-    .filter(|bound| of(bound).contains("quiet-does-not-rise"))
-    .collect();
-    assert_eq!(
-        rises,
-        [
-            "2 records, 1 failed write",
-            "2 records, 1 lost write response"
-        ]
-    );
-    assert_eq!(of("2 records"), names(&["count-never-falls"]));
 }
 
 #[test]
@@ -111,9 +100,9 @@ fn a_leader_reads_altered_state_again_while_failovers_remain() {
     let constants = ShareConstants {
         failovers: 1,
         alterations: 1,
-        ..ShareConstants::plain(1)
+        ..ShareConstants::no_fault(1)
     };
-    let model = ShareLag::new(ShareVariant::Kip1226, constants).unwrap();
+    let model = ShareLag::new(ShareRule::Kip1226, constants).unwrap();
     let altered = model.next_state(&model.init_states()[0], ShareAction::Alter { offset: 0 });
     let mut actions = Vec::new();
     model.actions(&altered.unwrap(), &mut actions);
@@ -127,13 +116,10 @@ fn each_defect_has_a_counterexample() {
         let without = violated(&format!("share-lag kip-1226, {bound}"));
         with.difference(&without).cloned().collect::<BTreeSet<_>>()
     };
-    assert!(
-        extra("start-offset-moves-back", "2 records, 1 log start move")
-            .contains("start-offset-never-back")
-    );
-    assert!(extra("loses-acquired", "2 records, 1 fail-over").contains("no-record-lost"));
-    assert!(extra("no-fencing", "2 records, 1 fail-over").contains("never-understated"));
-    assert!(extra("end-offset-first", "2 records").contains("never-negative"));
+    assert!(extra("bug-19859", "2 records, 1 log start move").contains("start-offset-never-back"));
+    assert!(extra("bug-18494", "2 records, 1 fail-over").contains("no-record-lost"));
+    assert!(extra("broken-no-fencing", "2 records, 1 fail-over").contains("never-understated"));
+    assert!(extra("broken-read-order", "2 records").contains("never-negative"));
 }
 
 #[test]
@@ -145,15 +131,15 @@ fn both_engines_agree() {
     let mirror = MirrorConstants {
         gaps: 1,
         restarts: 1,
-        ..MirrorConstants::plain(2)
+        ..MirrorConstants::no_fault(2)
     };
     let mirror = MirrorLag::new(MirrorRule::ALL[1], mirror).unwrap();
     let share = ShareConstants {
         failovers: 1,
         log_moves: 1,
-        ..ShareConstants::plain(1)
+        ..ShareConstants::no_fault(1)
     };
-    let share = ShareLag::new(ShareVariant::Kip1226, share).unwrap();
+    let share = ShareLag::new(ShareRule::Kip1226, share).unwrap();
     let pairs = [
         (
             check(&mirror, &Options::default(), &mut |_| ()),

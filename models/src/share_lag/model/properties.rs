@@ -9,27 +9,36 @@ use isrlab_sim::protocol::share::RecordState;
 
 use super::ShareLag;
 use crate::bit_set::below;
-use crate::share_lag::constants::ShareVariant;
+use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
+use crate::share_lag::constants::ShareRule;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
 
-pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
+pub const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
+    PropertyDef {
+        info: MONOTONE,
+        premise: |_, state| state.last_quiet_lag.is_some(),
+        holds: |_, state| !state.rose,
+    },
+    PropertyDef {
+        info: RISE_IS_REAL,
+        premise: |_, state| state.last_quiet_lag.is_some(),
+        holds: |_, state| !state.rose_alone,
+    },
     PropertyDef {
         info: PropertyInfo::guarantee(
-            "exact-when-current",
-            "when the summary is current, the lag is the number of records still to be delivered",
-            "the summary equals the persisted state, no write is in flight, the leader's last write succeeded, and \
-             the log start is not above the persisted start offset",
+            "exact",
+            "with no write in flight, a new reading equals the backlog",
+            "no write is in flight, and the first reading is still current",
         ),
         premise: is_current,
         holds: |model, state| {
-            !is_current(model, state)
-                || model.lag_if_reported(state) == Some(model.undelivered(state))
+            !is_current(model, state) || model.lag_if_reported(state) == Some(state.backlog())
         },
     },
     PropertyDef {
         info: PropertyInfo::guarantee(
             "never-negative",
-            "the lag is never negative",
+            "the lag is at least 0",
             "the group coordinator can report a lag",
         ),
         premise: |model, state| model.lag_if_reported(state).is_some(),
@@ -38,52 +47,40 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
             "never-understated",
-            "the lag is never below the number of records still to be delivered",
-            "the group coordinator can report a lag, and the group's offset is not being altered",
+            "the lag is never below the backlog",
+            "the group coordinator can report a lag",
         ),
-        premise: |model, state| {
-            has_current_state_epoch(state) && model.lag_if_reported(state).is_some()
-        },
+        premise: |model, state| model.lag_if_reported(state).is_some(),
         holds: |model, state| {
-            !has_current_state_epoch(state)
-                || model
-                    .lag_if_reported(state)
-                    .is_none_or(|lag| lag >= model.undelivered(state))
+            model
+                .lag_if_reported(state)
+                .is_none_or(|lag| lag >= state.backlog())
         },
     },
     PropertyDef {
         info: PropertyInfo::guarantee(
             "start-offset-never-back",
-            "the start offset never moves back, unless it is altered",
+            "only a reset lowers the leader's start offset",
             "the start offset is above 0",
         ),
-        premise: |_, state| has_current_state_epoch(state) && state.start_offset > 0,
+        premise: |_, state| state.leader_is_current() && state.start_offset > 0,
         holds: |_, state| {
-            !has_current_state_epoch(state) || state.start_offset >= state.start_offset_max
+            !state.leader_is_current() || state.start_offset >= state.start_offset_max
         },
     },
     PropertyDef {
         info: PropertyInfo::guarantee(
-            "quiet-does-not-rise",
-            "lag is monotone: while nothing is produced or altered, the reported lag never rises",
-            "a lag was reported after the producers stopped",
-        ),
-        premise: |_, state| state.last_quiet_lag.is_some(),
-        holds: |_, state| !state.rose_in_quiet,
-    },
-    PropertyDef {
-        info: PropertyInfo::guarantee(
             "no-record-lost",
-            "records below the start offset are finished, and those up to the end offset are in flight",
+            "the leader skips no unfinished record",
             "the start offset or the end offset is above 0, and the leader has the current state",
         ),
-        premise: |_, state| has_current_state_epoch(state) && state.end_offset > 0,
-        holds: |_, state| !has_current_state_epoch(state) || lost_records(state) == 0,
+        premise: |_, state| state.leader_is_current() && state.end_offset > 0,
+        holds: |_, state| !state.leader_is_current() || lost_records(state) == 0,
     },
     PropertyDef {
         info: PropertyInfo::probe(
             "count-never-falls",
-            "the persisted delivery complete count alone never falls",
+            "no write lowers the delivery complete count",
             "the persisted count is above 0",
         ),
         premise: |_, state| state.persisted.count > Some(0),
@@ -92,7 +89,7 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
             "acquired-until-expiry",
-            "every acquired record has a lock that will expire, so that it can be delivered again",
+            "every acquired record has a running lock",
             "a record is acquired",
         ),
         premise: |_, state| acquired(state).next().is_some(),
@@ -100,27 +97,17 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 8] = [
     },
 ];
 
-/// False after an offset reset, until the leader reads the persisted state again.
-fn has_current_state_epoch(state: &ShareLagState) -> bool {
-    state.state_epoch == state.persisted.state_epoch
-}
-
 /// Whether a lag can be reported, and all of its inputs are up to date.
 fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
-    let reading_is_current = match model.variant {
-        ShareVariant::EndFirst => state.read.is_some_and(|read| read.offset == state.log_end),
+    let reading_is_current = match model.rule {
+        ShareRule::EndFirst => state.read.is_some_and(|read| read.offset == state.log_end),
         _ => state.read_is_current,
     };
-    model.lag_if_reported(state).is_some()
-        && has_current_state_epoch(state)
-        && reading_is_current
-        && state.writes[0].is_none()
-        && !state.write_failed
-        && state.persisted.start_offset >= state.log_start
+    model.lag_if_reported(state).is_some() && reading_is_current && state.writes[0].is_none()
 }
 
 /// Returns the offsets that are neither finished nor tracked, as a bit set.
-fn lost_records(state: &ShareLagState) -> u8 {
+pub fn lost_records(state: &ShareLagState) -> u8 {
     let in_flight = below(state.end_offset) & !below(state.start_offset);
     below(state.start_offset) & !state.done | in_flight & !state.tracked()
 }

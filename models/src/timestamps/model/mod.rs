@@ -7,9 +7,9 @@ use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, Sent
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
+use super::rule::{TimestampCondition, TimestampRule};
 use super::state::{Entry, RECORDS_MAX, TimestampState, WRAPPING};
-use super::variant::TimestampVariant;
-use crate::parameter::{ParameterError, in_range};
+use crate::parameter::{ParameterError, counted, in_range};
 
 /// The size of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -29,6 +29,17 @@ impl TimestampConstants {
             max_records,
             max_epoch,
         }
+    }
+}
+
+impl std::fmt::Display for TimestampConstants {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let records = counted(&[(self.max_records.into(), "record")]);
+        write!(
+            f,
+            "{records}, clocks 0 to {}, leader epochs 0 to {}",
+            self.max_clock, self.max_epoch
+        )
     }
 }
 
@@ -54,10 +65,11 @@ pub enum TimestampAction {
 /// How often a clock may move back in one run, counted over both brokers.
 const STEPS_BACK_MAX: u8 = 1;
 
-/// The model of one variant within one bound.
+/// The model of one rule within one bound.
 #[derive(Clone)]
 pub struct Timestamps {
-    pub(super) variant: TimestampVariant,
+    pub(super) rule: TimestampRule,
+    pub(super) condition: TimestampCondition,
     pub(super) constants: TimestampConstants,
 }
 
@@ -65,24 +77,29 @@ impl Timestamps {
     /// # Errors
     /// If a constant is out of range.
     pub fn new(
-        variant: TimestampVariant,
+        rule: TimestampRule,
+        condition: TimestampCondition,
         constants: TimestampConstants,
     ) -> Result<Self, ParameterError> {
         in_range("max-clock", constants.max_clock, 1..=4)?;
-        in_range("max-records", constants.max_records, 1..=RECORDS_MAX as u32)?;
-        in_range("max-epoch", constants.max_epoch, 0..=3)?;
-        Ok(Self { variant, constants })
+        in_range("records", constants.max_records, 1..=RECORDS_MAX as u32)?;
+        in_range("max-leader-epoch", constants.max_epoch, 0..=3)?;
+        Ok(Self {
+            rule,
+            condition,
+            constants,
+        })
     }
 
     /// Returns the timestamps that producers may send. LogAppendTime ignores them, so two are enough there.
     fn times(&self) -> Vec<i64> {
         let last = i64::from(self.constants.max_clock) + 1;
-        let mut times = if self.variant.is_create_time() {
+        let mut times = if self.is_create_time() {
             (NO_TIMESTAMP..=last).collect()
         } else {
             vec![NO_TIMESTAMP, last]
         };
-        times.extend(self.variant.wraps.then_some(WRAPPING));
+        times.extend((self.condition == TimestampCondition::Overflow).then_some(WRAPPING));
         times
     }
 
@@ -113,7 +130,7 @@ impl Timestamps {
             header: None,
             batch_max: record.timestamp,
         };
-        match validate(&self.variant.policy, &batch, state.length.into(), clock) {
+        match validate(&self.policy(), &batch, state.length.into(), clock) {
             Ok(stored) => {
                 for (index, record) in records.iter().enumerate() {
                     next.append(Entry {
@@ -130,7 +147,7 @@ impl Timestamps {
             Err(error) => {
                 let is_valid =
                     |index: usize| error.records.iter().all(|record| record.index != index);
-                if self.variant.keeps_good_records {
+                if self.rule.keeps_good_records {
                     let valid = records
                         .iter()
                         .enumerate()
@@ -158,7 +175,10 @@ impl Model for Timestamps {
             if clock < i64::from(self.constants.max_clock) {
                 actions.push(TimestampAction::Tick { broker });
             }
-            if self.variant.clock_steps_back && state.steps_back < STEPS_BACK_MAX && clock > 0 {
+            if self.condition == TimestampCondition::ClockBack
+                && state.steps_back < STEPS_BACK_MAX
+                && clock > 0
+            {
                 actions.push(TimestampAction::StepBack { broker });
             }
         }
@@ -217,7 +237,7 @@ impl Model for Timestamps {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        properties_of(properties::of(&self.variant))
+        properties_of(properties::of(self))
     }
 }
 

@@ -9,7 +9,6 @@ use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
 
 use super::Timestamps;
 use crate::timestamps::state::{Entry, TimestampState};
-use crate::timestamps::variant::TimestampVariant;
 
 const OUT_OF_ORDER: &str = "a stored time is below the one before it";
 
@@ -17,7 +16,7 @@ const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
             "create-time-within-limits",
-            "every stored CreateTime was within the limits of the leader's clock at its append",
+            "a stored time was within the limits, or is −1 (from 0.11 on)",
             "a record is stored whose time is not the leader's clock itself",
         ),
         premise: |_, state| {
@@ -27,7 +26,7 @@ const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
                 .any(|entry| entry.stored != entry.clock)
         },
         holds: |model, state| {
-            let policy = &model.variant.policy;
+            let policy = &model.policy();
             state
                 .records()
                 .iter()
@@ -48,7 +47,7 @@ const CREATE_TIME: [PropertyDef<Timestamps>; 2] = [
 const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
-            "append-time-rises-in-epoch",
+            "monotone",
             "within a leader epoch LogAppendTime never falls",
             "two records of one epoch are stored",
         ),
@@ -57,7 +56,7 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
     },
     PropertyDef {
         info: PropertyInfo::probe(
-            "append-time-rises",
+            "monotone-on-election",
             "LogAppendTime never falls when the leader changes",
             "records of two epochs are stored",
         ),
@@ -69,7 +68,7 @@ const LOG_APPEND_TIME: [PropertyDef<Timestamps>; 2] = [
 const WHOLE_BATCH: PropertyDef<Timestamps> = PropertyDef {
     info: PropertyInfo::guarantee(
         "whole-batch-or-nothing",
-        "a batch is in the log with all its records, in their order, or not at all",
+        "a batch is stored whole and in order, or not at all",
         "a record of a batch of two is stored",
     ),
     premise: |_, state| state.records().iter().any(|entry| entry.batch_size == 2),
@@ -78,9 +77,8 @@ const WHOLE_BATCH: PropertyDef<Timestamps> = PropertyDef {
 
 const WRAPPER: PropertyDef<Timestamps> = PropertyDef {
     info: PropertyInfo::guarantee(
-        "wrapper-as-rules-say",
-        "a compressed batch carries in its wrapper or header: the leader's clock (LogAppendTime), −1 (kafka-3026), \
-         or the largest time of its records",
+        "batch-time",
+        "a compressed batch has its largest time (−1 for the ticket's CreateTime)",
         "a compressed batch is stored",
     ),
     premise: |_, state| state.records().iter().any(|entry| entry.header.is_some()),
@@ -89,7 +87,7 @@ const WRAPPER: PropertyDef<Timestamps> = PropertyDef {
         let is_right = |(offset, entry): (usize, &Entry)| {
             entry
                 .header
-                .is_none_or(|time| time == expected_header(&model.variant, records, offset))
+                .is_none_or(|time| time == expected_header(model, records, offset))
         };
         records.iter().enumerate().all(is_right)
     },
@@ -98,32 +96,32 @@ const WRAPPER: PropertyDef<Timestamps> = PropertyDef {
 const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
-            "lookup-by-running-maximum",
-            "Kafka's time index finds the first offset at or after a given time",
+            "index-lookup",
+            "the time index finds the first record at or after a time",
             OUT_OF_ORDER,
         ),
         premise: |_, state| is_out_of_order(state),
-        holds: |_, state| agrees_with_scan(state, by_running_maximum),
+        holds: |_, state| wrong_lookup(state, by_running_maximum).is_none(),
     },
     PropertyDef {
         info: PropertyInfo::probe(
-            "lookup-by-own-times",
-            "a binary search, which assumes sorted times, finds the same offset",
+            "binary-search",
+            "a binary search of the log finds that record too",
             OUT_OF_ORDER,
         ),
         premise: |_, state| is_out_of_order(state),
-        holds: |_, state| agrees_with_scan(state, by_binary_search),
+        holds: |_, state| wrong_lookup(state, by_binary_search).is_none(),
     },
 ];
 
-/// Returns the properties that apply to a variant.
-pub fn of(variant: &TimestampVariant) -> Vec<PropertyDef<Timestamps>> {
-    let of_type = if variant.is_create_time() {
+/// Returns the properties that apply to a model.
+pub fn of(model: &Timestamps) -> Vec<PropertyDef<Timestamps>> {
+    let of_type = if model.is_create_time() {
         CREATE_TIME
     } else {
         LOG_APPEND_TIME
     };
-    let wrapper = (!variant.keeps_good_records).then_some(WRAPPER);
+    let wrapper = (!model.rule.keeps_good_records).then_some(WRAPPER);
     of_type
         .into_iter()
         .chain([WHOLE_BATCH])
@@ -165,12 +163,12 @@ fn are_whole_batches(records: &[Entry]) -> bool {
 }
 
 /// Returns the timestamp that belongs in the wrapper or header of the batch that contains `offset`.
-fn expected_header(variant: &TimestampVariant, records: &[Entry], offset: usize) -> i64 {
+pub fn expected_header(model: &Timestamps, records: &[Entry], offset: usize) -> i64 {
     let entry = &records[offset];
-    if !variant.is_create_time() {
+    if !model.is_create_time() {
         return entry.clock;
     }
-    if variant.policy.rules == TimestampRules::Kafka3026 {
+    if model.rule.rules == TimestampRules::Kafka3026 {
         return NO_TIMESTAMP;
     }
     let first = offset - usize::from(entry.batch_index);
@@ -187,21 +185,26 @@ fn is_out_of_order(state: &TimestampState) -> bool {
         .any(|pair| pair[1].stored < pair[0].stored)
 }
 
-/// Whether `search` agrees with a scan of the whole log, for each stored timestamp and the next higher one.
-fn agrees_with_scan(state: &TimestampState, search: fn(&[Entry], i64) -> Option<usize>) -> bool {
+/// Returns a time for which `search` and a scan of the whole log differ, and the results of both.
+/// It tries each stored timestamp and the next higher one.
+pub fn wrong_lookup(
+    state: &TimestampState,
+    search: fn(&[Entry], i64) -> Option<usize>,
+) -> Option<(i64, [Option<usize>; 2])> {
     let records = state.records();
     let targets = records
         .iter()
         .flat_map(|entry| [entry.stored, entry.stored.saturating_add(1)]);
     // Clients cannot search for a time before 1970.
-    targets.filter(|time| *time >= 0).all(|time| {
+    targets.filter(|time| *time >= 0).find_map(|time| {
         let scanned = records.iter().position(|entry| entry.stored >= time);
-        search(records, time) == scanned
+        let found = search(records, time);
+        (found != scanned).then_some((time, [found, scanned]))
     })
 }
 
 /// Searches like Kafka: a time index of the running maximum of whole batches gives the offset to start at.
-fn by_running_maximum(records: &[Entry], time: i64) -> Option<usize> {
+pub fn by_running_maximum(records: &[Entry], time: i64) -> Option<usize> {
     let mut index = TimeIndex::default();
     for (offset, entry) in records.iter().enumerate() {
         let is_last = entry.batch_index + 1 == entry.batch_size;
@@ -212,7 +215,7 @@ fn by_running_maximum(records: &[Entry], time: i64) -> Option<usize> {
 }
 
 /// Searches by bisection, which assumes sorted timestamps.
-fn by_binary_search(records: &[Entry], time: i64) -> Option<usize> {
+pub fn by_binary_search(records: &[Entry], time: i64) -> Option<usize> {
     let offset = records.partition_point(|entry| entry.stored < time);
     (offset < records.len()).then_some(offset)
 }

@@ -1,0 +1,129 @@
+//! The properties and the summary that both lag models share. `timestamps` uses parts of it.
+
+use isrlab_checker::{PropertyInfo, PropertyKind, Verdict};
+use itertools::Itertools;
+
+use crate::check::summary::{NO_FAULTS, guarantees, listed};
+use crate::check::{Cell, Results};
+
+const QUIET: &str = "a lag was reported after the producers stopped";
+
+pub(crate) const MONOTONE: PropertyInfo = PropertyInfo::guarantee(
+    "monotone",
+    "without new records, the lag never rises",
+    QUIET,
+);
+
+pub(crate) const RISE_IS_REAL: PropertyInfo = PropertyInfo::guarantee(
+    "rise-is-real",
+    "it then rises only if the backlog rose",
+    QUIET,
+);
+
+/// Returns the results of one property.
+pub(crate) fn cells<'a>(results: &'a Results, property: &str) -> Vec<&'a Cell> {
+    (results.matrix.iter())
+        .filter(|cell| cell.property == property)
+        .collect()
+}
+
+/// Returns the names of the rules that were checked.
+fn rules(results: &Results) -> Vec<&str> {
+    (results.matrix.iter())
+        .map(|cell| cell.rule.as_str())
+        .unique()
+        .collect()
+}
+
+/// Lists the conditions under which a property holds for every rule. `None` if there are none.
+pub(crate) fn holds_when(results: &Results, property: &str) -> Option<String> {
+    let cells = cells(results, property);
+    let mut conditions = cells.iter().map(|cell| &*cell.when).unique().collect_vec();
+    conditions.retain(|when| {
+        (cells.iter()).all(|cell| cell.when != *when || cell.verdict == Verdict::Holds)
+    });
+    (!conditions.is_empty()).then(|| listed(&conditions, "and"))
+}
+
+/// Lists the conditions of the violations among `cells`, and names the rules unless all are affected.
+pub(crate) fn violated_when(results: &Results, mut cells: Vec<&Cell>) -> Option<String> {
+    cells.retain(|cell| cell.verdict == Verdict::Violated);
+    let phrase = |cells: &[&Cell]| {
+        if cells.len() == rules(results).len() {
+            return cells[0].when.clone();
+        }
+        let names = cells.iter().map(|cell| &cell.rule).join(", ");
+        format!("{} ({names})", cells[0].when)
+    };
+    let phrases = cells
+        .chunk_by(|a, b| a.when == b.when)
+        .map(phrase)
+        .collect_vec();
+    let phrases = phrases.iter().map(String::as_str).collect_vec();
+    (!phrases.is_empty()).then(|| listed(&phrases, "or"))
+}
+
+/// Says when lag is monotone, when it rises with the backlog, and when it rises alone.
+pub(crate) fn monotonicity(results: &Results) -> Vec<String> {
+    let rises = |is_real: Verdict| {
+        let pairs = cells(results, MONOTONE.name)
+            .into_iter()
+            .zip(cells(results, RISE_IS_REAL.name));
+        let cells = pairs.filter_map(|(cell, real)| (real.verdict == is_real).then_some(cell));
+        violated_when(results, cells.collect())
+    };
+    let sentences = [
+        holds_when(results, MONOTONE.name).map(|when| format!("Lag is monotone {when}.")),
+        rises(Verdict::Holds)
+            .map(|when| format!("Lag can rise {when}. That is right: the backlog rises too.")),
+        rises(Verdict::Violated)
+            .map(|when| format!("Lag can rise while the backlog does not: {when}.")),
+        rises(Verdict::Inconclusive).map(|when| format!("Lag can rise {when}.")),
+    ];
+    sentences.into_iter().flatten().collect()
+}
+
+/// Recommends a rule if it was checked without faults, and kept every guarantee.
+pub(crate) fn recommendation(results: &Results, rule: &str, formula: &str) -> Option<String> {
+    let verdicts = (results.matrix.iter())
+        .filter(|cell| cell.rule == rule && cell.when == NO_FAULTS)
+        .filter(|cell| results.property(cell).kind == PropertyKind::Guarantee)
+        .map(|cell| cell.verdict);
+    (verdicts.dedup().eq([Verdict::Holds]))
+        .then(|| format!("Use {rule}: {formula}. It keeps every guarantee {NO_FAULTS}."))
+}
+
+/// Sets the summary and the footer. `origins` has the name and the origin of every rule.
+pub(crate) fn publish(results: &mut Results, summary: Vec<String>, origins: &[(&str, &str)]) {
+    if !results.survey || summary.is_empty() {
+        guarantees(results);
+    }
+    // The headline of a failed check must name the failure.
+    let at = if results.fails() {
+        results.summary.len()
+    } else {
+        0
+    };
+    results.summary.splice(at..at, summary);
+
+    let bounds = (results.reports.iter())
+        .map(|report| report.bound.split(", ").collect_vec())
+        .collect_vec();
+    let common = (bounds.iter().flatten().unique())
+        .filter(|part| bounds.iter().all(|bound| bound.contains(part)))
+        .join(", ");
+    let checked = origins
+        .iter()
+        .filter(|(rule, _)| rules(results).contains(rule))
+        .collect_vec();
+    let legend = (checked.chunk_by(|a, b| a.1 == b.1))
+        .map(|alike| {
+            format!(
+                "{}: {}.",
+                alike.iter().map(|it| it.0).join(", "),
+                alike[0].1
+            )
+        })
+        .join(" ");
+    results.searched = vec![format!("{common}. {legend}")];
+}

@@ -1,0 +1,104 @@
+//! The rules, and the conditions under which they are checked.
+
+use isrlab_sim::protocol::timestamp::{
+    TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
+};
+
+use super::Timestamps;
+use crate::check::Condition;
+
+/// A way to validate timestamps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct TimestampRule {
+    pub name: &'static str,
+    pub(super) origin: &'static str,
+    pub(super) rules: TimestampRules,
+    /// A deliberate defect: the broker appends the valid records of a rejected batch.
+    pub(super) keeps_good_records: bool,
+}
+
+const fn release(name: &'static str, rules: TimestampRules) -> TimestampRule {
+    TimestampRule {
+        name,
+        origin: "released Kafka",
+        rules,
+        keeps_good_records: false,
+    }
+}
+
+impl TimestampRule {
+    /// The other [`TimestampRules`] change nothing that the model stores.
+    pub const ALL: [Self; 6] = [
+        Self {
+            origin: "proposal",
+            ..release("proposed-3026", TimestampRules::Kafka3026)
+        },
+        release("kafka-0.10", TimestampRules::V0_10),
+        release("kafka-0.11", TimestampRules::V0_11),
+        release("kafka-3.6", TimestampRules::V3_6),
+        release("kafka-4.0", TimestampRules::V4_0),
+        Self {
+            origin: "deliberately broken",
+            keeps_good_records: true,
+            ..release("broken-partial-batch", TimestampRules::V4_0)
+        },
+    ];
+}
+
+/// A topic's timestamp type, and the fault of its brokers or producers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display)]
+pub enum TimestampCondition {
+    CreateTime,
+    /// Producers also send a time so far back that Kafka's 64-bit difference overflows.
+    #[strum(to_string = "CreateTime that overflows")]
+    Overflow,
+    LogAppendTime,
+    #[strum(to_string = "LogAppendTime, 1 clock step back")]
+    ClockBack,
+}
+
+pub(super) const CONDITIONS: [Condition<TimestampCondition>; 4] = [
+    Condition {
+        name: "create-time",
+        when: "with ordinary timestamps",
+        faults: TimestampCondition::CreateTime,
+    },
+    Condition {
+        name: "overflow",
+        when: "if a timestamp is 2⁶³ before the clock",
+        faults: TimestampCondition::Overflow,
+    },
+    Condition {
+        name: "append-time",
+        when: "if clocks only advance",
+        faults: TimestampCondition::LogAppendTime,
+    },
+    Condition {
+        name: "clock-back",
+        when: "if a clock steps back",
+        faults: TimestampCondition::ClockBack,
+    },
+];
+
+impl Timestamps {
+    /// The limits are in ticks. They differ where the rules have one for each direction.
+    pub(super) fn policy(&self) -> TimestampPolicy {
+        TimestampPolicy {
+            timestamp_type: match self.condition {
+                TimestampCondition::CreateTime | TimestampCondition::Overflow => {
+                    TimestampType::CreateTime
+                }
+                _ => TimestampType::LogAppendTime,
+            },
+            limits: TimestampLimits {
+                before_max: 1,
+                after_max: (self.rule.rules < TimestampRules::V3_6).into(),
+            },
+            ..TimestampPolicy::new(self.rule.rules)
+        }
+    }
+
+    pub(super) fn is_create_time(&self) -> bool {
+        self.policy().timestamp_type == TimestampType::CreateTime
+    }
+}
