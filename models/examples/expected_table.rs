@@ -1,7 +1,7 @@
 //! Prints the current results of one check as rows for the tables in `models/expected`:
 //!
 //! ```text
-//! cargo run --release --example expected_table -- share-lag --records 1
+//! cargo run --release --example expected_table -- share-lag --all
 //! ```
 //!
 //! Read the difference before you commit it: every changed line is a changed result.

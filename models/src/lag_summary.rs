@@ -16,7 +16,7 @@ pub(crate) const MONOTONE: PropertyInfo = PropertyInfo::guarantee(
 
 pub(crate) const RISE_IS_REAL: PropertyInfo = PropertyInfo::guarantee(
     "rise-is-real",
-    "it then rises only if the backlog rose",
+    "without new records, the lag rises only if the backlog rose",
     QUIET,
 );
 
@@ -59,7 +59,6 @@ pub(crate) fn violated_when(results: &Results, mut cells: Vec<&Cell>) -> Option<
         .chunk_by(|a, b| a.when == b.when)
         .map(phrase)
         .collect_vec();
-    let phrases = phrases.iter().map(String::as_str).collect_vec();
     (!phrases.is_empty()).then(|| listed(&phrases, "or"))
 }
 

@@ -27,7 +27,7 @@ pub trait Replay {
     /// If the simulator cannot replay it.
     fn scenario(&self, _counterexample: &Trace) -> Result<String, ReplayError> {
         Err(ReplayError::Unsupported(
-            "the simulator cannot replay this model",
+            "the simulator cannot replay this model; use --traces FOLDER to write its counterexamples as text",
         ))
     }
 }

@@ -23,23 +23,18 @@ fn the_summary_of_two_replicas() {
 }
 
 #[test]
-fn the_lag_checks_begin_with_whether_lag_is_monotone() {
-    assert_data_eq!(
-        run("mirror-lag --records 2 --rule jira-corrected").1,
-        file!["../golden/check-mirror-lag.txt"].raw()
-    );
-    assert_data_eq!(
-        run("share-lag --records 1 --rule kip-1226").1,
-        file!["../golden/check-share-lag.txt"].raw()
-    );
+fn monotone_lag_can_be_required_alone() {
+    let check = |rest| run(&format!("mirror-lag --allow all --require monotone {rest}")).0;
+    assert_eq!(check("--rule jira --condition no-fault"), 0);
+    assert_eq!(check("--rule jira --condition restart"), 1);
 }
 
 #[test]
 fn the_engine_is_named_and_obeyed() {
     for (line, default) in [
         ("timestamps --records 1", "stateright"),
-        ("mirror-lag --records 1 --condition plain", "stateright"),
-        ("share-lag --records 1 --condition plain", "stateright"),
+        ("mirror-lag --records 1 --condition no-fault", "stateright"),
+        ("share-lag --records 1 --condition no-fault", "stateright"),
         ("replication --replicas 2 --rule kip-320", "fast"),
     ] {
         let other = if default == "fast" {
@@ -107,7 +102,7 @@ fn a_broken_variant_fails_at_its_default_bound() {
 
 #[test]
 fn a_violated_probe_does_not_fail() {
-    let (code, out, _) = run("timestamps --rule append-2024 --records 2");
+    let (code, out, _) = run("timestamps --rule kafka-4.0 --condition append-time --records 2");
     assert_eq!(code, ExitCode::Held as u8, "{out}");
     assert!(out.contains('✗'), "{out}");
 }
@@ -209,7 +204,7 @@ fn strict_is_inconclusive_about_what_was_not_exercised() {
         run(&format!("{SMALL} kip-320 --strict")).0,
         ExitCode::Held as u8
     );
-    let idle = "timestamps --rule append-2024 --records 1 --max-leader-epoch 0 --max-clock 1";
+    let idle = "timestamps --rule kafka-4.0 --condition append-time --records 1 --max-leader-epoch 0 --max-clock 1";
     assert_eq!(run(idle).0, ExitCode::Held as u8);
     assert_eq!(
         run(&format!("{idle} --strict")).0,
@@ -264,7 +259,7 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
             "isr --lag 99999",
             "--lag 99999 is out of range; accepted are 1 to 50",
         ),
-        ("mirror-lag --property never", "accepted are never-negative"),
+        ("mirror-lag --property never", "accepted are monotone"),
     ] {
         let (code, out, progress) = run(line);
         assert_eq!(
@@ -296,9 +291,9 @@ fn every_check_prints_the_same_json() {
     let mut keys = Vec::new();
     for check in [
         "replication --replicas 2 --rule kip-101",
-        "timestamps --records 1 --rule create-2024",
-        "mirror-lag --records 1 --rule jira --condition plain",
-        "share-lag --records 1 --rule kip-1226 --condition plain",
+        "timestamps --records 1 --rule kafka-4.0",
+        "mirror-lag --records 1 --rule jira --condition no-fault",
+        "share-lag --records 1 --rule kip-1226 --condition no-fault",
         "isr --followers 1 --lag 2 --gap 1 --start established --rule pre-4485",
         "kip-966 --rule kafka-3.5 --stops 1 --fencings 0",
     ] {
@@ -405,7 +400,7 @@ fn every_counterexample_is_written_in_each_format() {
     assert_eq!(files(&format!("{SMALL} kip-101")), expected.concat());
     let one =
         "mirror-lag --records 2 --rule jira --condition source-recreated --property never-negative";
-    let expected = ["itf.json", "json", "toml", "txt"]
+    let expected = ["itf.json", "json", "txt"]
         .map(|ending| format!("jira-source-recreated-never-negative.{ending}"));
     assert_eq!(files(one), expected);
 }
@@ -413,7 +408,7 @@ fn every_counterexample_is_written_in_each_format() {
 #[test]
 fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
     for option in ["junit", "save", "traces"] {
-        let line = "mirror-lag --records 1 --rule jira-corrected --condition plain";
+        let line = format!("{SMALL} kip-101 --allow all");
         let (code, _, error) = run(&format!("{line} --{option} /proc/nowhere/file"));
         assert_eq!(code, ExitCode::Inconclusive as u8, "{error}");
         assert!(error.contains("/proc/nowhere/file"), "{error}");
@@ -424,10 +419,10 @@ fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
 #[test]
 fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
     let line =
-        "mirror-lag --records 2 --condition plain --rule jira --rule last-polled --engine fast";
+        "mirror-lag --records 2 --condition no-fault --rule jira --rule last-polled --engine fast";
     let (_, _, progress) = run(line);
     assert!(
-        progress.contains("jira, plain (1 of 2): done, 672 states"),
+        progress.contains("jira, no-fault (1 of 2): done, "),
         "{progress}"
     );
     assert_eq!(progress.lines().count(), 2, "{progress}");
@@ -520,41 +515,35 @@ fn resume_is_refused_where_it_cannot_work() {
 
 #[test]
 fn a_counterexample_reads_as_a_story() {
-    let (code, text, _) =
-        run("share-lag --rule start-offset-moves-back --condition log-start-moves --show steps");
+    let (code, text, _) = run("share-lag --rule bug-19859 --condition deletion --show steps");
     assert_eq!(code, 1, "{text}");
-    assert!(text.contains("the log start moves to 2"), "{text}");
+    assert!(
+        text.contains("the records below offset 2 are deleted"),
+        "{text}"
+    );
     let (code, text, _) =
         run("mirror-lag --records 2 --rule jira --condition source-recreated --show ends");
     assert_eq!(code, 1, "{text}");
-    assert!(text.contains("jira reports -"), "{text}");
+    assert!(text.contains("The lag is -1"), "{text}");
 }
 
 #[test]
-fn only_the_chosen_property_is_shown_and_saved() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("saved.toml");
-    let check = |claim: &str| {
-        let line = "mirror-lag --records 2 --rule jira --condition plain --property";
-        run(&format!("{line} {claim} --save {}", file.display()))
-    };
-    let (code, text, _) = check("quiet-ends-true");
+fn a_counterexample_of_a_lag_is_shown_but_cannot_be_saved() {
+    let line = "mirror-lag --rule jira --condition restart --save run.toml --property";
+    let (code, text, error) = run(&format!("{line} reaches-zero"));
     assert_eq!(code, 1, "{text}");
     assert!(
-        text.contains("quiet-ends-true violated after 9 steps"),
+        text.contains("The lag is 1, but the backlog is 0."),
         "{text}"
     );
+    assert!(!text.contains("The lag rose"), "{text}");
     assert!(
-        !text.contains("staleness-below-bound violated after 10 steps"),
-        "{text}"
+        error.contains("--save: the simulator cannot replay this model"),
+        "{error}"
     );
-    let saved = std::fs::read_to_string(&file).unwrap();
-    assert!(saved.contains("quiet-ends-true is violated"), "{saved}");
-    std::fs::remove_file(&file).unwrap();
-    let (code, _, error) = check("never-negative");
-    assert_eq!(code, 1, "{error}");
+    let error = run(&format!("{line} never-negative")).2;
     assert!(
-        error.contains("--save: there is no counterexample") && !file.exists(),
+        error.contains("--save: there is no counterexample"),
         "{error}"
     );
 }

@@ -252,8 +252,8 @@ fn errors_say_what_would_be_accepted() {
     assert!(refused("isr --property g3").contains("g2-at-removal"));
     assert!(refused("kip-1").contains("unrecognized subcommand"));
     assert!(
-        serve("timestamps --rule append-2024 --records 1")
+        serve("timestamps --rule kafka-4.0 --records 1")
             .title
-            .contains("append-2024")
+            .contains("kafka-4.0")
     );
 }

@@ -15,7 +15,7 @@ fn isrlab(arguments: &[&str]) -> (i32, String) {
 #[test]
 fn every_check_tells_progress_unless_it_is_to_be_quiet() {
     let checks: [&[&str]; 4] = [
-        &["check", "timestamps", "--rule", "append-2024"],
+        &["check", "timestamps", "--rule", "proposed-3026"],
         &[
             "check",
             "mirror-lag",
@@ -24,7 +24,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
             "--rule",
             "jira",
             "--condition",
-            "plain",
+            "no-fault",
         ],
         &[
             "check",
@@ -34,7 +34,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
             "--rule",
             "kip-1226",
             "--condition",
-            "plain",
+            "no-fault",
         ],
         &[
             "check",

@@ -70,6 +70,18 @@ fn a_changed_setting_gives_the_full_report() {
 }
 
 #[test]
+fn the_checks_of_lags_and_timestamps_fit_a_screen_and_are_in_their_pages() {
+    let [mirror, share, timestamps] = ["mirror-lag", "share-lag", "timestamps"].map(|check| {
+        let output = Lab::new().run(&["check", check]).code(0).out;
+        let is_narrow = output.lines().all(|line| line.chars().count() <= 100);
+        assert!(is_narrow && output.lines().count() <= 35, "{output}");
+        output
+    });
+    assert_shows("docs/findings/lag.md", &[&mirror, &share]);
+    assert_shows("docs/findings/timestamps.md", &[&timestamps]);
+}
+
+#[test]
 fn the_page_about_lags_shows_what_its_command_draws() {
     let page = include_str!("../../../docs/findings/lag.md");
     assert!(page.contains("](mirror-lag.svg)") && page.contains("isrlab replay mirror-lag-idle`"));

@@ -171,9 +171,15 @@ fn a_check_leaves_a_folder_and_its_report() {
             "--followers",
             "1",
         ],
-        &["timestamps", "--rule", "create-0.10"],
-        &["mirror-lag", "--rule", "jira", "--condition", "plain"],
-        &["share-lag", "--rule", "kip-1226", "--condition", "plain"],
+        &[
+            "timestamps",
+            "--rule",
+            "kafka-0.10",
+            "--condition",
+            "create-time",
+        ],
+        &["mirror-lag", "--rule", "jira", "--condition", "no-fault"],
+        &["share-lag", "--rule", "kip-1226", "--condition", "no-fault"],
     ];
     for (check, code) in checks.into_iter().zip([1, 0, 0, 1, 0]) {
         let mut args = vec!["check"];
@@ -233,7 +239,9 @@ fn a_check_does_not_touch_a_folder_of_somebody_elses() {
         "check",
         "timestamps",
         "--rule",
-        "create-0.10",
+        "kafka-0.10",
+        "--condition",
+        "create-time",
         "--out",
         "mine",
     ];
@@ -251,7 +259,9 @@ fn answers_that_are_missing_or_changed_are_named() {
         "check",
         "timestamps",
         "--rule",
-        "create-0.10",
+        "kafka-0.10",
+        "--condition",
+        "create-time",
         "--out",
         "out",
     ])

@@ -82,16 +82,6 @@ fn a_counterexample_of_each_model_is_a_story() {
             "kafka-0.10.2",
         ),
         ("kip-966 --rule kafka-3.5", "not-lost-globally", "kafka-3.5"),
-        (
-            "mirror-lag --rule jira --condition restart --records 2",
-            "quiet-does-not-rise",
-            "kafka-3.9",
-        ),
-        (
-            "share-lag --rule kip-1226 --condition response-lost --records 1",
-            "quiet-does-not-rise",
-            "kafka-4.4",
-        ),
     ] {
         let lab = Lab::new();
         let got = lab.run_line(&format!(

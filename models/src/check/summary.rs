@@ -6,10 +6,9 @@ use isrlab_checker::{PropertyKind, Verdict};
 use itertools::Itertools;
 
 use super::results::{Cell, Results, RuleResult, Sentence};
+use crate::lag_summary::MONOTONE;
 use crate::text::capitalize;
 
-/// The name of the property "lag is monotone" in both `mirror_lag` and `share_lag`.
-pub(crate) const MONOTONE: &str = "quiet-does-not-rise";
 /// The circumstances of a model without faults.
 pub(crate) const NO_FAULTS: &str = "without faults";
 
@@ -76,7 +75,7 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
     };
     let cells = results.matrix.iter().unique_by(|cell| cell.property);
     cells
-        .sorted_by_key(|cell| cell.property != MONOTONE)
+        .sorted_by_key(|cell| cell.property != MONOTONE.name)
         .map(sentence)
         .collect()
 }
@@ -159,49 +158,4 @@ pub(crate) fn guarantees(results: &mut Results) {
     results
         .summary
         .extend(violating.into_iter().chain(passing(results)));
-}
-
-/// Says whether lag is monotone, and when it is not. If `main` is among the rules, the sentence is about it.
-pub(crate) fn monotonicity(results: &mut Results, main: Option<&str>) {
-    if !results.survey {
-        guarantees(results);
-    }
-    let mut cells: Vec<&Cell> = results
-        .matrix
-        .iter()
-        .filter(|cell| cell.property == MONOTONE)
-        .collect();
-    if cells.iter().any(|cell| Some(cell.rule.as_str()) == main) {
-        cells.retain(|cell| Some(cell.rule.as_str()) == main);
-    }
-    let subject = match cells.iter().map(|cell| &cell.rule).unique().collect_vec()[..] {
-        [rule] => format!("Under {rule} lag"),
-        _ => "Lag".to_owned(),
-    };
-    let rises = violated_when(cells.iter().copied());
-    let mut holds = cells
-        .iter()
-        .map(|cell| cell.when.as_str())
-        .unique()
-        .collect_vec();
-    holds.retain(|when| {
-        cells
-            .iter()
-            .all(|cell| cell.when != *when || cell.verdict == Verdict::Holds)
-    });
-    let parts = [
-        (!holds.is_empty()).then(|| format!("is monotone {}", listed(&holds, "and"))),
-        (!rises.is_empty())
-            .then(|| format!("can rise without new records {}", listed(&rises, "or"))),
-    ];
-    let parts: Vec<String> = parts.into_iter().flatten().collect();
-    let mut summary = results.summary.clone();
-    if !parts.is_empty() {
-        let mut headline = format!("{subject} {}.", parts.join(". It "));
-        if rises.is_empty() && results.fails() && !summary.is_empty() {
-            headline += &format!(" But {}", summary.remove(0));
-        }
-        summary.insert(0, headline);
-    }
-    results.summary = summary;
 }

@@ -148,7 +148,7 @@ fn summarize(results: &mut Results) {
         .filter_map(|cell| {
             let state = &results.trace(cell)?.steps.last()?.state;
             let lag = state.iter().find(|it| it.name == describe::REPORTED_LAG)?;
-            Some((lag.value.to_string(), cell.variant.as_str()))
+            Some((lag.value.to_string(), cell.rule.as_str()))
         });
     for (lag, rules) in wrong_ends.into_group_map().into_iter().sorted() {
         let rules = listed(&rules, "and");

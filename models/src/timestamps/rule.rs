@@ -20,7 +20,7 @@ pub struct TimestampRule {
 const fn release(name: &'static str, rules: TimestampRules) -> TimestampRule {
     TimestampRule {
         name,
-        origin: "released Kafka",
+        origin: "released",
         rules,
         keeps_good_records: false,
     }

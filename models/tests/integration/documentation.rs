@@ -1,6 +1,6 @@
 //! The pages in `docs` show the results of checks. Above each such block a comment says which:
 //!
-//! - `<!-- check mirror-lag --condition plain: table 1 -->`
+//! - `<!-- check replication: table 1 -->`
 //! - `<!-- check replication --rule kip-101: strong-isr -->`, the counterexample to a property
 //! - `<!-- check kip-966 --rule kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
 
@@ -175,7 +175,6 @@ fn lag() {
 }
 
 #[test]
-#[ignore = "a large search: .ci/full searches"]
 fn timestamps() {
     assert_up_to_date("timestamps.md", |_| true);
 }

@@ -10,7 +10,9 @@ use isrlab_checker::{
 use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
 use isrlab_models::kip_966::{self, ALTER_REQUESTS, Kip966, Limits as Faults};
 use isrlab_models::replication::{Constants, Replication, Variant};
-use isrlab_models::timestamps::{TimestampConstants, TimestampVariant, Timestamps};
+use isrlab_models::timestamps::{
+    TimestampCondition, TimestampConstants, TimestampRule, Timestamps,
+};
 use strum::VariantArray;
 
 use crate::grid::Grid;
@@ -195,12 +197,17 @@ fn a_wider_word_changes_nothing() {
     }
 }
 
+fn timestamp_models() -> impl Iterator<Item = Timestamps> {
+    let conditions = [TimestampCondition::Overflow, TimestampCondition::ClockBack];
+    itertools::iproduct!(TimestampRule::ALL, conditions).map(|(rule, condition)| {
+        Timestamps::new(rule, condition, TimestampConstants::new(1, 2, 1)).expect("valid")
+    })
+}
+
 #[test]
 fn engines_agree_on_timestamps() {
-    for variant in TimestampVariant::ALL {
-        assert_engines_agree(
-            &Timestamps::new(variant, TimestampConstants::new(1, 2, 1)).expect("valid"),
-        );
+    for model in timestamp_models() {
+        assert_engines_agree(&model);
     }
 }
 
@@ -210,8 +217,7 @@ fn packing_is_undone_by_unpacking_in_every_reachable_state() {
         reachable(&AsyncIsr::new(AsyncIsrVariant::ShrinkImmediately, constants).expect("valid"))
     };
     assert_eq!(states(AsyncIsrConstants::new(2, 3, 3)), 1100);
-    for variant in TimestampVariant::ALL {
-        let model = Timestamps::new(variant, TimestampConstants::new(1, 2, 1)).expect("valid");
+    for model in timestamp_models() {
         assert!(reachable(&model) > 10);
     }
 }

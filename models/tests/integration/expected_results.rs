@@ -10,7 +10,7 @@ use isrlab_models::replication::{Constants, Replication, Variant};
 use crate::command::results;
 
 /// Checks that take seconds, and the number of rows that the tables have for them.
-const SMALL: [(&str, usize); 10] = [
+const SMALL: [(&str, usize); 8] = [
     (
         "kip-966 --min-isr 1 --wipes 0 --shrinks 1 --rule elr --rule no-partition-epoch --rule as-released",
         24,
@@ -29,17 +29,12 @@ const SMALL: [(&str, usize); 10] = [
         "replication --max-leader-epoch 1 --max-offset 1 --max-version 2",
         20,
     ),
-    ("timestamps --records 2", TIMESTAMPS),
-    ("mirror-lag --records 2", 6 * 5 * 9),
-    ("share-lag --records 1", SHARE),
+    ("timestamps --all", 6 * 4 * 6 - 4),
     ("timestamps --records 2 --engine fast", 0),
 ];
 
-const TIMESTAMPS: usize = 95;
-const SHARE: usize = 6 * 8 * 8;
-
 /// Checks with millions of states.
-const LARGE: [(&str, usize); 8] = [
+const LARGE: [(&str, usize); 7] = [
     ("kip-966", 112),
     (
         "kip-966 --wipes 1 --rule as-released --rule no-partition-epoch",
@@ -54,9 +49,8 @@ const LARGE: [(&str, usize); 8] = [
         "replication --log-size 1 --records 1 --max-leader-epoch 3 --rule kip-320-first-try --rule kip-320",
         8,
     ),
-    ("timestamps", TIMESTAMPS),
-    ("mirror-lag", 6 * 5 * 9),
-    ("share-lag", SHARE),
+    ("mirror-lag --all", 6 * (6 * 7 + 1)),
+    ("share-lag --all", 6 * 8 * 9),
 ];
 
 fn assert_as_expected(checks: &[(&str, usize)]) {
@@ -71,7 +65,8 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
             }
         }
         assert!(
-            results.survey != line.contains("--") && (!results.survey || !results.fails()),
+            results.survey != line.trim_end_matches(" --all").contains("--")
+                && (!results.survey || !results.fails()),
             "{line}"
         );
         assert!(compared == rows || rows == 0, "{line}: {compared} rows");

@@ -419,7 +419,7 @@ fn overview(check: &CheckResults, view: &CheckView) -> Vec<Block> {
     }
     let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
     let command = (check.counterexample_command.iter().filter(|_| shows_none))
-        .map(|command| Block::Preformatted(format!("{command}  # a counterexample")));
+        .map(|command| Block::Preformatted(format!("{command}  # example")));
     let notes = check.searched.iter().chain([&extent]).map(Block::note);
     [Block::Properties(table)]
         .into_iter()

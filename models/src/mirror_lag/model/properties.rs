@@ -38,12 +38,13 @@ const PROPERTIES: [PropertyDef<MirrorLag>; 7] = [
     PropertyDef {
         info: PropertyInfo::guarantee(
             "never-understated",
-            "it counts all missing records below the LEO it read",
+            "the lag counts each missing record below its LEO",
             REPORTS_LAG_OF_THIS_TOPIC,
         ),
         premise: |_, state| lag_of_this_topic(state).is_some(),
         holds: |_, state| {
-            lag_of_this_topic(state).is_none_or(|lag| lag >= state.missing_below(state.seen_end))
+            lag_of_this_topic(state)
+                .is_none_or(|lag| lag.max(0) >= state.missing_below(state.seen_end))
         },
     },
     PropertyDef {

@@ -106,7 +106,7 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
     PropertyDef {
         info: PropertyInfo::probe(
             "binary-search",
-            "a binary search of the log finds that record too",
+            "a binary search finds the first record at or after a time",
             OUT_OF_ORDER,
         ),
         premise: |_, state| is_out_of_order(state),
