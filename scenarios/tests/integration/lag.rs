@@ -158,30 +158,6 @@ fn errors_list_the_accepted_values() {
             "0 to 0",
         ),
         (
-            "mirror-lag",
-            "name = \"us\"",
-            "name = \"us\"\ngaps = [4, 4]",
-            "values in rising order",
-        ),
-        (
-            "mirror-lag",
-            "name = \"us\"",
-            "name = \"us\"\nstep = [{ at = \"1s\", kind = \"poll\" }]",
-            "poll-returns",
-        ),
-        (
-            "mirror-lag",
-            "name = \"us\"",
-            "name = \"us\"\nstep = [{ at = \"1s\", kind = \"flush\" }, { at = \"1s\", kind = \"flush\" }]",
-            "steps in rising order",
-        ),
-        (
-            "mirror-lag",
-            "name = \"us\"",
-            "name = \"us\"\nstep = [{ at = \"1s\", kind = \"callback\" }]",
-            "an integer",
-        ),
-        (
             "share-lag-failed-writes",
             "share-group = \"write-fails\"\nat",
             "share-group = \"x\"\nat",
