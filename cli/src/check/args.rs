@@ -103,7 +103,7 @@ pub struct Common {
     /// Write every counterexample to this folder, as text, JSON, ITF and, where possible, as a scenario
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub traces: Option<PathBuf>,
-    /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`
+    /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`; only for isr, replication and kip-966
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub save: Option<PathBuf>,
     /// Write results.csv, counterexamples and the input of `isrlab report` to this folder

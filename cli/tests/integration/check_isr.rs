@@ -31,6 +31,8 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ("proposed-4485", "rejoins-isr"),
         ("post-4485 --strict", ""),
         ("equal-leo --strict", ""),
+        ("equal-leo --reads 8 --strict", ""),
+        ("pre-4485 --reads 1", "no-flapping rejoins-isr stays-in-isr"),
         ("hybrid --writes 1", "leaves-isr"),
         ("equal-leo --gap 3", "no-flapping rejoins-isr stays-in-isr"),
         ("proposed-4485 --allow rejoins-isr", ""),
@@ -82,7 +84,7 @@ fn a_new_leader_removes_a_follower_only_if_it_has_two() {
 
 #[test]
 fn an_untested_guarantee_is_not_green() {
-    for options in ["--start election", "--behaviour any", "--reads 1"] {
+    for options in ["--start election", "--behaviour any"] {
         for (gate, expected) in [("", 0), ("--strict", 3), ("--require stays-in-isr", 3)] {
             let (code, out, _) = run(&format!(
                 "isr --rule post-4485 --followers 1 {options} {gate}"

@@ -123,7 +123,7 @@ impl Request {
 pub enum CheckError {
     #[error(transparent)]
     Parameter(#[from] ParameterError),
-    #[error("--{option} {name}: no such property; accepted are {}", .accepted.join(", "))]
+    #[error("--{option} {name}: the selected rules and conditions have no such property; accepted are {}", .accepted.join(", "))]
     UnknownProperty {
         option: &'static str,
         name: String,

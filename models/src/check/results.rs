@@ -64,7 +64,7 @@ pub struct Cell {
     pub fails: bool,
     /// The exact bound, for properties that are about one: a number or `unbounded`.
     pub value: Option<String>,
-    /// The unit of `value`: `ms` or `removals`.
+    /// The unit of a finite `value`: `ms` or `removals`.
     pub unit: Option<&'static str>,
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
@@ -149,7 +149,7 @@ pub struct RuleResult {
 
 impl Sentence {
     /// Whether it was not tested under any rule. A guarantee must be tested under each.
-    fn is_untested(&self) -> bool {
+    pub(super) fn is_untested(&self) -> bool {
         let mut is_untested = self.results.iter().map(|result| {
             let mut of_rule = self.results.iter().filter(|it| it.rule == result.rule);
             of_rule.all(|it| it.verdict == Verdict::NotTested)

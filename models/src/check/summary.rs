@@ -108,14 +108,19 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
         .iter()
         .filter(|it| it.allowed && !it.rules_with(Verdict::Violated).is_empty());
     let allowed = listed(&allowed.map(|it| it.property).collect_vec(), "and");
+    let tested = if enforced(results).any(Sentence::is_untested) {
+        "tested "
+    } else {
+        ""
+    };
     match (&*listed(&rules, "or"), &*allowed) {
         ("", "") => None,
         ("", _) => Some(format!("Violated, but allowed: {allowed}.")),
         (rules, "") => Some(format!(
-            "No guarantee is violated under {rules}, within the bounds searched."
+            "No {tested}guarantee is violated under {rules}, within the bounds searched."
         )),
         (rules, _) => Some(format!(
-            "Violated, but allowed: {allowed}. No other guarantee is violated under {rules}."
+            "Violated, but allowed: {allowed}. No other {tested}guarantee is violated under {rules}, within the bounds searched."
         )),
     }
 }

@@ -80,7 +80,7 @@ pub static CHECK: Check = Check {
         ),
         Parameter::optional(
             "lag",
-            "Number of ticks in replica.lag.time.max.ms [default: 4, or what your own durations need]",
+            "Number of ticks in replica.lag.time.max.ms. If it does not divide the default of 10 s, a tick is 1 s [default: 4, or what your own durations need]",
         ),
         Parameter::optional(
             "period",
@@ -130,16 +130,18 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     let settings = settings(values).map_err(|error| values.restore_argument(error))?;
     let mut measures = Vec::from_iter(settings.iter().filter_map(Measure::own).chain(Measure::ALL));
     request.validate(measures.iter().map(|it| it.name()).unique().collect())?;
-    measures.retain(|it| {
-        !it.is_optional()
-            || values.is_given("all")
+    let has_reads = values.is_given("reads");
+    measures.retain(|&it| {
+        let is_default = (!it.is_optional() || values.is_given("all"))
+            && !(has_reads && it == Measure::G1Strict);
+        is_default
             || request
                 .named_properties()
                 .any(|(_, name)| name == it.name())
     });
     let own_timeout =
         (limits.timeout.is_none() && limits.max_states.is_none()).then_some(OWN_TIMEOUT);
-    let (started, has_reads) = (Instant::now(), values.is_given("reads"));
+    let started = Instant::now();
     // The user's own searches come first, and the small ones among them, so that no other uses up their time.
     let mut order = Vec::from_iter(settings.iter().enumerate());
     order.sort_by_key(|(_, it)| {
@@ -301,14 +303,16 @@ impl Finding {
             Bound::Exactly(value) => Some((i64::from(*value) * factor).to_string()),
             Bound::Unbounded(_) => Some("unbounded".to_owned()),
         });
-        let unit = unit.map(|(name, _)| name);
+        let is_finite = matches!(self.bound, Some(Bound::Exactly(_)));
+        let unit = unit.filter(|_| is_finite).map(|(name, _)| name);
         let key = format!("{setting}; {measure}; ");
         let bound = value.iter().map(String::as_str).chain(unit).join(" ");
         let actual = format!("{}; {bound}", self.verdict.name());
         let expected = EXPECTED.lines().find_map(|row| row.strip_prefix(&key));
-        let comparison = match expected.filter(|_| results.survey) {
+        let comparison = match expected {
             _ if self.verdict == Verdict::Inconclusive => Comparison::Unfinished,
-            None => Comparison::NotInTable,
+            _ if !results.survey => Comparison::NotInTable,
+            None => Comparison::Changed("there is no documented result".to_owned()),
             Some(expected) if expected == actual.trim_end() => Comparison::AsExpected,
             Some(expected) => {
                 let [expected, actual] =
@@ -365,6 +369,7 @@ fn sentence(measure: Measure, findings: &[Finding]) -> Sentence {
         let worst = (of_rule.clone().rev())
             .max_by_key(|(_, it)| (it.verdict, it.bound.as_ref().and_then(Bound::size)));
         let verdict = worst.map_or(Verdict::NotTested, |(_, it)| it.verdict);
+        let has_two = of_rule.clone().any(|(_, it)| it.setting.followers == 2);
         let with_one = of_rule
             .filter(|(_, it)| it.setting.followers == 1)
             .map(|(_, it)| it.verdict)
@@ -372,6 +377,9 @@ fn sentence(measure: Measure, findings: &[Finding]) -> Sentence {
         let mut detail = worst.map_or(String::new(), |(_, it)| it.detail());
         if (verdict, with_one) == (Verdict::Violated, Some(Verdict::Holds)) {
             detail += " with 2 followers";
+        } else if (measure, verdict) == (Measure::NewLeader, Verdict::Holds) && !has_two {
+            // No built-in rule keeps it with two.
+            detail += "with 1 follower";
         }
         // An invariant in one rule's file does not apply to the others.
         (worst.is_some() || !is_own).then(|| RuleResult {

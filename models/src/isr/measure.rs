@@ -133,7 +133,7 @@ impl Measure {
             ),
             HasCommitted => guarantee(
                 "has-committed",
-                "ISR members have all committed records, and the high watermark never falls",
+                "members have all committed records, none joins below the HW, and the HW never falls",
                 STEP,
             ),
             Monotone => guarantee(
@@ -230,12 +230,11 @@ impl Measure {
     pub fn applies(self, setting: &Setting) -> bool {
         let established = setting.start == Start::Established;
         let may_stop = setting.behaviour != Behaviour::Diligent;
-        let keeps_up = |behaviour| setting.behaviour == behaviour && setting.reads_fast_enough();
         match self {
             HasCommitted | Monotone | G1 | Own(..) => true,
-            StaysInIsr => keeps_up(Behaviour::Diligent) && established,
-            NewLeader => keeps_up(Behaviour::Diligent) && !established,
-            RejoinsIsr | NoFlapping | LagDrains => keeps_up(Behaviour::Returning),
+            StaysInIsr => setting.behaviour == Behaviour::Diligent && established,
+            NewLeader => setting.behaviour == Behaviour::Diligent && !established,
+            RejoinsIsr | NoFlapping | LagDrains => setting.behaviour == Behaviour::Returning,
             LeavesIsr | G2 | NoInstantRejoin | CommitsAlone => may_stop,
             G2AtRemoval => may_stop && established,
             // The state lacks the age of records from before an election, and of those that a limited read leaves.

@@ -19,7 +19,7 @@ pub(super) fn origin(criterion: IsrCriterion) -> &'static str {
         MaxMessages => "up to 0.8.2",
         Pre4485 => "0.9–0.10.1",
         Proposed4485 => "the ticket",
-        Post4485 => "0.10.2–2.0",
+        Post4485 => "0.10.2",
         EpochStart => "2.0.1",
         EqualLeo => "since 2.1",
     }
@@ -208,7 +208,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
             )
         }),
         (!setting.reads_fast_enough()).then(|| {
-            "Such reads are slower than the producer, so no follower counts as keeping up."
+            "Such reads are slower than the producer, so a rule may be right to remove that follower."
                 .to_owned()
         }),
         (batch > 1).then(|| format!("Each append has a multiple of {batch} records.")),

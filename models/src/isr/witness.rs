@@ -110,7 +110,10 @@ impl Witness {
                     .0
                     .violated
                     .expect("the last step sets the counter");
-                format!("it is not true that {}", violated.sentence())
+                format!(
+                    "the last step has broken the invariant \"{}\"",
+                    violated.sentence()
+                )
             }
             Measure::Monotone => {
                 "a follower's lag has risen without an append, or faster than the clock".to_owned()
@@ -130,8 +133,8 @@ impl Witness {
                 format!("broker 2 is in the ISR, and lacks a record that is {time} old")
             }
             Measure::G2 | Measure::G2AtRemoval => format!(
-                "broker 2 is outside the ISR, although it read to the log end {} ago",
-                setting.time(u16::from(setting.lag) + 1 - self.value)
+                "broker 2 is outside the ISR, although it read to the log end at {}",
+                setting.time(end.tick + u32::from(self.value) - u32::from(setting.lag) - 1)
             ),
             Measure::NoInstantRejoin => "a fetch would add broker 2 to the ISR again".to_owned(),
             Measure::LagDrains => {
@@ -339,9 +342,15 @@ pub(super) fn describe_action(
             format!("{} fetches from offset {from}, {read}", broker(slot.into()))
         }
         Action::Check if !removed.is_empty() => {
-            let reason = |slot| {
+            let reason = |slot: usize| {
+                let lag = match before.known_leo[slot - 1] {
+                    offset @ 0.. if setting.abstraction().far() > 1 => {
+                        format!(" and last fetched from {} below the log end", leo - offset)
+                    }
+                    _ => String::new(),
+                };
                 format!(
-                    "{}, which {}",
+                    "{}, which {}{lag}",
                     broker(slot),
                     caught_up(setting, before, slot - 1)
                 )

@@ -51,14 +51,20 @@ impl MirrorRule {
     /// Returns where the rule comes from, and its formula.
     pub(super) fn definition(self) -> (&'static str, &'static str) {
         match self {
-            Self::Plain(LagRule::Jira) => ("the proposal", "LEO − LRO"),
-            Self::Plain(LagRule::JiraCorrected) => ("its correction", "LEO − LRO − 1"),
+            Self::Plain(LagRule::Jira) => ("KAFKA-14112", "LEO − LRO"),
+            Self::Plain(LagRule::JiraCorrected) => (
+                "our correction",
+                "LEO − LRO − 1, or unknown if that is negative or a poll returns a replicated offset",
+            ),
             Self::Plain(LagRule::LastPolled) => {
                 ("another proposal", "last polled offset − LRO + 1")
             }
             Self::Plain(LagRule::EndOffsets) => ("proposal KIP-971", "sampled LEO − LRO − 1"),
             Self::EndOffsetsExpiring => ("proposal KIP-971", "sampled LEO − expiring LRO − 1"),
-            Self::Plain(LagRule::Flushed) => ("released Kafka", "LEO − flushed offset"),
+            Self::Plain(LagRule::Flushed) => (
+                "LEO − Connect's flushed offset, which is all that released Kafka offers",
+                "LEO − flushed offset",
+            ),
         }
     }
 

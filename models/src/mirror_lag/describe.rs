@@ -103,7 +103,7 @@ impl Describe for MirrorLag {
             MirrorAction::Produce => format!("a producer writes record {end} to the source"),
             MirrorAction::Gap => format!("a transaction marker takes offset {end} of the source"),
             MirrorAction::Stop => "the producers stop".to_owned(),
-            MirrorAction::ServePoll => format!("the source answers a poll with LEO {end}"),
+            MirrorAction::ServePoll => format!("the source responds to a poll with LEO {end}"),
             MirrorAction::PollReturns => {
                 let records = match &members(to.in_flight & !from.in_flight).collect_vec()[..] {
                     [] => "no records".to_owned(),
@@ -130,7 +130,7 @@ impl Describe for MirrorLag {
                 )
             }
             MirrorAction::ServeSample => {
-                format!("the source answers a ListOffsets request with LEO {end}")
+                format!("the source responds to a ListOffsets request with LEO {end}")
             }
             MirrorAction::SampleReturns => format!(
                 "the ListOffsets response arrives with LEO {}{report}",
@@ -147,6 +147,7 @@ impl Describe for MirrorLag {
     fn variables(&self, state: &MirrorState) -> Vec<Variable> {
         let response = |response: Option<Response>| match response {
             None => "none".to_owned(),
+            Some(Response { end, age: 0 }) => format!("end offset {end}"),
             Some(Response { end, age }) => format!("end offset {end}, read {age} ticks ago"),
         };
         let set = |offsets| Value::set(members(offsets));

@@ -298,7 +298,7 @@ impl Render for PropertyTable {
                     @for entry in entries { td {
                         @if let Some(status) = entry.status { (status) " " }
                         (entry.text)
-                        @if let Some(index) = entry.counterexample { " " a href={ "#trace-" (index) } { "run" } }
+                        @if let Some(index) = entry.counterexample { " " a href={ "#trace-" (index) } { "(example)" } }
                     } }
                 } } }
             } }

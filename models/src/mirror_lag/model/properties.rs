@@ -12,12 +12,18 @@ const REPORTS_LAG_OF_THIS_TOPIC: &str =
 
 const PROPERTIES: [PropertyDef<MirrorLag>; 7] = [
     PropertyDef {
-        info: MONOTONE,
+        info: PropertyInfo {
+            statement: "once the source's last LEO has been read, the lag never rises",
+            ..MONOTONE
+        },
         premise: |_, state| state.quiet_code != 0,
         holds: |_, state| !state.rose,
     },
     PropertyDef {
-        info: RISE_IS_REAL,
+        info: PropertyInfo {
+            statement: "once the last LEO has been read, the lag rises only if the backlog rose",
+            ..RISE_IS_REAL
+        },
         premise: |_, state| state.quiet_code != 0,
         holds: |_, state| !state.rose_alone,
     },
