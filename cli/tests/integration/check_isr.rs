@@ -31,7 +31,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ("proposed-4485", "rejoins-isr"),
         ("post-4485 --strict", ""),
         ("equal-leo --strict", ""),
-        ("equal-leo --reads 8 --strict", ""),
+        ("equal-leo --reads 8 --strict --allow g1-strict", ""),
         ("pre-4485 --reads 1", "no-flapping rejoins-isr stays-in-isr"),
         ("hybrid --writes 1", "leaves-isr"),
         ("equal-leo --gap 3", "no-flapping rejoins-isr stays-in-isr"),
@@ -144,7 +144,7 @@ fn an_own_rule_mixes_with_a_built_in_one() {
     let line =
         format!("{PATIENT} {ESTABLISHED} --rule post-4485 --rule rejoin-wait --set rule.wait=20s");
     (Lab::new().run_line(&line).code(0))
-        .out_has("✓ 10 s      ✓ 22.5 s")
+        .out_has("✓ 10 s     ✓ 22.5 s")
         .out_has("For rejoin-wait: Runs have any length, ticks of 2.5 s, only 1 follower");
 }
 

@@ -137,7 +137,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         is_default
             || request
                 .named_properties()
-                .any(|(_, name)| name == it.name())
+                .any(|(option, name)| option != "allow" && name == it.name())
     });
     let own_timeout =
         (limits.timeout.is_none() && limits.max_states.is_none()).then_some(OWN_TIMEOUT);

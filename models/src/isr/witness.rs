@@ -345,7 +345,10 @@ pub(super) fn describe_action(
             let reason = |slot: usize| {
                 let lag = match before.known_leo[slot - 1] {
                     offset @ 0.. if setting.abstraction().far() > 1 => {
-                        format!(" and last fetched from {} below the log end", leo - offset)
+                        format!(
+                            " and whose last fetch offset is now {} below the log end",
+                            leo - offset
+                        )
                     }
                     _ => String::new(),
                 };
