@@ -73,9 +73,10 @@ class Server(unittest.IsolatedAsyncioTestCase):
     async def test_models_and_logs(self):
         shutil.copy(LOG, self.root / "--follow")
         async with self.serve():
-            check = await self.call("check", model="timestamps", options={"rule": "append-2024"})
+            options = {"rule": "kafka-4.0", "condition": "append-time"}
+            check = await self.call("check", model="timestamps", options=options)
             self.assertEqual(check["status"], "as-expected")
-            self.assertIn("No guarantee is violated", check["verdict"])
+            self.assertIn("LogAppendTime is monotone", check["verdict"])
             self.assertIn("verdict: violated", check["findings"][0])
             limited = await self.call("check", model="timestamps", options={"max-states": 10})
             self.assertEqual(limited["status"], "inconclusive")

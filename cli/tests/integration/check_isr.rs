@@ -83,6 +83,17 @@ fn a_new_leader_removes_a_follower_only_if_it_has_two() {
 }
 
 #[test]
+fn requiring_new_leader_gives_a_rule_file_two_followers() {
+    let lab = Lab::new();
+    lab.write("same.toml", "base = 'equal-leo'");
+    let line = format!("{PATIENT} --rule same.toml --start election --behaviour diligent");
+    lab.run_line(&line).code(0).out_has("✓ with 1 follower");
+    lab.run_line(&format!("{line} --require new-leader"))
+        .code(1)
+        .out_has("✗ with 2 followers");
+}
+
+#[test]
 fn an_untested_guarantee_is_not_green() {
     for options in ["--start election", "--behaviour any"] {
         for (gate, expected) in [("", 0), ("--strict", 3), ("--require stays-in-isr", 3)] {
@@ -182,6 +193,7 @@ fn the_model_refuses_what_it_cannot_represent() {
         ("--rule hybird", "hybrid"),
         ("--rule hybrid --set rule.record=5", "records"),
         ("--rule hybrid --set duration=5s", "no such setting"),
+        ("--rule equal-leo --lag 5", "choose an even --lag"),
         ("--engine fast", "only runs on stateright"),
         ("--allow g3", "accepted are stays-in-isr"),
         ("--allow g1 --require g1", "contradicts"),

@@ -105,7 +105,7 @@ impl Request {
         }
     }
 
-    fn requires(&self, property: &str) -> bool {
+    pub(crate) fn requires(&self, property: &str) -> bool {
         self.required.iter().any(|name| name == property)
     }
 

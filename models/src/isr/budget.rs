@@ -14,7 +14,7 @@ const POLL_EVERY: usize = 4_096;
 pub(super) struct Budget<'a> {
     limits: Limits,
     started: Instant,
-    /// Receives the number of states that the current phase has visited.
+    /// Receives the largest number of states that a phase has visited.
     visited: Option<&'a AtomicU64>,
 }
 
@@ -64,7 +64,7 @@ impl<'a> Budget<'a> {
 
     fn report(&self, states: u64) {
         if let Some(visited) = self.visited {
-            visited.store(states, Relaxed);
+            visited.fetch_max(states, Relaxed);
         }
     }
 }

@@ -127,7 +127,13 @@ struct Finding {
 
 fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), CheckError> {
     let request @ Request { values, limits, .. } = search.request;
-    let settings = settings(values).map_err(|error| values.restore_argument(error))?;
+    let mut settings = settings(values).map_err(|error| values.restore_argument(error))?;
+    // With one follower this probe holds under rules that violate it with two.
+    if request.requires(Measure::NewLeader.name()) && !values.is_given("followers") {
+        let of_rules = settings.iter().filter(|it| it.own_invariant().is_none());
+        let with_two = of_rules.map(|&it| Setting { followers: 2, ..it });
+        settings = settings.iter().copied().chain(with_two).unique().collect();
+    }
     let mut measures = Vec::from_iter(settings.iter().filter_map(Measure::own).chain(Measure::ALL));
     request.validate(measures.iter().map(|it| it.name()).unique().collect())?;
     let has_reads = values.is_given("reads");

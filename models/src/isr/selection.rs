@@ -82,6 +82,11 @@ fn built_in(criterion: IsrCriterion, values: &Values) -> Result<Setting, Paramet
     let setting = Setting::of(criterion);
     let lag = values.optional("lag").unwrap_or(setting.lag);
     in_range("lag", lag, 1..=MAX_TICKS.into())?;
+    if i64::from(lag) % criterion.rules().check_period_divisor != 0 && !values.is_given("period") {
+        return Err(ParameterError::Unrepresentable(format!(
+            "an ISR check at half of --lag {lag}; choose an even --lag, or give --period"
+        )));
+    }
     let given = values
         .definitions
         .settings

@@ -148,7 +148,7 @@ impl Witness {
                 let state = if self.measure.is_duration() {
                     format!("has been false for {time}")
                 } else {
-                    "has been false".to_owned()
+                    "has just been violated".to_owned()
                 };
                 let offset = or_unknown(Some(end.known_leo[index]).filter(|&it| it >= 0));
                 format!(
