@@ -77,7 +77,7 @@ class Server(unittest.IsolatedAsyncioTestCase):
             check = await self.call("check", model="timestamps", options=options)
             self.assertEqual(check["status"], "as-expected")
             self.assertIn("LogAppendTime is monotone", check["verdict"])
-            self.assertIn("verdict: violated", check["findings"][0])
+            self.assertIn("verdict: violated", check["findings"][2])
             limited = await self.call("check", model="timestamps", options={"max-states": 10})
             self.assertEqual(limited["status"], "inconclusive")
             self.assertIn("1 of 1", (await self.call("logs", files=["--follow"]))["verdict"])
