@@ -223,7 +223,10 @@ test("a check links from its table to the counterexample", async ({ report, open
   await expect(page.locator(".sequence tr.now td").first()).toHaveText("1");
 });
 
-test("a check of the ISR model has each mark in the row of its property", async ({ report, open }) => {
+test("a check of the ISR model has each mark in the row of its property", async ({
+  report,
+  open,
+}) => {
   const url = report(["check", "isr", "--rule", "post-4485", "--followers", "1"]);
   for (const view of [DESKTOP_DARK, PHONE]) {
     const page = await open(url, view);
