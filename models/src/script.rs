@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use isrlab_checker::Compact;
 use isrlab_checker::trace::{PathStep, Trace};
-use isrlab_checker::{Compact, StopReason};
 use isrlab_runner::shrink::{findings, remove_faults};
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
@@ -55,9 +55,6 @@ pub enum ReplayError {
         follower: u8,
         leader: u8,
     },
-    /// The search for the counterexample reached a limit.
-    #[error("stopped by {0}")]
-    Stopped(StopReason),
     #[error(
         "a simulated cluster does not follow this counterexample: expected {expected}; got {got}"
     )]
