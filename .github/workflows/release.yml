@@ -49,7 +49,6 @@ jobs:
       # pip installs the files of this folder beside the program, where `play --export` looks.
       - uses: actions/download-artifact@v4
         with: { name: playground, path: cli/isrlab.data/scripts }
-      # cli/pyproject.toml turns on the feature `full`.
       - uses: PyO3/maturin-action@v1
         with:
           target: ${{ matrix.target }}

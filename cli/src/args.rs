@@ -85,16 +85,6 @@ pub struct OutputOptions {
 }
 
 #[derive(Debug, Args)]
-pub struct McpArgs {
-    /// Stop a call after this time
-    #[arg(long, value_name = "N", default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..))]
-    pub max_seconds: u64,
-    /// Stop a call when its files reach this size
-    #[arg(long, value_name = "N", default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
-    pub max_megabytes: u64,
-}
-
-#[derive(Debug, Args)]
 pub struct PlayArgs {
     /// Name of a built-in scenario, or a scenario file [default: three healthy brokers]
     #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use crate::args::{McpArgs, PlayArgs};
+use crate::args::PlayArgs;
 use crate::check::{CheckArgs, ExploreArgs};
 use crate::fuzz::FuzzArgs;
 use crate::library::{ListArgs, ShowArgs, ValidateArgs};
@@ -12,7 +12,6 @@ use crate::logs::LogsArgs;
 use crate::replay::ReplayArgs;
 use crate::report::ReportArgs;
 use crate::shrink::ShrinkArgs;
-use crate::snapshot::SnapshotArgs;
 use crate::sweep::{MergeArgs, SweepArgs};
 use crate::trace_args::TraceArgs;
 
@@ -68,8 +67,8 @@ const GROUPS: [(&str, &[&str]); 6] = [
         "Write scenarios, for example for CI",
         &["list", "show", "validate", "schema"],
     ),
-    ("Your own cluster", &["logs", "snapshot"]),
-    ("Other", &["mcp", "completions"]),
+    ("Your own cluster", &["logs"]),
+    ("Other", &["completions"]),
 ];
 
 impl Cli {
@@ -111,7 +110,7 @@ pub enum Command {
     /// Merge the parts of a sweep that ran on several machines
     #[command(after_help = EXIT_CODES)]
     Merge(MergeArgs),
-    /// Show every event in a time window of one run, as text, JSON Lines or for a viewer
+    /// Show every event in a time window of one run, as text or JSON Lines
     #[command(after_help = EXIT_CODES)]
     Trace(Box<TraceArgs>),
     /// Make a failing scenario small and plain, and explain how it fails
@@ -120,9 +119,6 @@ pub enum Command {
     /// Read the logs of real brokers: which ISRs flapped, and why
     #[command(after_help = LOGS_EXIT_CODES)]
     Logs(LogsArgs),
-    /// Read a live cluster: which brokers can be restarted now, and a scenario of it
-    #[command(after_help = crate::snapshot::AFTER_HELP)]
-    Snapshot(SnapshotArgs),
     /// Break a cluster in the browser, and watch the effects
     #[command(after_help = PLAY_EXIT_CODES)]
     Play(PlayArgs),
@@ -142,19 +138,9 @@ pub enum Command {
     /// Step through a model in a browser
     #[command(subcommand)]
     Explore(ExploreArgs),
-    /// Serve isrlab to an AI agent: the Model Context Protocol on standard input and output
-    Mcp(McpArgs),
-    /// Run shards for `sweep --on`
+    /// Run shards for `sweep --on`, until standard input closes
     #[command(hide = true)]
-    Worker {
-        round: PathBuf,
-        /// End when standard input closes
-        #[arg(long)]
-        until_eof: bool,
-    },
-    /// Merge for `sweep --on slurm`, or submit the missing runs
-    #[command(hide = true)]
-    SlurmMerge { round: PathBuf },
+    Worker { round: PathBuf },
     /// Print the JSON Schema of scenario files
     Schema,
     /// Print a shell completion script

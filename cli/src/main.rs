@@ -12,8 +12,6 @@ mod http;
 mod interrupt;
 mod library;
 mod logs;
-#[cfg(feature = "mcp")]
-mod mcp;
 mod output;
 mod play;
 mod progress;
@@ -22,7 +20,6 @@ mod replay;
 mod report;
 mod scenario;
 mod shrink;
-mod snapshot;
 mod sweep;
 mod trace;
 mod trace_args;
@@ -48,23 +45,12 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
         Command::Shrink(args) => shrink::shrink(&args)?,
         Command::Trace(args) => trace::trace(&args),
         Command::Logs(args) => logs::logs(&args)?,
-        Command::Snapshot(args) => snapshot::snapshot(&args)?,
         Command::Play(args) => play::play(&args),
         Command::List(args) => library::list(&args)?,
         Command::Show(args) => library::show(&args)?,
         Command::Validate(args) => library::validate(&args),
-        #[cfg(feature = "mcp")]
-        Command::Mcp(args) => mcp::serve(args),
-        #[cfg(not(feature = "mcp"))]
-        Command::Mcp(_) => {
-            output::error(
-                "this build has no MCP server; install one with cargo install --path cli --features full",
-            );
-            ExitCode::BadInput
-        }
         // `round` is the folder of one attempt to do a sweep's missing runs on remote workers.
-        Command::Worker { round, until_eof } => remote::worker(&round, until_eof)?,
-        Command::SlurmMerge { round } => remote::merge_job(&round)?,
+        Command::Worker { round } => remote::worker(&round)?,
         Command::Schema => library::print_schema(),
         Command::Completions { shell } => {
             let mut script = Vec::new();

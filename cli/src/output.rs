@@ -1,10 +1,10 @@
 //! Results go to standard output, everything else to standard error.
 //!
-//! Text from logs, tools and scenarios can contain terminal control codes. This module escapes them in all that it prints.
+//! Text from logs and scenarios can contain terminal control codes. This module escapes them in all that it prints.
 
 use std::io::{self, ErrorKind, Write};
 
-use isrlab_kafka::{logs, snapshot};
+use isrlab_kafka::logs;
 use isrlab_runner::{ExitCode, RunError};
 use isrlab_scenarios::printable::escape;
 
@@ -15,7 +15,6 @@ pub enum Error {
     Runner(#[from] RunError),
     Scenario(#[from] isrlab_scenarios::LoadError),
     Logs(#[from] logs::Error),
-    Snapshot(#[from] snapshot::Error),
 }
 
 /// Standard output, with control codes escaped. Each write must consist of whole characters.
@@ -55,15 +54,10 @@ pub fn error(message: &str) {
 /// Prints an error and returns its exit code.
 pub fn failure(error: impl Into<Error>) -> ExitCode {
     let error = error.into();
-    match error {
-        // Not a failure: Slurm jobs were submitted, and the user chose not to wait for them.
-        Error::Runner(RunError::Detached { .. }) => note(&error.to_string()),
-        _ => self::error(&error.to_string()),
-    }
+    self::error(&error.to_string());
     match error {
         Error::Runner(error) => error.exit_code(),
-        Error::Logs(logs::Error::Read { .. })
-        | Error::Snapshot(snapshot::Error::ToolFailed { .. }) => ExitCode::Inconclusive,
+        Error::Logs(logs::Error::Read { .. }) => ExitCode::Inconclusive,
         _ => ExitCode::BadInput,
     }
 }

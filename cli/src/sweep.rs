@@ -6,9 +6,8 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_reports::output::SweepFiles;
 use isrlab_reports::{SweepReport, document};
-use isrlab_runner::folder::{DATASET, FolderKind, Replace, Shard};
+use isrlab_runner::folder::{FolderKind, Replace, Shard};
 use isrlab_runner::remote::Sweep;
-use isrlab_runner::shards::add_dataset;
 use isrlab_runner::{ExitCode, Plan, RunError, SweepResult, plottable};
 use isrlab_scenarios::{Axis, VaryError};
 
@@ -81,16 +80,9 @@ pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
         },
         None => Sweep::New(&plan(args)?),
     };
-    let mut result = with_progress(!args.output.quiet, |control| {
+    let result = with_progress(!args.output.quiet, |control| {
         args.remote.run(FolderKind::Sweep, sweep, control)
     })?;
-    if args.remote.dataset && result.manifest.is_finished() {
-        add_dataset(&result.folder, &SweepFiles)?;
-        result.notes.push(format!(
-            "The data set is {}",
-            result.folder.join(DATASET).display()
-        ));
-    }
     print(result, &args.output)
 }
 

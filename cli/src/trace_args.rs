@@ -4,9 +4,7 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use clap::Args;
-use clap::builder::{
-    NonEmptyStringValueParser, PossibleValue, PossibleValuesParser, TypedValueParser,
-};
+use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueParser};
 use isrlab_reports::trace::{AnchorKind, TraceFormat};
 use isrlab_sim::engine::SimDuration;
 
@@ -47,8 +45,7 @@ pub struct TraceArgs {
     /// Show only events of this kind, such as hw-moved; repeatable. docs/reference/trace.md lists all kinds
     #[arg(long, value_name = "NAME")]
     pub kind: Vec<String>,
-    /// Maximum number of lines; none: no limit [default: 10000 for text, 1000000 for jsonl, 200000
-    /// for chrome]
+    /// Maximum number of lines; none: no limit [default: 10000 for text, 1000000 for jsonl]
     #[arg(long, value_name = "N", value_parser = limit, allow_hyphen_values = true)]
     pub limit: Option<u64>,
     /// Kafka version or ISR rule, such as kafka-3.9 or pre-4485. `isrlab list --profiles` shows all
@@ -60,7 +57,7 @@ pub struct TraceArgs {
     pub seed: Option<u64>,
     #[command(flatten)]
     pub changes: Changes,
-    /// Output format; chrome is for ui.perfetto.dev and chrome://tracing
+    /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = format_parser())]
     pub format: TraceFormat,
     /// Output file; - for standard output [default: -]
@@ -77,16 +74,10 @@ fn anchor_parser() -> impl TypedValueParser<Value = AnchorKind> {
     })
 }
 
-/// Parses `--format`. Other commands accept `json`, so it is rejected with an explanation.
 fn format_parser() -> impl TypedValueParser<Value = TraceFormat> {
-    let names = ["text", "jsonl", "chrome", "json"]
-        .map(|name| PossibleValue::new(name).hide(name == "json"));
-    PossibleValuesParser::new(names).try_map(|name| match name.as_str() {
-        "text" => Ok(TraceFormat::Text),
-        "jsonl" => Ok(TraceFormat::JsonLines),
-        "chrome" => Ok(TraceFormat::Chrome),
-        _ => Err("a trace is not a single JSON document: use --format jsonl for one JSON object per line, \
-                  or --format chrome for trace viewers"),
+    PossibleValuesParser::new(["text", "jsonl"]).map(|name| match name.as_str() {
+        "jsonl" => TraceFormat::JsonLines,
+        _ => TraceFormat::Text,
     })
 }
 

@@ -1,13 +1,11 @@
-//! Reads the logs and tool output of a real Kafka cluster, and turns them into a scenario.
+//! Reads the logs of a real Kafka cluster, and turns them into a scenario.
 //!
-//! - [`logs::Logs`] reads broker logs. It finds the ISR changes, the elections and their causes.
-//! - [`snapshot::Snapshot`] reads the output of Kafka's command-line tools, which [`snapshot::Tools`] runs.
+//! [`logs::Logs`] reads broker logs. It finds the ISR changes, the elections and their causes.
 //!
 //! The crate knows neither Kafka's wire protocol nor how results are shown.
 
 pub mod group;
 pub mod logs;
-pub mod snapshot;
 
 use isrlab_scenarios::file::{Named, Partitioner, Producer, Rate};
 

@@ -10,7 +10,7 @@
 //! | [`sweep_report`] | the results of a sweep, read back from its tables |
 //! | [`fuzz_report`] | the findings and the coverage of `isrlab fuzz` |
 //! | [`recording`] | the time series and incidents of one run |
-//! | [`table`] | CSV and Parquet files, one source file per table |
+//! | [`table`] | CSV files, one source file per table |
 //! | [`figure`] | figures, one source file per figure |
 //! | [`document`] | results as text, HTML and JSON |
 //! | [`ci`] | results as JUnit XML and GitHub annotations |

@@ -26,22 +26,13 @@ pub enum RunError {
     /// The request is invalid, so a retry would fail again.
     #[error("{0}")]
     Refused(String),
-    /// A sweep on Slurm or Dask, or one of its shards, ended early. A retry may succeed.
+    /// A sweep on Dask, or one of its shards, ended early. A retry may succeed.
     #[error("{0}")]
     Incomplete(String),
     #[error("interrupted before there was a result")]
     Interrupted,
     #[error("the simulator panicked at {location}: {message}; this is a bug in isrlab")]
     Panicked { location: String, message: String },
-    /// Slurm jobs were submitted, and the user chose not to wait for them.
-    #[error(
-        "Wait for the result with isrlab {command} --resume {folder} --on slurm\nCancel the jobs with scancel --name {job_name}"
-    )]
-    Detached {
-        command: &'static str,
-        folder: String,
-        job_name: String,
-    },
 }
 
 impl RunError {

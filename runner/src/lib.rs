@@ -2,7 +2,7 @@
 //!
 //! A [`Plan`] is a scenario with profiles, varied keys and seeds. [`run_all`] runs a plan once, as a
 //! replay does. A [`SweepRunner`] also keeps a journal, so a sweep can be resumed, split into
-//! [`shards`] and sent to Slurm or Dask ([`remote`]). `isrlab fuzz` is a sweep whose runs have
+//! [`shards`] and sent to Dask ([`remote`]). `isrlab fuzz` is a sweep whose runs have
 //! random scenarios ([`fuzz`]).
 //!
 //! This crate knows no table and no figure. It passes each finished run to an [`Output`], which
@@ -35,9 +35,7 @@ pub use drive::{Control, Progress, run_all};
 pub use error::RunError;
 pub use evaluate::VerdictKind;
 pub use exit::ExitCode;
-pub use output::{
-    Output, RunContext, RunObserver, RunOutput, SweepReporter, SweepWriter, VisitRecord,
-};
+pub use output::{Output, RunContext, RunObserver, RunOutput, SweepReporter, SweepWriter};
 pub use plan::{Cell, Plan, default_plots, default_plots_with, plottable, point_of, quoted};
 pub use record::{EXPECTATION, Finding, FuzzRun, RunDetails, RunOutcome, RunRecord};
 pub use share::{SHARES, Share};

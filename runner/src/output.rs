@@ -3,7 +3,6 @@
 //! A cell is one combination of varied values under one profile. A run is a cell with one seed.
 //! A shard is the part of a sweep that one machine or worker runs.
 
-use std::ops::Range;
 use std::path::Path;
 
 use isrlab_scenarios::ExpectationObserver;
@@ -86,23 +85,7 @@ pub trait SweepReporter: Sync {
     /// Writes the remaining files of a complete sweep, lists them in `manifest`, and sets its state.
     fn finish(&self, plan: &Plan, folder: &Folder, manifest: &mut Manifest)
     -> Result<(), RunError>;
-
-    /// Writes `runs` into `target` as a partitioned data set.
-    /// `records` calls the given visitor once for each of these runs.
-    fn write_dataset(
-        &self,
-        plan: &Plan,
-        runs: Range<usize>,
-        records: &dyn Fn(&mut VisitRecord<'_>) -> Result<(), RunError>,
-        target: &Path,
-    ) -> Result<(), RunError>;
-
-    /// Writes the data set of a finished sweep into `target`.
-    fn export_dataset(&self, plan: &Plan, sweep: &Folder, target: &Path) -> Result<(), RunError>;
 }
-
-/// A callback for each record of a journal.
-pub type VisitRecord<'a> = dyn FnMut(RunRecord) -> Result<(), RunError> + 'a;
 
 /// Writes the runs of a sweep, which arrive in order.
 pub trait SweepWriter: Send {

@@ -20,8 +20,6 @@ pub enum FileKind {
     Settings,
     /// A plan for `kafka-reassign-partitions`.
     Reassignment,
-    /// The output of `kafka-topics --describe` or `kafka-configs --describe`.
-    ToolOutput,
     Log,
 }
 
@@ -71,8 +69,6 @@ impl FileKind {
                     .all(|key| text.contains(key))
             {
                 FileKind::Reassignment
-            } else if has_line("Topic:") && text.contains("Isr:") || has_line("All configs for ") {
-                FileKind::ToolOutput
             } else if looks_like_yaml(text) || looks_like_settings(text) {
                 FileKind::Settings
             } else {
@@ -119,7 +115,6 @@ impl FileKind {
             FileKind::Invariants => "a file with invariants",
             FileKind::Settings => "settings of brokers or clients",
             FileKind::Reassignment => "a reassignment plan",
-            FileKind::ToolOutput => "the output of kafka-topics or kafka-configs",
             FileKind::Log => "a broker's log",
         }
     }
@@ -130,7 +125,6 @@ impl FileKind {
             FileKind::Rule => "replay SCENARIO --rule",
             FileKind::Invariants => "replay SCENARIO --invariants",
             FileKind::Settings => "replay SCENARIO --properties",
-            FileKind::ToolOutput => "snapshot",
             FileKind::Log => "logs",
             FileKind::Reassignment => {
                 return format!(

@@ -88,29 +88,26 @@ class Result:
 
     @property
     def tables(self) -> list[str]:
-        return sorted(
-            {file.stem for file in self.folder.iterdir() if file.suffix in (".csv", ".parquet")}
-        )
+        return sorted(file.stem for file in self.folder.glob("*.csv"))
 
     def table(self, name: str, into: str = "pandas") -> Any:
         """Reads a table as a `pandas` or `polars` data frame, or as an `arrow` table."""
-        candidates = (self.folder / f"{name}{suffix}" for suffix in (".parquet", ".csv"))
-        found = [file for file in candidates if file.exists()]
-        if not found:
+        file = self.folder / f"{name}.csv"
+        if not file.exists():
             raise KeyError(f"there is no table {name!r}; there are {', '.join(self.tables)}")
-        file, is_csv = found[0], found[0].suffix == ".csv"
         if into == "pandas":
             import pandas
 
-            return pandas.read_csv(file) if is_csv else pandas.read_parquet(file)
+            return pandas.read_csv(file)
         if into == "polars":
             import polars
 
-            return polars.read_csv(file) if is_csv else polars.read_parquet(file)
+            # A column can have its first fraction, or its first value, in any row.
+            return polars.read_csv(file, infer_schema_length=None)
         if into == "arrow":
-            from pyarrow import csv, parquet
+            from pyarrow import csv
 
-            return csv.read_csv(file) if is_csv else parquet.read_table(file)
+            return csv.read_csv(file)
         raise ValueError(f"into is {into!r}; it can be 'pandas', 'polars' or 'arrow'")
 
     @property
@@ -131,7 +128,7 @@ def sweep(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Re
     """Runs a scenario with many combinations of settings and seeds.
 
     Pass the settings as in `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`.
-    `on="slurm"` or `on="dask"` runs the sweep on a cluster.
+    `on="dask"` runs the sweep on a cluster.
     """
     vary = options.pop("vary", None)
     if isinstance(vary, Mapping):
@@ -217,7 +214,7 @@ def _call(command: list[str]) -> subprocess.CompletedProcess[str]:
             try:
                 stderr = "".join(_show_progress(process.stderr or ()))
             except BaseException:
-                # The command gets one signal, and time to cancel its jobs on a cluster.
+                # The command gets one signal, and time to cancel its tasks on a cluster.
                 process.terminate()
                 process.communicate()
                 raise
@@ -241,8 +238,6 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
 
 
 def _run(subcommand: str, source: Any, out: Any, options: Mapping[str, Any]) -> Result:
-    if options.get("on") == "slurm" and out is None:
-        raise ValueError('on="slurm" needs out, a folder that all nodes can see')
     temp_dir = Path(tempfile.mkdtemp(prefix="isrlab-"))
     try:
         result = _run_in(

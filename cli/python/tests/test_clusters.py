@@ -1,4 +1,4 @@
-"""Sweeps and searches on a real Slurm and a real Dask cluster.
+"""Sweeps and searches on a real Dask cluster.
 
 ISRLAB_MILLION=1 makes the sweep a million runs long.
 """
@@ -11,13 +11,11 @@ import subprocess
 import tempfile
 import unittest
 from pathlib import Path
-from unittest import mock
 
 import clusters
-import duckdb
 import isrlab
 import psutil
-from clusters import output, wait_for, workers_in
+from clusters import wait_for, workers_in
 
 PROGRAM = isrlab._program()
 SWEEP = ["flapping-map", "--seeds=3"]
@@ -28,12 +26,12 @@ ENDLESS = ["flapping-map", "--duration=100h"]
 
 def setUpModule():
     global WORK_DIR, LOCAL_RUN
-    # Paths must survive a shell, and the patterns in Slurm's file names.
+    # Paths must survive a shell.
     WORK_DIR = Path(
         unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="it's 5% "))
     ).resolve()
     LOCAL_RUN = subprocess.run(
-        [PROGRAM, "sweep", *SWEEP, "--dataset", "--out=local"],
+        [PROGRAM, "sweep", *SWEEP, "--out=local"],
         cwd=WORK_DIR,
         capture_output=True,
         text=True,
@@ -41,8 +39,7 @@ def setUpModule():
 
 
 def digests(folder):
-    files = [file for file in folder.iterdir() if file.name != "runs.dataset"]
-    return {file.name: hashlib.sha256(file.read_bytes()).hexdigest() for file in files}
+    return {file.name: hashlib.sha256(file.read_bytes()).hexdigest() for file in folder.iterdir()}
 
 
 def wait_until_stopped(process):
@@ -66,7 +63,12 @@ def freeze_mid_shard():
                 worker.resume()
 
 
-class EngineTests:
+class Dask(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(clusters.dask(WORK_DIR))
+        cls.on = ["--on=dask", "--scheduler", cls.cluster.scheduler_address]
+
     def setUp(self):
         self.out = WORK_DIR / self.id()
 
@@ -92,17 +94,6 @@ class EngineTests:
         self.assertEqual(digests(self.out), digests(WORK_DIR / "local"))
         return stderr
 
-    def assert_dataset_has_the_runs(self, folder):
-        table = duckdb.read_parquet(str(WORK_DIR / "local/runs.parquet"))
-        dataset = duckdb.read_parquet(
-            str(folder / "runs.dataset/*/*.parquet"), hive_partitioning=True
-        )
-        columns = ", ".join(f'"{name}"' for name in table.columns)
-        checksum = f"count(*), sum(hash({columns}))"
-        self.assertEqual(
-            dataset.aggregate(checksum).fetchall(), table.aggregate(checksum).fetchall()
-        )
-
     def test_a_search_gives_the_same_files(self):
         search = [PROGRAM, "fuzz", "--profile=kafka-0.10.2", "--profile=kafka-4.4", "--seeds=300"]
         local = WORK_DIR / f"{self.id()}.local"
@@ -121,104 +112,6 @@ class EngineTests:
         self.assertIn("isrlab sweep --resume", self.wait_for_exit(sweep, 3))
         wait_for(lambda: not workers_in(WORK_DIR), "the end of the workers", 20)
 
-
-class Slurm(EngineTests, unittest.TestCase):
-    on = ["--on=slurm", "--partition=short", "--tasks=4"]
-
-    @classmethod
-    def setUpClass(cls):
-        cls.enterClassContext(clusters.slurm())
-
-    def tearDown(self):
-        clusters.cancel_jobs()
-
-    def hold(self, *arguments):
-        """Submits a sweep whose jobs wait.
-
-        Returns the process, the id of the job array, and a function that releases the jobs.
-        """
-        output("scontrol", "update", "partition=short", "state=down")
-        sweep = self.submit(*arguments)
-        array = next(line for line in sweep.stderr if line.startswith("Submitted")).split()[3]
-        return sweep, array, lambda: output("scontrol", "update", "partition=short", "state=up")
-
-    def test_killed_workers_do_not_change_the_output(self):
-        sweep = self.submit(*SWEEP, "--dataset")
-        killed, requeued = (wait_for(freeze_mid_shard, "a busy worker") for _ in range(2))
-        job, other = killed.environ(), requeued.environ()
-        killed.kill()
-        task = f"{other['SLURM_ARRAY_JOB_ID']}_{other['SLURM_ARRAY_TASK_ID']}"
-        subprocess.run(["scontrol", "requeue", task], check=True)
-        self.assertIn(
-            f"on {job['SLURMD_NODENAME']} ended as FAILED", self.assert_matches_local_run(sweep)
-        )
-        self.assert_dataset_has_the_runs(self.out)
-        self.assert_dataset_has_the_runs(WORK_DIR / "local")
-        tasks = output(
-            "squeue",
-            "--states=all",
-            "--noheader",
-            "--format=%i|%N",
-            "--name",
-            job["SLURM_JOB_NAME"],
-        ).split()
-        retry_nodes = {
-            task.split("|")[1]
-            for task in tasks
-            if "_" in task and not task.startswith(job["SLURM_ARRAY_JOB_ID"] + "_")
-        }
-        self.assertEqual(retry_nodes, set(clusters.NODES) - {job["SLURMD_NODENAME"]})
-
-    def test_a_detached_sweep_ends_by_itself_even_without_accounting(self):
-        (WORK_DIR / "bin").mkdir()
-        (WORK_DIR / "bin/sacct").symlink_to("/bin/false")
-        with mock.patch.dict(os.environ, PATH=f"{WORK_DIR}/bin:{os.environ['PATH']}"):
-            self.assertIn("--on slurm", self.wait_for_exit(self.submit(*SWEEP, "--detach"), 3))
-        wait_for(freeze_mid_shard, "a busy worker").kill()
-        with wait_for(
-            lambda: next(self.out.glob("*/merge.log"), None), "the merge job"
-        ).open() as log:
-            wait_for(lambda: not output("squeue", "--noheader"), "the end of the jobs")
-            self.assertIn("ended as FAILED", log.read())
-        self.assertEqual(digests(self.out), digests(WORK_DIR / "local"))
-
-    def test_new_jobs_continue_after_a_time_limit(self):
-        self.wait_for_exit(self.submit(*SWEEP, "--time=7", "--detach"), 3)
-        job = wait_for(freeze_mid_shard, "a busy worker").environ()
-        task = f"{job['SLURM_ARRAY_JOB_ID']}_{job['SLURM_ARRAY_TASK_ID']}"
-        self.assertEqual(output("squeue", "--noheader", "--format=%l", "--jobs", task), "7:00\n")
-        sweep = self.start("--resume", self.out, "--on=slurm")
-        subprocess.run(["scontrol", "update", f"jobid={task}", "endtime=now+2"], check=True)
-        self.assertIn("ended as TIMEOUT", self.assert_matches_local_run(sweep))
-
-    def test_versions_must_agree(self):
-        sweep, _, release = self.hold(*SWEEP)
-        (spec,) = self.out.glob("*/*/round.json")
-        spec.write_text(spec.read_text().replace('"version":"', '"version":"9'))
-        release()
-        self.assertIn("install the same version", self.wait_for_exit(sweep, 2))
-
-    def test_it_gives_up_if_no_worker_can_start(self):
-        # Jobs fail if they cannot open their logs.
-        sweep, array, release = self.hold(*SWEEP)
-        for job in range(int(array), int(array) + 30):
-            for task in range(4):
-                (self.out / f"journal.shards/worker-{job}_{task}.log").mkdir()
-        release()
-        self.assertIn("no run finished in 3 attempts", self.wait_for_exit(sweep, 3))
-
-    def test_a_wrong_partition_changes_nothing(self):
-        sweep = self.start(*SWEEP, "--out", self.out, "--on=slurm", "--partition=none")
-        self.assertIn("invalid partition", self.wait_for_exit(sweep, 2))
-        self.assertFalse(self.out.exists())
-
-
-class Dask(EngineTests, unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(clusters.dask(WORK_DIR))
-        cls.on = ["--on=dask", "--scheduler", cls.cluster.scheduler_address]
-
     def install(self, script, workers):
         """Replaces isrlab on some of the workers."""
         program = WORK_DIR / "other-isrlab"
@@ -234,13 +127,12 @@ class Dask(EngineTests, unittest.TestCase):
         )
 
     def test_killed_workers_do_not_change_the_output(self):
-        sweep = self.submit(*SWEEP, "--dataset")
+        sweep = self.submit(*SWEEP)
         killed, orphan = (wait_for(freeze_mid_shard, "a busy worker") for _ in range(2))
         killed.kill()
         orphan.parent().kill()
         orphan.resume()
         self.assertIn("runs again", self.assert_matches_local_run(sweep))
-        self.assert_dataset_has_the_runs(self.out)
 
     def test_shards_avoid_broken_workers(self):
         self.install("exit 1", workers=3)
@@ -253,7 +145,7 @@ class Dask(EngineTests, unittest.TestCase):
 
     def test_versions_must_agree(self):
         self.install(
-            f"""sed -i 's/"version": "/&9/' "$3/round.json"; exec '{PROGRAM}' "$@" """, workers=4
+            f"""sed -i 's/"version": "/&9/' "$2/round.json"; exec '{PROGRAM}' "$@" """, workers=4
         )
         self.assertIn("install the same version", self.wait_for_exit(self.submit(*SWEEP), 2))
 

@@ -25,7 +25,6 @@ use crate::scenario::{ByDefault, Changes, apply, default_folder, load_for, print
 
 #[derive(Debug, Args)]
 #[command(
-    mut_arg("dataset", |arg| arg.hide(true)),
     mut_arg("duration", |arg| arg.help("Virtual time in which faults are scheduled; those that follow events or repeat can start later [default: the scenario's]")),
     mut_arg("junit", |arg| arg.help("Write a JUnit report with a test case for each finding and expectation")),
     mut_arg("force", |arg| arg.help("Replace the results of another search or command in the output folder")),
@@ -79,9 +78,6 @@ pub struct FuzzArgs {
 }
 
 pub fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
-    if args.remote.dataset {
-        return Err(RunError::refused("--dataset is only for isrlab sweep").into());
-    }
     let sweep = match &args.resume {
         Some(folder) => Sweep::Resumed {
             folder,

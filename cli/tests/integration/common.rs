@@ -34,21 +34,6 @@ impl Lab {
         std::fs::write(self.path(name), content).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
 
-    /// A child process writes it. Otherwise another test could inherit the open file, and Linux would refuse to run it.
-    #[cfg(unix)]
-    pub fn write_script(&self, name: &str, script: &str) {
-        let write = "printf '#!/bin/sh\\n%s\\n' \"$1\" > \"$0\" && chmod +x \"$0\"";
-        assert!(
-            Command::new("sh")
-                .args(["-c", write])
-                .arg(self.path(name))
-                .arg(script)
-                .status()
-                .unwrap()
-                .success()
-        );
-    }
-
     pub fn read(&self, name: &str) -> String {
         String::from_utf8(self.bytes(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }

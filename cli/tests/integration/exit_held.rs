@@ -24,8 +24,7 @@ fn a_library_scenario_holds_and_writes_its_folder() {
         "truncations.csv",
         "violations.csv",
     ];
-    let mut names = lab.names("isrlab-out/kafka-4485-stall");
-    names.retain(|name| !name.ends_with(".png"));
+    let names = lab.names("isrlab-out/kafka-4485-stall");
     assert_eq!(names, wanted);
 }
 

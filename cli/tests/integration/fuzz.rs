@@ -209,7 +209,7 @@ fn bad_options_are_refused_before_the_first_run() {
         ("--resume nowhere", "holds no runs to continue"),
         ("--duration 10ms", "leaves no time for the faults"),
         ("--seeds 1 --budget 1s", "cannot be used with"),
-        ("--budget 1s --on slurm", "needs --seeds N"),
+        ("--budget 1s --on dask", "needs --seeds N"),
         (
             "--set replica.fetch.wait.max.ms=9s",
             "random scenarios cannot be drawn",

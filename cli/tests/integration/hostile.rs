@@ -6,7 +6,6 @@ use crate::common::*;
 
 /// Sets the title of a terminal, clears it with a C0 and a C1 code, and reverses the text.
 const CODES: &str = "\u{1b}]0;title\u{7}\u{1b}[2J\u{9b}2J\u{202e}";
-const TOPIC: &str = "Topic: orders\tPartition: 0\tLeader: 1\tReplicas: 1\tIsr: 1\n";
 
 #[track_caller]
 fn assert_escaped(got: &Got) {
@@ -31,77 +30,11 @@ fn control_codes_in_logs_are_escaped() {
 }
 
 #[test]
-fn control_codes_in_snapshots_are_escaped() {
-    let lab = Lab::new();
-    lab.write("topic", TOPIC.replace("orders", CODES));
-    assert_escaped(&lab.run_line("isrlab snapshot topic --no-files"));
-    let json = lab.run_line("isrlab snapshot topic --no-files --format json");
-    assert_escaped(&json);
-    assert!(json.json().to_string().contains("\u{9b}2J\u{202e}"));
-
-    lab.write(
-        "rack",
-        format!("{TOPIC}k:9092 (id: 1 rack: {CODES} isFenced: false) -> (\n"),
-    );
-    assert_escaped(&lab.run_line("isrlab snapshot rack --profile kafka-4.4 --to-scenario s.toml"));
-    assert!(lab.read("s.toml").contains("# rack �]0;title��[2J�2J�\n"));
-}
-
-#[test]
 fn control_codes_in_the_name_of_a_scenario_are_escaped() {
     let (lab, name) = (Lab::new(), format!("a{CODES}.toml"));
     lab.write(&name, SMALL);
     assert_escaped(&lab.run(&["validate", &name]));
     assert_escaped(&lab.run(&["trace", &name]));
-}
-
-#[test]
-fn the_value_of_a_setting_cannot_add_a_fault() {
-    let lab = Lab::new();
-    for (line_break, problem) in [("\n", "has a line break"), ("\r", "invalid setting")] {
-        let value = ["1\"", "[[fault]]", "kind = \"crash\"", "name = \"x"].join(line_break);
-        let setting = format!("  replica.lag.time.max.ms={value} sensitive=false synonyms={{}}");
-        lab.write(
-            "all",
-            format!("{TOPIC}All configs for broker 1 are:\n{setting}\n"),
-        );
-        lab.run_line("isrlab snapshot all --profile kafka-4.4 --to-scenario s.toml")
-            .code(2)
-            .err_has(problem);
-        assert!(!lab.path("s.toml").exists());
-    }
-}
-
-#[test]
-fn endless_output_of_a_tool_is_refused() {
-    let lab = Lab::new();
-    lab.run_line("isrlab snapshot /dev/zero")
-        .code(2)
-        .err_has("larger than 256 MiB");
-    lab.write_script("kafka-broker-api-versions.sh", "exec cat /dev/zero");
-    lab.run_line("isrlab snapshot --bootstrap-server k:9092 --kafka-bin .")
-        .code(3)
-        .err_has("larger than 256 MiB");
-}
-
-#[test]
-fn too_many_replicas_or_brokers_in_a_snapshot_are_refused() {
-    let lab = Lab::new();
-    let ids = Vec::from_iter((1..200_000).map(|id| id.to_string())).join(",");
-    let partition =
-        |id| format!("Topic: a Partition: {id} Leader: {id} Replicas: {id} Isr: {id}\n");
-    for (text, problem) in [
-        (
-            TOPIC.replace("1\tIsr: 1", &format!("{ids}\tIsr: {ids}")),
-            "orders-0 lists too many replicas",
-        ),
-        ((0..5_001).map(partition).collect(), "names 5001 brokers"),
-    ] {
-        lab.write("topics", text);
-        lab.run_line("isrlab snapshot topics --no-files")
-            .code(2)
-            .err_has(problem);
-    }
 }
 
 #[test]

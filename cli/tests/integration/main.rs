@@ -23,8 +23,6 @@ mod isr_replay;
 mod json_documents;
 mod kip_966_replay;
 mod links;
-#[cfg(unix)]
-mod live;
 mod logs;
 mod overrides;
 mod play;
@@ -38,7 +36,6 @@ mod scope;
 mod settings;
 mod shrink;
 mod simulator;
-mod snapshot;
 mod stories;
 mod sweep;
 mod sweep_output;

@@ -23,10 +23,6 @@ fn assert_shows(page: &str, outputs: &[&str]) {
 }
 
 #[test]
-#[cfg_attr(
-    feature = "full",
-    ignore = "the snapshot lists the files of the default build"
-)]
 fn the_readme_shows_what_the_main_command_prints() {
     let lab = Lab::new();
     let output = lab.run(&["replay", "kafka-4485"]).code(0).out;
@@ -105,10 +101,6 @@ fn first_removal_rate(round_trip_ms: f64) -> f64 {
 }
 
 #[test]
-#[cfg_attr(
-    feature = "full",
-    ignore = "the snapshot lists the files of the default build"
-)]
 fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let lab = Lab::new();
     assert_shows(

@@ -195,13 +195,7 @@ fn secrets_reach_no_output() {
     ] {
         lab.write("file", &text);
         let mut shown = replay(&lab, "file").code(code).shown();
-        for command in [
-            "replay",
-            "validate",
-            "replay t.toml --rule",
-            "logs",
-            "snapshot",
-        ] {
+        for command in ["replay", "validate", "replay t.toml --rule", "logs"] {
             shown += &lab
                 .run_line(&format!("isrlab {command} file"))
                 .code(2)
@@ -312,7 +306,6 @@ fn a_file_for_another_command_names_that_command() {
     let commands = [
         ("replay", "t.toml", "`isrlab replay t.toml`"),
         ("logs", "a.log", "`isrlab logs a.log`"),
-        ("snapshot", "describe.txt", "`isrlab snapshot describe.txt`"),
         ("replay t.toml --rule", "rule.toml", "--rule rule.toml`"),
         (
             "replay t.toml --properties",
@@ -331,7 +324,7 @@ fn a_file_for_another_command_names_that_command() {
         ),
     ];
     for (reader, file, help) in commands {
-        for (other, ..) in commands[..5].iter().filter(|(other, ..)| *other != reader) {
+        for (other, ..) in commands[..4].iter().filter(|(other, ..)| *other != reader) {
             lab.run_line(&format!("isrlab {other} {file}"))
                 .code(2)
                 .err_has(help);

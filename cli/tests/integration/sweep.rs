@@ -184,43 +184,11 @@ fn the_command_line_is_checked() {
         ),
         (
             &["sweep", "healthy", "--seeds", "2", "--on", "ray"],
-            "slurm, dask",
+            "[possible values: dask]",
         ),
         (
             &["sweep", "healthy", "--seeds", "2", "--tasks", "2"],
             "--on",
-        ),
-        (
-            &[
-                "sweep",
-                "healthy",
-                "--seeds",
-                "2",
-                "--on",
-                "dask",
-                "--partition",
-                "p",
-            ],
-            "need --on slurm",
-        ),
-        (
-            &[
-                "sweep",
-                "healthy",
-                "--seeds",
-                "2",
-                "--on",
-                "slurm",
-                "--scheduler",
-                "s",
-            ],
-            "needs --on dask",
-        ),
-        (
-            &[
-                "sweep", "healthy", "--seeds", "2", "--on", "slurm", "--sbatch", "job.sh",
-            ],
-            "expected an option",
         ),
         (
             &["merge", "nowhere", "--out", "m"],

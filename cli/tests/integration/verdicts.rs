@@ -370,7 +370,7 @@ fn column(lab: &Lab, file: &str, name: &str) -> Vec<f64> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 12, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Python and MCP pass on the JSON document, and the action prints the text.
+    /// Python passes on the JSON document, and the action prints the text.
     #[test]
     fn all_outputs_show_the_same_numbers(scenario in scenarios()) {
         let lab = Lab::new();

@@ -45,11 +45,6 @@ pub enum Error {
     Folder(PathBuf),
     #[error("{}: is compressed in a way that cannot be read (accepted: gzip, zstd); decompress it first", .0.display())]
     UnknownCompression(PathBuf),
-    #[error(
-        "{}: is compressed with zstd, which needs a build with --features full; or pipe it in: zstd -dc FILE | isrlab logs -",
-        .0.display()
-    )]
-    ZstdDisabled(PathBuf),
     #[error("the logs show no failure of a broker that could be simulated")]
     NoFailure,
     #[error("the logs name no partition with its replicas")]

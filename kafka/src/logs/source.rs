@@ -104,9 +104,6 @@ pub(super) fn open(path: &Path) -> Result<Source, Error> {
         [0x1f, 0x8b, ..] => Box::new(MultiGzDecoder::new(compressed(file))),
         // The second pattern is a skippable frame, with which `pzstd` starts a file.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
-            #[cfg(not(feature = "zstd"))]
-            return Err(Error::ZstdDisabled(path.to_owned()));
-            #[cfg(feature = "zstd")]
             Box::new(zstd::Frames::new(BufReader::new(compressed(file))))
         }
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', ..] | [b'P', b'K', 3, 4, ..] => {
@@ -158,7 +155,6 @@ impl<R: Read> Read for Expanded<R> {
     }
 }
 
-#[cfg(feature = "zstd")]
 mod zstd {
     use std::io::{self, BufRead, Read};
 

@@ -262,12 +262,12 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns the port on which a node listens, behind its proxy.
-    pub fn port(&self, id: i32) -> u16 {
+    pub(crate) fn port(&self, id: i32) -> u16 {
         self.ports[&id]
     }
 
     /// Returns a node's advertised address: that of its proxy, if it has one.
-    pub fn address(&self, id: i32) -> String {
+    fn address(&self, id: i32) -> String {
         format!(
             "{}:{}",
             self.host(id),

@@ -17,7 +17,6 @@ mod replay;
 mod sections;
 mod shrink;
 mod skipped;
-mod snapshot;
 mod sweep;
 mod table;
 mod text;
@@ -32,7 +31,6 @@ pub use replay::{replay, replay_page, replay_with_summary};
 pub use sections::play_command;
 use serde_json::Value;
 pub use shrink::shrink;
-pub use snapshot::snapshot;
 pub use sweep::{sweep, sweep_page};
 use table::{Action, Cell, Table, TableBuilder};
 
@@ -40,7 +38,7 @@ use crate::figure::Figure;
 
 /// The results of one command, independent of the output format.
 pub struct Document {
-    /// The command: `replay`, `sweep`, `fuzz`, `shrink`, `check`, `logs` or `snapshot`.
+    /// The command: `replay`, `sweep`, `fuzz`, `shrink`, `check` or `logs`.
     kind: &'static str,
     pub name: String,
     /// The scenario's title; may be empty.

@@ -16,8 +16,6 @@ mod observed;
 mod overview;
 mod page;
 pub(crate) mod palette;
-#[cfg(feature = "png")]
-mod png;
 mod scale;
 mod shapes;
 pub mod svg;
@@ -31,10 +29,6 @@ use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 pub(crate) use observed::observed;
 pub use overview::slider;
-#[cfg(feature = "png")]
-pub use png::PngError;
-#[cfg(feature = "png")]
-pub use png::svg_to_png;
 pub use scale::{Scale, ScaleKind, Unit};
 use serde::{Serialize, Serializer};
 pub(crate) use sweep::line_template;

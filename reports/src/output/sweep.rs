@@ -1,21 +1,18 @@
 //! The files of a sweep.
 //!
-//! Figures and Parquet files are made from the CSV files. So a sweep, a resumed sweep and a merge of
+//! Figures are made from the CSV files. So a sweep, a resumed sweep and a merge of
 //! shards give the same bytes.
 //!
 //! A *cell* is one profile with one value of each varied key, over all seeds. Of N *shards*, each
 //! runs every Nth cell.
 
-use std::ops::Range;
 use std::path::Path;
 
 use isrlab_runner::evaluate::{RunViolation, VerdictKind};
 use isrlab_runner::folder::{FileEntry, Folder, FolderKind, Manifest, RunState, open_member};
-use isrlab_runner::{
-    ExitCode, Plan, RunError, RunRecord, SHARES, SweepReporter, SweepWriter, VisitRecord,
-};
+use isrlab_runner::{ExitCode, Plan, RunError, RunRecord, SHARES, SweepReporter, SweepWriter};
 
-use super::{dataset, fuzz, write_figures};
+use super::{fuzz, write_figures};
 use crate::results::{CellResult, violation_facts};
 use crate::table::{
     CellRow, Cells, Column, CsvFile, Expectations, FailureRow, Failures, Rows, Runs, Table,
@@ -33,15 +30,12 @@ impl SweepReporter for SweepFiles {
         if plan.kind == FolderKind::Fuzz {
             return fuzz::file_names();
         }
-        let tables = tables(plan).map(|(name, _)| name);
-        let mut files = tables.map(|name| format!("{name}.csv")).to_vec();
-        if cfg!(feature = "parquet") {
-            files.extend(tables.map(|name| format!("{name}.parquet")));
-        }
-        for svg in figure::sweep_files(&plan.plots, plan.axes.len(), draws_regions(plan)) {
-            files.extend(cfg!(feature = "png").then(|| svg.replace(".svg", ".png")));
-            files.push(svg);
-        }
+        let mut files = tables(plan).map(|(name, _)| format!("{name}.csv")).to_vec();
+        files.extend(figure::sweep_files(
+            &plan.plots,
+            plan.axes.len(),
+            draws_regions(plan),
+        ));
         files
     }
 
@@ -89,16 +83,6 @@ impl SweepReporter for SweepFiles {
             return Ok(());
         }
         let report = SweepReport::read(folder.path(), manifest, Vec::new())?;
-        #[cfg(feature = "parquet")]
-        {
-            use rayon::prelude::*;
-            let copies = tables(plan).into_par_iter();
-            let copies =
-                copies.map(|(name, columns)| crate::table::write_parquet(folder, name, &columns));
-            manifest
-                .files
-                .extend(copies.collect::<Result<Vec<_>, _>>()?);
-        }
         manifest.files.extend(write_figures(
             folder,
             figure::sweep(&report, draws_regions(plan)),
@@ -109,23 +93,6 @@ impl SweepReporter for SweepFiles {
             RunState::Complete
         };
         Ok(())
-    }
-
-    fn write_dataset(
-        &self,
-        plan: &Plan,
-        runs: Range<usize>,
-        records: &dyn Fn(&mut VisitRecord<'_>) -> Result<(), RunError>,
-        target: &Path,
-    ) -> Result<(), RunError> {
-        dataset::write_records(plan, runs, records, target)
-    }
-
-    fn export_dataset(&self, plan: &Plan, sweep: &Folder, target: &Path) -> Result<(), RunError> {
-        let table = sweep.file("runs.csv");
-        let rows = csv::Reader::from_path(&table)
-            .map_err(|error| RunError::io("read", &table, error.into()))?;
-        dataset::write_rows(plan, 0..plan.runs(), rows, target)
     }
 }
 

@@ -1,4 +1,4 @@
-//! CSV files, their Parquet copies and their reference pages, all generated from one list of columns per table.
+//! CSV files and their reference pages, all generated from one list of columns per table.
 //!
 //! Each table is one file here, which defines each column's name, unit, meaning and value. A table of the events in a
 //! run implements [`Observer`] for its [`Writer`] and is listed in [`EVENT_TABLES`]. The other tables get their rows
@@ -19,8 +19,6 @@ mod lag;
 mod leadership;
 mod observed;
 mod overview;
-#[cfg(feature = "parquet")]
-mod parquet;
 mod plan;
 mod produce_latency;
 mod read;
@@ -46,10 +44,6 @@ use isrlab_scenarios::Axis;
 use isrlab_sim::cluster::{ClusterSpec, IsrAuthor, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
 pub(crate) use observed::observed;
-#[cfg(feature = "parquet")]
-pub(crate) use parquet::write_parquet;
-#[cfg(feature = "parquet")]
-pub(crate) use parquet::write_parquet_rows;
 pub(crate) use plan::{identity_fields, omitted_columns, plan_columns, used_metrics};
 pub(crate) use read::read_rows;
 pub use reference::{csv_reference, sweep_reference};
@@ -85,16 +79,7 @@ pub struct RunResults<'a> {
     pub incidents: &'a [Incident],
 }
 
-/// The data type of a column in Parquet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    Text,
-    Unsigned,
-    Signed,
-    Real,
-}
-
-/// The name, type and documentation of a column.
+/// The name and documentation of a column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
     /// Ends with the unit, if there is one.
@@ -102,35 +87,23 @@ pub struct Column {
     /// The unit, or the possible values.
     pub unit: String,
     pub doc: String,
-    pub kind: Kind,
-    /// Whether a value may be empty.
-    pub optional: bool,
 }
 
 impl Column {
-    pub fn new(name: &str, unit: &str, doc: &str, kind: Kind) -> Self {
+    pub fn new(name: &str, unit: &str, doc: &str) -> Self {
         let [name, unit, doc] = [name, unit, doc].map(str::to_owned);
-        Column {
-            name,
-            unit,
-            doc,
-            kind,
-            optional: false,
-        }
+        Column { name, unit, doc }
     }
 }
 
 /// A value that a column can hold.
 pub trait Value {
-    const KIND: Kind;
-    const OPTIONAL: bool = false;
     fn write(&self, rows: &mut Rows);
 }
 
 macro_rules! values {
-    ($($type:ty: $kind:ident),* $(,)?) => {
+    ($($type:ty),*) => {
         $(impl Value for $type {
-            const KIND: Kind = Kind::$kind;
             fn write(&self, rows: &mut Rows) {
                 rows.value(self);
             }
@@ -138,11 +111,9 @@ macro_rules! values {
     };
 }
 
-values!(u64: Unsigned, usize: Unsigned, i64: Signed, i32: Signed, Millis: Real, Digits: Real, bool: Text, String: Text);
+values!(u64, usize, i64, i32, Millis, Digits, bool, String);
 
 impl<V: Value> Value for Option<V> {
-    const KIND: Kind = V::KIND;
-    const OPTIONAL: bool = true;
     fn write(&self, rows: &mut Rows) {
         match self {
             Some(value) => value.write(rows),
@@ -170,7 +141,7 @@ impl<T: Table> Columns<T> {
         self
     }
 
-    /// Adds a column whose type follows from its value.
+    /// Adds a column whose value is computed from the row.
     pub fn value<V: Value>(
         self,
         name: &str,
@@ -178,10 +149,7 @@ impl<T: Table> Columns<T> {
         doc: &str,
         value: impl Fn(&T::Row<'_>) -> V + Send + Sync + 'static,
     ) -> Self {
-        let column = Column {
-            optional: V::OPTIONAL,
-            ..Column::new(name, unit, doc, V::KIND)
-        };
+        let column = Column::new(name, unit, doc);
         self.push(column, move |row, rows| value(row).write(rows))
     }
 
@@ -193,10 +161,9 @@ impl<T: Table> Columns<T> {
         doc: &str,
         text: impl for<'a> Fn(&'a T::Row<'_>) -> &'a str + Send + Sync + 'static,
     ) -> Self {
-        self.push(
-            Column::new(name, unit, doc, Kind::Text),
-            move |row, rows| rows.text(text(row)),
-        )
+        self.push(Column::new(name, unit, doc), move |row, rows| {
+            rows.text(text(row))
+        })
     }
 
     /// Adds the column `time_ms`.
@@ -222,29 +189,19 @@ impl<T: Table> Columns<T> {
 pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
     let criterion = "The Kafka version or ISR rule, such as `kafka-0.10.1` or `pre-4485`.";
     let mut columns = vec![
-        Column::new("scenario", "name", "The scenario.", Kind::Text),
-        Column::new("criterion", "name", criterion, Kind::Text),
+        Column::new("scenario", "name", "The scenario."),
+        Column::new("criterion", "name", criterion),
     ];
     if has_seed {
-        columns.push(Column::new(
-            "seed",
-            "number",
-            "The seed of the run.",
-            Kind::Unsigned,
-        ));
+        columns.push(Column::new("seed", "number", "The seed of the run."));
     }
     if let Some(axes) = sweep {
         let cell =
             "The cell, counted from 0. The ISR rule varies fastest, then the last varied key.";
-        columns.insert(0, Column::new("cell", "number", cell, Kind::Unsigned));
+        columns.insert(0, Column::new("cell", "number", cell));
         columns.extend(axes.iter().map(|axis| {
-            let kind = if axis.is_numeric() {
-                Kind::Real
-            } else {
-                Kind::Text
-            };
             let doc = format!("The value of `{}`.", axis.key());
-            Column::new(axis.column(), axis.unit().unwrap_or("value"), &doc, kind)
+            Column::new(axis.column(), axis.unit().unwrap_or("value"), &doc)
         }));
     }
     columns

@@ -4,8 +4,8 @@ use isrlab_runner::SHARES;
 use isrlab_sim::cluster::Metric;
 
 use super::{
-    Cells, Column, Coverage, EVENT_TABLES, Expectations, FailedRuns, Failures, Findings, Kind,
-    Runs, Summary, Table, columns_of, identity_columns,
+    Cells, Column, Coverage, EVENT_TABLES, Expectations, FailedRuns, Failures, Findings, Runs,
+    Summary, Table, columns_of, identity_columns,
 };
 
 const INTRODUCTION: &str = "\
@@ -79,7 +79,7 @@ fn sweep_table<T: Table>(has_seed: bool) -> String {
     let mut identity = identity_columns(Some(&[]), has_seed);
     let doc =
         "One column for each varied key. Durations are in ms and sizes in bytes, as the name says.";
-    identity.push(Column::new("KEY", "value", doc, Kind::Real));
+    identity.push(Column::new("KEY", "value", doc));
     let (metrics, columns): (Vec<_>, Vec<_>) = columns_of::<T>(identity, &[])
         .into_iter()
         .partition(|column| Metric::find(&column.name).is_some());
@@ -89,7 +89,7 @@ fn sweep_table<T: Table>(has_seed: bool) -> String {
         "| *metrics* | | As in `summary.csv`, see [csv.md](../reference/csv.md#summarycsv). |\n"
     };
     format!(
-        "### `{0}.csv` and `{0}.parquet`\n\nOne row is {1}.\n\n{2}{metrics}\n",
+        "### `{0}.csv`\n\nOne row is {1}.\n\n{2}{metrics}\n",
         T::NAME,
         T::ROW,
         markdown_table(&columns)

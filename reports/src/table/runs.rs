@@ -2,10 +2,9 @@
 
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::{ExitCode, RunRecord};
-use isrlab_sim::cluster::metric::Unit;
 use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric, MetricValue};
 
-use super::{Column, Columns, Kind, Millis, Rows, Table};
+use super::{Column, Columns, Millis, Rows, Table};
 
 pub struct Summary;
 
@@ -88,23 +87,14 @@ fn metrics<T: for<'a> Table<Row<'a> = &'a RunRecord>>(columns: Columns<T>) -> Co
         .iter()
         .enumerate()
         .fold(columns, |columns, (index, metric)| {
-            let kind = if metric.unit == Unit::Count {
-                Kind::Signed
-            } else {
-                Kind::Real
-            };
-            let column = Column::new(metric.name, metric.unit.name(), metric.doc, kind);
-            columns.push(
-                Column {
-                    optional: true,
-                    ..column
-                },
-                move |run: &&RunRecord, rows: &mut Rows| match run.outcome.metric(index) {
+            let column = Column::new(metric.name, metric.unit.name(), metric.doc);
+            columns.push(column, move |run: &&RunRecord, rows: &mut Rows| {
+                match run.outcome.metric(index) {
                     Some(MetricValue::Nanos(nanos)) => rows.value(Millis(nanos)),
                     Some(value) => rows.value(value),
                     None => rows.text(""),
-                },
-            )
+                }
+            })
         })
 }
 

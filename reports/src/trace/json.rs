@@ -37,7 +37,7 @@ impl JsonObject {
 
     /// Adds a duration in milliseconds.
     pub fn duration(self, key: &str, duration: SimDuration) -> Self {
-        self.raw(key, decimal(duration.as_nanos(), 6))
+        self.raw(key, exact_ms(duration))
     }
 
     /// Appends the members of `other`.
@@ -53,15 +53,10 @@ impl Display for JsonObject {
     }
 }
 
-/// Formats `number` / 10^`digits` exactly, without trailing zeros.
-pub fn decimal(number: u64, digits: u32) -> String {
-    let unit = 10u64.pow(digits);
-    let text = format!(
-        "{}.{:0width$}",
-        number / unit,
-        number % unit,
-        width = digits as usize
-    );
+/// Formats a duration as milliseconds, without rounding or trailing zeros.
+pub fn exact_ms(duration: SimDuration) -> String {
+    let ns = duration.as_nanos();
+    let text = format!("{}.{:06}", ns / 1_000_000, ns % 1_000_000);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
@@ -71,12 +66,12 @@ mod tests {
 
     #[test]
     fn decimals_are_exact_and_have_no_trailing_zeros() {
-        let texts = [0, 1, 20_030_000_000, 20_030_100_000, u64::MAX].map(|ns| decimal(ns, 6));
+        let texts = [0, 1, 20_030_000_000, 20_030_100_000, u64::MAX]
+            .map(|ns| exact_ms(SimDuration::from_nanos(ns)));
         assert_eq!(
             texts,
             ["0", "0.000001", "20030", "20030.1", "18446744073709.551615"]
         );
-        assert_eq!(decimal(1_234_567, 3), "1234.567");
     }
 
     #[test]

@@ -5,10 +5,9 @@ use std::io::{self, Write};
 use isrlab_runner::VERSION;
 use isrlab_sim::engine::SimTime;
 
-use super::export::{Exporter, TraceSource};
+use super::export::Exporter;
 use super::json::JsonObject;
 use super::line::Line;
-use super::state::State;
 use super::{TraceRequest, TraceSummary};
 
 pub struct JsonLinesExporter<'a> {
@@ -43,7 +42,7 @@ impl Exporter for JsonLinesExporter<'_> {
         writeln!(self.out, "{object}")
     }
 
-    fn line(&mut self, line: &Line<'_>, _: TraceSource<'_>, _: &State) -> io::Result<()> {
+    fn line(&mut self, line: &Line<'_>) -> io::Result<()> {
         writeln!(
             self.out,
             "{}",
@@ -51,7 +50,7 @@ impl Exporter for JsonLinesExporter<'_> {
         )
     }
 
-    fn end(&mut self, summary: &TraceSummary, _: &State) -> io::Result<()> {
+    fn end(&mut self, summary: &TraceSummary) -> io::Result<()> {
         let object = common_fields(summary.until, None, "end")
             .field("lines", summary.lines)
             .field("left_out_lines", summary.omitted_lines)

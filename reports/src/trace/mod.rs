@@ -1,10 +1,9 @@
-//! Traces: every event in a time window of one run, as text, as JSON Lines or for Perfetto.
+//! Traces: every event in a time window of one run, as text or as JSON Lines.
 //!
 //! [`trace`] observes the run, turns each event into a line of one of the [`kinds`], and passes the line to the
 //! exporter of the format. Lines are written during the run, so memory does not grow with the window.
 
 mod anchor;
-mod chrome;
 mod describe;
 mod error;
 mod export;
@@ -44,8 +43,6 @@ use crate::human;
 pub enum TraceFormat {
     Text,
     JsonLines,
-    /// The Trace Event Format of Perfetto and `chrome://tracing`.
-    Chrome,
 }
 
 impl TraceFormat {
@@ -54,7 +51,6 @@ impl TraceFormat {
         match self {
             TraceFormat::Text => 10_000,
             TraceFormat::JsonLines => 1_000_000,
-            TraceFormat::Chrome => 200_000,
         }
     }
 }
@@ -206,7 +202,6 @@ pub fn trace(
     let exporter: Box<dyn Exporter> = match request.format {
         TraceFormat::Text => Box::new(text::TextExporter::new(request, names, out)),
         TraceFormat::JsonLines => Box::new(jsonl::JsonLinesExporter { request, out }),
-        TraceFormat::Chrome => Box::new(chrome::ChromeExporter::new(request, names, out)),
     };
     let spec = ClusterSpec {
         duration: request.window.until - SimTime::ZERO,
@@ -217,7 +212,7 @@ pub fn trace(
         ..Default::default()
     };
     let error = OnceCell::new();
-    let state = State::new(&spec, names);
+    let state = State::new(names);
     let mut tracer = Tracer {
         request,
         names,

@@ -6,11 +6,10 @@ use std::io::{self, Write};
 use isrlab_scenarios::printable::one_line;
 use isrlab_sim::engine::SimTime;
 
-use super::export::{Exporter, TraceSource};
+use super::export::Exporter;
 use super::kinds::KINDS;
 use super::line::Line;
 use super::names::{Actor, Names};
-use super::state::State;
 use super::{TraceRequest, TraceSummary};
 use crate::human::plural;
 
@@ -159,7 +158,7 @@ impl Exporter for TextExporter<'_> {
         self.row("time in s", "event", &headings, "kind", "description")
     }
 
-    fn line(&mut self, line: &Line<'_>, _: TraceSource<'_>, _: &State) -> io::Result<()> {
+    fn line(&mut self, line: &Line<'_>) -> io::Result<()> {
         // Names in a scenario may contain line breaks.
         let description = one_line(&line.description);
         self.row(
@@ -171,7 +170,7 @@ impl Exporter for TextExporter<'_> {
         )
     }
 
-    fn end(&mut self, summary: &TraceSummary, _: &State) -> io::Result<()> {
+    fn end(&mut self, summary: &TraceSummary) -> io::Result<()> {
         let lines = |count: u64| plural(count as f64, "line", "lines");
         write!(
             self.out,

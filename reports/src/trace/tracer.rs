@@ -11,7 +11,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Violation;
 
 use super::describe::TraceFormatter;
-use super::export::{Exporter, TraceSource};
+use super::export::Exporter;
 use super::line::Line;
 use super::names::Names;
 use super::state::State;
@@ -33,16 +33,14 @@ impl Tracer<'_> {
     /// Writes a violation that began in the window. It comes last, because it depends on the whole history.
     pub fn violation(&mut self, violation: &Violation) {
         if self.request.window.contains(violation.at) {
-            self.emit(self.request.window.until, TraceSource::Other, |f| {
-                Some(f.violation(violation))
-            });
+            self.emit(self.request.window.until, |f| Some(f.violation(violation)));
         }
     }
 
     /// Like [`Tracer::violation`], for the first violation of an invariant.
     pub fn invariant_violation(&mut self, result: &InvariantResult, first: &InvariantViolation) {
         if self.request.window.contains(first.at) {
-            self.emit(self.request.window.until, TraceSource::Other, |f| {
+            self.emit(self.request.window.until, |f| {
                 Some(f.invariant_violation(result, first))
             });
         }
@@ -52,19 +50,14 @@ impl Tracer<'_> {
     pub fn finish(mut self) {
         if self.summary.lines > 0
             && self.error.get().is_none()
-            && let Err(error) = self.exporter.end(self.summary, &self.state)
+            && let Err(error) = self.exporter.end(self.summary)
         {
             let _ = self.error.set(error);
         }
     }
 
     /// Builds and writes a line if it passes the window, the filter and the limit.
-    fn emit(
-        &mut self,
-        at: SimTime,
-        source: TraceSource<'_>,
-        build: impl FnOnce(TraceFormatter<'_>) -> Option<Line<'_>>,
-    ) {
+    fn emit(&mut self, at: SimTime, build: impl FnOnce(TraceFormatter<'_>) -> Option<Line<'_>>) {
         let TraceRequest {
             window,
             filter,
@@ -95,9 +88,7 @@ impl Tracer<'_> {
         } else {
             Ok(())
         };
-        if let Err(error) =
-            begin_result.and_then(|()| self.exporter.line(&line, source, &self.state))
-        {
+        if let Err(error) = begin_result.and_then(|()| self.exporter.line(&line)) {
             let _ = self.error.set(error);
         }
     }
@@ -115,46 +106,31 @@ impl Observer for Tracer<'_> {
 
     fn traced(&mut self, at: SimTime, event: &TraceEvent<'_>) {
         self.state.before_line(at, event);
-        self.emit(at, TraceSource::Event(event), |f| {
-            Some(f.trace_event(event))
-        });
-        self.emit(at, TraceSource::Other, |f| f.caught_up(event));
+        self.emit(at, |f| Some(f.trace_event(event)));
+        self.emit(at, |f| f.caught_up(event));
         self.state.after_line(event);
     }
 
     fn isr_changed(&mut self, change: &IsrChange) {
-        self.emit(change.at, TraceSource::IsrChange(change), |f| {
-            Some(f.isr_change(change))
-        });
-        self.state.apply_isr_change(change);
+        self.emit(change.at, |f| Some(f.isr_change(change)));
     }
 
     fn leader_changed(&mut self, change: &LeaderChange) {
-        self.emit(change.at, TraceSource::Other, |f| {
-            Some(f.leader_change(change))
-        });
+        self.emit(change.at, |f| Some(f.leader_change(change)));
         if let Some(leader) = change.to {
-            self.state.partitions[change.partition].leader = leader;
+            self.state.leaders[change.partition] = leader;
         }
     }
 
     fn broker_changed(&mut self, change: &BrokerChange) {
-        self.emit(change.at, TraceSource::Other, |f| {
-            Some(f.broker_change(change))
-        });
+        self.emit(change.at, |f| Some(f.broker_change(change)));
     }
 
     fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        self.emit(sample.at, TraceSource::Lag(sample), |f| Some(f.lag(sample)));
+        self.emit(sample.at, |f| Some(f.lag(sample)));
     }
 
     fn timestamps_checked(&mut self, check: &TimestampCheck<'_>) {
-        self.emit(check.at, TraceSource::Other, |f| {
-            f.rejected_timestamps(check)
-        });
-    }
-
-    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
-        self.state.faults[fault] = started.then_some(at);
+        self.emit(check.at, |f| f.rejected_timestamps(check));
     }
 }

@@ -134,11 +134,10 @@ fn threads_interrupts_and_workers_do_not_change_the_files() {
         (dying as &dyn Simulator, &stop, 2),
         (simulator, &NO_STOP, 1),
     ] {
-        let round = sharded.next_round(workers, false).unwrap().unwrap();
+        let round = sharded.next_round(workers).unwrap().unwrap();
         assert_eq!(round.shards, shards);
         let worker = Worker {
             simulator,
-            reporter: &SweepFiles,
             stop,
             after_run: &|| {},
         };

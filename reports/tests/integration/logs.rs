@@ -849,15 +849,10 @@ mod any_input {
 }
 
 #[test]
-fn zstd_needs_its_feature_and_says_so() {
+fn zstd_is_read() {
     let logs = Logs::read(
         &[PathBuf::from("tests/logs/server.log.zst")],
         Default::default(),
     );
-    if cfg!(feature = "zstd") {
-        assert_eq!(changes(&logs.unwrap()), "t-3: -2");
-    } else {
-        let error = logs.err().unwrap().to_string();
-        assert!(error.contains("zstd -dc FILE | isrlab logs -"), "{error}");
-    }
+    assert_eq!(changes(&logs.unwrap()), "t-3: -2");
 }

@@ -13,4 +13,3 @@ mod results;
 mod run_order;
 mod sweep;
 mod trace;
-mod trace_chrome;

@@ -121,11 +121,6 @@ fn any_number_of_threads_gives_the_same_bytes_in_the_order_of_the_grid() {
         "{names:?}"
     );
     assert!(!names.contains(&"journal.jsonl"), "{names:?}");
-    assert_eq!(names.contains(&"runs.parquet"), cfg!(feature = "parquet"));
-    assert_eq!(
-        names.contains(&"lines-isr_shrinks.png"),
-        cfg!(feature = "png")
-    );
     for threads in [2, 5] {
         whole.threads = threads;
         whole.out = Some(lab.path().join(threads.to_string()));
@@ -812,49 +807,6 @@ fn statistics_of_a_cell_are_those_of_its_rows() {
         ("share", "wilson")
     );
     assert_eq!(share[of("runs")], "20");
-}
-
-#[cfg(feature = "parquet")]
-#[test]
-fn parquet_has_the_columns_and_values_of_the_csv() {
-    use parquet::file::reader::{FileReader, SerializedFileReader};
-    use parquet::record::Field;
-    let lab = tempfile::tempdir().unwrap();
-    let plan = plan(
-        lab.path().join("s"),
-        &["replica.lag.time.max.ms=5s,6s", "producer.p.acks=1,all"],
-        2,
-    );
-    run(&plan);
-    for table in ["runs", "cells", "expectations", "failures"] {
-        let csv = read_csv(&out(&plan).join(format!("{table}.csv")));
-        let file = std::fs::File::open(out(&plan).join(format!("{table}.parquet"))).unwrap();
-        let reader = SerializedFileReader::new(file).unwrap();
-        let schema = reader.metadata().file_metadata().schema();
-        let names: Vec<&str> = schema
-            .get_fields()
-            .iter()
-            .map(|field| field.name())
-            .collect();
-        assert_eq!(names, csv[0], "{table}");
-        let mut count = 0;
-        for (row, wanted) in reader.get_row_iter(None).unwrap().zip(&csv[1..]) {
-            count += 1;
-            for ((name, field), text) in row.unwrap().get_column_iter().zip(wanted) {
-                match field {
-                    Field::Null => assert_eq!(text, "", "{table} {name}"),
-                    Field::Str(value) => assert_eq!(value, text, "{table} {name}"),
-                    Field::Long(value) => assert_eq!(value.to_string(), *text, "{table} {name}"),
-                    Field::ULong(value) => assert_eq!(value.to_string(), *text, "{table} {name}"),
-                    Field::Double(value) => {
-                        assert_eq!(*value, text.parse::<f64>().unwrap(), "{table} {name}");
-                    }
-                    other => panic!("{table} {name}: {other:?}"),
-                }
-            }
-        }
-        assert_eq!(count, csv.len() - 1, "{table}");
-    }
 }
 
 #[test]

@@ -297,11 +297,7 @@ fn filters_keep_only_matching_lines() {
 
 #[test]
 fn traces_are_the_same_bytes_every_time() {
-    for format in [
-        TraceFormat::Text,
-        TraceFormat::JsonLines,
-        TraceFormat::Chrome,
-    ] {
+    for format in [TraceFormat::Text, TraceFormat::JsonLines] {
         let request = request(&scenario("timestamps-failover"), format);
         let (first, second) = (traced(&request).1, traced(&request).1);
         assert!(!first.is_empty() && first == second, "{format:?}");

@@ -41,7 +41,6 @@ fn peak(seeds: u64) -> usize {
 #[ignore = "a sweep of 200,000 runs: .ci/full searches"]
 fn ten_times_the_runs_take_the_same_memory() {
     let _lock = EXCLUSIVE.lock();
-    // The Parquet writer holds a row group of 16,384 rows; from there on nothing may grow.
     let (few, many) = (peak(20_000), peak(200_000));
     assert!(
         many < few + few / 4,

@@ -1,4 +1,4 @@
-//! The memory of a trace in text, in JSON Lines and for viewers does not grow with its window.
+//! The memory of a trace in text and in JSON Lines does not grow with its window.
 
 use std::sync::atomic::AtomicBool;
 
@@ -34,11 +34,7 @@ fn peak(scenario: &Scenario, format: TraceFormat, from_s: u64) -> (u64, usize) {
 fn a_window_ten_times_as_long_takes_no_more() {
     let _lock = EXCLUSIVE.lock();
     let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
-    for format in [
-        TraceFormat::Text,
-        TraceFormat::JsonLines,
-        TraceFormat::Chrome,
-    ] {
+    for format in [TraceFormat::Text, TraceFormat::JsonLines] {
         let (few_lines, short) = peak(&scenario, format, 63);
         let (many_lines, long) = peak(&scenario, format, 0);
         assert!(

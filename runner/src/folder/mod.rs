@@ -27,9 +27,6 @@ pub const REPORT_FILE: &str = "report.html";
 /// The folder with the journals of a sweep on a cluster, until they are merged.
 pub const SHARDS: &str = "journal.shards";
 
-/// The folder with the runs of a sweep as partitioned Parquet.
-pub const DATASET: &str = "runs.dataset";
-
 /// The prefix of temporary files.
 const TEMPORARY_PREFIX: &str = ".isrlab-";
 
@@ -93,7 +90,6 @@ impl Folder {
         earlier.check_replaceable(path, kind, scenario, replace)?;
         if earlier.kind.has_journal() {
             folder.remove_tree(SHARDS)?;
-            folder.remove_tree(DATASET)?;
         }
         // Remove the manifest last, so that the folder is still recognised after a crash.
         let listed = earlier
@@ -183,20 +179,11 @@ impl Folder {
 
     /// Writes a file atomically.
     pub fn write(&self, name: &str, content: &[u8]) -> Result<FileEntry, RunError> {
-        self.write_by(name, |file| file.write_all(content))
-    }
-
-    /// Writes a file atomically, through a callback.
-    pub fn write_by(
-        &self,
-        name: &str,
-        write: impl FnOnce(&mut Hashed<&mut File>) -> io::Result<()>,
-    ) -> Result<FileEntry, RunError> {
         let path = self.file(name);
         let failed = |source| RunError::results("write", &path, source);
         let mut file = temporary_file(&self.path).map_err(failed)?;
         let mut hashed = Hashed::new(file.as_file_mut());
-        write(&mut hashed).map_err(failed)?;
+        hashed.write_all(content).map_err(failed)?;
         let sha256 = hashed.digest();
         file.persist(&path).map_err(|error| failed(error.error))?;
         Ok(FileEntry {

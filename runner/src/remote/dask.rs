@@ -12,9 +12,9 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Coordinator, Sweep, isolated_command, this_program};
+use super::Sweep;
 use crate::shards::{self, Workers};
-use crate::{RunError, SweepResult};
+use crate::{RunError, SweepResult, SweepRunner};
 
 /// A line that the client prints.
 #[derive(Deserialize)]
@@ -35,8 +35,6 @@ pub struct Options {
     pub tasks: Option<u16>,
     /// An address such as `tcp://head:8786`; `None` starts a local cluster.
     pub scheduler: Option<String>,
-    /// Whether to write the partitioned data set.
-    pub dataset: bool,
 }
 
 /// Runs a sweep on Dask and merges it here.
@@ -44,24 +42,21 @@ pub struct Options {
 /// # Errors
 /// If Dask cannot be reached, the sweep is interrupted, or its tasks keep failing.
 pub fn sweep(
-    coordinator: Coordinator<'_>,
+    runner: SweepRunner<'_>,
     options: &Options,
     sweep: Sweep<'_>,
 ) -> Result<SweepResult, RunError> {
-    let control = coordinator.runner.control;
+    let control = runner.control;
     let mut client = Client::start(options)?;
     // Kill the client on an error: while it connects, it does not notice that its input closes.
     let count = client
         .next_count(control.stop)
         .inspect_err(|_| drop(client.child.kill()))?;
-    sweep.run(coordinator.runner, |sweep| {
-        if let Some(round) = sweep.next_round(
-            Workers {
-                count,
-                short_shards: true,
-            },
-            options.dataset,
-        )? {
+    sweep.run(runner, |sweep| {
+        if let Some(round) = sweep.next_round(Workers {
+            count,
+            short_shards: true,
+        })? {
             let runs_done_before = shards::runs_done(sweep.path())?;
             let mut done = runs_done_before;
             client.send(&round.folder);
@@ -77,7 +72,7 @@ pub fn sweep(
         }
         // Releases the workers before the merge.
         drop(client.child.stdin.take());
-        coordinator.merge(sweep, options.dataset)
+        sweep.merge()
     })
 }
 
@@ -158,4 +153,19 @@ fn python(program: &Path) -> PathBuf {
         .map(PathBuf::from)
         .or(sibling)
         .unwrap_or_else(|| name.into())
+}
+
+fn this_program() -> Result<PathBuf, RunError> {
+    std::env::current_exe().map_err(|source| RunError::io("find", Path::new("isrlab"), source))
+}
+
+/// A command in its own process group. It does not get the terminal's Ctrl-C, so this process can stop it cleanly.
+fn isolated_command(program: impl AsRef<std::ffi::OsStr>) -> std::process::Command {
+    let mut command = std::process::Command::new(program);
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    // The flag is CREATE_NEW_PROCESS_GROUP.
+    #[cfg(windows)]
+    std::os::windows::process::CommandExt::creation_flags(&mut command, 0x200);
+    command
 }

@@ -25,7 +25,7 @@ PAUSE_AFTER_FAILURE_S = 0.3
 
 
 def run_shard(shard, spec, program):
-    """Runs on a worker. Returns the exit code, the worker's address, and the files or an error message."""
+    """Runs on a worker. Returns the exit code, the worker's address, and the journal or an error message."""
     from distributed import get_worker
 
     worker = get_worker()
@@ -46,7 +46,7 @@ def run_shard(shard, spec, program):
     task = worker.state.tasks[worker.get_current_task()]
     with tempfile.TemporaryDirectory(dir=worker.local_directory) as folder:
         Path(folder, "round.json").write_text(json.dumps({**spec, "shards": [shard]}))
-        code, error = run_until_cancelled([program, "worker", "--until-eof", folder], task)
+        code, error = run_until_cancelled([program, "worker", folder], task)
         if code != 0:
             time.sleep(PAUSE_AFTER_FAILURE_S)
             return (
@@ -54,12 +54,7 @@ def run_shard(shard, spec, program):
                 worker.address,
                 error.strip().removeprefix("error: ") or f"isrlab ended with status {code}",
             )
-        files = [file for file in Path(folder).rglob("*") if file.suffix in (".jsonl", ".parquet")]
-        return (
-            0,
-            worker.address,
-            {file.relative_to(folder).parts: zlib.compress(file.read_bytes(), 1) for file in files},
-        )
+        return 0, worker.address, zlib.compress(journal_path(folder, shard).read_bytes(), 1)
 
 
 def run_until_cancelled(command, task):
@@ -80,14 +75,8 @@ def run_until_cancelled(command, task):
                     process.kill()
 
 
-def save(folder, files):
-    # Write the journal last, because it marks the shard as done.
-    for parts in sorted(files, key=len, reverse=True):
-        path = folder.joinpath(*parts)
-        if not path.resolve().is_relative_to(folder.resolve()):
-            raise OSError(f"a worker returned the file {path}, which is outside the sweep")
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(zlib.decompress(files[parts]))
+def journal_path(folder, shard):
+    return Path(folder, f"{shard['start']}.jsonl")
 
 
 def run_round(client, folder, program):
@@ -123,7 +112,7 @@ def run_round(client, folder, program):
         future.release()
         if code == 0:
             suspects.discard(worker)
-            save(folder, result)
+            journal_path(folder, shards[index]).write_bytes(zlib.decompress(result))
             emit(count=shards[index]["end"] - shards[index]["start"])
         elif code == 2:
             return emit(refused=f"{result} (worker {worker})")

@@ -72,10 +72,10 @@ fn lay_out(table: &mut Table, sections: bool) {
 }
 
 impl TomlDocument {
-    /// Puts a comment above a table, a key or an array element. `text` may have several lines.
+    /// Puts a comment above a table or a key. `text` may have several lines.
     ///
     /// `path` has the keys and the indexes from 0, separated by slashes: `fault/2`,
-    /// `settings/min.insync.replicas`, `topic/0/replicas/3`. Nothing happens if the path does not exist.
+    /// `settings/min.insync.replicas`. Nothing happens if the path does not exist.
     pub fn comment(&mut self, path: &str, text: &str) {
         let lines: Vec<String> = text
             .lines()
@@ -104,14 +104,6 @@ fn add_comment(parent: &mut Item, path: &str, lines: &[String]) -> Option<()> {
             .key_mut(first)?
             .leaf_decor_mut()
             .set_prefix(lines.concat());
-    } else {
-        let array = parent.as_array_mut()?;
-        array.set_trailing_comma(true);
-        array.set_trailing("\n");
-        let element = array.get_mut(first.parse().ok()?)?;
-        element
-            .decor_mut()
-            .set_prefix(format!("\n  {}  ", lines.join("  ")));
     }
     Some(())
 }
@@ -159,7 +151,6 @@ mod tests {
         let mut document = file.to_document();
         for path in [
             "settings/replica.lag.time.max.ms",
-            "topic/0/replicas/1",
             "producer/0",
             "link/follower",
             "fault/0",
@@ -181,7 +172,6 @@ duration = "1.5s"
 name = "t"
 replicas = [
   [1, 2],
-  # topic/0/replicas/1
   [2, 1],
 ]
 

@@ -78,7 +78,7 @@ pub struct Properties {
 
 impl Properties {
     /// Whether `[settings]` has a key of this name.
-    pub fn is_used(name: &str) -> bool {
+    fn is_used(name: &str) -> bool {
         SchemaNode::section("settings").key(name).is_some()
     }
 

@@ -67,7 +67,7 @@ impl Axis {
     }
 
     /// Whether its column holds numbers.
-    pub fn is_numeric(&self) -> bool {
+    pub(crate) fn is_numeric(&self) -> bool {
         self.values
             .iter()
             .all(|value| value.quantity != Quantity::Text)

@@ -10,7 +10,7 @@
 use crate::cluster::event::EventKind;
 use crate::engine::SimTime;
 use crate::protocol::node::CLOCK_AT_START_MS;
-use crate::protocol::{Acks, FollowerState, Offset, ProduceError, ReplicaSlot, TimeMs};
+use crate::protocol::{Acks, FollowerState, Offset, ProduceError, TimeMs};
 
 /// The names of the scheduler events that a trace shows. For other events it shows only the
 /// effects.
@@ -79,8 +79,6 @@ pub enum TraceEvent<'a> {
     FetchRead {
         fetch: FetchView<'a>,
         partition: usize,
-        /// The follower's index in the partition's assignment.
-        slot: ReplicaSlot,
         /// The fetch offset, which the leader stores as the follower's log end offset.
         offset: Offset,
         /// Records that were read.

@@ -51,19 +51,13 @@ fn an_unknown_name_lists_the_accepted_ones() {
 }
 
 #[test]
-fn json_is_refused_with_a_hint() {
+fn an_unknown_format_is_refused() {
     let lab = Lab::new();
     refused(
         &lab,
         2,
-        &["kafka-4485-stall", "--format", "json"],
-        "a trace is not a single JSON document: use --format jsonl",
-    );
-    refused(
-        &lab,
-        2,
         &["kafka-4485-stall", "--format", "yaml"],
-        "[possible values: text, jsonl, chrome]",
+        "[possible values: text, jsonl]",
     );
 }
 

@@ -22,7 +22,7 @@ fn with<'a>(options: &[&'a str]) -> Vec<&'a str> {
 #[test]
 fn a_file_has_the_same_bytes_as_standard_output() {
     let lab = Lab::new();
-    for format in ["text", "jsonl", "chrome"] {
+    for format in ["text", "jsonl"] {
         let printed = lab.run(&with(&["--format", format])).code(0).out;
         let got = lab
             .run(&with(&["--format", format, "--out", format]))
@@ -38,7 +38,7 @@ fn a_file_has_the_same_bytes_as_standard_output() {
             "{format}"
         );
     }
-    assert_eq!(lab.names("."), ["chrome", "jsonl", "text"]);
+    assert_eq!(lab.names("."), ["jsonl", "text"]);
 }
 
 #[test]

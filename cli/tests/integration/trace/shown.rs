@@ -134,5 +134,5 @@ fn completions_know_the_formats() {
     Lab::new()
         .run(&["completions", "bash"])
         .code(0)
-        .out_has("text jsonl chrome");
+        .out_has("text jsonl");
 }

@@ -52,13 +52,6 @@ fn the_violation_is_the_last_line_in_every_format() {
         .find(|line| line["kind"] == "truncated")
         .expect("a log that was cut");
     assert!(truncated["leo"].as_i64() < truncated["from_offset"].as_i64());
-    let chrome = run("chrome").json();
-    let events = chrome["traceEvents"].as_array().unwrap();
-    assert!(
-        events
-            .iter()
-            .any(|event| event["name"] == "violation" && event["s"] == "g")
-    );
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn nothing_in_the_window_is_exit_code_4() {
     let lab = Lab::new();
     lab.write("small.toml", SMALL);
     let empty = ["small.toml", "--from", "0.6ms", "--to", "0.7ms", "--format"];
-    for format in ["text", "jsonl", "chrome"] {
+    for format in ["text", "jsonl"] {
         let args: Vec<&str> = empty
             .iter()
             .copied()

@@ -10,7 +10,7 @@ use isrlab_sim::cluster::{InvariantResult, InvariantViolation};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::Violation;
 
-use super::json::{JsonObject, decimal};
+use super::json::{JsonObject, exact_ms};
 use super::line::Line;
 use super::names::{Actor, Names};
 use super::state::State;
@@ -230,7 +230,7 @@ impl<'a> TraceFormatter<'a> {
     }
 
     fn leader(self, partition: usize) -> i32 {
-        self.state.partitions[partition].leader
+        self.state.leaders[partition]
     }
 }
 
@@ -258,5 +258,5 @@ fn batch_size(records: i64, bytes: u64) -> String {
 
 /// Formats a duration without rounding: `25 ms`, `0.3 ms`.
 fn millis(duration: SimDuration) -> String {
-    format!("{} ms", decimal(duration.as_nanos(), 6))
+    format!("{} ms", exact_ms(duration))
 }

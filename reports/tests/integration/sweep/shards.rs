@@ -1,4 +1,4 @@
-//! Sweeps on many workers, without an engine. `cli/python/tests` has the tests on Slurm and Dask.
+//! Sweeps on many workers, without an engine. `cli/python/tests` has the tests on Dask.
 
 use isrlab_runner::shards::{Sharded, Worker, Workers, runs_done};
 
@@ -34,13 +34,10 @@ impl Simulator for Stopping {
 
 fn round(sweep: &Sharded) -> PathBuf {
     sweep
-        .next_round(
-            Workers {
-                count: 3,
-                short_shards: false,
-            },
-            false,
-        )
+        .next_round(Workers {
+            count: 3,
+            short_shards: false,
+        })
         .unwrap()
         .unwrap()
         .folder
@@ -49,7 +46,6 @@ fn round(sweep: &Sharded) -> PathBuf {
 fn work(round: &Path, simulator: &dyn Simulator, stop: &AtomicBool) -> Result<(), RunError> {
     Worker {
         simulator,
-        reporter: &SweepFiles,
         stop,
         after_run: &|| {},
     }

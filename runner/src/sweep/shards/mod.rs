@@ -1,4 +1,4 @@
-//! Sweeps on many workers. This module knows nothing about Slurm or Dask.
+//! Sweeps on many workers. This module knows nothing about Dask.
 //!
 //! A *round* cuts the missing runs into *shards* of consecutive runs. A worker writes one journal
 //! for each shard. Runs that a dead worker left undone are part of the next round. No file has two
@@ -7,7 +7,6 @@
 //! These shards are not those of `sweep --shard`, which splits a sweep by cells.
 
 mod cost;
-mod dataset;
 mod round;
 mod segment;
 
@@ -16,7 +15,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 pub use cost::Workers;
-pub use dataset::add_dataset;
 pub use round::Worker;
 pub use segment::runs_done;
 
@@ -30,7 +28,7 @@ use crate::{RunError, campaign};
 pub struct Sharded<'a> {
     runner: SweepRunner<'a>,
     pub(crate) plan: Plan,
-    pub(crate) notes: Vec<String>,
+    notes: Vec<String>,
     folder: Folder,
 }
 
@@ -86,11 +84,11 @@ impl<'a> Sharded<'a> {
         self.folder.path()
     }
 
-    /// Starts a round; `None` if no run is missing. With `dataset`, workers also write the data set.
+    /// Starts a round; `None` if no run is missing.
     ///
     /// # Errors
     /// If a journal is damaged, or the round cannot be written.
-    pub fn next_round(&self, workers: Workers, dataset: bool) -> Result<Option<Round>, RunError> {
+    pub fn next_round(&self, workers: Workers) -> Result<Option<Round>, RunError> {
         let missing = segment::missing(&segment::find(self.path())?, self.plan.runs());
         if missing.is_empty() {
             return Ok(None);
@@ -103,7 +101,6 @@ impl<'a> Sharded<'a> {
         let spec = round::RoundSpec {
             manifest: self.plan.manifest(Vec::new()),
             shards,
-            dataset,
         };
         Ok(Some(Round {
             folder: spec.write(&self.folder)?,
@@ -114,15 +111,13 @@ impl<'a> Sharded<'a> {
     /// Does the missing runs on this machine.
     pub(super) fn run_here(&self) -> Result<(), RunError> {
         let SweepRunner {
-            simulator,
-            reporter,
-            control,
+            simulator, control, ..
         } = self.runner;
         let workers = Workers {
             count: self.plan.threads,
             short_shards: false,
         };
-        let Some(round) = self.next_round(workers, false)? else {
+        let Some(round) = self.next_round(workers)? else {
             return Ok(());
         };
         let before = runs_done(self.path())?;
@@ -136,7 +131,6 @@ impl<'a> Sharded<'a> {
         };
         let worker = Worker {
             simulator,
-            reporter,
             stop: control.stop,
             after_run: &after_run,
         };
@@ -225,15 +219,12 @@ pub(crate) fn unfinished(plan: &Plan, reason: &str) -> RunError {
     }
 }
 
-/// A random name for a job or a temporary folder.
-pub(crate) fn unique_name() -> String {
-    format!("{:016x}", RandomState::new().hash_one(0))
-}
-
 /// Creates the folder of a new round.
 /// Its name is random, so that a worker of a replaced sweep cannot write into the new one.
 fn create_round(folder: &Folder) -> Result<PathBuf, RunError> {
-    let round = folder.file(SHARDS).join(format!("round-{}", unique_name()));
+    let round = folder
+        .file(SHARDS)
+        .join(format!("round-{:016x}", RandomState::new().hash_one(0)));
     create_folder(&round).map(|()| round)
 }
 

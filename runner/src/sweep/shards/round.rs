@@ -9,12 +9,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde::{Deserialize, Serialize};
 
 use super::create_round;
-use super::dataset::write_segment;
-use super::segment::{Segment, journal_path};
+use super::segment::journal_path;
 use crate::drive::{Control, Driver, RunQueue};
 use crate::folder::{AtomicFile, Folder, Manifest, read_member_text};
 use crate::journal::Journal;
-use crate::output::{Output, SweepReporter};
+use crate::output::Output;
 use crate::{Plan, RunError, RunRecord, Simulator, VERSION};
 
 const SPEC_FILE: &str = "round.json";
@@ -25,8 +24,6 @@ pub struct RoundSpec {
     pub manifest: Manifest,
     /// The run numbers of each shard. Workers take the shards in this order.
     pub shards: Vec<Range<usize>>,
-    /// Whether workers also write the partitioned data set.
-    pub dataset: bool,
 }
 
 impl RoundSpec {
@@ -72,7 +69,6 @@ impl RoundSpec {
 #[derive(Clone, Copy)]
 pub struct Worker<'a> {
     pub simulator: &'a dyn Simulator,
-    pub reporter: &'a dyn SweepReporter,
     /// Interrupts the worker when set.
     pub stop: &'a AtomicBool,
     /// Called after each finished run, to report progress.
@@ -115,16 +111,6 @@ impl Worker<'_> {
             ))?;
             if self.stop.load(Ordering::Relaxed) {
                 return Ok(());
-            }
-            if spec.dataset {
-                write_segment(
-                    &plan,
-                    &Segment {
-                        path,
-                        runs: shard.clone(),
-                    },
-                    self.reporter,
-                )?;
             }
         }
     }

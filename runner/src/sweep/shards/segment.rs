@@ -111,7 +111,7 @@ pub fn missing(segments: &[Segment], runs: usize) -> Vec<Range<usize>> {
         .collect()
 }
 
-/// Counts the runs in the shards of a sweep, also while workers write.
+/// Counts the runs in the shards of a sweep.
 pub fn runs_done(sweep: &Path) -> Result<usize, RunError> {
     Ok(find(sweep)?.iter().map(|segment| segment.runs.len()).sum())
 }

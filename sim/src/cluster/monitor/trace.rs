@@ -281,7 +281,6 @@ impl Monitor {
                 emit(TraceEvent::FetchRead {
                     fetch,
                     partition,
-                    slot,
                     offset,
                     records,
                     leo,
