@@ -33,7 +33,7 @@ impl Format {
 pub struct RunOptions {
     /// Use this Kafka version or ISR rule instead of the scenario's own, such as kafka-3.9 or
     /// pre-4485; repeatable. `isrlab list --profiles` shows all
-    #[arg(long, value_name = "NAME", alias = "criterion")]
+    #[arg(long, value_name = "NAME")]
     pub profile: Vec<String>,
     /// Random seed; with --seeds, the first one [default: the scenario's]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]

@@ -50,7 +50,7 @@ pub struct TraceArgs {
     pub limit: Option<u64>,
     /// Kafka version or ISR rule, such as kafka-3.9 or pre-4485. `isrlab list --profiles` shows all
     /// [default: the first one of the scenario]
-    #[arg(long, value_name = "NAME", alias = "criterion")]
+    #[arg(long, value_name = "NAME")]
     pub profile: Option<String>,
     /// Random seed [default: the scenario's]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]

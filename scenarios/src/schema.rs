@@ -392,7 +392,7 @@ fn kind_rule(table: SchemaNode, kind: SchemaNode, is_first: bool) -> Value {
         then["anyOf"] = keys.map(|key| json!({ "required": [key] })).collect();
     }
     json!({
-        "if": { "properties": { KIND: { "enum": ([kind.strings("const"), kind.strings("x-alias")].concat()) } }, "required": required },
+        "if": { "properties": { KIND: { "enum": kind.strings("const") } }, "required": required },
         "then": then,
     })
 }
@@ -409,10 +409,6 @@ fn add_short_forms(schema: &mut Schema) {
             "anyOf".into(),
             json!([items, { "type": "array", "items": items, "minItems": 1 }]),
         );
-    }
-    if let Some(alias) = schema.remove("x-alias") {
-        let name = schema.remove("const");
-        schema.insert("enum".into(), json!([name, alias]));
     }
     if schema.get("type").is_some_and(|name| name == "boolean") {
         schema.insert("enum".into(), json!(["true", "false"]));

@@ -48,7 +48,7 @@ fn profiles_replace_those_that_are_compared() {
         "kafka-0.10.1",
         "--profile",
         "pre-4485",
-        "--criterion",
+        "--profile",
         "pre-4485",
     ];
     let json = lab.run(&[&args[..], &more[..]].concat()).code(0).json();

@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use isrlab_scenarios::InputFile;
 use isrlab_sim::history::Cause;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{Folder, Replace, read_member};
@@ -95,25 +95,10 @@ impl FileEntry {
 }
 
 /// Consecutive seeds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seeds {
     pub first: u64,
     pub count: u64,
-}
-
-/// Also accepts a list of seeds, which older manifests have.
-impl<'de> Deserialize<'de> for Seeds {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let value = serde_json::Value::deserialize(deserializer)?;
-        let number = |value: Option<&serde_json::Value>| value.and_then(serde_json::Value::as_u64);
-        let seeds = match value.as_array() {
-            Some(list) => number(list.first()).zip(Some(list.len() as u64)),
-            None => number(value.get("first")).zip(number(value.get("count"))),
-        };
-        let (first, count) =
-            seeds.ok_or_else(|| serde::de::Error::custom("seeds have no first and count"))?;
-        Ok(Seeds { first, count })
-    }
 }
 
 /// The part of a sweep that one of several machines runs: every `count`-th cell, from the

@@ -252,10 +252,6 @@ fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
     if choices.contains(&name.as_str()) {
         return Ok(Value::String(name));
     }
-    let mut variants = at.schema.variants();
-    if let Some(renamed) = variants.find(|variant| *variant.get("x-alias") == name) {
-        return Ok(renamed.text("const").into());
-    }
     let suggestion = did_you_mean(&name, choices.iter().copied());
     let help = match at.schema.text("x-type") {
         "metric" => Some(similar_metrics(&name, choices.iter().copied())),

@@ -227,7 +227,7 @@ pub enum FaultKind {
     ShareWriteFails,
     /// Writes to the share coordinator are applied, but the responses are lost. The leader assumes
     /// that the writes failed.
-    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["share-group"], "x-alias" = "share-write-answer-lost"))]
+    #[schemars(extend("x-requires" = ["for"], "x-allows" = ["share-group"]))]
     ShareWriteResponseLost,
     /// Writes to the share coordinator take longer, and later writes wait behind them.
     #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["share-group"]))]

@@ -10,7 +10,6 @@
 //! The schema has some keywords of its own:
 //!
 //! - `x-accepts` describes the accepted values for messages, and `x-type` selects the `help:` line.
-//! - `x-alias` is a former name of a `kind`, which is still accepted.
 //! - `x-one-or-many` lets a single value stand for an array with one element.
 //! - `x-requires` and `x-allows` list the keys that belong to one `kind` of a table. These tables
 //!   are flat structs, because serde loses the key of an error inside a tagged enum.

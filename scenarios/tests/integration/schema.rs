@@ -165,18 +165,3 @@ fn setting_a_documented_default_changes_nothing() {
     }
     assert!(compared > 50, "{compared}");
 }
-
-#[test]
-fn former_names_of_kinds_are_still_accepted() {
-    let entry = library()
-        .iter()
-        .find(|entry| entry.name == "share-lag-failed-writes")
-        .unwrap();
-    let text = entry.text;
-    let former = text.replace("write-response-lost", "write-answer-lost");
-    assert_eq!(problems(&former), Vec::<String>::new());
-    assert_eq!(
-        Scenario::parse(&former, "s.toml").unwrap().file(),
-        Scenario::parse(text, "s.toml").unwrap().file()
-    );
-}
