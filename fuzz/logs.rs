@@ -1,12 +1,12 @@
-//! Broker logs, plain or compressed, and the scenario that is made from them.
+//! Broker logs, plain or compressed, and their summary.
 #![no_main]
 
-use isrlab_kafka::logs::{Logs, Settings};
+use isrlab_kafka::logs::{Logs, Summary};
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     isrlab_fuzz::with_file(bytes, |files| {
-        if let Ok(logs) = Logs::read(files, Settings::default()) {
-            let _ = logs.scenario(&"kafka-4.4".parse().expect("a profile"), None);
+        if let Ok(logs) = Logs::read(files) {
+            Summary::of(&logs.history);
         }
     });
 });

@@ -1,12 +1,19 @@
 //! The files of `--properties`.
 #![no_main]
 
-use isrlab_kafka::logs::Settings;
+use isrlab_scenarios::Scenario;
+
+const SCENARIO: &str = "
+title = 't'
+duration = '1s'
+brokers = 1
+topic = [{ name = 't', replicas = [1] }]
+";
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     isrlab_fuzz::with_file(bytes, |files| {
-        let profile = "kafka-4.4".parse().expect("a profile");
-        if let Err(error) = Settings::read(files, &profile) {
+        let scenario = Scenario::parse(SCENARIO, "t").expect("a scenario");
+        if let Err(error) = scenario.with_properties(files) {
             drop(error.to_string());
         }
     });

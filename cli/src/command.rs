@@ -37,8 +37,8 @@ const LOGS_EXIT_CODES: &str = "\
 Exit codes:
   0  the logs were read
   2  invalid options or input
-  3  inconclusive because of unknown lines; interrupted; or a file could not be read or written
-  4  the logs say nothing about ISRs, leaders or failed brokers";
+  3  a file could not be read or written
+  4  the logs have no known event, no warning and no error";
 
 /// Shown below the help of `play`.
 const PLAY_EXIT_CODES: &str = "\
@@ -116,7 +116,7 @@ pub enum Command {
     /// Make a failing scenario small and plain, and explain how it fails
     #[command(after_help = crate::shrink::EXIT_CODES)]
     Shrink(ShrinkArgs),
-    /// Read the logs of real brokers: which ISRs flapped, and why
+    /// Read the logs of real brokers: ISR changes, elections, truncations and warnings
     #[command(after_help = LOGS_EXIT_CODES)]
     Logs(LogsArgs),
     /// Break a cluster in the browser, and watch the effects

@@ -145,7 +145,7 @@ fn select(
 }
 
 /// Prints the settings of `--properties` that are not used under the `profiles`.
-pub fn print_unused(properties: &Properties, profiles: &[Profile]) {
+fn print_unused(properties: &Properties, profiles: &[Profile]) {
     const NAMES_MAX: usize = 8;
     let of_clients = properties.of_clients.len();
     let setting_count = properties.used.len() + of_clients + properties.not_simulated.len();
@@ -169,18 +169,13 @@ pub fn print_unused(properties: &Properties, profiles: &[Profile]) {
             output::note(&format!("note: --properties: {what}: {shown}{more}"));
         }
     }
-    print_lacking(properties, profiles);
+    for note in properties.notes(profiles) {
+        output::note(&format!("note: --properties: {note}"));
+    }
     output::note(&format!(
         "note: --properties: {} of {setting_count} settings are used",
         properties.used_under(profiles).len() + of_clients
     ));
-}
-
-/// Prints the settings of `--properties` that one of the `profiles` lacks.
-pub fn print_lacking(properties: &Properties, profiles: &[Profile]) {
-    for note in properties.notes(profiles) {
-        output::note(&format!("note: --properties: {note}"));
-    }
 }
 
 /// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are

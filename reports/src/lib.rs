@@ -29,6 +29,7 @@ pub mod ci;
 pub mod document;
 pub mod figure;
 pub mod fuzz_report;
+mod group;
 pub mod human;
 pub mod output;
 pub mod recording;

@@ -49,13 +49,13 @@ mod suggest;
 mod sweep;
 mod versions;
 
+pub use build::InputFile;
 pub use build::rules::{OwnRule, ProfileError};
-pub use build::{InputFile, has_effect};
 pub use diagnostic::{Diagnostic, LoadError};
 pub use expect::{Expectation, ExpectationObserver, ShareRule, Verdict};
 pub use file_kind::FileKind;
 pub use library::{LibraryEntry, library, library_groups, rule_library};
-pub use properties::{Properties, property_entries};
+pub use properties::Properties;
 pub use read::FILE_BYTES_MAX;
 pub use reference::{keys_of, reference};
 pub use rule_file::{InvariantFile, RuleFile};

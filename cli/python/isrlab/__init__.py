@@ -166,7 +166,7 @@ def logs(
     out: _Path | None = None,
     **options: Any,
 ) -> Result:
-    """Reads the logs of real brokers, and reports which ISRs flapped and why."""
+    """Reads the logs of real brokers, and reports ISR changes, elections and truncations."""
     files = [files] if isinstance(files, (str, os.PathLike)) else files
     return _run("logs", [os.fspath(file) for file in files], out, options)
 

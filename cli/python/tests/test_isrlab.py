@@ -56,7 +56,7 @@ class Package(unittest.TestCase):
         result = isrlab.logs(
             Path(__file__).parents[3] / "reports/tests/logs/cases/time-slashes.log"
         )
-        self.assertIn("flapped in 1 of 1 partition", result.verdict)
+        self.assertIn("1 ISR removal and 1 ISR addition", result.verdict)
         self.assertEqual(set(result.table("isr_changes")["change"]), {"shrink", "expand"})
 
     def test_a_long_sweep_shows_a_bar_and_can_be_interrupted(self):

@@ -23,7 +23,7 @@ fn control_codes_in_logs_are_escaped() {
     let shrink = "[Partition t-0 broker=1] Shrinking ISR from 1,2,3 to 1,2.";
     lab.write(
         "escape.log",
-        format!("[2026-03-01 00:01:00,000] INFO {CODES}{shrink}\n"),
+        format!("[2026-03-01 00:01:00,000] WARN {CODES}{shrink}\n"),
     );
     assert_escaped(&lab.run(&["logs", "escape.log"]));
     assert_escaped(&lab.run(&["logs", &format!("missing{CODES}")]));

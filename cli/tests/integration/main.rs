@@ -8,13 +8,13 @@ mod clients;
 mod command;
 mod common;
 mod counterexample;
-mod digests;
 mod exit_bad_input;
 mod exit_held;
 mod exit_violated;
 mod explore;
 mod folders;
 mod fuzz;
+mod guard;
 #[cfg(unix)]
 mod hostile;
 mod interrupted;

@@ -42,3 +42,17 @@ fn one_thread_two_threads_and_once_more() {
     );
     same(&lab, "one", "two");
 }
+
+#[test]
+#[ignore = "writes all files of the library twice: .ci/full searches"]
+fn the_library_gives_the_same_bytes_on_one_and_two_threads() {
+    let list = Lab::new().run_line("isrlab list --format json").json();
+    for scenario in list.as_array().unwrap() {
+        let (lab, name) = (Lab::new(), scenario["name"].as_str().unwrap());
+        for threads in ["1", "2"] {
+            lab.run(&["replay", name, "--threads", threads, "--out", threads])
+                .code(0);
+        }
+        same(&lab, "1", "2");
+    }
+}

@@ -1,791 +1,635 @@
-//! The ISR and the leader of each partition, from the logs.
+//! The ISR and the leader of each partition, as the lines state them.
+//!
+//! Several nodes log the same state at different times. Kafka's epochs show which lines are new.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::cause::Cause;
-use super::input::{Entries, Entry};
-use super::line::{BrokerEvent, Event, Observation};
-use super::scan::Ids;
+use isrlab_protocol::node::BrokerChangeKind;
+use serde::Serialize;
 
-/// Log lines more than this many milliseconds apart are treated as separate events.
-const LOGGED_MS: i64 = 60_000;
-/// A reassignment removes replicas within this many milliseconds of a line about it.
-const REASSIGNMENT_MS: i64 = 5_000;
+use super::input::Entry;
+use super::line::{Author, Event, NO_LEADER, Offsets, Proposal, State};
+use super::scan::{Ids, Name};
 
-/// The node that changed an ISR.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Author {
-    /// The leader's broker id; -1 if the log line does not name it.
-    Leader(i32),
-    Controller,
-    /// The change is not logged. It is inferred from a later line.
-    #[default]
-    Unknown,
+/// Two nodes are assumed to log the same event within this many milliseconds.
+const SAME_EVENT_MS: i64 = 60_000;
+/// A leader logs its own change at most this many changes after another node has.
+const LEADER_LAG_MAX: usize = 8;
+
+/// The outcome of an ISR change, as far as the logs show it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Status {
+    /// A line shows the new ISR.
+    Confirmed,
+    /// The leader wrote it to ZooKeeper, and logged no failure. Kafka logs the success only from 2.4 on.
+    Written,
+    /// The leader requested it, and no line shows the outcome.
+    Proposed,
+    Refused,
 }
 
-/// A replica that left an ISR or joined it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Change {
-    /// Milliseconds since 1970, like all times in the history.
-    pub at: i64,
-    /// Index in [`History::partitions`].
+impl Status {
+    /// Whether the ISR changed.
+    pub fn is_applied(self) -> bool {
+        matches!(self, Status::Confirmed | Status::Written)
+    }
+}
+
+/// A change of one ISR, or a proposal for it.
+#[derive(Clone, Debug)]
+pub struct IsrChange {
+    /// The time of the confirmation, or else of the proposal; `None` if the line has no time.
+    pub at: Option<i64>,
+    pub proposed_at: Option<i64>,
+    /// An index into [`History::partitions`].
     pub partition: usize,
-    pub replica: i32,
-    /// `true` if the replica joined the ISR, `false` if it left.
-    pub joined: bool,
+    /// The last known leader before the change.
+    pub leader: Option<i32>,
     pub old_isr: Ids,
     pub new_isr: Ids,
-    pub by: Author,
-    /// Index of the line in [`Entries::all`].
-    pub entry: usize,
-    /// The time at which a removed replica rejoined.
-    pub rejoined_at: Option<i64>,
-    /// Whether a reassignment removed the replica.
-    pub is_planned: bool,
-    /// The change was proposed but rejected. It is dropped once all lines are applied.
-    is_refused: bool,
+    pub author: Author,
+    pub status: Status,
+    pub offsets: Offsets,
+    /// Whether the line about it is missing. It then happened at some time before `at`.
+    pub is_implied: bool,
+    /// The partition epoch after the change.
+    epoch: Option<i32>,
 }
 
-/// A change of leader. `None` stands for no leader or an unknown one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+impl IsrChange {
+    /// Returns `at`, unless the change is implied.
+    pub fn exact_time(&self) -> Option<i64> {
+        self.at.filter(|_| !self.is_implied)
+    }
+
+    /// Returns each replica that leaves (`false`) or joins (`true`).
+    pub fn replicas(&self) -> impl Iterator<Item = (i32, bool)> {
+        let left = self.old_isr.iter().filter(|id| !self.new_isr.contains(id));
+        let joined = self.new_isr.iter().filter(|id| !self.old_isr.contains(id));
+        left.map(|&id| (id, false))
+            .chain(joined.map(|&id| (id, true)))
+    }
+}
+
+/// A change of leader. Either leader can be [`NO_LEADER`], or `None` if it is unknown.
+#[derive(Clone, Debug)]
 pub struct Election {
-    pub at: i64,
+    /// The time of the first line that shows the new leader.
+    pub at: Option<i64>,
+    /// An index into [`History::partitions`].
     pub partition: usize,
     pub from: Option<i32>,
     pub to: Option<i32>,
-    /// The leader epoch after the election.
-    pub epoch: i32,
+    pub leader_epoch: Option<i32>,
+    pub partition_epoch: Option<i32>,
+    /// `false` only means that no line shows it.
+    pub is_unclean: bool,
 }
 
-#[derive(Clone, Debug, Default)]
-pub struct Partition {
-    pub topic: String,
-    pub number: u32,
-    /// Every broker that was ever in the ISR.
-    pub replicas: Ids,
-    /// The latest ISR; `None` until a line shows one.
-    pub isr: Option<Ids>,
-    /// The ISR at the beginning of the logs.
-    pub first_isr: Option<Ids>,
-    pub leader: Option<i32>,
-    /// The leader epoch; -1 until the logs show an election.
-    epoch: i32,
-    /// The leader changed, and no line says when.
-    has_moved: bool,
-    /// The index in [`History::changes`] of the first change that the leader has not confirmed yet.
-    /// The leader's next line about the ISR confirms it.
-    unconfirmed: Option<usize>,
-    /// The number of ISR expansions for which neither the replica nor its removal is logged.
-    pub unattributed_expansions: u64,
-    /// The number of rejected ISR changes.
-    pub refusals: u64,
-    /// Whether the last ISR change was rejected, and no later line shows the state of the partition.
-    pub is_stuck: bool,
-    /// The time of the last line with the leader or the ISR.
-    pub(super) seen_at: Option<i64>,
-    /// Each time at which Kafka reported a change of "under min ISR", with the new value.
-    pub under_min: Vec<(i64, bool)>,
-    /// The replicas at the creation of the partition; empty if the logs do not have them.
-    assigned: Ids,
-    topic_id: Option<String>,
-    /// The time of the first line, if that line shows a new partition.
-    created_at: Option<i64>,
-    /// The time of each line about a reassignment, and the replicas that it removes.
-    reassignments: Vec<(i64, Ids)>,
-    /// The time of the last line that raised the leader epoch.
-    elected_at: i64,
-    /// The largest high watermark with which a leader began.
-    high_watermark: i64,
-    /// The index in [`History::incidents`] of the outage that has not ended yet.
-    outage: Option<usize>,
-    /// The broker whose failure left no replica running. Its return ends the outage.
-    last_replica: Option<i32>,
-    /// Whether a controller logged the ISR when it left the partition without a leader.
-    is_isr_frozen: bool,
-    /// The time at which a partition with the same name replaced this one.
-    replaced_at: Option<i64>,
-}
-
-/// A cause that follows from the state of a partition.
-#[derive(Clone, Debug)]
-pub(super) struct Incident {
-    pub cause: Cause,
-    /// Index in [`History::partitions`].
-    pub partition: usize,
-    pub broker: Option<i32>,
-    pub at: i64,
-    /// The time at which an offline partition got a leader.
-    pub until: Option<i64>,
-    /// Index of the line in [`Entries::all`].
-    pub entry: usize,
-}
-
-/// A broker was fenced, returned, shut down or restarted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BrokerChange {
-    pub at: i64,
-    pub broker: i32,
-    pub event: BrokerEvent,
-    /// Index of the line in [`Entries::all`].
-    pub entry: usize,
-}
-
-impl BrokerChange {
-    fn is_failure_of(&self, broker: i32) -> bool {
-        self.broker == broker && matches!(self.event, BrokerEvent::Fenced | BrokerEvent::ShutsDown)
+impl Election {
+    fn new(
+        partition: usize,
+        from: Option<i32>,
+        to: Option<i32>,
+        state: &State,
+        entry: &Entry,
+    ) -> Self {
+        Election {
+            at: entry.time(),
+            partition,
+            from,
+            to,
+            leader_epoch: state.leader_epoch,
+            partition_epoch: state.leader_epoch.and(state.partition_epoch),
+            is_unclean: state.is_unclean,
+        }
     }
+}
+
+/// A change in the life cycle of a broker. With ZooKeeper, a broker is fenced while it has no session.
+#[derive(Clone, Copy, Debug)]
+pub struct BrokerChange {
+    pub at: Option<i64>,
+    pub broker: i32,
+    pub kind: BrokerChangeKind,
+}
+
+/// The last known state of a partition. A field is `None` if no line shows it.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Partition {
+    pub name: Name,
+    pub leader: Option<i32>,
+    pub leader_epoch: Option<i32>,
+    pub isr: Option<Ids>,
+    /// The time of the line that last changed or confirmed `isr`.
+    pub isr_time_ms: Option<i64>,
+    /// The broker and the ISR of a proposal that is still open.
+    pub proposal: Option<(i32, Ids)>,
+    /// The last logged replicas, and every broker that was in the ISR since.
+    pub replicas: BTreeSet<i32>,
+    /// The members of `isr` that were fenced or shut down after `isr_time_ms`.
+    pub down_since: BTreeSet<i32>,
+    /// The number of ISR updates by a leader whose previous ISR is not in the logs.
+    pub unmatched_updates: u64,
+    /// Whether a new partition with the same name followed.
+    pub is_replaced: bool,
+    /// The first known ISR, with its time.
+    #[serde(skip)]
+    pub first_isr: Option<(i64, Ids)>,
+    /// Each value of `leader`, with its time.
+    #[serde(skip)]
+    pub leaders: Vec<(i64, Option<i32>)>,
+    #[serde(skip)]
+    cursor: Cursor,
+}
+
+/// The state that is only needed while lines are applied.
+#[derive(Clone, Debug, Default)]
+struct Cursor {
+    topic_id: Option<String>,
+    /// The partition epoch and the leader epoch of the known ISR.
+    isr_epochs: (Option<i32>, Option<i32>),
+    /// The highest partition epoch of any line.
+    partition_epoch: Option<i32>,
+    /// The time of the last line with a new ISR or leader.
+    changed_at: i64,
+    /// The last leader that a line named, unless it has become a follower.
+    last_leader: Option<i32>,
+    /// The brokers that became followers of an unknown leader.
+    followers: BTreeSet<i32>,
+    /// Indexes into [`History::changes`] and [`History::elections`].
+    open_proposal: Option<usize>,
+    changes: Vec<usize>,
+    last_election: Option<usize>,
 }
 
 /// The ISR changes, elections and broker events in the logs, each in order of time.
 #[derive(Debug, Default)]
 pub struct History {
-    /// The first time in the logs.
-    start: i64,
-    /// Whether leaders log a confirmation of each ISR change, as they do since Kafka 2.4.
-    has_commits: bool,
     pub partitions: Vec<Partition>,
-    pub changes: Vec<Change>,
+    pub changes: Vec<IsrChange>,
     pub elections: Vec<Election>,
     pub brokers: Vec<BrokerChange>,
-    /// The indexes in [`Entries::all`] of the lines that state or imply a rejected ISR change.
-    pub refusals: Vec<usize>,
-    pub(super) incidents: Vec<Incident>,
-    index_by_name: HashMap<(String, u32), usize>,
-    /// The brokers that were fenced or shut down, and have shown no sign of life since.
-    down: BTreeSet<i32>,
+    /// The versions that nodes logged when they started.
+    pub versions: BTreeSet<String>,
+    /// The partitions that had each name. The last one is the current one.
+    by_name: HashMap<Name, Vec<usize>>,
+}
+
+/// Returns the outcome of each proposal that its leader's next line decides, by the index of its entry.
+fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
+    let (mut direct, mut confirming) = (HashSet::new(), HashSet::new());
+    for entry in entries {
+        match &entry.event {
+            Event::Proposal(_, proposal) if proposal.is_direct => direct.extend([proposal.leader]),
+            Event::State(_, state) if state.author == Author::Leader => {
+                confirming.extend(state.leader)
+            }
+            _ => {}
+        }
+    }
+    let (mut outcomes, mut open) = (HashMap::new(), HashMap::new());
+    // The ISR that each leader has failed to write. It usually fails again.
+    let mut refused = HashMap::new();
+    for (index, entry) in entries.iter().enumerate() {
+        match &entry.event {
+            Event::Proposal(
+                name,
+                Proposal {
+                    leader, from, to, ..
+                },
+            ) => {
+                if direct.contains(leader)
+                    && !confirming.contains(leader)
+                    && refused.remove(&(name, *leader)) != Some(to)
+                {
+                    outcomes.insert(index, Status::Written);
+                }
+                if let Some((earlier, proposed)) = open.insert((name, *leader), (index, to))
+                    && proposed == from
+                {
+                    outcomes.insert(earlier, Status::Confirmed);
+                }
+            }
+            Event::Refusal(name, leader) => {
+                if let Some((earlier, proposed)) = open.remove(&(name, *leader)) {
+                    outcomes.insert(earlier, Status::Refused);
+                    refused.insert((name, *leader), proposed);
+                }
+            }
+            Event::State(
+                name,
+                State {
+                    leader: Some(leader),
+                    isr: Some(isr),
+                    author,
+                    ..
+                },
+            ) => {
+                let key = (name, *leader);
+                let is_result = open.get(&key).is_some_and(|(_, proposed)| *proposed == isr);
+                if *author == Author::Leader || (*author == Author::Unknown && is_result) {
+                    open.remove(&key);
+                }
+            }
+            _ => {}
+        }
+    }
+    outcomes
 }
 
 impl History {
-    pub(super) fn of(entries: &Entries) -> Self {
-        let is_commit = |entry: &Entry| {
-            matches!(entry.observation.event, Event::Isr { .. })
-                && entry.observation.broker.is_some()
-        };
-        let mut history = History {
-            start: entries.span.unwrap_or_default().0,
-            has_commits: entries.all.iter().any(is_commit),
-            ..History::default()
-        };
-        for (index, entry) in entries.all.iter().enumerate() {
-            history.apply(index, entry);
+    pub(super) fn of(entries: &[Entry]) -> Self {
+        let (mut history, outcomes) = (History::default(), outcomes(entries));
+        let mut last_of_broker: HashMap<i32, (&Entry, BrokerChangeKind)> = HashMap::new();
+        let mut last_down = HashMap::new();
+        for (index, entry) in entries.iter().enumerate() {
+            match &entry.event {
+                Event::Proposal(name, proposal) => {
+                    let status = outcomes.get(&index).copied().unwrap_or(Status::Proposed);
+                    let partition = history.partition(name, &State::default(), entry);
+                    history.propose(partition, proposal, status, entry);
+                }
+                Event::State(name, state) => {
+                    let partition = history.partition(name, state, entry);
+                    history.apply(partition, state, entry);
+                }
+                &Event::Broker(broker, kind) => {
+                    use BrokerChangeKind::{Fenced, ShuttingDown, Stopped};
+                    // The controller and the broker both log an event. A shutdown has several lines.
+                    let last = last_of_broker.insert(broker, (entry, kind));
+                    let is_repeated = last.is_some_and(|(last, last_kind)| {
+                        last_kind == kind
+                            && entry.at - last.at <= SAME_EVENT_MS
+                            && (last.pattern != entry.pattern || kind == ShuttingDown)
+                    });
+                    if !is_repeated {
+                        history.brokers.push(BrokerChange {
+                            at: entry.time(),
+                            broker,
+                            kind,
+                        });
+                    }
+                    if matches!(kind, Fenced | ShuttingDown | Stopped) {
+                        last_down.insert(broker, entry.time());
+                    }
+                }
+                Event::Version(version) => history.versions.extend([version.clone()]),
+                Event::Refusal(..) | Event::Truncation(..) => {}
+            }
         }
-        history.changes.retain(|change| !change.is_refused);
-        // Inferred changes were appended out of order.
+        for partition in &mut history.partitions {
+            let members = partition.isr.iter().flatten().copied();
+            let went_down = |id: &i32| {
+                last_down
+                    .get(id)
+                    .is_some_and(|at| *at > partition.isr_time_ms)
+            };
+            partition.down_since = members.filter(went_down).collect();
+            partition.proposal = partition.cursor.open_proposal.and_then(|index| {
+                Some((
+                    history.changes[index].leader?,
+                    history.changes[index].new_isr.clone(),
+                ))
+            });
+        }
         history
             .changes
-            .sort_by_key(|change| (change.at, change.by != Author::Unknown));
-        history.record_rejoins();
-        history.mark_planned_removals(entries);
+            .retain(|change| change.old_isr != change.new_isr);
         history
     }
 
-    /// Marks the removals that end a reassignment. A late or failed replica was not removed by plan.
-    fn mark_planned_removals(&mut self, entries: &Entries) {
-        for change in self.changes.iter_mut().filter(|change| !change.joined) {
-            let (at, replica) = (change.at, change.replica);
-            let steps = &self.partitions[change.partition].reassignments;
-            let latest = steps.iter().rfind(|(step_at, _)| *step_at <= at);
-            let is_near = |(step_at, removing): &(i64, Ids)| {
-                removing.is_empty() && (step_at - at).abs() <= REASSIGNMENT_MS
-            };
-            let has_failed = |failure: &BrokerChange| {
-                failure.is_failure_of(replica) && (0..=LOGGED_MS).contains(&(at - failure.at))
-            };
-            change.is_planned = (latest.is_some_and(|(_, removing)| removing.contains(&replica))
-                || steps.iter().any(is_near))
-                && !matches!(
-                    entries.all[change.entry].observation.event,
-                    Event::Change { .. }
-                )
-                && !self.brokers.iter().any(has_failed);
-        }
-    }
-
-    fn record_incident(
-        &mut self,
-        cause: Cause,
-        partition: usize,
-        broker: Option<i32>,
-        at: i64,
-        entry: usize,
-    ) {
-        self.incidents.push(Incident {
-            cause,
-            partition,
-            broker,
-            at,
-            until: None,
-            entry,
-        });
-    }
-
-    /// Returns the index of the partition that an event is about. That is a new one if the event
-    /// shows that the topic was created again.
-    fn current_partition(
-        &mut self,
-        name: &(String, u32),
-        event: &Event,
-        at: i64,
-        entry: usize,
-    ) -> usize {
-        let index = self.partition_index(name);
-        let old = &mut self.partitions[index];
-        if matches!(
-            event,
-            Event::Created { .. } | Event::Leader { epoch: Some(0), .. }
-        ) {
-            // No election has happened yet, so none can have lost records.
-            if old.epoch <= 0 {
-                old.high_watermark = 0;
-            }
-            if old.seen_at.is_none() {
-                old.created_at.get_or_insert(at);
-            }
-        }
-        let is_new = match event {
-            // A KRaft controller repeats this line when it starts.
-            Event::Created {
-                topic_id: Some(id), ..
-            } => old.topic_id.as_ref().is_some_and(|old| old != id),
-            Event::Created { .. } => old.isr.is_some(),
-            Event::Leader { epoch: Some(0), .. } => {
-                old.epoch > 0 && at - old.elected_at > LOGGED_MS
-            }
-            _ => false,
+    /// Returns the index of the partition that a line is about. A topic that is created again gets new partitions.
+    fn partition(&mut self, name: &Name, state: &State, entry: &Entry) -> usize {
+        let indexes = self.by_name.entry(name.clone()).or_default();
+        let has_same_id = |&&index: &&usize| {
+            state.topic_id.is_some() && self.partitions[index].cursor.topic_id == state.topic_id
         };
-        if !is_new {
+        if let Some(&index) = indexes.iter().rfind(has_same_id) {
             return index;
         }
-        old.replaced_at = Some(at);
-        self.end_outage(index, at);
-        self.index_by_name.remove(name);
-        let index = self.partition_index(name);
-        self.partitions[index].created_at = Some(at);
-        self.record_incident(Cause::CreatedAgain, index, None, at, entry);
-        index
-    }
-
-    fn begin_outage(&mut self, index: usize, at: i64, entry: usize) {
-        if self.partitions[index].outage.is_none() {
-            self.partitions[index].outage = Some(self.incidents.len());
-            self.record_incident(Cause::Offline, index, None, at, entry);
-        }
-    }
-
-    fn end_outage(&mut self, index: usize, at: i64) {
-        self.partitions[index].last_replica = None;
-        if let Some(outage) = self.partitions[index].outage.take() {
-            self.incidents[outage].until = Some(at);
-        }
-    }
-
-    /// Ends an outage, and records whether the new leader may lack committed records.
-    fn check_leader(
-        &mut self,
-        index: usize,
-        leader: i32,
-        offsets: Option<(i64, i64)>,
-        at: i64,
-        entry: usize,
-    ) {
-        let partition = &mut self.partitions[index];
-        // The ISR of an offline partition cannot grow. It is empty if eligible leader replicas exist.
-        let is_outside = |isr: &Ids| !isr.is_empty() && !isr.contains(&leader);
-        let is_unclean = partition.is_isr_frozen && partition.isr.as_ref().is_some_and(is_outside);
-        let lacks_records = offsets.is_some_and(|(end, _)| end < partition.high_watermark);
-        if let Some((_, high_watermark)) = offsets {
-            let earlier = if lacks_records {
-                0
-            } else {
-                partition.high_watermark
-            };
-            partition.high_watermark = high_watermark.max(earlier);
-        }
-        if is_unclean {
-            self.record_incident(Cause::UncleanElection, index, Some(leader), at, entry);
-        }
-        if lacks_records {
-            self.record_incident(Cause::LeaderLacksRecords, index, Some(leader), at, entry);
-        }
-        self.end_outage(index, at);
-    }
-
-    /// Sets `rejoined_at` of each removal after which the replica joined again.
-    fn record_rejoins(&mut self) {
-        let mut pending_removals = BTreeMap::new();
-        for index in 0..self.changes.len() {
-            let Change {
-                at,
-                partition,
-                replica,
-                joined,
-                ..
-            } = self.changes[index];
-            if !joined {
-                pending_removals.insert((partition, replica), index);
-            } else if let Some(left) = pending_removals.remove(&(partition, replica)) {
-                self.changes[left].rejoined_at = Some(at);
+        if let Some(&index) = indexes.last() {
+            let old = &mut self.partitions[index];
+            let is_empty =
+                state.leader_epoch == Some(0) && state.role.is_some_and(|(_, leo)| leo == 0);
+            let has_moved_on =
+                old.leader_epoch > Some(0) && entry.at - old.cursor.changed_at > SAME_EVENT_MS;
+            old.is_replaced = (state.topic_id.is_some() && old.cursor.topic_id.is_some())
+                || (state.is_created && old.isr.is_some())
+                || (is_empty && has_moved_on);
+            if !old.is_replaced {
+                return index;
             }
         }
-    }
-
-    fn apply(
-        &mut self,
-        entry: usize,
-        Entry {
-            at, observation, ..
-        }: &Entry,
-    ) {
-        let (
-            at,
-            Observation {
-                event,
-                partition,
-                broker,
-            },
-        ) = (*at, observation);
-        let index = partition
-            .as_ref()
-            .map(|name| self.current_partition(name, event, at, entry));
-        if let (Event::Change { .. } | Event::Isr { .. }, Some(index), Some(leader)) =
-            (event, index, broker)
-        {
-            self.partitions[index].record_leader(*leader);
-            if matches!(event, Event::Isr { .. }) {
-                self.end_outage(index, at);
-            }
-        }
-        match (event, index) {
-            (Event::Change { from, to, .. }, Some(index)) => {
-                self.set_isr(index, from, at, Author::Unknown, entry);
-                let first = self.changes.len();
-                self.set_isr(index, to, at, Author::Leader(broker.unwrap_or(-1)), entry);
-                self.partitions[index].unconfirmed = Some(first);
-            }
-            (Event::Isr { isr, under_min }, Some(index)) => {
-                let by = broker.map_or(Author::Controller, Author::Leader);
-                let state = &mut self.partitions[index];
-                let is_confirmed = state.unconfirmed.take().is_some();
-                // From Kafka 2.8 on, this is the only line that shows that a replica rejoined.
-                if state.isr.is_none()
-                    && !is_confirmed
-                    && let Some(rejoined) = self.last_failed_of(isr)
-                {
-                    let others: Ids = isr.iter().copied().filter(|&id| id != rejoined).collect();
-                    self.set_isr(index, &others, at, by, entry);
-                }
-                let state = &mut self.partitions[index];
-                if state.isr.as_ref() == Some(isr) {
-                    state.unattributed_expansions += u64::from(!is_confirmed && broker.is_some());
-                } else {
-                    // A leader announces each removal, so a first line without that is an expansion.
-                    let is_first = state.isr.is_none() && !is_confirmed && broker.is_some();
-                    state.unattributed_expansions += u64::from(is_first && isr.len() > 1);
-                    self.set_isr(index, isr, at, by, entry);
-                }
-                let state = &mut self.partitions[index];
-                if broker.is_none() {
-                    state.unconfirmed = Some(self.changes.len());
-                }
-                if state
-                    .under_min
-                    .last()
-                    .map_or(*under_min, |(_, last)| last != under_min)
-                {
-                    state.under_min.push((at, *under_min));
-                }
-            }
-            (Event::Refused { .. }, Some(index)) => self.refuse(index, at, entry),
-            (
-                Event::Leader {
-                    leader,
-                    epoch,
-                    isr,
-                    before,
-                    offsets,
-                },
-                Some(index),
-            ) => {
-                // A former leader learns that its last change did not happen.
-                if self.has_commits
-                    && broker.is_some()
-                    && broker != leader
-                    && self.is_unconfirmed_by(index, *broker)
-                {
-                    self.refuse(index, at, entry);
-                }
-                let epoch = epoch.unwrap_or(self.partitions[index].epoch + 1);
-                if epoch >= self.partitions[index].epoch {
-                    if let Some(leader) = leader {
-                        self.check_leader(index, *leader, *offsets, at, entry);
-                    }
-                    let state = &mut self.partitions[index];
-                    state.is_isr_frozen =
-                        leader.is_none() && (state.is_isr_frozen || isr.is_some());
-                }
-                self.elect(index, *before, *leader, epoch, at);
-                if let Some(isr) = isr
-                    && epoch >= self.partitions[index].epoch
-                {
-                    // This is the first ISR in the logs. Record that the former leader left it.
-                    if let Some(before) = before
-                        && self.partitions[index].isr.is_none()
-                        && !isr.contains(before)
-                    {
-                        self.set_isr(
-                            index,
-                            &with_member(isr, *before),
-                            at,
-                            Author::Controller,
-                            entry,
-                        );
-                    }
-                    self.set_isr(index, isr, at, Author::Controller, entry);
-                    self.partitions[index].unconfirmed = Some(self.changes.len());
-                }
-            }
-            (
-                Event::Symptom {
-                    cause: Cause::Offline,
-                    ..
-                },
-                Some(index),
-            ) => self.begin_outage(index, at, entry),
-            (Event::Created { replicas, topic_id }, Some(index)) => {
-                self.partitions[index].assigned.clone_from(replicas);
-                self.partitions[index].topic_id.clone_from(topic_id);
-            }
-            (Event::Reassignment { removing }, Some(index)) => {
-                self.partitions[index]
-                    .reassignments
-                    .push((at, removing.clone()));
-                self.record_incident(Cause::Reassignment, index, None, at, entry);
-            }
-            (Event::Started, _) => self.down.retain(|id| Some(*id) != *broker),
-            (Event::Broker(event), _) => {
-                if let Some(broker) = *broker {
-                    self.record_broker(BrokerChange {
-                        at,
-                        broker,
-                        event: *event,
-                        entry,
-                    });
-                }
-            }
-            _ => {}
-        }
-        match (event, index.map(|index| &mut self.partitions[index])) {
-            // A replica is ineligible while it is fenced or shuts down. The leader itself is healthy.
-            (Event::Refused { reason }, Some(state)) => {
-                state.is_stuck = reason != "INELIGIBLE_REPLICA"
-            }
-            (Event::Change { .. } | Event::Isr { .. } | Event::Leader { .. }, Some(state)) => {
-                (state.is_stuck, state.seen_at) = (false, Some(at))
-            }
-            _ => {}
-        }
-    }
-
-    /// Returns the latest partition with this topic and number.
-    pub(super) fn partition(&self, name: &(String, u32)) -> Option<&Partition> {
-        Some(&self.partitions[*self.index_by_name.get(name)?])
-    }
-
-    fn partition_index(&mut self, name: &(String, u32)) -> usize {
-        if let Some(&index) = self.index_by_name.get(name) {
-            return index;
-        }
-        let (topic, number) = name.clone();
-        self.index_by_name
-            .insert(name.clone(), self.partitions.len());
+        indexes.push(self.partitions.len());
         self.partitions.push(Partition {
-            topic,
-            number,
-            epoch: -1,
+            name: name.clone(),
             ..Partition::default()
         });
         self.partitions.len() - 1
     }
 
-    /// Sets the ISR of a partition, and records a change for each replica that left or joined.
-    fn set_isr(&mut self, index: usize, isr: &Ids, at: i64, by: Author, entry: usize) {
+    fn propose(&mut self, index: usize, proposal: &Proposal, status: Status, entry: &Entry) {
+        let Proposal {
+            leader,
+            from,
+            to,
+            offsets,
+            ..
+        } = proposal;
+        // A leader that was replaced can still propose. So its view only counts if it succeeds, or if there is no other.
+        let partition = &self.partitions[index];
+        let is_only_view = partition.leader_epoch.is_none()
+            && partition.leader.is_none_or(|known| known == *leader);
+        if status.is_applied() || (status == Status::Proposed && is_only_view) {
+            self.set_isr(index, from, None, entry);
+            self.set_leader(index, *leader, &State::default(), entry);
+        } else if status == Status::Proposed && partition.isr.is_none() {
+            self.set_isr(index, from, None, entry);
+        }
         let partition = &mut self.partitions[index];
-        let mut new = Ids::new();
-        for &id in isr {
-            if let Err(at) = partition.replicas.binary_search(&id) {
-                partition.replicas.insert(at, id);
-                new.push(id);
-            }
+        partition.cursor.open_proposal = (status == Status::Proposed).then_some(self.changes.len());
+        if status.is_applied() {
+            partition.store_isr(to, entry);
         }
-        let Some(old) = partition.isr.replace(isr.clone()) else {
-            partition.first_isr = Some(isr.clone());
-            return;
-        };
-        let left = old
-            .iter()
-            .filter(|id| !isr.contains(id))
-            .map(|&id| (id, false));
-        let joined = isr
-            .iter()
-            .filter(|id| !old.contains(id))
-            .map(|&id| (id, true));
-        for (replica, joined) in left.chain(joined) {
-            self.changes.push(Change {
-                at,
-                partition: index,
-                replica,
-                joined,
-                old_isr: old.clone(),
-                new_isr: isr.clone(),
-                by,
-                entry,
-                ..Change::default()
-            });
-        }
-        // A replica that a reassignment adds has never left.
-        if self.partitions[index].reassignments.is_empty() {
-            new.into_iter()
-                .for_each(|replica| self.infer_removal(index, replica, &old, entry));
-        }
-    }
-
-    /// A replica joined that was never seen in the ISR: the controller removed it when it failed, or it
-    /// was outside the ISR when the logs began. Records that removal. `isr` is the ISR before the
-    /// join, and `joined` is the index of the join's line in [`Entries::all`].
-    fn infer_removal(&mut self, index: usize, replica: i32, isr: &Ids, joined: usize) {
-        let failed = self
-            .brokers
-            .iter()
-            .rev()
-            .find(|change| change.is_failure_of(replica));
-        let start = self.partitions[index].created_at.unwrap_or(self.start);
-        let (at, entry, by) = match failed {
-            Some(change) => (change.at, change.entry, Author::Controller),
-            None => (start, joined, Author::Unknown),
-        };
-        let before = with_member(isr, replica);
-        let partition = &mut self.partitions[index];
-        if partition.first_isr.as_ref() == Some(isr) {
-            partition.first_isr = Some(before.clone());
-        }
-        let (old_isr, new_isr) = (before, isr.clone());
-        let removal = Change {
-            at,
+        self.changes.push(IsrChange {
+            at: entry.time(),
+            proposed_at: entry.time(),
             partition: index,
-            replica,
-            old_isr,
-            new_isr,
-            by,
-            entry,
-            ..Change::default()
-        };
-        self.changes.push(removal);
+            leader: Some(*leader),
+            old_isr: from.clone(),
+            new_isr: to.clone(),
+            author: Author::Leader,
+            status,
+            offsets: offsets.clone(),
+            is_implied: false,
+            epoch: None,
+        });
     }
 
-    /// Returns the member of `isr` that was most recently fenced or shut down.
-    fn last_failed_of(&self, isr: &Ids) -> Option<i32> {
-        let mut failures = self.brokers.iter().rev();
-        let last_failure = failures.find(|change| isr.iter().any(|&id| change.is_failure_of(id)));
-        last_failure.map(|change| change.broker)
-    }
-
-    /// Whether `leader` proposed an ISR change of partition `index` that is not confirmed yet.
-    fn is_unconfirmed_by(&self, index: usize, leader: Option<i32>) -> bool {
-        let proposal = self.partitions[index]
-            .unconfirmed
-            .and_then(|first| self.changes.get(first));
-        proposal.is_some_and(|change| {
-            change.partition == index && leader.map(Author::Leader) == Some(change.by)
-        })
-    }
-
-    /// Undoes the leader's last proposal, which was rejected.
-    fn refuse(&mut self, index: usize, at: i64, entry: usize) {
-        self.refusals.push(entry);
-        self.partitions[index].refusals += 1;
-        let Some(first) = self.partitions[index].unconfirmed.take() else {
+    fn apply(&mut self, index: usize, state: &State, entry: &Entry) {
+        let is_older = |line: Option<i32>, known| line.is_some() && line < known;
+        let partition = &mut self.partitions[index];
+        let cursor = &mut partition.cursor;
+        cursor.topic_id = cursor.topic_id.take().or(state.topic_id.clone());
+        // A leader does not commit an old epoch that late. The topic was created again, and those lines are missing.
+        if state.author == Author::Leader
+            && is_older(state.partition_epoch, cursor.partition_epoch)
+            && entry.at - cursor.changed_at > SAME_EVENT_MS
+        {
+            (
+                cursor.isr_epochs,
+                cursor.partition_epoch,
+                partition.leader_epoch,
+            ) = Default::default();
+        }
+        let is_recent = entry.at - cursor.changed_at <= SAME_EVENT_MS;
+        let is_stale = is_older(state.partition_epoch, cursor.partition_epoch)
+            || is_older(state.leader_epoch, partition.leader_epoch);
+        // With ZooKeeper, a leader from outside the ISR is unclean. Kafka 1.1 to 3.1 do not log that.
+        let is_unclean = state.is_unclean
+            || (state.is_failover
+                && state
+                    .partition_epoch
+                    .is_some_and(|epoch| epoch.checked_sub(1) == cursor.isr_epochs.0)
+                && partition
+                    .isr
+                    .as_ref()
+                    .zip(state.leader)
+                    .is_some_and(|(isr, leader)| !isr.contains(&leader)));
+        cursor.partition_epoch = cursor.partition_epoch.max(state.partition_epoch);
+        if let Some(isr) = &state.isr {
+            self.apply_isr(index, isr, state, entry);
+        }
+        if is_stale {
+            // A node whose clock is ahead can still have the only line about an election.
+            if let Some(leader) = state.leader
+                && is_recent
+                && state.leader_epoch >= self.partitions[index].leader_epoch
+            {
+                self.elect(index, None, leader, false, state, entry);
+            }
             return;
-        };
-        // A replaced leader has a stale ISR, so the changes inferred from its line are undone, too.
-        let line = self
+        }
+        let partition = &mut self.partitions[index];
+        if let Some(replicas) = &state.replicas {
+            partition.replicas = replicas.iter().copied().collect();
+        }
+        let is_new_epoch = state.leader_epoch > partition.leader_epoch;
+        partition.leader_epoch = partition.leader_epoch.max(state.leader_epoch);
+        if is_new_epoch {
+            // The controller refuses a proposal of an earlier leader epoch.
+            let is_current = |&open: &usize| {
+                state
+                    .leader
+                    .is_none_or(|id| self.changes[open].leader == Some(id))
+            };
+            partition.cursor.open_proposal = partition.cursor.open_proposal.filter(is_current);
+        }
+        match (state.leader, state.role) {
+            (Some(leader), _) => {
+                if is_new_epoch
+                    || state.leader_epoch.is_none()
+                    || partition.leader.is_none_or(|known| known == leader)
+                {
+                    self.set_leader(
+                        index,
+                        leader,
+                        &State {
+                            is_unclean,
+                            ..state.clone()
+                        },
+                        entry,
+                    );
+                }
+            }
+            (None, Some((follower, _))) if is_new_epoch || partition.leader.is_none() => {
+                partition.cursor.followers.insert(follower);
+                if partition
+                    .cursor
+                    .last_leader
+                    .take_if(|leader| *leader == follower)
+                    .is_some()
+                {
+                    partition.cursor.last_election = Some(self.elections.len());
+                    self.elections
+                        .push(Election::new(index, Some(follower), None, state, entry));
+                }
+                partition.leader = None;
+                partition.leaders.push((entry.at, None));
+            }
+            _ => {}
+        }
+    }
+
+    fn apply_isr(&mut self, index: usize, isr: &Ids, state: &State, entry: &Entry) {
+        let partition = &mut self.partitions[index];
+        let (known_epoch, known_leader_epoch) = partition.cursor.isr_epochs;
+        let epochs = state
+            .partition_epoch
+            .zip(known_epoch)
+            .or(state.leader_epoch.zip(known_leader_epoch));
+        let is_new = epochs.is_none_or(|(line, known)| line > known);
+        partition.cursor.isr_epochs = (
+            known_epoch.max(state.partition_epoch),
+            known_leader_epoch.max(state.leader_epoch),
+        );
+        let is_commit = state.author == Author::Leader;
+        let is_different = is_new && partition.isr.as_ref() != Some(isr);
+        let confirmed = partition.cursor.open_proposal.take_if(|&mut open| {
+            let proposal = &self.changes[open];
+            (&proposal.new_isr, proposal.leader) == (isr, state.leader)
+                && (is_commit || (is_different && state.author == Author::Unknown))
+        });
+        let has_gap = state
+            .partition_epoch
+            .zip(known_epoch)
+            .is_some_and(|(line, known)| line > known.saturating_add(1));
+        let is_overdue = entry
+            .time()
+            .zip(partition.isr_time_ms)
+            .is_some_and(|(now, last)| now - last > SAME_EVENT_MS);
+        if has_gap && is_overdue && is_different && confirmed.is_none() && state.old_isr.is_none() {
+            // Any of the missing updates may have made the change.
+            self.set_isr(index, isr, None, entry);
+            return;
+        }
+        let mut change = None;
+        if is_new {
+            let proposed_from = confirmed.map(|open| self.changes[open].old_isr.clone());
+            if let Some(old) = state.old_isr.as_ref().or(proposed_from.as_ref()) {
+                self.set_isr(index, old, None, entry);
+            }
+            change = self.set_isr(index, isr, Some(state), entry);
+        }
+        if !is_commit && confirmed.is_none() {
+            return;
+        }
+        // Another node can log the new ISR before the leader does.
+        let partition = &mut self.partitions[index];
+        let mut earlier = partition
+            .cursor
             .changes
-            .get(first)
-            .map(|change| (change.at, change.entry));
-        let is_of_line = |change: &Change| Some((change.at, change.entry)) == line;
-        let inferred = self.changes[..first]
             .iter()
             .rev()
-            .take_while(|change| is_of_line(change))
-            .count();
-        let candidates = self.changes.iter_mut().skip(first - inferred);
-        let mut before = None;
-        for change in
-            candidates.filter(|change| change.partition == index && at - change.at <= LOGGED_MS)
-        {
-            let is_from_proposal = matches!(change.by, Author::Leader(_)) || is_of_line(change);
-            if is_from_proposal && !change.is_refused {
-                change.is_refused = true;
-                before.get_or_insert_with(|| change.old_isr.clone());
+            .take(LEADER_LAG_MAX)
+            .copied();
+        let is_same = |&other: &usize| {
+            let IsrChange { new_isr, epoch, .. } = &self.changes[other];
+            new_isr == isr && (*epoch == state.partition_epoch || (epoch.is_none() && !is_new))
+        };
+        match (change.or_else(|| earlier.find(is_same)), confirmed) {
+            (Some(change), _) => {
+                (self.changes[change].author, self.changes[change].leader) =
+                    (Author::Leader, state.leader);
+                if let Some(open) = confirmed {
+                    // The change replaces its proposal, which is left empty.
+                    self.changes[change].offsets = std::mem::take(&mut self.changes[open].offsets);
+                    self.changes[change].proposed_at = self.changes[open].proposed_at;
+                    self.changes[open].old_isr.clone_from(isr);
+                }
             }
-        }
-        if let Some(before) = before {
-            self.partitions[index].isr = Some(before);
+            (None, Some(open)) => self.changes[open].status = Status::Confirmed,
+            (None, None) => partition.unmatched_updates += 1,
         }
     }
 
-    /// Sets the leader of partition `index`, and records an election if the leader changed.
-    /// `before` is the former leader, if the log line names it.
+    /// Sets the ISR. If another one was known, records the change and returns its index.
+    ///
+    /// `state` is `None` if the change is only implied.
+    fn set_isr(
+        &mut self,
+        index: usize,
+        isr: &Ids,
+        state: Option<&State>,
+        entry: &Entry,
+    ) -> Option<usize> {
+        let partition = &mut self.partitions[index];
+        let old_isr = partition.store_isr(isr, entry).filter(|old| old != isr)?;
+        // A proposal cannot succeed after the ISR has changed.
+        partition
+            .cursor
+            .open_proposal
+            .take_if(|&mut open| self.changes[open].old_isr != *isr);
+        partition.cursor.changes.push(self.changes.len());
+        self.changes.push(IsrChange {
+            at: entry.time(),
+            proposed_at: None,
+            partition: index,
+            leader: partition.leader,
+            old_isr,
+            new_isr: isr.clone(),
+            author: state.map_or(Author::Unknown, |state| state.author),
+            status: Status::Confirmed,
+            offsets: Offsets::default(),
+            is_implied: state.is_none(),
+            epoch: state.and_then(|state| state.partition_epoch),
+        });
+        Some(self.changes.len() - 1)
+    }
+
+    /// Sets the leader, and records an election if the lines show that it is another one.
+    fn set_leader(&mut self, index: usize, leader: i32, state: &State, entry: &Entry) {
+        let partition = &mut self.partitions[index];
+        let cursor = &mut partition.cursor;
+        if partition.leader.replace(leader) != Some(leader) {
+            partition.leaders.push((entry.at, Some(leader)));
+            cursor.changed_at = entry.at;
+        }
+        let known = cursor.last_leader.replace(leader);
+        let was_follower = std::mem::take(&mut cursor.followers).contains(&leader);
+        self.elect(index, known, leader, was_follower, state, entry);
+    }
+
+    /// Records an election, or completes the last one. `known` is the leader before this line.
     fn elect(
         &mut self,
         index: usize,
-        before: Option<i32>,
-        leader: Option<i32>,
-        epoch: i32,
-        at: i64,
+        known: Option<i32>,
+        leader: i32,
+        was_follower: bool,
+        state: &State,
+        entry: &Entry,
     ) {
-        let partition = &mut self.partitions[index];
-        // Each broker logs the same election.
-        if epoch < partition.epoch || (epoch == partition.epoch && partition.leader == leader) {
-            return;
-        }
-        let has_earlier_state = partition.epoch >= 0 || before.is_some();
-        (partition.epoch, partition.elected_at) = (epoch, at);
-        let from = std::mem::replace(&mut partition.leader, leader).or(before);
-        if has_earlier_state && from != leader {
-            self.elections.push(Election {
-                at,
-                partition: index,
-                from,
-                to: leader,
-                epoch,
-            });
-        }
-    }
-
-    /// The controller takes a broker out of every ISR. At INFO it does not log the partitions.
-    fn fence(&mut self, broker: i32, at: i64, entry: usize) {
-        for index in 0..self.partitions.len() {
-            let Some(isr) = &self.partitions[index].isr else {
-                continue;
-            };
-            // `left` holds the members that remain.
-            let left: Ids = isr.iter().copied().filter(|&id| id != broker).collect();
-            // The last member stays.
-            if left.len() < isr.len() && !left.is_empty() {
-                self.set_isr(index, &left, at, Author::Controller, entry);
-                self.partitions[index].unconfirmed = None;
-            }
-        }
-    }
-
-    fn record_broker(&mut self, change: BrokerChange) {
-        let BrokerChange {
-            at,
-            broker,
-            event,
-            entry,
-        } = change;
-        let is_duplicate = |earlier: &BrokerChange| {
-            (earlier.broker, earlier.event) == (broker, event) && at - earlier.at <= LOGGED_MS
+        let cursor = &mut self.partitions[index].cursor;
+        let is_other = |id: &i32| *id != leader;
+        let last = cursor.last_election.map(|last| &mut self.elections[last]);
+        let is_same = |last: &&mut Election| {
+            last.to.is_none_or(|to| to == leader)
+                && match (last.leader_epoch, state.leader_epoch) {
+                    (Some(known), Some(line)) => known == line,
+                    _ => !was_follower && entry.at - last.at.unwrap_or(entry.at) <= SAME_EVENT_MS,
+                }
         };
-        // The controller and the broker both log a shutdown. The controller logs it twice.
-        if event == BrokerEvent::ShutsDown && self.brokers.iter().any(is_duplicate) {
+        if let Some(last) = last.filter(is_same) {
+            last.to = Some(leader);
+            last.partition_epoch = last
+                .partition_epoch
+                .or(state.partition_epoch.filter(|_| state.old_leader.is_some()));
+            last.leader_epoch = last.leader_epoch.or(state.leader_epoch);
+            last.from = last.from.or(state.old_leader.filter(is_other));
+            last.is_unclean |= state.is_unclean;
             return;
         }
-        self.brokers.push(change);
-        if change.is_failure_of(broker) {
-            self.down.insert(broker);
-        } else {
-            self.down.remove(&broker);
-        }
-        if event == BrokerEvent::Fenced {
-            self.fence(broker, at, entry);
-        }
-        // A partition is offline while all its replicas are down. KRaft does not log that at INFO.
-        for index in 0..self.partitions.len() {
-            let partition = &mut self.partitions[index];
-            let is_current = partition.reassignments.is_empty() && partition.replaced_at.is_none();
-            // With ZooKeeper, the broker still leads it during a controlled shutdown.
-            let is_kraft = partition.topic_id.is_some();
-            let is_only = partition.assigned == [broker];
-            let is_offline = partition.assigned.iter().all(|id| self.down.contains(id))
-                && (is_kraft || (is_only && event == BrokerEvent::Fenced));
-            if !is_current || !partition.assigned.contains(&broker) {
-                continue;
-            }
-            if is_offline {
-                partition.last_replica.get_or_insert(broker);
-                self.begin_outage(index, at, entry);
-            } else if event == BrokerEvent::Returned
-                && (is_only || partition.last_replica == Some(broker))
-            {
-                self.end_outage(index, at);
-            }
+        let from = state.old_leader.filter(is_other).or(known.filter(is_other));
+        let is_stated =
+            state.is_failover || state.is_unclean || (leader == NO_LEADER && known.is_none());
+        if from.is_some() || was_follower || is_stated {
+            cursor.last_election = Some(self.elections.len());
+            self.elections
+                .push(Election::new(index, from, Some(leader), state, entry));
         }
     }
-
-    /// For each partition, the milliseconds during which its ISR had fewer than `minimum` members.
-    ///
-    /// Counts from the partition's first ISR change until `end`, in milliseconds since 1970. The result is a
-    /// lower bound: the logs do not show since when the partition had its earlier ISR, or since when it existed.
-    pub fn times_below(&self, minimum: impl Fn(&Partition) -> usize, end: i64) -> Vec<i64> {
-        let mut below_minimum_ms = vec![0; self.partitions.len()];
-        let mut last: Vec<Option<(i64, usize)>> = vec![None; self.partitions.len()];
-        let partitions = self.partitions.iter().enumerate();
-        let ends = partitions
-            .map(|(index, partition)| (index, partition.replaced_at.unwrap_or(end), usize::MAX));
-        let changes = self
-            .changes
-            .iter()
-            .map(|change| (change.partition, change.at, change.new_isr.len()));
-        for (index, at, members) in changes.chain(ends) {
-            if let Some((since, members)) = last[index].replace((at, members))
-                && members < minimum(&self.partitions[index])
-            {
-                below_minimum_ms[index] += at - since;
-            }
-        }
-        below_minimum_ms
-    }
-}
-
-fn with_member(isr: &Ids, broker: i32) -> Ids {
-    let mut ids = isr.clone();
-    ids.push(broker);
-    ids.sort_unstable();
-    ids
 }
 
 impl Partition {
-    /// The number of replicas that a full ISR has. After a reassignment this is a lower bound.
-    pub fn replication_factor(&self) -> usize {
-        if self.reassignments.is_empty() {
-            return self.replicas.len();
-        }
-        let sizes = [&self.first_isr, &self.isr]
-            .into_iter()
-            .flatten()
-            .map(Vec::len);
-        sizes.min().unwrap_or(0)
-    }
-
-    /// Whether the logs allow that the partition existed at this time.
-    pub(super) fn exists_at(&self, at: i64) -> bool {
-        self.created_at.is_none_or(|from| from <= at)
-            && self.replaced_at.is_none_or(|until| at < until)
-    }
-
-    /// Infers the leader from the broker that logged an ISR change, if no election was logged.
-    fn record_leader(&mut self, leader: i32) {
-        if self.epoch < 0 && !self.has_moved {
-            self.has_moved = self.leader.is_some_and(|earlier| earlier != leader);
-            self.leader = (!self.has_moved).then_some(leader);
-        }
-    }
-}
-
-impl std::fmt::Display for Partition {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}-{}", self.topic, self.number)
+    /// Returns the previous ISR.
+    fn store_isr(&mut self, isr: &Ids, entry: &Entry) -> Option<Ids> {
+        self.first_isr
+            .get_or_insert_with(|| (entry.at, isr.clone()));
+        self.replicas.extend(isr);
+        (self.isr_time_ms, self.cursor.changed_at) = (entry.time(), entry.at);
+        self.isr.replace(isr.clone())
     }
 }

@@ -1,260 +1,195 @@
-//! The table of log messages: what each one means, or that it is ignored.
+//! The tables of known log lines.
 //!
-//! The fragments come from the log statements of Kafka 0.10.2, 1.1, 2.4, 2.8, 3.3, 3.6, 3.9 and 4.3, and
-//! from the string constants in the classes of 4.4.
-//! To add a kind of line, add a row to [`PATTERNS`].
+//! The fragments come from the log statements of Kafka 0.10.2 to 4.3, and from the logs of 4.4. Some omit
+//! their first letter, so that they match it in upper and lower case.
 
 use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 
-use super::cause::Cause::{self, ShutdownIncomplete};
-use super::line::{self, Detail, Observation};
-use Meaning::{Ignored, Parsed, Reports, Source, Suggests};
+use super::line::{self, Event};
 
-/// The meaning of a line with a certain fragment.
+/// Returns `None` if the line is malformed.
+type Parser = fn(&str) -> Option<Vec<Event>>;
+
+/// A fragment of each line that reports an event, and its parser. The first matching row wins.
+const EVENTS: &[(&str, Parser)] = &[
+    // The leader of a partition.
+    ("Shrinking ISR", line::proposal),
+    ("Expanding ISR", line::proposal),
+    ("ISR updated", line::isr_updated),
+    ("skip updating ISR", line::refused),
+    ("Failed to alter partition to", line::refused),
+    ("Failed to update ISR to", line::refused),
+    // A broker applies metadata.
+    (" starts at leader epoch ", line::role_change),
+    (" starts at Leader Epoch ", line::role_change),
+    ("since it is already the leader with", line::same_role),
+    ("since it is already a follower with", line::same_role),
+    // Truncations. The last row only shows which broker writes the file.
+    ("Truncating partition ", line::fetcher_truncates),
+    ("] Truncating to offset ", line::log_truncates),
+    ("Truncating log ", line::log_truncates),
+    (" below high watermark ", line::log_truncates),
+    ("eset fetch offset for partition", line::offset_reset),
+    ("reset its fetch offset from", line::offset_reset),
+    ("[ReplicaFetcherManager on broker ", |_| Some(Vec::new())),
+    // A broker starts and stops.
+    ("Kafka version", line::version),
+    (" is now STARTING", line::started),
+    (" started (kafka.server.KafkaServer)", line::started),
+    ("Successfully registered broker ", line::registered),
+    ("The broker has been unfenced", line::unfenced),
+    ("Starting controlled shutdown", line::shuts_down),
+    ("Beginning controlled shutdown", line::shuts_down),
+    ("shut down completed", line::stopped),
+    // The KRaft controller.
+    ("Rejecting AlterPartition request from", line::rejected),
+    (" has altered ISR for ", line::isr_altered),
+    ("artition change for ", line::partition_change),
+    ("PartitionRecord for new partition", line::created),
+    ("leader election for offline partition", line::offline),
+    ("because its session has timed out", line::fenced),
+    ("to unfence has been granted", line::unfenced),
+    ("Registering a new incarnation", line::registered),
+    ("to shut down has been granted", line::shuts_down),
+    ("granted a controlled shutdown", line::shuts_down),
+    ("granted an immediate shutdown", line::shuts_down),
+    // The ZooKeeper controller.
+    ("NewPartition with assigned", line::created),
+    (" with state LeaderAndIsr(", line::leader_and_isr),
+    ("ew leader and ISR ", line::leader_and_isr),
+    ("LeaderAndIsr request (Leader:", line::leader_and_isr),
+    ("state changed to (Leader:", line::leader_and_isr),
+    ("There's potential data loss", line::unclean_election),
+    ("failed to change state for", line::election_failed),
+    ("initiated state change for", line::election_failed),
+    ("ewly added brokers: ", line::sessions),
+    ("Shutting down broker ", line::shuts_down),
+    // A dump of the metadata log. `CreateTime` is the time of the records that follow.
+    ("\"type\":\"PARTITION_", line::record),
+    ("CreateTime: ", |_| Some(Vec::new())),
+];
+
+/// Fragments of lines that are shown with the warnings, although Kafka logs them at a lower level.
+const NOTABLE: &[&str] = &[
+    "(under-min-isr)",
+    "skip updating ISR",
+    "Failed to alter partition to",
+    "Failed to update ISR to",
+    "Rejecting AlterPartition",
+    "Retrying leaderEpoch request",
+    "than the current leader",
+    "Could not fetch offset for",
+    "Error sending fetch request",
+    "out of range, which typically",
+    "due to request timeout",
+    "Unable to send a heartbeat",
+    "Unable to register ",
+    "event failed with ",
+    "] Session expired.",
+    "state changed (Expired)",
+    "Client session timed out",
+    "since no clean shutdown file",
+    "Recovering unflushed segment",
+    "partitions to move:",
+    "partitions remaining to move",
+    "using an unclean election",
+    "Triggering unclean leader",
+    "UNCLEAN partition change",
+    "Replayed partition assignment change",
+    "ongoing partition reassignment",
+    "Handling reassignment of ",
+    "for reassigning partition ",
+    "Becoming the active controller",
+    "Renouncing the leadership",
+    "successfully elected as ",
+];
+
+/// The log levels, from the most serious one.
+pub const LEVELS: [&str; 6] = ["FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
+/// The index of `WARN` in [`LEVELS`].
+const WARN: usize = 2;
+/// The text before the level in structured layouts. The field may follow the message.
+const LEVEL_FIELDS: [&str; 3] = ["level\":\"", "level\": \"", "level="];
+
+/// A search pattern, with its index in [`EVENTS`] or [`LEVELS`].
 #[derive(Clone, Copy)]
-enum Meaning {
-    /// A function reads the line. It returns `None` if the line is malformed.
-    Parsed(fn(&str) -> Option<Vec<Observation>>),
-    /// The line reports this cause.
-    Reports(Cause),
-    /// The line is routine, unless its broker then leaves an ISR for no other reason.
-    Suggests(Cause),
-    /// The line is routine, is not about replication, or repeats another line.
-    Ignored,
-    /// The fragment names a class that takes part in replication. No row knows this warning or error.
-    Source,
+enum Fragment {
+    Event(usize),
+    Notable,
+    Level(usize),
+    LevelField(usize),
 }
 
-/// A fragment of a message, and its meaning. The first matching row wins. Some fragments omit their
-/// first letter, so that they match it in upper and lower case.
-const PATTERNS: &[(&str, Meaning)] = &[
-    // The leader of a partition.
-    ("Shrinking ISR", Parsed(line::change)),
-    ("Expanding ISR", Parsed(line::change)),
-    ("ISR updated", Parsed(line::isr_updated)),
-    ("skip updating ISR", Parsed(line::stale)),
-    ("Failed to alter partition", Parsed(line::refused)),
-    ("Failed to update ISR to", Parsed(line::refused)),
-    ("doesn't exist in the leader node", Ignored),
-    // The replica manager.
-    (" starts at leader epoch ", Parsed(line::role_change)),
-    ("since it is already the leader", Parsed(line::reassignment)),
-    ("satisfy the min.isr", Parsed(line::below_min_isr)),
-    ("below required minimum [", Parsed(line::below_min_isr)),
-    ("new leader -1 is unavailable", Reports(Cause::Offline)),
-    // Disks.
-    ("No space left on device", Reports(Cause::DiskFull)),
-    ("Disk quota exceeded", Reports(Cause::DiskFull)),
-    ("stopped fetcher for part", Parsed(line::failed_partitions)),
-    ("LogDirFailureChannel)", Reports(Cause::DiskFailed)),
-    (" serving replicas in dir ", Reports(Cause::DiskFailed)),
-    (" serving logs in dir ", Reports(Cause::DiskFailed)),
-    ("n the failed log directory", Reports(Cause::DiskFailed)),
-    ("failure on log directory", Reports(Cause::DiskFailed)),
-    ("offline log dir", Reports(Cause::DiskFailed)),
-    ("Shutdown broker because ", Reports(Cause::DiskFailed)),
-    ("Halting broker because dir", Reports(Cause::DiskFailed)),
-    ("unrecoverable I/O error", Reports(Cause::DiskFailed)),
-    ("Disk error while ", Reports(Cause::DiskFailed)),
-    ("Error while loading log dir", Reports(Cause::DiskFailed)),
-    ("Error flushing topic", Reports(Cause::DiskFailed)),
-    ("to highwatermark file", Reports(Cause::DiskFailed)),
-    ("due to a storage error", Reports(Cause::DiskFailed)),
-    ("propagate directory failure", Reports(Cause::DiskFailed)),
-    ("propagate log dir failure", Reports(Cause::DiskFailed)),
-    ("marked offline, remaining", Parsed(line::offline_directory)),
-    // Fetchers.
-    ("below high watermark", Reports(Cause::LostRecords)),
-    ("log truncation is not allowed", Reports(Cause::LostRecords)),
-    ("'s latest offset", Reports(Cause::LostRecords)),
-    ("than replica.fetch.max.bytes", Reports(Cause::TooLarge)),
-    ("processing data for partition", Reports(Cause::FetchFailed)),
-    ("Offset mismatch for partition", Reports(Cause::FetchFailed)),
-    ("invalid messages during fetch", Reports(Cause::FetchFailed)),
-    ("occurred during truncation", Reports(Cause::FetchFailed)),
-    ("Failed to truncate ", Reports(Cause::FetchFailed)),
-    ("Error building remote log aux", Reports(Cause::FetchFailed)),
-    ("Error due to", Parsed(line::thread_died)),
-    // Fetchers also write these three when a leader changes.
-    (" marked as failed", Suggests(Cause::FetchFailed)),
-    ("Error for partition ", Suggests(Cause::FetchFailed)),
-    ("Error getting offset for ", Suggests(Cause::FetchFailed)),
-    ("Error sending fetch request", Parsed(line::unreachable)),
-    ("Error in response for fetch", Parsed(line::unreachable)),
-    ("Error in fetch ", Parsed(line::unreachable)),
-    ("Error when sending leader epoch", Parsed(line::unreachable)),
-    ("could not be established", Parsed(line::unreachable)),
-    ("Error connecting to node", Parsed(line::unreachable)),
-    ("'s start offset", Ignored),
-    ("out of range; reset offset", Ignored),
-    ("leader epoch, leader replied with", Ignored),
-    ("where leader epoch is not considered", Ignored),
-    ("may be returned transiently", Ignored),
-    ("replica fetcher thread", Ignored),
-    // Starts and stops. Kafka 2.6 to 3.4 also attempt a recovery at the very first start.
-    ("Attempting recovery for all logs", Ignored),
-    ("since no clean shutdown file", Reports(Cause::Crashed)),
-    ("Recovering unflushed segment", Parsed(line::recovery)),
-    ("Kafka version", Parsed(line::version)),
-    (" is now STARTING", Parsed(line::started)),
-    ("Successfully registered broker ", Parsed(line::started)),
-    ("Kafka Server started", Parsed(line::started)),
-    ("] started (kafka.server.", Parsed(line::started)),
-    ("], started (kafka.server.", Parsed(line::started)),
-    ("to shut down has been granted", Parsed(line::shuts_down)),
-    ("Shutting down broker ", Parsed(line::shuts_down)),
-    ("partitions to move:", Parsed(line::remaining_partitions)),
-    ("partitions remaining to move", Reports(ShutdownIncomplete)),
-    ("to do an unclean shutdown", Reports(ShutdownIncomplete)),
-    ("approve controlled shutdown", Reports(ShutdownIncomplete)),
-    ("Error during controlled shut", Reports(ShutdownIncomplete)),
-    ("Controlled shutdown succeeded", Parsed(line::handed_over)),
-    ("shutdown request returned succ", Parsed(line::handed_over)),
-    ("granted a controlled shutdown", Parsed(line::shuts_down)),
-    ("granted an immediate shutdown", Parsed(line::shuts_down)),
-    ("ing controlled shutdown", Parsed(line::begins_to_shut_down)),
-    // The KRaft controller.
-    ("Rejecting AlterPartition", Parsed(line::rejected)),
-    (" has altered ISR for ", Parsed(line::isr_altered)),
-    ("artition change for ", Parsed(line::partition_change)),
-    ("using an unclean election", Parsed(line::unclean_election)),
-    ("Cannot trigger unclean leader", Reports(Cause::Offline)),
-    ("Triggering unclean leader", Reports(Cause::UncleanElection)),
-    ("because its session has timed out", Parsed(line::fenced)),
-    ("to unfence has been granted", Parsed(line::returned)),
-    ("Registering a new incarnation", Parsed(line::restarted)),
-    ("PartitionRecord for new partition", Parsed(line::created)),
-    ("ongoing partition reassignment", Parsed(line::reassigned)),
-    ("Performing controller activation", Ignored),
-    ("AssignReplicasToDirsRequest from", Ignored),
-    ("that is unknown to the controller", Ignored),
-    // A broker's session with ZooKeeper.
-    ("] Session expired.", Reports(Cause::Fenced)),
-    ("state changed (Expired)", Reports(Cause::Fenced)),
-    // The ZooKeeper controller.
-    (
-        " with state LeaderAndIsr(",
-        Parsed(line::zookeeper_election),
-    ),
-    ("ew leader and ISR ", Parsed(line::zookeeper_election)),
-    (
-        "LeaderAndIsr request (Leader:",
-        Parsed(line::leader_and_isr),
-    ),
-    ("state changed to (Leader:", Parsed(line::leader_and_isr)),
-    (
-        "There's potential data loss",
-        Parsed(line::unclean_election),
-    ),
-    ("failed to change state for", Parsed(line::election_failed)),
-    ("initiated state change for", Parsed(line::election_failed)),
-    ("ewly added brokers: ", Parsed(line::brokers)),
-    ("NewPartition with assigned", Parsed(line::created)),
-    ("Handling reassignment of ", Parsed(line::reassigned)),
-    ("for reassigning partition ", Parsed(line::reassigned)),
-    (" being reassigned", Parsed(line::reassigned)),
-    ("'s connection to broker", Ignored),
-    (" fails to send request ", Ignored),
-    ("preferred replica leader election", Ignored),
-    ("since it is not in the ISR", Ignored),
-    ("being deleted", Ignored),
-    ("delete non-existing topics", Ignored),
-    ("elected but just resigned", Ignored),
-    ("Controller moved to another broker", Ignored),
-    ("Controller has already moved", Ignored),
-    ("Ignoring AllocateProducerIds", Ignored),
-    // Requests of clients. If the reason concerns replication, its exception has a row above.
-    ("Error processing append op", Parsed(line::append_failed)),
-    ("Error processing delete records", Ignored),
-    ("Error while responding to offset", Ignored),
-    // Requests that a newer state has overtaken.
-    ("gnoring LeaderAndIsr request", Ignored),
-    ("Ignoring StopReplica request", Ignored),
-    ("stop replica request from an old", Ignored),
-    ("failed to record follower", Ignored),
-    ("While recording the replica LEO", Ignored),
-    // Replicas that are created or deleted.
-    ("to exist, but it was missing", Ignored),
-    ("Found stray partitions", Ignored),
-    ("Loaded stray log", Ignored),
-    ("Found stray log dir", Ignored),
-    ("stray and renamed to", Ignored),
-    ("`log.cleaner.enable` is deprecated", Ignored),
-    // A dump of the metadata log. `CreateTime` is the time of the records that follow.
-    ("\"type\":\"PARTITION_", Parsed(line::record)),
-    ("CreateTime: ", Ignored),
-    // All other warnings and errors of these classes are unknown.
-    ("kafka.cluster.Partition", Source),
-    ("[Partition ", Source),
-    ("ReplicaManager", Source),
-    ("ReplicaFetcher", Source),
-    ("LogManager", Source),
-    ("[LogLoader ", Source),
-    ("AlterPartitionManager", Source),
-    ("AlterIsrManager", Source),
-    ("BrokerLifecycleManager", Source),
-    ("Fatal error during ", Source),
-    ("state.change.logger", Source),
-    ("[Broker id=", Source),
-    ("kafka.controller.", Source),
-    ("[Controller ", Source),
-    ("[QuorumController ", Source),
-];
-
-/// The log levels, and whether each stands for a problem.
-const LEVELS: [(&str, bool); 6] = [
-    ("TRACE", false),
-    ("DEBUG", false),
-    ("INFO", false),
-    ("WARN", true),
-    ("ERROR", true),
-    ("FATAL", true),
-];
-
-/// Finds all fragments and levels in one pass over a line.
-static SEARCHER: LazyLock<AhoCorasick> = LazyLock::new(|| {
-    let fragments = PATTERNS.iter().map(|(fragment, _)| fragment);
-    AhoCorasick::builder()
+/// Finds all fragments in one pass over a line.
+static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
+    let mut all = Vec::new();
+    for (index, (text, _)) in EVENTS.iter().enumerate() {
+        all.push((text.to_string(), Fragment::Event(index)));
+    }
+    all.extend(
+        NOTABLE
+            .iter()
+            .map(|text| (text.to_string(), Fragment::Notable)),
+    );
+    for (index, level) in LEVELS.iter().enumerate() {
+        all.push((level.to_string(), Fragment::Level(index)));
+        for field in LEVEL_FIELDS {
+            let text = format!("{field}{level}");
+            all.extend([text.to_lowercase(), text].map(|text| (text, Fragment::LevelField(index))));
+        }
+    }
+    let (texts, fragments): (Vec<_>, _) = all.into_iter().unzip();
+    let searcher = AhoCorasick::builder()
         .kind(Some(AhoCorasickKind::DFA))
-        .build(fragments.chain(LEVELS.iter().map(|(level, _)| level)))
-        .expect("the table is small")
+        .build(texts);
+    (searcher.expect("the tables are small"), fragments)
 });
 
-/// A row of the table.
-#[derive(Clone, Copy)]
-pub struct Pattern(usize);
+/// The fragments that one line has.
+#[derive(Clone, Copy, Default)]
+pub struct Matches {
+    /// The index in [`EVENTS`].
+    pub pattern: Option<usize>,
+    /// The index in [`LEVELS`].
+    pub level: Option<usize>,
+    /// Whether the line is a warning, an error or [`NOTABLE`].
+    pub is_message: bool,
+    /// The byte position of the level or else of a fragment. Later dates are part of the message.
+    pub position: usize,
+}
 
-impl Pattern {
-    /// Returns the first row that matches `line`; `None` if the line is irrelevant.
-    pub fn find(line: &[u8]) -> Option<Pattern> {
-        let (mut row, mut is_problem) = (PATTERNS.len(), None);
-        for found in SEARCHER.find_overlapping_iter(line) {
-            let index = found.pattern().as_usize();
-            match index.checked_sub(PATTERNS.len()) {
-                // The first level in a line is its own.
-                Some(level) => is_problem = is_problem.or(Some(LEVELS[level].1)),
-                None => row = row.min(index),
+impl Matches {
+    pub fn of(line: &[u8]) -> Self {
+        let (searcher, fragments) = &*SEARCHER;
+        let lowest = |old: Option<usize>, new: usize| Some(old.map_or(new, |old| old.min(new)));
+        let is_in_name = |byte: &u8| byte.is_ascii_uppercase() || *byte == b'_';
+        let (mut matches, mut has_level) = (Matches::default(), false);
+        for found in searcher.find_overlapping_iter(line) {
+            if !has_level {
+                matches.position = found.start();
+            }
+            match fragments[found.pattern()] {
+                Fragment::Event(index) => matches.pattern = lowest(matches.pattern, index),
+                Fragment::Notable => matches.is_message = true,
+                Fragment::LevelField(index) => matches.level = lowest(matches.level, index),
+                // The first level in a line is its own. `UNKNOWN_SERVER_ERROR` is no level.
+                Fragment::Level(index) => {
+                    if !has_level && !line[..found.start()].last().is_some_and(is_in_name) {
+                        (matches.level, has_level) = (lowest(matches.level, index), true);
+                    }
+                }
             }
         }
-        let (_, meaning) = PATTERNS.get(row)?;
-        (is_problem == Some(true) || !matches!(meaning, Source)).then_some(Pattern(row))
+        matches.is_message |= matches.level.is_some_and(|level| level <= WARN);
+        matches
     }
 
-    pub fn fragment(self) -> &'static str {
-        PATTERNS[self.0].0
-    }
-
-    /// Returns `None` if the line is malformed, and an empty list if it is irrelevant.
-    pub fn parse(self, text: &str) -> Option<Vec<Observation>> {
-        match PATTERNS[self.0].1 {
-            Parsed(parser) => parser(text),
-            Reports(cause) => Some(vec![line::symptom(text, cause, Detail::None)]),
-            Suggests(cause) => Some(vec![line::symptom(text, cause, Detail::MayBeRoutine)]),
-            Ignored => Some(Vec::new()),
-            Source => Some(vec![line::unknown_warning(text)]),
-        }
+    /// Returns the events of the line; `None` if it is malformed.
+    pub fn parse(self, text: &str) -> Option<Vec<Event>> {
+        self.pattern
+            .map_or(Some(Vec::new()), |index| EVENTS[index].1(text))
     }
 }
 
@@ -264,9 +199,12 @@ mod tests {
 
     #[test]
     fn no_row_hides_a_later_one() {
-        for (fragment, _) in PATTERNS {
-            let found = Pattern::find(format!("WARN {fragment}").as_bytes());
-            assert_eq!(found.map(Pattern::fragment), Some(*fragment));
+        for (index, (fragment, _)) in EVENTS.iter().enumerate() {
+            assert_eq!(
+                Matches::of(fragment.as_bytes()).pattern,
+                Some(index),
+                "{fragment}"
+            );
         }
     }
 }

@@ -1,10 +1,53 @@
 //! Parsers for the parts of a log line: names, numbers, broker lists and times.
 
+use std::fmt;
+
 use chrono::{DateTime, NaiveDate, TimeDelta};
 use memchr::memchr_iter;
+use serde::{Serialize, Serializer};
 
 /// Broker ids, sorted: Kafka logs the members of an ISR in any order.
 pub type Ids = Vec<i32>;
+
+/// The name of a partition. It is shown and serialised as `topic-0`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Name {
+    pub topic: String,
+    pub number: u32,
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}", self.topic, self.number)
+    }
+}
+
+impl Serialize for Name {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// The first and the last of some times, in milliseconds since 1970.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Period {
+    pub first_ms: i64,
+    pub last_ms: i64,
+}
+
+impl Period {
+    /// Returns `None` if there is no time.
+    pub fn of(times: impl IntoIterator<Item = i64>) -> Option<Self> {
+        times.into_iter().fold(None, Period::extend)
+    }
+
+    pub(super) fn extend(period: Option<Self>, at: i64) -> Option<Self> {
+        Some(Period {
+            first_ms: period.map_or(at, |period| period.first_ms.min(at)),
+            last_ms: period.map_or(at, |period| period.last_ms.max(at)),
+        })
+    }
+}
 
 /// The byte position of the first `mark`. `str::find` takes longer to prepare than to search one line.
 pub fn position(text: &str, mark: &str) -> Option<usize> {
@@ -35,16 +78,19 @@ pub fn number(text: &str) -> Option<i64> {
 
 /// The id or epoch after `mark`.
 pub fn id_after(text: &str, mark: &str) -> Option<i32> {
-    after(text, mark).and_then(number).map(|id| id as i32)
+    number(after(text, mark)?)?.try_into().ok()
 }
 
 /// Parses `topic-0`, or `topic,0` up to Kafka 0.11. A topic's name may have dashes and dots.
-pub fn partition(name: &str) -> Option<(String, u32)> {
+pub fn partition(name: &str) -> Option<Name> {
     let name = name.trim_matches(['[', ']']);
     let (topic, number) = name.rsplit_once(',').or_else(|| name.rsplit_once('-'))?;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let number = number.trim().parse().ok()?;
-    (!topic.is_empty() && topic.chars().all(is_plain)).then(|| (topic.to_owned(), number))
+    (!topic.is_empty() && topic.chars().all(is_plain)).then(|| Name {
+        topic: topic.to_owned(),
+        number,
+    })
 }
 
 /// The broker list at the start of `text`, such as `1,2`, `[1, 2]` or `Set(1, 2)`, and the rest of the
@@ -152,11 +198,8 @@ fn any_time(line: &str, at: usize) -> Option<i64> {
     Some(time.and_utc().timestamp_millis() + millis)
 }
 
-/// Formats milliseconds since 1970 as `2016-12-18 15:15:55.046`. 0 stands for an unknown time.
+/// Formats milliseconds since 1970 as `2016-12-18 15:15:55.046`.
 pub fn format_time(at: i64) -> String {
-    if at == 0 {
-        return "an unknown time".to_owned();
-    }
     let time = DateTime::from_timestamp_millis(at).unwrap_or_default();
     time.format("%Y-%m-%d %H:%M:%S%.3f").to_string()
 }

@@ -80,14 +80,8 @@ fn is_log_name(name: &str) -> bool {
     !is_segment && !OTHER_LOGS.iter().any(|other| name.contains(other))
 }
 
-/// The text of a log file.
-pub(super) struct Source {
-    pub text: Box<dyn BufRead>,
-    pub is_compressed: bool,
-}
-
 /// Opens a file, or standard input for `-`; compressed files are recognised by their magic bytes.
-pub(super) fn open(path: &Path) -> Result<Source, Error> {
+pub(super) fn open(path: &Path) -> Result<Box<dyn BufRead>, Error> {
     let failed = |source| Error::Read {
         path: path.to_owned(),
         source,
@@ -109,20 +103,12 @@ pub(super) fn open(path: &Path) -> Result<Source, Error> {
         [0xfd, b'7', b'z', b'X', b'Z', ..] | [b'B', b'Z', b'h', ..] | [b'P', b'K', 3, 4, ..] => {
             return Err(Error::UnknownCompression(path.to_owned()));
         }
-        _ => {
-            return Ok(Source {
-                text: Box::new(file),
-                is_compressed: false,
-            });
-        }
+        _ => return Ok(Box::new(file)),
     };
-    Ok(Source {
-        text: Box::new(BufReader::with_capacity(
-            BUFFER_BYTES,
-            Expanded(decoder, allowance),
-        )),
-        is_compressed: true,
-    })
+    Ok(Box::new(BufReader::with_capacity(
+        BUFFER_BYTES,
+        Expanded(decoder, allowance),
+    )))
 }
 
 /// The number of bytes that a decoder may still produce.
@@ -198,7 +184,8 @@ mod zstd {
                 if !self.decoder.is_finished() {
                     let one_block = BlockDecodingStrategy::UptoBlocks(1);
                     let decoded = self.decoder.decode_blocks(&mut self.source, one_block);
-                    decoded.map_err(io::Error::other)?;
+                    decoded
+                        .map_err(|_| io::Error::other("its zstd data are cut off or damaged"))?;
                 } else if self.source.fill_buf()?.is_empty() {
                     return Ok(0);
                 } else {

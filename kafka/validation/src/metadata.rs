@@ -1,6 +1,6 @@
 //! The leaders, replicas and ISRs of a real cluster, from the logs of its nodes. Times are milliseconds since 1970.
 
-use isrlab_kafka::logs::{Logs, parse_time};
+use isrlab_kafka::logs::{Logs, NO_LEADER, parse_time};
 use isrlab_sim::protocol::Offset;
 
 use crate::{Plan, number_after};
@@ -73,14 +73,17 @@ impl PartitionMetadata {
     /// Takes the changes before `until` from the logs of a cluster with ZooKeeper.
     pub fn from_zookeeper(plan: &Plan, partition: usize, logs: &Logs, until: i64) -> Self {
         let (history, name) = (&logs.history, plan.partition_name(partition));
-        let is_ours = |index: usize| history.partitions[index].to_string() == name;
-        let changes = history.changes.iter().filter(|one| is_ours(one.partition));
+        let is_ours = |index: usize| history.partitions[index].name.to_string() == name;
+        let changes = history
+            .changes
+            .iter()
+            .filter(|one| is_ours(one.partition) && one.status.is_applied());
         let elections = history
             .elections
             .iter()
-            .filter(|one| is_ours(one.partition));
-        let mut times = Vec::from_iter(changes.clone().map(|change| change.at));
-        times.extend(elections.clone().map(|election| election.at));
+            .filter(|one| is_ours(one.partition) && one.to.is_some());
+        let mut times = Vec::from_iter(changes.clone().filter_map(|change| change.at));
+        times.extend(elections.clone().filter_map(|election| election.at));
         times.sort_unstable();
         times.dedup();
         let mut metadata = PartitionMetadata::new(plan.replicas(partition));
@@ -89,15 +92,16 @@ impl PartitionMetadata {
                 at,
                 ..metadata.state().clone()
             };
-            if let Some(change) = changes.clone().rfind(|change| change.at == at) {
+            if let Some(change) = changes.clone().rfind(|change| change.at == Some(at)) {
                 state.isr = change.new_isr.to_vec();
             }
-            if let Some(election) = elections.clone().rfind(|election| election.at == at) {
-                (state.leader, state.leader_epoch) = (election.to, election.epoch);
-                let start = election.to.map(|broker| LeaderStart {
+            if let Some(election) = elections.clone().rfind(|election| election.at == Some(at)) {
+                state.leader = election.to.filter(|&id| id != NO_LEADER);
+                state.leader_epoch = election.leader_epoch.unwrap_or(state.leader_epoch + 1);
+                let start = state.leader.map(|broker| LeaderStart {
                     at,
                     broker,
-                    epoch: election.epoch,
+                    epoch: state.leader_epoch,
                     offset: Offset::MAX,
                 });
                 metadata.leader_starts.extend(start);

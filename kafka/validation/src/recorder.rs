@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use isrlab_kafka::logs::{Author, Change, Logs, parse_time};
+use isrlab_kafka::logs::{Author, Logs, parse_time};
 use isrlab_sim::history::Findings;
 
 use crate::clients::{ClientEvent, ClientOutput};
@@ -103,19 +103,20 @@ impl<'a> Recorder<'a> {
     /// Adds the changes of ISRs and leaders. Equal changes in several partitions become one event.
     pub fn add_partition_changes(&mut self, logs: &Logs) {
         let (history, topic) = (&logs.history, &self.plan.topic().name);
-        let number = |partition: usize| history.partitions[partition].number as usize;
-        let is_scenario_topic = |partition: usize| history.partitions[partition].topic == *topic;
+        let number = |partition: usize| history.partitions[partition].name.number as usize;
+        let is_scenario_topic =
+            |partition: usize| history.partitions[partition].name.topic == *topic;
         let mut isrs: BTreeMap<_, BTreeSet<usize>> = BTreeMap::new();
         for change in history
             .changes
             .iter()
-            .filter(|change| is_scenario_topic(change.partition))
+            .filter(|change| is_scenario_topic(change.partition) && change.status.is_applied())
         {
-            let by = match change.by {
-                Author::Leader(leader) => format!("leader {leader}"),
-                Author::Controller | Author::Unknown => "controller".to_owned(),
+            let by = match (change.author, change.leader) {
+                (Author::Leader, Some(leader)) => format!("leader {leader}"),
+                _ => "controller".to_owned(),
             };
-            isrs.entry((decided_at(logs, change), &change.new_isr, by))
+            isrs.entry((change.at.unwrap_or(0), &change.new_isr, by))
                 .or_default()
                 .insert(number(change.partition));
         }
@@ -135,7 +136,12 @@ impl<'a> Recorder<'a> {
             .iter()
             .filter(|election| is_scenario_topic(election.partition))
         {
-            let key = (election.at, election.to.unwrap_or(-1), election.epoch);
+            let Some(to) = election.to else { continue };
+            let key = (
+                election.at.unwrap_or(0),
+                to,
+                election.leader_epoch.unwrap_or(-1),
+            );
             leaders
                 .entry(key)
                 .or_default()
@@ -151,12 +157,19 @@ impl<'a> Recorder<'a> {
                 },
             );
         }
-        let entries = logs
-            .entries
-            .all
-            .iter()
-            .filter(|entry| entry.at < self.window.end);
-        self.recording.log = entries.map(|entry| entry.text.to_string()).collect();
+    }
+
+    /// Keeps the lines that have an event. `texts` has each node and its log, in the order of the files of `logs`.
+    pub fn add_event_lines(&mut self, logs: &Logs, texts: &[(i32, String)]) {
+        let files = Vec::from_iter(texts.iter().map(|(_, text)| Vec::from_iter(text.lines())));
+        let places = logs
+            .input
+            .event_lines()
+            .filter(|(at, ..)| *at < self.window.end);
+        self.recording.log = places
+            .map(|(_, file, line)| files[file][line as usize - 1].to_owned())
+            .collect();
+        self.recording.log.dedup();
     }
 
     /// Adds the broker events and timer phases in the log of one node.
@@ -377,19 +390,4 @@ fn longest_gap(times: Vec<i64>) -> i64 {
         .map(|pair| pair[1] - pair[0])
         .max()
         .unwrap_or(0)
-}
-
-/// Returns the time at which an ISR change took effect.
-///
-/// A leader logs a shrink when it sends the request. The controller may accept it much later.
-fn decided_at(logs: &Logs, change: &Change) -> i64 {
-    let pattern = format!(
-        " has altered ISR for {}.",
-        logs.history.partitions[change.partition]
-    );
-    let entries = &logs.entries.all[change.entry..];
-    let accepted = entries.iter().find(|entry| entry.text.contains(&pattern));
-    accepted
-        .filter(|_| entries[0].text.contains("Shrinking ISR"))
-        .map_or(change.at, |entry| entry.at)
 }

@@ -103,10 +103,7 @@ impl<'a> Run<'a> {
         self.cluster.kill_all();
         let (cluster, plan) = (&self.cluster, self.cluster.plan);
         let paths = Vec::from_iter(plan.nodes().map(|id| cluster.log(id)));
-        let (logs, texts) = (
-            Logs::read(&paths, Default::default())?,
-            cluster.read_logs()?,
-        );
+        let (logs, texts) = (Logs::read(&paths)?, cluster.read_logs()?);
         let partitions = 0..plan.partitions.len();
         let metadata = Vec::from_iter(partitions.clone().map(|partition| {
             if plan.has_zookeeper() {
@@ -127,6 +124,7 @@ impl<'a> Run<'a> {
 
         let mut recorder = Recorder::new(plan, &cluster.kafka.version, window, &self.applied);
         recorder.add_partition_changes(&logs);
+        recorder.add_event_lines(&logs, &texts);
         for (node, text) in &texts {
             recorder.add_node_log(*node, text);
         }

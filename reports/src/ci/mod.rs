@@ -5,9 +5,9 @@ mod github;
 
 use std::path::Path;
 
+use crate::group::grouped;
 pub use cases::{Case, Outcome};
 pub use github::annotations;
-use isrlab_kafka::group::grouped;
 use isrlab_runner::RunError;
 use isrlab_runner::folder::AtomicFile;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};

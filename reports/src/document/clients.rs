@@ -3,7 +3,6 @@
 //!
 //! A *profile* is the rule set of one Kafka version.
 
-use isrlab_kafka::group::grouped;
 use isrlab_runner::folder::Manifest;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::cluster::spec::Partitioner;
@@ -12,6 +11,7 @@ use isrlab_sim::protocol::client::Stickiness;
 use itertools::Itertools;
 
 use super::{Block, Section, sections};
+use crate::group::grouped;
 use crate::human;
 
 /// The maximum number of settings that the note names. The manifest has all of them.

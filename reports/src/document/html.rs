@@ -166,12 +166,16 @@ impl Status {
             Status::Ok => "good",
             Status::Failed => "bad",
             Status::Warning | Status::Inconclusive => "unsure",
+            Status::Unmarked => "",
         }
     }
 }
 
 impl Render for Status {
     fn render(&self) -> Markup {
+        if *self == Status::Unmarked {
+            return Markup::default();
+        }
         let label = format!("{self:?}").to_lowercase();
         html! { span class={ "mark " (self.css_class()) } role="img" aria-label=(label) { (self.symbol()) } }
     }

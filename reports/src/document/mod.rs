@@ -10,7 +10,6 @@ mod counterexample;
 mod fuzz;
 pub mod html;
 mod load;
-mod log_finding;
 mod logs;
 mod property_table;
 mod replay;
@@ -26,7 +25,7 @@ pub use check::{CheckResults, CheckView};
 pub use counterexample::{Counterexample, Detail};
 pub use fuzz::fuzz;
 use isrlab_runner::VerdictKind;
-pub use logs::{Trial, logs, logs_files};
+pub use logs::{logs, logs_files};
 pub use replay::{replay, replay_page, replay_with_summary};
 pub use sections::play_command;
 use serde_json::Value;
@@ -59,15 +58,18 @@ pub enum Status {
     Warning,
     Failed,
     Inconclusive,
+    /// A fact that is not judged.
+    Unmarked,
 }
 
 impl Status {
-    fn symbol(self) -> char {
+    fn symbol(self) -> &'static str {
         match self {
-            Status::Ok => '✓',
-            Status::Warning => '!',
-            Status::Failed => '✗',
-            Status::Inconclusive => '?',
+            Status::Ok => "✓",
+            Status::Warning => "!",
+            Status::Failed => "✗",
+            Status::Inconclusive => "?",
+            Status::Unmarked => "",
         }
     }
 }
@@ -97,12 +99,14 @@ pub struct Section {
     title: String,
     in_html: bool,
     in_text: bool,
+    /// By default, the headers of a leading table replace the title in terminal text.
+    has_title_in_text: bool,
     blocks: Vec<Block>,
 }
 
 impl Section {
     fn new(id: &'static str, title: &str, blocks: impl IntoIterator<Item = Block>) -> Self {
-        let blocks = blocks
+        let blocks: Vec<_> = blocks
             .into_iter()
             .filter(|block| !block.is_empty())
             .collect();
@@ -111,7 +115,16 @@ impl Section {
             title: title.into(),
             in_html: true,
             in_text: true,
+            has_title_in_text: !title.is_empty()
+                && !matches!(blocks.first(), Some(Block::Table(_) | Block::Properties(_))),
             blocks,
+        }
+    }
+
+    fn with_title_in_text(self) -> Self {
+        Section {
+            has_title_in_text: true,
+            ..self
         }
     }
 

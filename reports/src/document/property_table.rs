@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 use maud::{Markup, Render, html};
 use serde::Deserialize;
@@ -14,6 +13,7 @@ use textwrap::core::display_width;
 
 use super::Status;
 use super::text::{WIDTH, wrapped_lines};
+use crate::group::grouped;
 
 /// The narrowest column for the sentences, in characters.
 const SENTENCE_WIDTH_MIN: usize = 24;

@@ -1,9 +1,9 @@
 //! Expectations that apply to no run of a replay or sweep.
 
-use isrlab_kafka::group::grouped;
 use isrlab_runner::folder::Manifest;
 
 use super::{Block, Item, Section, Status, Verdict};
+use crate::group::grouped;
 use crate::human;
 
 /// Adds the number of skipped expectations to a verdict.

@@ -7,7 +7,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use isrlab_kafka::group::grouped;
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::folder::{RunState, Source};
 use isrlab_runner::{ExitCode, RunError, default_plots, default_plots_with, quoted};
@@ -20,6 +19,7 @@ use super::{
     sections, skipped,
 };
 use crate::figure::line_template;
+use crate::group::grouped;
 use crate::human::{self, count, counted};
 use crate::sweep_report::{
     MAIN_METRICS, MetricColumns, Quantity, READER_METRICS, SweepReport, SweptExpectation,

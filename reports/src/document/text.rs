@@ -20,7 +20,7 @@ impl Document {
         let verdict = &self.verdict;
         let mut out = wrap(&format!("{}: {}", self.name, self.scope), 0, 2) + "\n";
         out += &wrap(
-            &format!("{} {}", verdict.status.symbol(), verdict.headline),
+            format!("{} {}", verdict.status.symbol(), verdict.headline).trim_start(),
             0,
             2,
         );
@@ -36,10 +36,7 @@ impl Document {
 }
 
 fn section(section: &Section) -> String {
-    // A table's headers replace the title.
-    let has_title = !section.title.is_empty()
-        && !matches!(section.blocks[0], Block::Table(_) | Block::Properties(_));
-    let title = if has_title {
+    let title = if section.has_title_in_text {
         format!("{}\n", section.title)
     } else {
         String::new()
@@ -55,7 +52,11 @@ fn block(block: &Block) -> String {
         Block::Items(items) => {
             let mut out = String::new();
             for item in items {
-                out += &wrap(&format!("{} {}", item.status.symbol(), item.text), 2, 4);
+                out += &wrap(
+                    format!("{} {}", item.status.symbol(), item.text).trim_start(),
+                    2,
+                    4,
+                );
                 out.extend(item.details.iter().map(|detail| wrap(detail, 6, 8)));
                 out.extend(
                     item.commands

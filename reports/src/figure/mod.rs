@@ -25,7 +25,6 @@ mod timeline;
 mod timestamps;
 mod trade_off;
 
-use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 pub(crate) use observed::observed;
 pub use overview::slider;
@@ -34,6 +33,7 @@ use serde::{Serialize, Serializer};
 pub(crate) use sweep::line_template;
 pub use sweep::{regions, sweep_files};
 
+use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::recording::{FaultRecording, Recording, RunRecording};
 use crate::results::Report;
@@ -386,7 +386,7 @@ pub fn sweep(report: &SweepReport, has_regions: bool) -> Vec<(String, String)> {
 }
 
 impl Figure {
-    fn svg_file(&self) -> (String, String) {
+    pub(crate) fn svg_file(&self) -> (String, String) {
         (format!("{}.svg", self.name), svg::draw(self))
     }
 }

@@ -6,13 +6,13 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 
 use super::{
     Data, Figure, Interpolation, LegendEntry, Mark, Panel, Scale, ScaleKind, Shape, Style, Subplot,
     TRADE_OFF, Unit, palette, provenance,
 };
+use crate::group::grouped;
 use crate::human;
 use crate::sweep_report::{MetricColumns, Quantity, SweepReport};
 

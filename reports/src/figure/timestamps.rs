@@ -1,9 +1,9 @@
 //! The difference between each record's timestamp and its true creation time.
 
-use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 
 use super::{Data, Figure, LIMIT, Mark, Panel, Replay, Scale, Shape, Style, Subplot, Texts};
+use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::recording::TimestampSeries;
 

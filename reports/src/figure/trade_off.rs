@@ -1,13 +1,13 @@
 //! A sweep's recovery time against its produce latency: one point per throttle, and one line for each
 //! combination of the other varied keys.
 
-use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 
 use super::{
     Data, Figure, Interpolation, Panel, Scale, ScaleKind, Shape, Style, Subplot, TRADE_OFF, Unit,
     palette, provenance,
 };
+use crate::group::grouped;
 use crate::human;
 use crate::sweep_report::SweepReport;
 

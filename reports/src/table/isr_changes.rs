@@ -8,9 +8,9 @@ use super::{Columns, Table, Writer, author, known_offset};
 pub struct IsrChanges;
 
 pub struct Row<'a> {
-    pub(super) name: &'a PartitionName,
-    pub(super) change: &'a IsrChange,
-    pub(super) replica: &'a IsrChangeReplica,
+    name: &'a PartitionName,
+    change: &'a IsrChange,
+    replica: &'a IsrChangeReplica,
 }
 
 impl Table for IsrChanges {
@@ -66,6 +66,12 @@ impl Table for IsrChanges {
                 "leader, fence, unfence, register, shutdown, reassign",
                 "`leader` if the leader changed the ISR; otherwise the controller's operation.",
                 |row| author(row.change.by),
+            )
+            .text(
+                "status",
+                "confirmed, written, proposed, refused",
+                "Always `confirmed` in a simulation. `isrlab logs` also has [the other values](../guides/logs.md#isr-changes).",
+                |_| "confirmed",
             )
     }
 }

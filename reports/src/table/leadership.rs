@@ -8,10 +8,8 @@ use super::{Columns, Table, Writer, author, has_faults};
 pub struct Leadership;
 
 pub struct Row<'a> {
-    pub(super) name: &'a PartitionName,
-    pub(super) change: &'a LeaderChange,
-    /// Whether the row comes from the logs of real brokers, which lack `partition_epoch` and `unclean`.
-    pub(super) is_observed: bool,
+    name: &'a PartitionName,
+    change: &'a LeaderChange,
 }
 
 impl Table for Leadership {
@@ -46,13 +44,13 @@ impl Table for Leadership {
                 "partition_epoch",
                 "number",
                 "The new partition epoch.",
-                |row| (!row.is_observed).then_some(row.change.partition_epoch),
+                |row| row.change.partition_epoch,
             )
             .value(
                 "unclean",
                 "true, false",
                 "Whether the new leader may lack committed records.",
-                |row| (!row.is_observed).then_some(row.change.unclean),
+                |row| row.change.unclean,
             )
             .text(
                 "by",
@@ -69,7 +67,6 @@ impl Observer for Writer<Leadership> {
         self.push(&Row {
             name: &layout.partitions[change.partition],
             change,
-            is_observed: false,
         });
     }
 }

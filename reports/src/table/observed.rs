@@ -1,141 +1,97 @@
-//! `isr_changes.csv` and `leadership.csv` of a real cluster, from its logs.
+//! The tables of a replay, filled from the logs of a real cluster. A column is empty if the logs do not show it.
 
-use isrlab_kafka::logs::{Author, Change, History, Logs};
-use isrlab_runner::layout::PartitionName;
-use isrlab_sim::cluster::{
-    IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange,
-};
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::{ReplicaSet, UNKNOWN_OFFSET};
+use isrlab_kafka::logs::{Logs, NO_LEADER};
+use itertools::Itertools;
+use serde_json::{Value, json};
 
-use super::isr_changes::{IsrChanges, Row as ChangeRow};
-use super::leadership::{Leadership, Row as LeaderRow};
-use super::{Rows, Table, Writer, columns_of, identity_columns};
+use super::brokers::Brokers;
+use super::isr_changes::IsrChanges;
+use super::leadership::Leadership;
+use super::truncations::Truncations;
+use super::{Rows, Table, columns_of, identity_columns};
 
-/// Returns the name and content of both files. Times are relative to the start of the logs.
+/// Returns the name and content of each file. Times are relative to the first line of the logs.
 pub fn observed(logs: &Logs) -> Vec<(String, Vec<u8>)> {
-    let (history, start) = (&logs.history, logs.span().0);
-    let at = |at: i64| SimTime::from_millis((at - start).max(0) as u64);
-    let changes = file::<IsrChanges>(|writer, identity| {
-        for change in &history.changes {
-            let (name, change) = as_simulated(logs, change, at(change.at));
-            writer.push_of(
-                identity,
-                &ChangeRow {
-                    name: &name,
-                    change: &change,
-                    replica: &change.replicas[0],
-                },
-            );
-        }
-    });
-    let leaders = file::<Leadership>(|writer, identity| {
-        for election in &history.elections {
-            let change = LeaderChange {
-                at: at(election.at),
-                partition: election.partition,
-                from: election.from,
-                to: election.to,
-                leader_epoch: election.epoch,
-                partition_epoch: -1,
-                unclean: false,
-                by: IsrAuthor::Controller(""),
-            };
-            let name = name_of(history, election.partition, Vec::new());
-            writer.push_of(
-                identity,
-                &LeaderRow {
-                    name: &name,
-                    change: &change,
-                    is_observed: true,
-                },
-            );
-        }
-    });
-    vec![changes, leaders]
-}
-
-/// Returns the name and content of the CSV file whose rows `fill` adds.
-fn file<T: Table>(fill: impl FnOnce(&mut Writer<T>, &[String])) -> (String, Vec<u8>) {
-    let mut bytes = Rows::header(&columns_of::<T>(identity_columns(None, true), &[]));
-    let mut writer = Writer::<T>::new(&[]);
-    // The identity columns: scenario, criterion and seed.
-    fill(
-        &mut writer,
-        &["logs".to_owned(), "observed".to_owned(), String::new()],
+    let (history, start) = (
+        &logs.history,
+        logs.input.period.unwrap_or_default().first_ms,
     );
-    bytes.extend(writer.rows().take().bytes);
-    (format!("{}.csv", T::NAME), bytes)
+    let time = |at: Option<i64>| at.map(|at| at - start);
+    let changes = history.changes.iter().flat_map(|change| {
+        let (name, offsets) = (&history.partitions[change.partition].name, &change.offsets);
+        change.replicas().map(move |(replica, has_joined)| {
+            json!({
+                "time_ms": time(change.at),
+                "topic": name.topic,
+                "partition": name.number,
+                "change": if has_joined { "expand" } else { "shrink" },
+                "replica": replica,
+                "old_isr": change.old_isr.iter().join(";"),
+                "new_isr": change.new_isr.iter().join(";"),
+                "leo": offsets.leo,
+                "hw": offsets.high_watermark,
+                "replica_leo": offsets.followers.iter().find(|(id, _)| *id == replica).map(|(_, leo)| leo),
+                "by": change.author,
+                "status": change.status,
+            })
+        })
+    });
+    // An empty `new_leader` means that there is none, so an unknown one gets no row.
+    let elections = history
+        .elections
+        .iter()
+        .filter(|it| it.to.is_some())
+        .map(|election| {
+            let name = &history.partitions[election.partition].name;
+            json!({
+                "time_ms": time(election.at),
+                "topic": name.topic,
+                "partition": name.number,
+                "old_leader": election.from.filter(|&id| id != NO_LEADER),
+                "new_leader": election.to.filter(|&id| id != NO_LEADER),
+                "leader_epoch": election.leader_epoch,
+                "partition_epoch": election.partition_epoch,
+                "unclean": election.is_unclean.then_some(true),
+            })
+        });
+    let truncations = logs.truncations.iter().map(|truncation| {
+        json!({
+            "time_ms": time(truncation.time_ms),
+            "topic": truncation.partition.topic,
+            "partition": truncation.partition.number,
+            "broker": truncation.broker,
+            "old_leo": truncation.old_leo,
+            "new_leo": truncation.new_leo,
+            "records": truncation.records,
+        })
+    });
+    let brokers = (history.brokers.iter())
+        .map(|change| json!({ "time_ms": time(change.at), "broker": change.broker, "change": change.kind.name() }));
+    vec![
+        file::<IsrChanges>(changes),
+        file::<Leadership>(elections),
+        file::<Truncations>(truncations),
+        file::<Brokers>(brokers),
+    ]
 }
 
-fn name_of(history: &History, partition: usize, brokers: Vec<i32>) -> PartitionName {
-    let logged = &history.partitions[partition];
-    PartitionName {
-        topic: logged.topic.clone(),
-        number: logged.number as usize,
-        brokers,
+/// Returns the name and content of a table's file. Each object has the values of one row, by column.
+fn file<T: Table>(objects: impl Iterator<Item = Value>) -> (String, Vec<u8>) {
+    let columns = columns_of::<T>(identity_columns(None, true), &[]);
+    let mut rows = Rows::default();
+    for mut object in objects {
+        (object["scenario"], object["criterion"]) = ("logs".into(), "observed".into());
+        for column in &columns {
+            match &object[&column.name] {
+                Value::Null => rows.text(""),
+                Value::String(text) => rows.text(text),
+                value => rows.value(value),
+            }
+        }
+        rows.end();
     }
-}
-
-/// Converts a logged ISR change to the simulator's type.
-fn as_simulated(logs: &Logs, change: &Change, at: SimTime) -> (PartitionName, IsrChange) {
-    let mut brokers = change.old_isr.clone();
-    brokers.extend(
-        change
-            .new_isr
-            .iter()
-            .filter(|id| !change.old_isr.contains(id)),
-    );
-    brokers.sort_unstable();
-    brokers.truncate(ReplicaSet::CAPACITY);
-    // A slot is an index into `brokers`.
-    let slots = |ids: &[i32]| {
-        (0..brokers.len())
-            .filter(|&slot| ids.contains(&brokers[slot]))
-            .collect()
-    };
-    let by = match change.by {
-        Author::Leader(_) => IsrAuthor::Leader,
-        Author::Controller => IsrAuthor::Controller("controller"),
-        Author::Unknown => IsrAuthor::Controller("unknown"),
-    };
-    let cause = match (change.by, change.joined) {
-        (Author::Leader(_), true) => IsrCause::Fetch,
-        (Author::Leader(_), false) => IsrCause::LagTime,
-        _ => IsrCause::Controller,
-    };
-    let event = &logs.entries.all[change.entry].observation.event;
-    let (high_watermark, end_offset) = event.offsets();
-    let simulated = IsrChange {
-        at,
-        partition: change.partition,
-        kind: if change.joined {
-            IsrChangeKind::Expand
-        } else {
-            IsrChangeKind::Shrink
-        },
-        old_isr: slots(&change.old_isr),
-        new_isr: slots(&change.new_isr),
-        leo: end_offset.unwrap_or(UNKNOWN_OFFSET),
-        high_watermark: high_watermark.unwrap_or(UNKNOWN_OFFSET),
-        by,
-        replicas: vec![IsrChangeReplica {
-            slot: brokers
-                .iter()
-                .position(|&id| id == change.replica)
-                .unwrap_or(0),
-            broker: change.replica,
-            cause,
-            known_leo: event
-                .out_of_sync(change.replica)
-                .and_then(|follower| follower.end_offset)
-                .unwrap_or(UNKNOWN_OFFSET),
-            // Kafka logs the last caught-up time in UTC, but the time zone of the log line is unknown.
-            since_caught_up_ms: None,
-        }],
-    };
     (
-        name_of(&logs.history, change.partition, brokers.clone()),
-        simulated,
+        format!("{}.csv", T::NAME),
+        [Rows::header(&columns), rows.take().bytes].concat(),
     )
 }

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use isrlab_reports::fuzz_report::{Severity, Target};
-use isrlab_reports::output::SweepFiles;
 use isrlab_reports::{FuzzReport, document};
 use isrlab_runner::folder::{FolderKind, Seeds};
 use isrlab_runner::shards::{Sharded, Worker, Workers};

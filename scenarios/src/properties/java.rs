@@ -21,12 +21,7 @@ pub(super) struct Entry {
 /// Parses names and values like Java's `Properties.load`, and trims the values like Kafka.
 ///
 /// `=`, `:` or a space separates a name from its value, and a backslash continues a line.
-pub fn property_entries(text: &str) -> Vec<(String, String)> {
-    let entries = entries(text, 1).into_iter();
-    entries.map(|entry| (entry.name, entry.value)).collect()
-}
-
-/// Like [`property_entries`], for a text that starts on line `first_line` of its file. Also reads
+/// The text starts on line `first_line` of its file. Also reads
 /// `export KAFKA_NAME="value"`.
 pub(super) fn entries(text: &str, first_line: usize) -> Vec<Entry> {
     let text = text.replace("\r\n", "\n");
@@ -110,7 +105,10 @@ mod tests {
             ("export KAFKA_A=\"1\" # one", "KAFKA_A", "1"),
         ] {
             let expected = [(name.to_owned(), value.to_owned())];
-            assert_eq!(property_entries(text), expected, "{text:?}");
+            let found = entries(text, 1)
+                .into_iter()
+                .map(|entry| (entry.name, entry.value));
+            assert_eq!(Vec::from_iter(found), expected, "{text:?}");
         }
     }
 }

@@ -12,7 +12,6 @@ use std::path::Path;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use java::Entry;
-pub use java::property_entries;
 use serde::Serialize;
 pub(crate) use yaml::looks_like_yaml;
 

@@ -1,5 +1,6 @@
-//! `isrlab logs` names four incidents in logs with Kafka's default levels. `logs/README.md` describes them.
+//! `isrlab logs` shows four incidents in logs with Kafka's default levels. `logs/README.md` describes them.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;
 use std::thread::sleep;
@@ -7,11 +8,13 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use isrlab_kafka::logs::{Cause, Logs};
-use isrlab_reports::document::{self, Status};
+use isrlab_kafka::logs::{Author, Logs, NO_LEADER};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::Scenario;
+use isrlab_validation::compare::timeline::Timeline;
 use isrlab_validation::{Action, Clients, Cluster, Kafka, Plan, Result, Version, read, write};
+
+use crate::files::{decompress, ids, json, number, text};
 
 const ZOOKEEPER: &str = "2.8.2";
 const KRAFT: &str = "4.4.0";
@@ -37,13 +40,10 @@ struct Incident {
     /// Lines for the properties of each node.
     settings: &'static str,
     inject: fn(&mut Cluster<'_>, &str) -> Result<()>,
-    /// The cause that must be named, with its broker.
-    cause: (Cause, Option<i32>),
-    /// The other causes that are true of the run.
-    related: &'static [(Cause, Option<i32>)],
-    status: Status,
-    /// A part of the verdict's headline.
-    headline: &'static str,
+    /// The last ISR of the partition.
+    isr: &'static [i32],
+    /// The leader that is elected last. Nothing is elected if the partition goes offline.
+    elected: Option<i32>,
 }
 
 const INCIDENTS: [Incident; 4] = [
@@ -54,28 +54,22 @@ const INCIDENTS: [Incident; 4] = [
             cluster.fail_disk(1, "orders-0")?;
             cluster.wait_for(2, LEADS)
         },
-        cause: (Cause::DiskFailed, Some(1)),
-        related: &[],
-        status: Status::Warning,
-        headline: "log directory",
+        isr: &[2],
+        elected: Some(2),
     },
     Incident {
         name: "reassignment",
         settings: "",
         inject: reassign,
-        cause: (Cause::Reassignment, None),
-        related: &[],
-        status: Status::Ok,
-        headline: "only because they were reassigned",
+        isr: &[2, 3],
+        elected: Some(3),
     },
     Incident {
         name: "offline-partition",
         settings: "",
         inject: |cluster, _| stop_both_replicas(cluster),
-        cause: (Cause::Offline, None),
-        related: &[(Cause::ShutDown, Some(2)), (Cause::Fenced, Some(1))],
-        status: Status::Warning,
-        headline: "no leader",
+        isr: &[1],
+        elected: None,
     },
     Incident {
         name: "unclean-election",
@@ -85,17 +79,8 @@ const INCIDENTS: [Incident; 4] = [
             cluster.act(Action::Start, 2)?;
             cluster.wait_for(2, LEADS)
         },
-        cause: (Cause::UncleanElection, Some(2)),
-        related: &[
-            (Cause::ShutDown, Some(2)),
-            (Cause::Fenced, Some(1)),
-            // If broker 1 was the ZooKeeper controller, no node logs the end of its session.
-            (Cause::Unknown, Some(1)),
-            (Cause::Offline, None),
-            (Cause::LeaderLacksRecords, Some(2)),
-        ],
-        status: Status::Failed,
-        headline: "Committed records may be lost",
+        isr: &[2],
+        elected: Some(2),
     },
 ];
 
@@ -158,40 +143,169 @@ impl Incident {
         Ok(())
     }
 
-    fn assert_is_named(&self, release: &str, folder: &Path) {
-        let logs = Logs::read(&[folder.to_owned()], Default::default()).unwrap();
-        let (document, _) = document::logs(&logs, None, &[]);
-        let named = Vec::from_iter(logs.findings.iter().map(|one| (one.cause, one.broker)));
-        let verdict = &document.verdict;
-        let shown = format!("{release} {}: {named:?} {}", self.name, verdict.headline);
-        assert!(named.contains(&self.cause), "{shown}");
-        let is_true = |one: &(Cause, Option<i32>)| *one == self.cause || self.related.contains(one);
-        assert!(named.iter().all(is_true), "{shown}");
-        assert_eq!(verdict.status, self.status, "{shown}");
-        assert!(verdict.headline.contains(self.headline), "{shown}");
-        let mode = if release == KRAFT {
-            "KRaft"
-        } else {
-            "ZooKeeper"
-        };
-        let scope = logs.release.to_string();
-        assert!(scope.contains(release) && scope.contains(mode), "{scope}");
-        let unknown = Vec::from_iter(logs.unknown_warnings().map(|entry| &entry.text));
-        assert!(unknown.is_empty(), "{shown}: {unknown:#?}");
-        assert_eq!(logs.entries.unreadable, 0, "{shown}");
+    fn assert_is_shown(&self, release: &str, folder: &Path) {
+        let Logs { input, history, .. } = Logs::read(&[folder.to_owned()]).unwrap();
+        let context = format!("{release} {}: {history:#?}", self.name);
+        let partition = &history.partitions[0];
+        assert_eq!(partition.isr.as_deref(), Some(self.isr), "{context}");
+        let elected = history.elections.iter().rfind(|it| it.to > Some(NO_LEADER));
+        let expected = self
+            .elected
+            .map(|to| (Some(to), self.name == "unclean-election"));
+        assert_eq!(
+            elected.map(|it| (it.to, it.is_unclean)),
+            expected,
+            "{context}"
+        );
+        // At INFO, a KRaft controller only logs that it fences the last replica.
+        let is_offline = partition.leader == Some(NO_LEADER) || partition.down_since.contains(&1);
+        assert_eq!(is_offline, self.elected.is_none(), "{context}");
+        assert_eq!(Vec::from_iter(&history.versions), [release]);
+        assert!(
+            input.messages.iter().all(|it| !it.is_malformed),
+            "{:#?}",
+            input.messages
+        );
     }
 }
 
-fn assert_all_are_named(release: &str, root: &Path) {
+fn assert_all_are_shown(release: &str, root: &Path) {
     for incident in &INCIDENTS {
-        incident.assert_is_named(release, &root.join(release).join(incident.name));
+        incident.assert_is_shown(release, &root.join(release).join(incident.name));
     }
 }
 
 #[test]
-fn each_recorded_incident_is_named() {
+fn each_recorded_incident_is_shown() {
     for release in [ZOOKEEPER, KRAFT] {
-        assert_all_are_named(release, &crate::in_repository("kafka/validation/logs"));
+        assert_all_are_shown(release, &crate::in_repository("kafka/validation/logs"));
+    }
+}
+
+fn read_text(text: &str) -> Logs {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, text).unwrap();
+    Logs::read(&[file.path().to_owned()]).unwrap()
+}
+
+/// Returns the logs of an older run, if they are stored.
+fn older_logs(name: &str) -> Option<Logs> {
+    let all = decompress(include_bytes!(
+        "../../../../reports/tests/logs/recorded.log.gz"
+    ));
+    all.split_once(&format!("# {name}\n"))?
+        .1
+        .split("# ")
+        .next()
+        .map(read_text)
+}
+
+#[test]
+fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
+    let mut runs = 0;
+    for run in decompress(include_bytes!("kafka-0.10.jsonl.gz"))
+        .lines()
+        .map(json)
+    {
+        let name = format!(
+            "{}-{}-{}",
+            text(&run["scenario"]),
+            text(&run["version"]),
+            run["repetition"]
+        );
+        let Some(logs) = older_logs(&name) else {
+            continue;
+        };
+        let by_leader = logs
+            .history
+            .changes
+            .iter()
+            .filter(|it| it.author == Author::Leader && it.status.is_applied());
+        let recorded = run["isr_changes"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|it| it["decided_by"] == "leader");
+        let found = Vec::from_iter(by_leader.map(|it| it.new_isr.clone()));
+        assert_eq!(
+            found,
+            Vec::from_iter(recorded.map(|it| ids(&it["isr"]))),
+            "{name}"
+        );
+        runs += 1;
+    }
+    assert_eq!(runs, 26);
+}
+
+#[test]
+fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_found() {
+    for run in decompress(include_bytes!("kafka-3.9.jsonl.gz"))
+        .lines()
+        .map(json)
+    {
+        let name = format!("{}-{}", text(&run["name"]), run["repetition"]);
+        let logs = older_logs(&name).unwrap();
+        let (mut records, mut leaders) = (0, BTreeSet::new());
+        for event in run["events"].as_array().unwrap() {
+            if event["event"] == "truncated" {
+                records += number(&event["records"]) * ids(&event["partitions"]).len() as i64;
+            } else if event["event"] == "leader" {
+                let [to, epoch] = ["to", "leaderEpoch"].map(|key| number(&event[key]) as i32);
+                leaders.extend(
+                    ids(&event["partitions"])
+                        .into_iter()
+                        .map(|partition| (partition as u32, Some(to), Some(epoch))),
+                );
+            }
+        }
+        assert_eq!(
+            logs.truncations
+                .iter()
+                .map(|it| it.records)
+                .sum::<Option<i64>>(),
+            Some(records),
+            "{name}"
+        );
+        // No broker logs an election while all are down.
+        let elections = &logs.history.elections;
+        assert_eq!(elections.is_empty(), leaders.is_empty(), "{name}");
+        for election in elections {
+            let partition = logs.history.partitions[election.partition].name.number;
+            assert!(
+                leaders.remove(&(partition, election.to, election.leader_epoch)),
+                "{name}: {election:?}"
+            );
+        }
+    }
+}
+
+/// Runs in which every broker failed are skipped.
+#[test]
+fn only_brokers_with_an_injected_fault_left_an_isr() {
+    for recording in crate::files::harness_recordings() {
+        let history = read_text(&recording.log.join("\n")).history;
+        let applied = history
+            .changes
+            .iter()
+            .filter(|change| change.status.is_applied());
+        let removals = applied
+            .flat_map(|change| change.replicas())
+            .filter(|(_, has_joined)| !has_joined);
+        let observed = Timeline::from(&recording);
+        let expected = match recording.name.as_str() {
+            _ if observed
+                .partitions
+                .iter()
+                .all(|partition| partition.isr.is_empty()) =>
+            {
+                vec![]
+            }
+            "rolling-restart" | "all-killed" | "controller-paused-10s" => continue,
+            "two-killed" | "two-killed-acks-1" | "small-requests" => vec![2, 3],
+            _ => vec![3],
+        };
+        let removed = BTreeSet::from_iter(removals.map(|(broker, _)| broker));
+        assert_eq!(Vec::from_iter(removed), expected, "{}", recording.id());
     }
 }
 
@@ -216,18 +330,18 @@ mod live {
             let folder = root.join(release).join(incident.name);
             incident.record(&kafka, release, &folder).unwrap();
         }
-        assert_all_are_named(release, &root);
+        assert_all_are_shown(release, &root);
     }
 
     #[test]
     #[ignore = "needs Java and Maven: .ci/full brokers"]
-    fn each_incident_is_named_with_zookeeper() {
+    fn each_incident_is_shown_with_zookeeper() {
         record_and_read(ZOOKEEPER);
     }
 
     #[test]
     #[ignore = "needs Java and Maven: .ci/full brokers"]
-    fn each_incident_is_named_with_kraft() {
+    fn each_incident_is_shown_with_kraft() {
         record_and_read(KRAFT);
     }
 }

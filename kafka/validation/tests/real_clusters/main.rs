@@ -3,7 +3,6 @@
 //! `RECORDED_CLUSTERS` may name more folders with recordings.
 
 mod capacity;
-mod causes;
 mod files;
 mod incidents;
 mod kraft;

@@ -1,6 +1,6 @@
 //! Generates `docs/findings/validation.md`, which shows recorded and simulated runs side by side.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use isrlab_validation::compare::Comparison;
@@ -8,7 +8,7 @@ use isrlab_validation::compare::spread::SEEDS;
 use isrlab_validation::compare::timeline::{BrokerEventKind, PartitionTimeline, Timeline};
 use isrlab_validation::compare::tolerance::counts;
 
-use crate::{DISAGREEMENTS, causes, harness_scenario, version};
+use crate::{DISAGREEMENTS, version};
 
 type Time = fn(&Timeline) -> Option<i64>;
 
@@ -37,7 +37,6 @@ const TIMES: [(&str, Time); 4] = [
 pub fn harness_section(all: Vec<Comparison>) -> String {
     let agreeing = all.iter().filter(|run| run.differences.is_empty()).count();
     let count = format!("{agreeing} of {} runs agree. These do not:\n\n", all.len());
-    let causes = named_causes(&all);
     let (random, runs): (Vec<_>, Vec<_>) = all.into_iter().partition(|run| run.spread.is_some());
     let runs = &runs;
     let repeats = runs.chunk_by(|one, next| {
@@ -63,7 +62,6 @@ pub fn harness_section(all: Vec<Comparison>) -> String {
             "{others}",
             &String::from_iter(runs.iter().map(lags_and_timestamps)),
         )
-        .replace("{causes}\n", &causes)
         .replace("{seeds}", &SEEDS.to_string())
         .replace(
             "{spreads}",
@@ -182,31 +180,6 @@ fn lags_and_timestamps(run: &Comparison) -> String {
             )
         });
     counts.chain(rows.into_iter().flatten()).collect()
-}
-
-fn named_causes(runs: &[Comparison]) -> String {
-    let mut counts = BTreeMap::new();
-    for recording in runs.iter().map(|run| &run.recording) {
-        *counts
-            .entry((&recording.name, causes::named(recording)))
-            .or_insert(0) += 1;
-    }
-    let rows = counts.iter().map(|((name, named), count)| {
-        let named: Vec<String> = named
-            .iter()
-            .map(|(cause, broker)| format!("broker {broker} `{cause}`"))
-            .collect();
-        let named = if named.is_empty() {
-            "–".to_owned()
-        } else {
-            named.join(", ")
-        };
-        format!(
-            "| {name} | {} | {named} | {count} |\n",
-            harness_scenario(name).title()
-        )
-    });
-    rows.collect()
 }
 
 /// Returns the longer runs of Kafka 3.9.

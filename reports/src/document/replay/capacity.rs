@@ -2,7 +2,6 @@
 //!
 //! A *variant* is one profile with all its seeds. Of several seeds, the one with the slowest recovery is described.
 
-use isrlab_kafka::group::grouped;
 use isrlab_sim::cluster::{Bottleneck, Forecast, LimitKind};
 use isrlab_sim::engine::SimDuration;
 use itertools::Itertools;
@@ -10,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::{finished, max, mean, names};
 use crate::document::{Block, Cell, TableBuilder};
+use crate::group::grouped;
 use crate::human::{self, bytes, counted, duration, ms};
 use crate::results::{CapacityRun, CellResult, Report};
 

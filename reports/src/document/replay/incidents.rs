@@ -2,10 +2,10 @@
 //!
 //! An incident consists of *episodes*: uninterrupted periods of trouble in one partition.
 
-use isrlab_kafka::group::grouped;
 use itertools::Itertools;
 
 use crate::document::{Block, Cell, TableBuilder};
+use crate::group::grouped;
 use crate::human::{self, ms};
 use crate::recording::{Episode, Impact, Incident};
 use crate::results::Report;

@@ -6,7 +6,6 @@
 
 use std::cmp::Reverse;
 
-use isrlab_kafka::group::grouped;
 use isrlab_sim::cluster::{LagCounts, Outlook, TaskState};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::mirror::LagRule;
@@ -18,6 +17,7 @@ use serde_json::{Value, json};
 
 use super::{finished, max, names, profile_header};
 use crate::document::{Block, Cell, Section, TableBuilder, sections};
+use crate::group::grouped;
 use crate::human::{self, Format, count, counted, ms};
 use crate::results::{CellResult, LagResult, LagRun, Report};
 

@@ -11,7 +11,6 @@ mod verdict;
 
 pub(super) use timestamps::TIMESTAMP_ERROR_MS_MAX;
 
-use isrlab_kafka::group::grouped;
 use isrlab_runner::evaluate::VerdictKind;
 use isrlab_runner::{ExitCode, VERSION};
 use isrlab_sim::cluster::{METRICS, Metric};
@@ -24,6 +23,7 @@ use super::{
     sections, skipped,
 };
 use crate::figure::{self, Figure};
+use crate::group::grouped;
 use crate::human::{self, Format, count, ms};
 use crate::recording::Recording;
 use crate::results::{CellResult, ExpectationResult, Report};

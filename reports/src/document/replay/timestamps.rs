@@ -3,7 +3,6 @@
 
 use std::cmp::Reverse;
 
-use isrlab_kafka::group::grouped;
 use isrlab_sim::cluster::TimestampStats;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
@@ -12,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::{finished, mean, names, profile_header};
 use crate::document::{Block, Cell, TableBuilder, sections};
+use crate::group::grouped;
 use crate::human::{self, count, counted};
 use crate::results::{CellResult, ProducerTimestampResult, Report};
 

@@ -5,7 +5,6 @@
 //! partition affected clients or changed its leader. An *incident* is a group of episodes that are
 //! close in time.
 
-use isrlab_kafka::group::grouped;
 use isrlab_runner::ExitCode;
 use isrlab_runner::evaluate::{RunViolation, VerdictKind, ViolationKind};
 use isrlab_sim::properties::Property;
@@ -16,6 +15,7 @@ use super::{
     operations, timestamps,
 };
 use crate::document::{Block, Item, Status, Verdict, sections};
+use crate::group::grouped;
 use crate::human::{self, count, counted, duration};
 use crate::recording::Impact;
 use crate::results::{CellResult, CellViolation, Report, violation_facts};

@@ -1,0 +1,244 @@
+//! Counts the ISR changes and elections of a [`History`].
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::history::{History, IsrChange, Status};
+use super::line::Author;
+use super::scan::{Name, Period};
+
+/// Changes came together if each follows the previous one within this many milliseconds.
+const TOGETHER_MS: i64 = 1_000;
+
+/// Numbers of replicas. A line that removes two replicas counts twice.
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+pub struct Counts {
+    pub left: u64,
+    pub joined: u64,
+    /// The part of `left` and `joined` that is [`Status::Written`].
+    pub written: u64,
+    /// Removals and additions that are [`Status::Proposed`].
+    pub proposed: u64,
+    pub refused: u64,
+    /// The longest time from a removal to the replica's return.
+    pub absence_ms_max: Option<i64>,
+}
+
+/// The changes that one author made under one leader.
+#[derive(Serialize)]
+pub struct LeaderCounts {
+    pub leader: Option<i32>,
+    pub author: Author,
+    pub counts: Counts,
+}
+
+/// The changes of one broker's replicas.
+#[derive(Serialize)]
+pub struct FollowerCounts {
+    pub broker: i32,
+    pub counts: Counts,
+}
+
+/// A replica that left more than once, or whose removal was proposed more than once without effect.
+#[derive(Serialize)]
+pub struct Repeated {
+    pub partition: Name,
+    pub broker: i32,
+    /// From the first removal to the last.
+    pub period: Option<Period>,
+    pub counts: Counts,
+}
+
+/// Two or more removals, or additions, with at most a second between them. A proposal gives the time.
+#[derive(Serialize)]
+pub struct Burst {
+    pub period: Option<Period>,
+    pub is_expansion: bool,
+    /// `Confirmed` includes `Written`.
+    pub status: Status,
+    pub leaders: BTreeSet<Option<i32>>,
+    /// The number of changes of each broker.
+    pub replicas: BTreeMap<i32, u64>,
+    pub partitions: usize,
+    /// The number of these partitions in which only the leader remained.
+    pub leader_alone: usize,
+}
+
+/// The elections that have the same old and new leader.
+#[derive(Serialize)]
+pub struct ElectionGroup {
+    pub from: Option<i32>,
+    pub to: Option<i32>,
+    pub is_unclean: bool,
+    pub count: usize,
+    pub period: Option<Period>,
+    pub partitions: BTreeSet<Name>,
+}
+
+/// Each list begins with its largest entry. Unclean elections come first, the others are in order of time.
+#[derive(Serialize)]
+pub struct Summary {
+    pub isr_changes: Counts,
+    pub by_leader: Vec<LeaderCounts>,
+    pub by_follower: Vec<FollowerCounts>,
+    pub together: Vec<Burst>,
+    pub left_repeatedly: Vec<Repeated>,
+    pub elections: Vec<ElectionGroup>,
+}
+
+/// One replica in an ISR change.
+struct Row<'a> {
+    change: &'a IsrChange,
+    broker: i32,
+    is_expansion: bool,
+    absence_ms: Option<i64>,
+}
+
+/// Groups items by a key. The largest group comes first.
+fn group_by<'a, T, K: Ord>(
+    items: &'a [T],
+    key: impl Fn(&T) -> K,
+) -> impl Iterator<Item = (K, Vec<&'a T>)> {
+    let mut groups: BTreeMap<K, Vec<&T>> = BTreeMap::new();
+    for item in items {
+        groups.entry(key(item)).or_default().push(item);
+    }
+    let mut groups = Vec::from_iter(groups);
+    groups.sort_by_key(|(_, items)| Reverse(items.len()));
+    groups.into_iter()
+}
+
+impl Summary {
+    pub fn of(history: &History) -> Self {
+        let rows = rows(history);
+        let name = |index: usize| history.partitions[index].name.clone();
+        let by_replica = group_by(&rows, |row| (row.change.partition, row.broker));
+        let left_repeatedly = by_replica.filter_map(|((partition, broker), rows)| {
+            let removals = rows.iter().filter(|row| !row.is_expansion);
+            let applied = removals
+                .clone()
+                .filter(|row| row.change.status.is_applied())
+                .count();
+            (applied > 1 || removals.clone().count() - applied > 1).then(|| Repeated {
+                partition: name(partition),
+                broker,
+                period: Period::of(removals.filter_map(|row| row.change.at)),
+                counts: counts(&rows),
+            })
+        });
+        let groups = group_by(&history.elections, |election| {
+            (election.from, election.to, election.is_unclean)
+        });
+        let mut elections = Vec::from_iter(groups.map(|((from, to, is_unclean), all)| {
+            ElectionGroup {
+                from,
+                to,
+                is_unclean,
+                count: all.len(),
+                period: Period::of(all.iter().filter_map(|election| election.at)),
+                partitions: all
+                    .iter()
+                    .map(|election| name(election.partition))
+                    .collect(),
+            }
+        }));
+        elections.sort_by_key(|group| (!group.is_unclean, group.period));
+        Summary {
+            isr_changes: counts(&Vec::from_iter(&rows)),
+            by_leader: group_by(&rows, |row| (row.change.leader, row.change.author))
+                .map(|((leader, author), rows)| LeaderCounts {
+                    leader,
+                    author,
+                    counts: counts(&rows),
+                })
+                .collect(),
+            by_follower: group_by(&rows, |row| row.broker)
+                .map(|(broker, rows)| FollowerCounts {
+                    broker,
+                    counts: counts(&rows),
+                })
+                .collect(),
+            together: bursts(&rows),
+            left_repeatedly: left_repeatedly.collect(),
+            elections,
+        }
+    }
+}
+
+fn rows(history: &History) -> Vec<Row<'_>> {
+    let (mut rows, mut left_at) = (Vec::new(), BTreeMap::new());
+    for change in &history.changes {
+        for (broker, is_expansion) in change.replicas() {
+            let (replica, mut absence_ms) = ((change.partition, broker), None);
+            if change.status.is_applied() && is_expansion {
+                let times = change.exact_time().zip(left_at.remove(&replica).flatten());
+                absence_ms = times.map(|(joined, left): (i64, i64)| joined - left);
+            } else if change.status.is_applied() {
+                left_at.insert(replica, change.exact_time());
+            }
+            rows.push(Row {
+                change,
+                broker,
+                is_expansion,
+                absence_ms,
+            });
+        }
+    }
+    rows
+}
+
+fn counts(rows: &[&Row<'_>]) -> Counts {
+    let mut counts = Counts::default();
+    for row in rows {
+        match row.change.status {
+            Status::Proposed => counts.proposed += 1,
+            Status::Refused => counts.refused += 1,
+            _ if row.is_expansion => counts.joined += 1,
+            _ => counts.left += 1,
+        }
+        counts.written += u64::from(row.change.status == Status::Written);
+        counts.absence_ms_max = counts.absence_ms_max.max(row.absence_ms);
+    }
+    counts
+}
+
+fn bursts(rows: &[Row<'_>]) -> Vec<Burst> {
+    let kind = |row: &Row<'_>| match row.change.status {
+        Status::Written => (row.is_expansion, Status::Confirmed),
+        status => (row.is_expansion, status),
+    };
+    let mut bursts = Vec::new();
+    for ((is_expansion, status), rows) in group_by(rows, kind) {
+        let dated = rows
+            .iter()
+            .filter_map(|row| Some((row.change.proposed_at.or(row.change.exact_time())?, row)));
+        let mut dated = Vec::from_iter(dated);
+        dated.sort_by_key(|(at, _)| *at);
+        for burst in dated
+            .chunk_by(|a, b| b.0 - a.0 <= TOGETHER_MS)
+            .filter(|burst| burst.len() > 1)
+        {
+            let changes = || burst.iter().map(|(_, row)| row.change);
+            let alone = changes().filter(|change| {
+                status.is_applied()
+                    && change.new_isr.len() == 1
+                    && change.leader == Some(change.new_isr[0])
+            });
+            bursts.push(Burst {
+                period: Period::of(burst.iter().map(|(at, _)| *at)),
+                is_expansion,
+                status,
+                leaders: changes().map(|change| change.leader).collect(),
+                replicas: group_by(burst, |(_, row)| row.broker)
+                    .map(|(broker, rows)| (broker, rows.len() as u64))
+                    .collect(),
+                partitions: BTreeSet::from_iter(changes().map(|change| change.partition)).len(),
+                leader_alone: BTreeSet::from_iter(alone.map(|change| change.partition)).len(),
+            });
+        }
+    }
+    bursts.sort_by_key(|burst| (Reverse(burst.replicas.values().sum::<u64>()), burst.period));
+    bursts
+}
