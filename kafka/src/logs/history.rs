@@ -428,21 +428,16 @@ impl History {
             partition.cursor.open_proposal = partition.cursor.open_proposal.filter(is_current);
         }
         match (state.leader, state.role) {
-            (Some(leader), _) => {
+            (Some(leader), _)
                 if is_new_epoch
                     || state.leader_epoch.is_none()
-                    || partition.leader.is_none_or(|known| known == leader)
-                {
-                    self.set_leader(
-                        index,
-                        leader,
-                        &State {
-                            is_unclean,
-                            ..state.clone()
-                        },
-                        entry,
-                    );
-                }
+                    || partition.leader.is_none_or(|known| known == leader) =>
+            {
+                let state = State {
+                    is_unclean,
+                    ..state.clone()
+                };
+                self.set_leader(index, leader, &state, entry);
             }
             (None, Some((follower, _))) if is_new_epoch || partition.leader.is_none() => {
                 partition.cursor.followers.insert(follower);

@@ -9,7 +9,7 @@ use super::Error;
 use super::line::{Event, writer};
 use super::message::{Groups, Message, hash};
 use super::pattern::{LEVELS, Matches};
-use super::scan::{Period, parse_time};
+use super::scan::{Period, has_shape, parse_time};
 use super::source::{log_files, open};
 
 /// Longer lines are truncated. No relevant line has this many bytes.
@@ -102,6 +102,15 @@ fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     Ok(!line.is_empty())
 }
 
+/// Splits a paste that has lost its line breaks. Each part has one time in Kafka's default layout.
+fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let starts = memchr::memchr_iter(b'[', line)
+        .filter(|&at| has_shape(&line[at..], b"[dddd-dd-dd dd:dd:dd,ddd] "));
+    let mut start = 0;
+    (starts.skip(1).chain([line.len()]))
+        .map(move |end| &line[std::mem::replace(&mut start, end)..end])
+}
+
 /// Removes the backticks around names in pasted logs, and the escapes of quotes in JSON logs.
 fn unescaped(line: &[u8]) -> Cow<'_, str> {
     match str::from_utf8(line) {
@@ -187,50 +196,49 @@ impl Reader {
         let mut skipped = Vec::new();
         while read_line(file, &mut line)? {
             number += 1;
-            if line.trim_ascii().is_empty() {
-                continue;
-            }
-            self.input.lines += 1;
-            let mut matches = Matches::of(&line);
-            if matches.level.is_none() {
-                let text = unescaped(line.trim_ascii_end());
-                if record
-                    .as_mut()
-                    .is_some_and(|record| record.extend(&text, number))
-                {
+            for line in split_joined(&line).filter(|line| !line.trim_ascii().is_empty()) {
+                self.input.lines += 1;
+                let mut matches = Matches::of(line);
+                if matches.level.is_none() {
+                    let text = unescaped(line.trim_ascii_end());
+                    if record
+                        .as_mut()
+                        .is_some_and(|record| record.extend(&text, number))
+                    {
+                        continue;
+                    }
+                    matches.is_message |= is_exception(&text);
+                }
+                self.add(record.take(), entries_max)?;
+                if matches.pattern.is_none() && !matches.is_message {
+                    self.input.lines_not_understood += 1;
+                    if self.time.is_none() {
+                        self.record_time(&unescaped(line), matches.position);
+                    } else if matches.level.is_some() {
+                        line.clone_into(&mut skipped);
+                    }
                     continue;
                 }
-                matches.is_message |= is_exception(&text);
-            }
-            self.add(record.take(), entries_max)?;
-            if matches.pattern.is_none() && !matches.is_message {
-                self.input.lines_not_understood += 1;
-                if self.time.is_none() {
-                    self.record_time(&unescaped(&line), matches.position);
-                } else if matches.level.is_some() {
-                    std::mem::swap(&mut skipped, &mut line);
+                let text = unescaped(line.trim_ascii_end()).into_owned();
+                let mut time = self.record_time(&text, matches.position);
+                // An exception, or a record in a dump, belongs to a line before it.
+                if time.is_none()
+                    && matches.level.is_none()
+                    && (is_exception(&text) || text.contains("\"PARTITION_"))
+                {
+                    time = self.record_time(&unescaped(&skipped), 0).or(self.time);
                 }
-                continue;
+                skipped.clear();
+                let events = matches.parse(&text);
+                record = Some(Record {
+                    matches,
+                    text,
+                    line: number,
+                    time,
+                    events,
+                    exception: None,
+                });
             }
-            let text = unescaped(line.trim_ascii_end()).into_owned();
-            let mut time = self.record_time(&text, matches.position);
-            // An exception, or a record in a dump, belongs to a line before it.
-            if time.is_none()
-                && matches.level.is_none()
-                && (is_exception(&text) || text.contains("\"PARTITION_"))
-            {
-                time = self.record_time(&unescaped(&skipped), 0).or(self.time);
-            }
-            skipped.clear();
-            let events = matches.parse(&text);
-            record = Some(Record {
-                matches,
-                text,
-                line: number,
-                time,
-                events,
-                exception: None,
-            });
         }
         self.add(record, entries_max)?;
         self.record_time(&unescaped(&skipped), Matches::of(&skipped).position);
@@ -364,6 +372,17 @@ mod tests {
         ]);
         let input = input.unwrap();
         assert_eq!((input.files.len(), input.entries.len()), (2, 3));
+    }
+
+    #[test]
+    fn a_paste_without_line_breaks_keeps_its_events_and_errors() {
+        let error = "[2026-03-01 00:01:07,000] ERROR No space left on device";
+        let paste = format!("kafka-1 | {}{}{error}", shrink(0), shrink(1)).replace('\n', " ");
+        let input = read(&[("a.log", paste.as_bytes())]).unwrap();
+        assert_eq!((input.lines, input.entries.len()), (3, 2));
+        assert_eq!(input.messages[0].text, "No space left on device");
+        let period = input.period.unwrap();
+        assert_eq!(period.last_ms - period.first_ms, 7_000);
     }
 
     #[test]

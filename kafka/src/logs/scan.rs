@@ -136,21 +136,20 @@ pub fn parse_time(line: &str, at: usize) -> Option<i64> {
     any_time(line, at).filter(|time| PLAUSIBLE_TIMES_MS.contains(time))
 }
 
+/// Whether `text` begins with `shape`. In it, `d` is a digit, `T` may be a space, and `-` may be a slash.
+pub fn has_shape(text: &[u8], shape: &[u8]) -> bool {
+    text.len() >= shape.len()
+        && shape.iter().zip(text).all(|(wanted, byte)| match wanted {
+            b'd' => byte.is_ascii_digit(),
+            b'T' => matches!(byte, b'T' | b' '),
+            b'-' => matches!(byte, b'-' | b'/'),
+            other => byte == other,
+        })
+}
+
 fn any_time(line: &str, at: usize) -> Option<i64> {
     let bytes = line.as_bytes();
-    let is_date = |start: &usize| {
-        let shape = b"dddd-dd-ddTdd:dd:dd";
-        bytes.len() >= start + shape.len()
-            && shape
-                .iter()
-                .zip(&bytes[*start..])
-                .all(|(wanted, byte)| match wanted {
-                    b'd' => byte.is_ascii_digit(),
-                    b'T' => matches!(byte, b'T' | b' '),
-                    b'-' => matches!(byte, b'-' | b'/'),
-                    other => byte == other,
-                })
-    };
+    let is_date = |start: &usize| has_shape(&bytes[*start..], b"dddd-dd-ddTdd:dd:dd");
     // The first colon of a date is its 14th byte.
     let starts = || memchr_iter(b':', bytes.get(13..).unwrap_or_default());
     let start =

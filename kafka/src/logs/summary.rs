@@ -97,10 +97,7 @@ struct Row<'a> {
 }
 
 /// Groups items by a key. The largest group comes first.
-fn group_by<'a, T, K: Ord>(
-    items: &'a [T],
-    key: impl Fn(&T) -> K,
-) -> impl Iterator<Item = (K, Vec<&'a T>)> {
+fn group_by<T, K: Ord>(items: &[T], key: impl Fn(&T) -> K) -> impl Iterator<Item = (K, Vec<&T>)> {
     let mut groups: BTreeMap<K, Vec<&T>> = BTreeMap::new();
     for item in items {
         groups.entry(key(item)).or_default().push(item);

@@ -5,6 +5,8 @@ use std::fmt::{self, Display, Write};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use serde::Serialize;
 
+use crate::table::Millis;
+
 /// Builds one JSON object. Keys are not escaped.
 #[derive(Debug, Default)]
 pub struct JsonObject {
@@ -55,8 +57,7 @@ impl Display for JsonObject {
 
 /// Formats a duration as milliseconds, without rounding or trailing zeros.
 pub fn exact_ms(duration: SimDuration) -> String {
-    let ns = duration.as_nanos();
-    let text = format!("{}.{:06}", ns / 1_000_000, ns % 1_000_000);
+    let text = Millis(duration.as_nanos()).to_string();
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 

@@ -238,19 +238,3 @@ pub struct Settings {
     #[serde(rename = "fetch.partition.time")]
     pub fetch_partition_time: Option<Duration>,
 }
-
-impl Settings {
-    /// Parses names and values as they appear in a `server.properties` file.
-    ///
-    /// # Errors
-    /// If a name is not a key of `[settings]`, or if a value has the wrong type.
-    pub fn from_properties(
-        entries: impl IntoIterator<Item = (impl Into<String>, impl AsRef<str>)>,
-    ) -> Result<Self, toml::de::Error> {
-        let value = |text: &str| text.parse().unwrap_or_else(|_| toml::Value::from(text));
-        let entries = entries
-            .into_iter()
-            .map(|(name, text)| (name.into(), value(text.as_ref())));
-        entries.collect::<toml::Table>().try_into()
-    }
-}

@@ -74,7 +74,7 @@ fn lay_out(table: &mut Table, sections: bool) {
 impl TomlDocument {
     /// Puts a comment above a table or a key. `text` may have several lines.
     ///
-    /// `path` has the keys and the indexes from 0, separated by slashes: `fault/2`,
+    /// `path` has the keys, separated by slashes: `link/follower`,
     /// `settings/min.insync.replicas`. Nothing happens if the path does not exist.
     pub fn comment(&mut self, path: &str, text: &str) {
         let lines: Vec<String> = text
@@ -88,10 +88,7 @@ impl TomlDocument {
 /// Puts `lines` above the item at `path` within `parent`. Returns `None` if there is no such item.
 fn add_comment(parent: &mut Item, path: &str, lines: &[String]) -> Option<()> {
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));
-    let item = match first.parse::<usize>() {
-        Ok(index) if !parent.is_table() => parent.get_mut(index)?,
-        _ => parent.as_table_mut()?.get_mut(first)?,
-    };
+    let item = parent.as_table_mut()?.get_mut(first)?;
     if !rest.is_empty() {
         return add_comment(item, rest, lines);
     }
@@ -132,9 +129,7 @@ mod tests {
             title: "T".into(),
             about: Some("One\ntwo\n".into()),
             duration: Duration::from_millis(1_500),
-            settings: Some(
-                Settings::from_properties([("replica.lag.time.max.ms", "5000")]).unwrap(),
-            ),
+            settings: Some(toml::from_str("'replica.lag.time.max.ms' = 5000").unwrap()),
             topics: vec![Topic {
                 name: "t".into(),
                 replicas: vec![vec![1, 2], vec![2, 1]],
@@ -151,9 +146,8 @@ mod tests {
         let mut document = file.to_document();
         for path in [
             "settings/replica.lag.time.max.ms",
-            "producer/0",
             "link/follower",
-            "fault/0",
+            "link/missing",
         ] {
             document.comment(path, path);
         }
@@ -175,7 +169,6 @@ replicas = [
   [2, 1],
 ]
 
-# producer/0
 [[producer]]
 name = "p"
 arrivals = { rate = "0.5/s" }

@@ -171,8 +171,6 @@ fn scenario(json: &Value, phase: i64) -> ScenarioFile {
         .rsplit_once('.')
         .expect("a version")
         .0;
-    let settings = json["settings"].as_object().expect("settings").iter();
-    let settings = Vec::from_iter(settings.map(|(key, value)| (key.as_str(), value.to_string())));
     let replicas = ids(&json["replicas"]);
     let local = Link {
         latency: Some(LINK_LATENCY.into()),
@@ -182,10 +180,7 @@ fn scenario(json: &Value, phase: i64) -> ScenarioFile {
         title: text(&json["what"]).into(),
         duration: millis(START_MS + number(&json["end_ms"])),
         compare: vec![format!("kafka-{version}").as_str().into()],
-        settings: Some(
-            Settings::from_properties(settings.iter().map(|(key, value)| (*key, value.as_str())))
-                .unwrap(),
-        ),
+        settings: Some(serde_json::from_value::<Settings>(json["settings"].clone()).unwrap()),
         topics: vec![Topic {
             name: "t".into(),
             replicas: vec![replicas.clone()],
