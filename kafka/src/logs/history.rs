@@ -340,12 +340,12 @@ impl History {
         } = proposal;
         // A leader that was replaced can still propose. So its view only counts if it succeeds, or if there is no other.
         let partition = &self.partitions[index];
-        let is_only_view = partition.leader_epoch.is_none()
-            && partition.leader.is_none_or(|known| known == *leader);
+        let may_lead = partition.leader.is_none_or(|known| known == *leader);
+        let is_only_view = partition.leader_epoch.is_none() && may_lead;
         if status.is_applied() || (status == Status::Proposed && is_only_view) {
             self.set_isr(index, from, None, entry);
             self.set_leader(index, *leader, &State::default(), entry);
-        } else if status == Status::Proposed && partition.isr.is_none() {
+        } else if status == Status::Proposed && may_lead && partition.isr.is_none() {
             self.set_isr(index, from, None, entry);
         }
         let partition = &mut self.partitions[index];

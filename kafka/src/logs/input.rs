@@ -14,6 +14,8 @@ use super::source::{log_files, open};
 
 /// Longer lines are truncated. No relevant line has this many bytes.
 const LINE_MAX: usize = 64 * 1024;
+/// A longer paste without line breaks is refused.
+const JOINED_MAX: usize = 8 * 1024 * 1024;
 /// A file with a longer line is refused. Rotation by `copytruncate` can leave a long run of zeros in a real log.
 const SKIPPED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// The number of entries in all files together. It bounds the memory.
@@ -88,10 +90,15 @@ impl Input {
     }
 }
 
-/// Reads the first [`LINE_MAX`] bytes of a line, and skips the others. Returns `false` at the end of the file.
+/// Reads the first [`JOINED_MAX`] bytes of a line, and skips the others. Returns `false` at the end of the file.
 fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     line.clear();
-    file.take(LINE_MAX as u64).read_until(b'\n', line)?;
+    file.take(JOINED_MAX as u64).read_until(b'\n', line)?;
+    if line.len() == JOINED_MAX && split_joined(line).count() > 2 {
+        return Err(io::Error::other(
+            "it has more than 8 MiB of log lines without a line break; pass the original file",
+        ));
+    }
     if !line.ends_with(b"\n")
         && file.take(SKIPPED_BYTES_MAX).skip_until(b'\n')? as u64 == SKIPPED_BYTES_MAX
     {
@@ -106,9 +113,21 @@ fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
 fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     let starts = memchr::memchr_iter(b'[', line)
         .filter(|&at| has_shape(&line[at..], b"[dddd-dd-dd dd:dd:dd,ddd] "));
+    let ends = starts.enumerate().filter_map(|(index, at)| {
+        let before = &line[..at];
+        let is_end = match index {
+            // The text before the first time is a prefix, unless the paste starts within a line.
+            0 => at > 0 && (before.ends_with(b") ") || Matches::of(before).pattern.is_some()),
+            _ => true,
+        };
+        // A JSON record can have its line in two fields.
+        (is_end && !before.ends_with(b"\"")).then_some(at)
+    });
     let mut start = 0;
-    (starts.skip(1).chain([line.len()]))
-        .map(move |end| &line[std::mem::replace(&mut start, end)..end])
+    ends.chain([line.len()]).map(move |end| {
+        let start = std::mem::replace(&mut start, end);
+        &line[start..end.min(start + LINE_MAX)]
+    })
 }
 
 /// Removes the backticks around names in pasted logs, and the escapes of quotes in JSON logs.
@@ -386,6 +405,20 @@ mod tests {
     }
 
     #[test]
+    fn a_paste_may_be_long_or_start_within_a_line_and_json_is_not_split() {
+        let events = |text: &str| {
+            read(&[("a.log", text.replace('\n', " ").as_bytes())]).map(|it| it.entries.len())
+        };
+        let long = String::from_iter((0..1_000).map(shrink));
+        assert!(long.len() > LINE_MAX);
+        assert_eq!(events(&long).unwrap(), 1_000);
+        assert_eq!(events(&long[12..]).unwrap(), 1_000);
+        assert!(events(&long.repeat(100)).is_err());
+        let json = format!(r#"{{"message":"{0}","original":"{0}"}}"#, shrink(0).trim());
+        assert_eq!(read(&[("a.log", json.as_bytes())]).unwrap().lines, 1);
+    }
+
+    #[test]
     fn a_copy_of_a_log_counts_once() {
         let [log, tail] = [0..30, 20..40].map(|topics| String::from_iter(topics.map(shrink)));
         let input = read(&[("a.log", log.as_bytes()), ("b.log", tail.as_bytes())]);
@@ -424,7 +457,7 @@ mod tests {
 
     #[test]
     fn a_long_line_is_cut_and_an_endless_one_is_refused() {
-        let log = format!("{}\n{}", "x".repeat(3 * LINE_MAX), shrink(0));
+        let log = format!("{}\n{}", "x".repeat(JOINED_MAX + 1), shrink(0));
         assert_eq!(
             read(&[("a.log", log.as_bytes())]).unwrap().entries[0].line,
             2
