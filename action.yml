@@ -1,9 +1,14 @@
 name: isrlab
-description: Replay scenarios of Kafka's replication. The job fails if a guarantee or an expectation is violated.
+description: Simulate and check Kafka's replication. The job fails if a guarantee or an expectation is violated.
 inputs:
-  scenarios:
-    description: Scenario files, separated by blanks
-    required: true
+  replay:
+    description: Arguments of `isrlab replay --strict`, one command on each line
+  sweep:
+    description: Arguments of `isrlab sweep --strict`, one command on each line
+  check:
+    description: Arguments of `isrlab check --strict`, one command on each line
+  fuzz:
+    description: Arguments of `isrlab fuzz --strict`, one command on each line
 runs:
   using: composite
   steps:
@@ -12,4 +17,7 @@ runs:
     - run: '"$GITHUB_ACTION_PATH/.ci/action"'
       shell: bash
       env:
-        SCENARIOS: ${{ inputs.scenarios }}
+        REPLAY: ${{ inputs.replay }}
+        SWEEP: ${{ inputs.sweep }}
+        CHECK: ${{ inputs.check }}
+        FUZZ: ${{ inputs.fuzz }}

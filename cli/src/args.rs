@@ -1,14 +1,10 @@
 //! Options that several commands share.
 
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use isrlab_reports::document::Document;
-use isrlab_runner::Plan;
-use isrlab_runner::folder::{Replace, Seeds};
-use isrlab_scenarios::Scenario;
 
 /// The format of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -23,57 +19,15 @@ impl Format {
     pub fn render(self, document: &Document) -> String {
         match self {
             Format::Text => document.text(),
-            Format::Json => document.json(),
+            Format::Json => format!("{:#}\n", document.json()),
         }
-    }
-}
-
-// The options of `replay` and `sweep`. A doc comment would become the description of each command.
-#[derive(Debug, Args)]
-pub struct RunOptions {
-    /// Use this Kafka version or ISR rule instead of the scenario's own, such as kafka-3.9 or
-    /// pre-4485; repeatable. `isrlab list --profiles` shows all
-    #[arg(long, value_name = "NAME")]
-    pub profile: Vec<String>,
-    /// Random seed; with --seeds, the first one [default: the scenario's]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
-    pub seed: Option<u64>,
-    /// Replace results of another scenario or command in the output folder
-    #[arg(long)]
-    pub force: bool,
-    /// Number of parallel runs; it does not affect results [default: all cores]
-    #[arg(long, value_name = "N")]
-    threads: Option<NonZeroUsize>,
-}
-
-impl RunOptions {
-    pub fn threads(&self) -> usize {
-        self.threads
-            .map_or_else(isrlab_runner::cores, NonZeroUsize::get)
-    }
-
-    /// Returns the plan of a replay that runs `seeds` seeds and writes no files.
-    /// `reference` is the scenario's name or path, as given on the command line.
-    pub fn plan(&self, scenario: Scenario, reference: &str, seeds: u64) -> Plan {
-        let mut plan = Plan::replay(scenario, reference);
-        plan.seeds = Seeds {
-            first: self.seed.unwrap_or(plan.seeds.first),
-            count: seeds,
-        };
-        plan.threads = self.threads();
-        plan.replace = if self.force {
-            Replace::Any
-        } else {
-            Replace::Same
-        };
-        plan
     }
 }
 
 // A doc comment here would become the description of each command.
 #[derive(Debug, Args)]
 pub struct OutputOptions {
-    /// Write a JUnit report with a test case for each expectation
+    /// Write a JUnit report with a test case for each check
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
     /// Output format

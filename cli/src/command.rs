@@ -1,7 +1,5 @@
 //! The commands, and the text of `--help`.
 
-use std::path::PathBuf;
-
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::args::PlayArgs;
@@ -9,11 +7,10 @@ use crate::check::{CheckArgs, ExploreArgs};
 use crate::fuzz::FuzzArgs;
 use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
-use crate::replay::ReplayArgs;
-use crate::report::ReportArgs;
+use crate::runs::{ReplayArgs, SweepArgs};
 use crate::shrink::ShrinkArgs;
-use crate::sweep::{MergeArgs, SweepArgs};
 use crate::trace_args::TraceArgs;
+use crate::{output, paths};
 
 /// Shown below the help of every command.
 const EXIT_CODES: &str = "\
@@ -24,13 +21,6 @@ Exit codes:
   3  incomplete: interrupted, a limit was reached, or a file could not be read or written
   4  nothing ran
   5  a self-check failed: this is a bug in isrlab";
-
-/// Shown below the help of `report`, which checks nothing itself.
-const REPORT_EXIT_CODES: &str = "\
-Exit codes:
-  0  the report was written
-  2  invalid options, or not a folder of isrlab results
-  3  interrupted, or a file could not be read or written";
 
 /// Shown below the help of `logs`.
 const LOGS_EXIT_CODES: &str = "\
@@ -57,10 +47,7 @@ pub struct Cli {
 
 /// The headings of `--help`, with their commands.
 const GROUPS: [(&str, &[&str]); 6] = [
-    (
-        "Replay and plot",
-        &["replay", "sweep", "trace", "play", "report", "merge"],
-    ),
+    ("Replay and plot", &["replay", "sweep", "trace", "play"]),
     ("Search for bugs", &["fuzz", "shrink"]),
     ("Check with stateright", &["check", "explore"]),
     (
@@ -73,7 +60,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
 
 impl Cli {
     /// Parses the command line. clap cannot group subcommands, so a template lists them.
-    pub fn from_args() -> Self {
+    pub fn from_args() -> Result<Self, output::Error> {
         let command = Self::command();
         let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
         let header = *command.get_styles().get_header();
@@ -91,8 +78,14 @@ impl Cli {
             }
         }
         template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
-        Self::from_arg_matches(&command.help_template(template).get_matches())
-            .unwrap_or_else(|error| error.exit())
+        let matches = command.help_template(template).try_get_matches();
+        let shows_help = matches.as_ref().is_err_and(|error| !error.use_stderr());
+        if !shows_help {
+            paths::invalidate_junit();
+        }
+        let matches = matches.unwrap_or_else(|error| error.exit());
+        paths::check_arguments(&matches)?;
+        Ok(Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
     }
 }
 
@@ -107,11 +100,8 @@ pub enum Command {
     /// Search for failures with random clusters and faults
     #[command(after_help = EXIT_CODES)]
     Fuzz(Box<FuzzArgs>),
-    /// Merge the parts of a sweep that ran on several machines
-    #[command(after_help = EXIT_CODES)]
-    Merge(MergeArgs),
     /// Show every event in a time window of one run, as text or JSON Lines
-    #[command(after_help = EXIT_CODES)]
+    #[command(after_help = crate::trace::EXIT_CODES)]
     Trace(Box<TraceArgs>),
     /// Make a failing scenario small and plain, and explain how it fails
     #[command(after_help = crate::shrink::EXIT_CODES)]
@@ -129,18 +119,15 @@ pub enum Command {
     /// Check scenario files without running them
     #[command(after_help = EXIT_CODES)]
     Validate(ValidateArgs),
-    /// Write an HTML report from a folder of results
-    #[command(after_help = REPORT_EXIT_CODES)]
-    Report(ReportArgs),
     /// Check every possible run of a small cluster
     #[command(subcommand)]
     Check(CheckArgs),
     /// Step through a model in a browser
     #[command(subcommand)]
     Explore(ExploreArgs),
-    /// Run shards for `sweep --on`, until standard input closes
+    /// Continue a part for `--on dask`
     #[command(hide = true)]
-    Worker { round: PathBuf },
+    Worker,
     /// Print the JSON Schema of scenario files
     Schema,
     /// Print a shell completion script

@@ -9,6 +9,10 @@ pub fn catch() -> Arc<AtomicBool> {
     Arc::clone(&STOP)
 }
 
+pub fn is_caught() -> bool {
+    catch().load(Ordering::Relaxed)
+}
+
 fn install_handler() -> Arc<AtomicBool> {
     let stop = Arc::new(AtomicBool::new(false));
     let handler_stop = Arc::clone(&stop);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use isrlab_kafka::logs::Logs;
 use isrlab_reports::document;
-use isrlab_runner::folder::{Folder, FolderKind, Replace, write_results};
+use isrlab_runner::folder::{Folder, FolderKind, Manifest};
 use isrlab_runner::{ExitCode, quoted};
 
 use crate::args::Format;
@@ -38,20 +38,21 @@ pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
     };
     let code = output::result(&args.format.render(&document::logs(&logs)), code);
     if let Some(folder) = &args.out {
-        let replace = if args.force {
-            Replace::Any
-        } else {
-            Replace::Same
-        };
-        let folder = Folder::claim(folder, FolderKind::Logs, "", replace)?;
         let names = Vec::from_iter(
             args.files
                 .iter()
                 .map(|file| quoted(&file.to_string_lossy())),
         );
         let command = format!("isrlab logs {}", names.join(" "));
-        let files = document::logs_files(&logs);
-        write_results(&folder, FolderKind::Logs, "", &command, code as u8, files)?;
+        let mut folder = Folder::claim(
+            folder,
+            Manifest::new(FolderKind::Logs, "", command),
+            args.force,
+        )?;
+        for (name, content) in document::logs_files(&logs) {
+            folder.write(&name, &content)?;
+        }
+        folder.finish(code)?;
         output::note(&format!(
             "Wrote the CSV files and report.html to {}",
             folder.path().display()

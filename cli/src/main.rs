@@ -7,20 +7,20 @@ mod annotate;
 mod args;
 mod check;
 mod command;
+mod examples;
+mod execute;
 mod fuzz;
 mod http;
 mod interrupt;
 mod library;
 mod logs;
 mod output;
+mod paths;
 mod play;
 mod progress;
-mod remote;
-mod replay;
-mod report;
+mod runs;
 mod scenario;
 mod shrink;
-mod sweep;
 mod trace;
 mod trace_args;
 
@@ -29,7 +29,9 @@ use command::{Cli, Command};
 use isrlab_runner::ExitCode;
 
 fn main() -> std::process::ExitCode {
-    let code = run(Cli::from_args().command).unwrap_or_else(output::failure);
+    let code = Cli::from_args()
+        .and_then(|cli| run(cli.command))
+        .unwrap_or_else(output::failure);
     std::process::ExitCode::from(code as u8)
 }
 
@@ -37,11 +39,9 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
     Ok(match command {
         Command::Check(command) => check::check(&command),
         Command::Explore(args) => check::explore(&args),
-        Command::Replay(args) => replay::replay(&args)?,
-        Command::Report(args) => report::report(&args)?,
-        Command::Sweep(args) => sweep::sweep(&args)?,
+        Command::Replay(args) => runs::replay(&args)?,
+        Command::Sweep(args) => runs::sweep(&args)?,
         Command::Fuzz(args) => fuzz::fuzz(&args)?,
-        Command::Merge(args) => sweep::merge(&args)?,
         Command::Shrink(args) => shrink::shrink(&args)?,
         Command::Trace(args) => trace::trace(&args),
         Command::Logs(args) => logs::logs(&args)?,
@@ -49,8 +49,7 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
         Command::List(args) => library::list(&args)?,
         Command::Show(args) => library::show(&args)?,
         Command::Validate(args) => library::validate(&args),
-        // `round` is the folder of one attempt to do a sweep's missing runs on remote workers.
-        Command::Worker { round } => remote::worker(&round)?,
+        Command::Worker => execute::worker()?,
         Command::Schema => library::print_schema(),
         Command::Completions { shell } => {
             let mut script = Vec::new();

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
 use isrlab_runner::Plan;
-use isrlab_scenarios::{LoadError, OwnRule, Properties, RuleFile, Scenario, Selection, library};
+use isrlab_scenarios::{Axis, LoadError, OwnRule, RuleFile, Scenario, Selection, library};
 use isrlab_sim::protocol::Profile;
 
 use crate::args::key_value;
@@ -49,10 +49,10 @@ pub enum ByDefault {
 
 /// Loads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
 pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, LoadError> {
-    load_for(reference, changes, &[], ByDefault::Compared)
+    load_for(reference, changes, &[], ByDefault::Compared).inspect(|it| print_unused(it, &[]))
 }
 
-/// Like [`load`], and selects the `profiles` of `--profile`.
+/// Like [`load`], and selects the `profiles` of `--profile`. The caller calls [`print_unused`].
 pub fn load_for(
     reference: &str,
     changes: &Changes,
@@ -71,7 +71,11 @@ pub fn load_for(
     } else {
         Scenario::from_library(reference)?
     };
-    apply(scenario, changes, profiles, default)
+    let scenario = apply(scenario, changes, profiles, default)?;
+    let recorded = scenario.inputs().iter();
+    crate::paths::add_inputs(recorded.map(|file| Path::new(reference).with_file_name(&file.name)))
+        .map_err(|error| LoadError::in_file(reference, error.to_string(), None))?;
+    Ok(scenario)
 }
 
 /// Applies the changes, and checks them under the profiles that will run.
@@ -88,10 +92,9 @@ pub fn apply(
         scenario = scenario.with_invariants(path)?;
     }
     let selection = select(&scenario, changes.rule.len(), profiles, default)?;
-    let (mut scenario, mut properties) = (scenario.select(selection), None);
+    scenario = scenario.select(selection);
     if !changes.properties.is_empty() {
-        let (changed, read) = scenario.with_properties(&changes.properties)?;
-        (scenario, properties) = (changed, Some(read));
+        scenario = scenario.with_properties(&changes.properties)?.0;
     }
     let mut overrides = changes.set.clone();
     overrides.extend(
@@ -102,9 +105,6 @@ pub fn apply(
     );
     if !overrides.is_empty() {
         scenario = scenario.with_overrides(&overrides)?;
-    }
-    if let Some(properties) = properties {
-        print_unused(&properties, scenario.selected());
     }
     Ok(scenario)
 }
@@ -144,11 +144,29 @@ fn select(
     })
 }
 
-/// Prints the settings of `--properties` that are not used under the `profiles`.
-fn print_unused(properties: &Properties, profiles: &[Profile]) {
+/// Prints the settings of `--properties` that the scenario does not use. `axes` are those of a sweep.
+pub fn print_unused(scenario: &Scenario, axes: &[Axis]) {
     const NAMES_MAX: usize = 8;
-    let of_clients = properties.of_clients.len();
-    let setting_count = properties.used.len() + of_clients + properties.not_simulated.len();
+    let Some(properties) = scenario.given_properties() else {
+        return;
+    };
+    let first_cell = scenario.at(&Vec::from_iter(axes.iter().map(|axis| (axis, 0))));
+    let replaced = first_cell
+        .as_ref()
+        .unwrap_or(scenario)
+        .replaced_properties();
+    let profiles = scenario.selected();
+    let mut used = [
+        properties.used_under(profiles),
+        properties.of_tables.clone(),
+    ]
+    .concat();
+    used.retain(|(name, _)| !replaced.contains(name));
+    let setting_count = properties.used.len()
+        + properties.of_tables.len()
+        + properties.not_simulated.len()
+        + properties.not_applicable.len()
+        + properties.unknown.len();
     let list = |names: &BTreeSet<String>| Vec::from_iter(names.iter().cloned());
     for (names, what) in [
         (list(&properties.not_simulated), "not simulated"),
@@ -157,6 +175,7 @@ fn print_unused(properties: &Properties, profiles: &[Profile]) {
             "settings of topics or other clients",
         ),
         (properties.unknown.clone(), "not settings of Kafka"),
+        (replaced, "overridden by the scenario, --set or --vary"),
     ] {
         if !names.is_empty() {
             let more = names.len().saturating_sub(NAMES_MAX);
@@ -174,7 +193,7 @@ fn print_unused(properties: &Properties, profiles: &[Profile]) {
     }
     output::note(&format!(
         "note: --properties: {} of {setting_count} settings are used",
-        properties.used_under(profiles).len() + of_clients
+        used.len()
     ));
 }
 
@@ -196,6 +215,7 @@ pub fn default_folder(scenario: &Scenario) -> PathBuf {
 
 /// Warns about values on the command line that have no effect, or a surprising one.
 pub fn print_notes(plan: &Plan) {
+    print_unused(&plan.scenario, &plan.axes);
     for note in plan.scenario.notes(&plan.axes, &plan.profiles) {
         output::note(&format!("note: {note}"));
     }

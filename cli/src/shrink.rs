@@ -1,16 +1,16 @@
 //! `isrlab shrink`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_reports::document;
 use isrlab_reports::human::listed;
-use isrlab_reports::output::write_shrunk;
 use isrlab_reports::story::ShrunkFiles;
-use isrlab_runner::evaluate::ViolationKind;
-use isrlab_runner::shrink::{outcome, shrink_with};
-use isrlab_runner::{EXPECTATION, ExitCode, Finding, RunError};
+use isrlab_reports::story::{Story, write_shrunk};
+use isrlab_runner::shrink::{Shrunk, checks, shrink_with};
+use isrlab_runner::{CheckKind, EXPECTATION, ExitCode, Finding, RunError, Status};
 use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
 use isrlab_sim::protocol::Profile;
 
 use crate::args::Format;
@@ -66,6 +66,7 @@ pub fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     if let Some(seed) = args.seed {
         scenario = scenario.with_overrides(&[("seed".to_owned(), seed.to_string())])?;
     }
+    crate::scenario::print_unused(&scenario, &[]);
     for note in scenario.notes(&[], scenario.selected()) {
         output::note(&format!("note: {note}"));
     }
@@ -82,7 +83,7 @@ pub fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     let shrunk = with_progress(!args.quiet, |control| {
         shrink_with(&scenario, &profile, &finding, control)
     })?;
-    let files = write_shrunk(&shrunk, &path, args.expect)?;
+    let files = write_shrunk(&shrunk, story_of(&shrunk)?, &path, args.expect)?;
     let code = match shrunk.other_seeds {
         Some(_) => ExitCode::Held,
         None => ExitCode::Inconclusive,
@@ -107,20 +108,8 @@ fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunErr
         Some(folder) => folder.join(default.file_name().unwrap_or_default()),
         None => default,
     };
-    // A folder in the path may not exist yet, and `new/../input.toml` then resolves only later.
-    let folder = path.parent().unwrap_or(&path);
-    if folder.components().any(|part| part.as_os_str() == "..") {
-        std::fs::create_dir_all(folder)
-            .map_err(|source| RunError::results("create folder", folder, source))?;
-    }
-    let input = Path::new(&args.scenario).canonicalize().ok();
-    let is_input = |file: &Path| input.is_some() && file.canonicalize().ok() == input;
-    if is_input(&path) || is_input(&ShrunkFiles::page_of(&path)) {
-        return Err(RunError::refused(format!(
-            "the result would replace the input {}; choose another file with --out",
-            args.scenario
-        )));
-    }
+    crate::paths::check_folder(&path)?;
+    crate::paths::check_folder(&ShrunkFiles::page_of(&path))?;
     Ok(path)
 }
 
@@ -129,23 +118,18 @@ fn output_path(args: &ShrinkArgs, scenario: &Scenario) -> Result<PathBuf, RunErr
 fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, Finding), RunError> {
     let mut found = Vec::new();
     for profile in scenario.selected() {
-        let outcome = outcome(scenario, profile)?;
-        for finding in Finding::all_in(scenario, &outcome) {
-            let is_expected = outcome.violations().iter().any(|violation| {
-                violation.expected
-                    && (&violation.property, &violation.cause)
-                        == (&finding.property, &finding.cause)
-            });
+        for check in checks(scenario, profile)? {
             let rank = (
-                finding.kind == ViolationKind::AllowedLoss,
-                is_expected,
-                finding.kind,
-                finding.property == EXPECTATION,
+                check.kind == CheckKind::AllowedLoss,
+                check.status == Status::Allowed,
+                Finding::of(&check),
             );
-            found.push((rank, *profile, finding));
+            found.extend(Finding::of(&check).map(|finding| (rank, *profile, finding)));
         }
     }
-    found.sort_by_key(|(rank, ..)| *rank);
+    found.sort_by_key(|((is_allowed, is_expected, finding), ..)| {
+        (*is_allowed, *is_expected, finding.clone())
+    });
     let is_wanted = |finding: &Finding| name.is_none_or(|name| finding.is_named(name));
     if let Some((_, profile, finding)) = found.iter().find(|(.., finding)| is_wanted(finding)) {
         return Ok((*profile, finding.clone()));
@@ -166,4 +150,28 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
             scenario.seed()
         ),
     }))
+}
+
+/// Repeats a run for its story.
+pub fn unjudged(spec: &ClusterSpec, seed: u64, observer: &mut dyn Observer) -> Option<RunSummary> {
+    isrlab_runner::simulate(spec, seed, None, observer, &mut |_| true).ok()?
+}
+
+pub fn story_of(shrunk: &Shrunk) -> Result<Story, RunError> {
+    let Shrunk {
+        scenario,
+        profile,
+        finding,
+        checks,
+        fails_without_faults,
+        ..
+    } = shrunk;
+    Story::of(
+        scenario,
+        profile,
+        finding,
+        checks,
+        *fails_without_faults,
+        unjudged,
+    )
 }

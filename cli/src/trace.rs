@@ -8,13 +8,22 @@ use isrlab_reports::trace::{
     self, AnchorQuery, Filter, TraceError, TraceRequest, TraceSummary, Window,
 };
 use isrlab_runner::folder::AtomicFile;
-use isrlab_runner::{ExitCode, RunError};
+use isrlab_runner::{ExitCode, RunError, simulate};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::ClusterSpec;
 
 use crate::scenario::{ByDefault, load_for};
 use crate::trace_args::TraceArgs;
 use crate::{interrupt, output};
+
+/// Shown below the help.
+pub const EXIT_CODES: &str = "\
+Exit codes:
+  0  the trace was written, even if it shows a violation
+  2  invalid options or input
+  3  incomplete: interrupted, lines were omitted, or a file could not be read or written
+  4  no line matches, or the event of --around never happens
+  5  a self-check failed: this is a bug in isrlab";
 
 pub fn trace(args: &TraceArgs) -> ExitCode {
     let scenario = match load_for(
@@ -26,6 +35,7 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         Ok(scenario) => scenario,
         Err(diagnostics) => return output::failure(diagnostics),
     };
+    crate::scenario::print_unused(&scenario, &[]);
     let profile = scenario.selected()[0];
     let spec = match scenario.cluster_spec(&profile) {
         Ok(spec) => spec,
@@ -53,8 +63,7 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         ));
     }
     match write(args, &request, &stop) {
-        Ok(mut summary) => {
-            summary.evaluate(&scenario, &profile);
+        Ok(summary) => {
             for note in summary.notes(&request) {
                 output::note(&note);
             }
@@ -85,7 +94,7 @@ fn request(
             kind,
             nth: args.nth,
         }
-        .find(&request, stop)?;
+        .find(&request, simulate, stop)?;
         output::note(&format!("note: {} {} is at {at}", kind.name(), args.nth));
         request.window = Window::around(at, args.window, request.spec.duration);
     }
@@ -102,12 +111,12 @@ fn write(
         None => {
             let mut out = BufWriter::new(output::Stdout);
             let failed = |source| RunError::io("write", Path::new("standard output"), source);
-            trace::trace(request, &mut out, stop).map_err(failed)
+            trace::trace(request, simulate, &mut out, stop).map_err(failed)
         }
         Some(path) => {
             let mut file = AtomicFile::create(path)?;
             let failed = |source| RunError::io("write", path, source);
-            let summary = trace::trace(request, &mut file, stop).map_err(failed)?;
+            let summary = trace::trace(request, simulate, &mut file, stop).map_err(failed)?;
             if summary.lines > 0 {
                 file.commit()?;
                 output::note(&format!("{} lines in {}", summary.lines, path.display()));

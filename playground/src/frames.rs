@@ -5,12 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
 
 use isrlab_reports::recording::PARTITIONS_KEPT;
-use isrlab_runner::{ClusterSimulator, Control, RunStop, Simulator};
+use isrlab_runner::{Control, simulate};
 use isrlab_sim::cluster::spec::Node;
-use isrlab_sim::cluster::{ClusterSpec, Observer, Sample, SentMessage, Tee};
+use isrlab_sim::cluster::{ClusterSpec, Observer, Sample, SentMessage};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::{Offset, TimeMs};
@@ -134,15 +133,22 @@ impl Clip {
             ..FrameRecorder::default()
         };
         let mut keep_going = |_| !control.stop.load(std::sync::atomic::Ordering::Relaxed);
-        match ClusterSimulator.run(&spec, seed, Some(every), &mut recorder, &mut keep_going) {
-            RunStop::Finished(_) => Ok(recorder.frames),
-            RunStop::Interrupted(_) => Err(Error::Stopped),
-            RunStop::Refused(reason) => Err(Error::Run(isrlab_runner::RunError::refused(reason))),
-        }
+        simulate(&spec, seed, Some(every), &mut recorder, &mut keep_going)?
+            .ok_or(Error::Stopped)?;
+        Ok(recorder.frames)
     }
 }
 
 impl FrameRecorder<'_> {
+    /// Creates the recorder of a whole run.
+    pub fn new(spec: &ClusterSpec) -> Self {
+        let frames = PARTITION_FRAMES_MAX / partition_count(spec).min(PARTITIONS_KEPT as u64);
+        FrameRecorder {
+            spacing_ns: spec.duration.as_nanos() / frames.min(FRAMES_MAX),
+            ..FrameRecorder::default()
+        }
+    }
+
     /// Returns whether a sample at `at` is far enough from the last of `times` to be kept.
     fn is_due(spacing_ns: u64, times: &[f64], at: f64) -> bool {
         times
@@ -254,42 +260,5 @@ fn kind_of(body: &Body) -> &'static str {
         Body::Heartbeat { .. } => "heartbeat",
         Body::AlterPartition { .. } | Body::MetadataUpdate(_) => "metadata",
         _ => "other",
-    }
-}
-
-/// A simulator that also records the frames of each run, by the name of its profile.
-#[derive(Default)]
-pub struct RecordingSimulator(Mutex<BTreeMap<&'static str, FrameRecorder<'static>>>);
-
-impl RecordingSimulator {
-    /// Removes the recorder of a profile's run. It is empty if that profile did not run.
-    pub fn take(&self, profile: &str) -> FrameRecorder<'static> {
-        let mut recorders = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        recorders.remove(profile).unwrap_or_default()
-    }
-}
-
-impl Simulator for RecordingSimulator {
-    fn run(
-        &self,
-        spec: &ClusterSpec,
-        seed: u64,
-        sample_every: Option<SimDuration>,
-        observer: &mut dyn Observer,
-        keep_going: &mut dyn FnMut(SimTime) -> bool,
-    ) -> RunStop {
-        let frames = PARTITION_FRAMES_MAX / partition_count(spec).min(PARTITIONS_KEPT as u64);
-        let mut recorder = FrameRecorder {
-            spacing_ns: spec.duration.as_nanos() / frames.min(FRAMES_MAX),
-            ..FrameRecorder::default()
-        };
-        let mut tee = Tee {
-            checker: &mut recorder,
-            observer,
-        };
-        let stop = ClusterSimulator.run(spec, seed, sample_every, &mut tee, keep_going);
-        let mut recorders = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        recorders.insert(spec.profile.name, recorder);
-        stop
     }
 }

@@ -13,17 +13,17 @@ mod story;
 mod wasm;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use edit::{Edit, Outline, SETTING_TABLES};
-use frames::{Clip, RecordingSimulator};
+use frames::{Clip, FrameRecorder};
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Figure};
-use isrlab_reports::output;
-use isrlab_reports::recording::Recording;
-use isrlab_reports::results::Report;
+use isrlab_reports::observer::{Details, ReplayObserver};
 use isrlab_reports::story::SENTENCE_WINDOW;
-use isrlab_runner::{Control, Plan, Progress, RunError};
+use isrlab_runner::{Control, Plan, Progress, Results, RunError, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
+use isrlab_sim::cluster::Tee;
 use isrlab_sim::history::DELAY_THRESHOLD;
 use isrlab_sim::protocol::Profile;
 pub use page::{Backend, WORKER, page};
@@ -113,7 +113,7 @@ enum Error {
     #[error(transparent)]
     Scenario(#[from] isrlab_scenarios::LoadError),
     #[error(transparent)]
-    Run(RunError),
+    Run(#[from] RunError),
 }
 
 /// Handles one JSON request of the page, and returns the JSON response.
@@ -220,45 +220,29 @@ fn run_scenario(
             .collect::<Result<_, _>>()?;
     }
     plan.threads = threads;
-    let simulator = RecordingSimulator::default();
-    let (report, recording) =
-        output::record(&plan, &simulator, control).map_err(|error| match error {
-            RunError::Interrupted => Error::Stopped,
-            error => Error::Run(error),
-        })?;
-    if report.missing_total > 0 {
-        return Err(Error::Stopped);
-    }
-    let mut document = document::replay(&report);
-    story::add_model_violation(&report, &mut document.verdict);
-    let is_shown = |section: &&Section| {
-        [
-            "backlog",
-            "share-offsets",
-            "violations",
-            "bottlenecks",
-            "incidents",
-            "lag",
-            "results",
-            "invariants",
-        ]
-        .contains(&section.id)
-    };
-    let playbacks = plan
-        .profiles
+    let (details, frames) = record(&plan, control)?;
+    let recording = &details.recording;
+    let results =
+        Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
+    let mut document = document::runs(&results, &details, Vec::new(), None);
+    // The scenario's summary may not describe the edited text.
+    document.verdict.findings.clear();
+    story::add_model_violation(&results, &mut document.verdict);
+    let is_shown = |section: &&Section| !["metrics", "reproduce"].contains(&section.id);
+    let runs = details.runs.iter().zip(&recording.runs).zip(frames);
+    let playbacks = runs.map(|((run, series), frames)| {
+        Playback::of(
+            &plan.scenario.file().faults,
+            &run.spec,
+            recording,
+            series,
+            frames,
+        )
+    });
+    let faults = details
+        .runs
         .iter()
-        .zip(&recording.runs)
-        .map(|(profile, run)| {
-            let spec = plan.scenario.cluster_spec(profile)?;
-            Ok(Playback::of(
-                &plan.scenario.file().faults,
-                &spec,
-                &recording,
-                run,
-                simulator.take(profile.name),
-            ))
-        });
-    let faults = report.cells.iter().flat_map(|cell| &cell.exercised.faults);
+        .flat_map(|run| &run.summary.exercised.faults);
     let spec = plan.scenario.cluster_spec(&plan.profiles[0])?;
     let recorded = recording.runs.iter().take(1).flat_map(|run| &run.faults);
     let fault_starts_ms = recorded
@@ -273,9 +257,9 @@ fn run_scenario(
     }
     rules.sort_unstable();
     rules.dedup();
-    let figures = figure::figures(&report, &recording).into_iter();
+    let figures = figure::figures(&results, recording).into_iter();
     Ok(RunResponse {
-        results_differ: !rules.is_empty() || results_differ(&report, &recording),
+        results_differ: !rules.is_empty() || results_differ(&details),
         rules,
         fault_starts_ms,
         outline: Outline::of(text)?,
@@ -283,9 +267,9 @@ fn run_scenario(
             .filter(|(_, count)| *count == 0)
             .map(|(name, _)| name.clone())
             .collect(),
-        title: report.title.clone(),
+        title: plan.scenario.title().to_owned(),
         step_window_ms: ms(SENTENCE_WINDOW.as_nanos()),
-        story: story::steps(&report.about),
+        story: story::steps(plan.scenario.about()),
         duration_ms: ms(recording.duration_ns),
         verdict: document.verdict.markup().into_string(),
         results: document
@@ -294,23 +278,84 @@ fn run_scenario(
             .filter(is_shown)
             .map(Section::html)
             .collect(),
-        playbacks: playbacks.collect::<Result<_, Error>>()?,
+        playbacks: playbacks.collect(),
         figures: figures.map(|it| (it.name.clone(), it)).collect(),
-        slider: figure::slider(&report, &recording),
+        slider: figure::slider(&plan, recording),
     })
+}
+
+/// Does the run of each profile.
+fn record(
+    plan: &Plan,
+    control: Control<'_>,
+) -> Result<(Details, Vec<FrameRecorder<'static>>), Error> {
+    let (seed, done_ns) = (plan.seeds.first, AtomicU64::new(0));
+    let virtual_ns = plan
+        .scenario
+        .duration()
+        .as_nanos()
+        .saturating_mul(plan.cells() as u64);
+    let runs = parallel(plan.threads, plan.cells(), |number| {
+        let (cell, mut last_ns) = (plan.prepare(number)?, 0);
+        let (mut frames, mut observer) = (
+            FrameRecorder::new(&cell.spec),
+            ReplayObserver::new(plan, &cell, seed, None, true),
+        );
+        let both = &mut Tee {
+            checker: &mut frames,
+            observer: &mut observer,
+        };
+        let run = isrlab_runner::run(&cell, seed, true, both, &mut |now| {
+            let step_ns = now
+                .as_nanos()
+                .saturating_sub(std::mem::replace(&mut last_ns, now.as_nanos()));
+            let virtual_ns_done = done_ns.fetch_add(step_ns, Ordering::Relaxed) + step_ns;
+            (control.progress)(&Progress {
+                virtual_ns,
+                virtual_ns_done,
+                ..Progress::default()
+            });
+            !control.is_stopped()
+        })?;
+        run.map(|run| Ok((observer.finish(run)?, frames)))
+            .transpose()
+    })?;
+    if runs.len() < plan.cells() {
+        return Err(Error::Stopped);
+    }
+    let (runs, frames) = runs.into_iter().unzip();
+    Ok((Details::new(plan, runs), frames))
 }
 
 /// Returns whether only some runs have a violation, an ISR change or harmed records, or their longest
 /// waits differ by more than a factor of two.
-fn results_differ(report: &Report, recording: &Recording) -> bool {
-    let results = report.cells.iter().zip(&recording.runs).map(|(cell, run)| {
-        let waits = run.overview.iter().map(|(_, totals)| totals.wait_max);
-        let wait = waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos();
-        let harm = ["records_lost", "records_duplicated", "records_failed"]
-            .map(|name| cell.metric(name).max() > Some(0.0));
-        let isr = (run.changes.is_empty(), cell.unhealthy_at_end);
-        ((cell.violations.len(), isr, harm), wait)
-    });
+fn results_differ(details: &Details) -> bool {
+    let results = details
+        .runs
+        .iter()
+        .zip(&details.recording.runs)
+        .map(|(cell, run)| {
+            let waits = run.overview.iter().map(|(_, totals)| totals.wait_max);
+            let wait = waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos();
+            let harm = ["records_lost", "records_duplicated", "records_failed"]
+                .map(|name| cell.record.value(name) > Some(0.0));
+            let isr = (
+                run.changes.is_empty(),
+                cell.summary.history.health.unhealthy_at_end,
+            );
+            (
+                (
+                    cell.record
+                        .checks
+                        .iter()
+                        .flat_map(|it| &it.violation)
+                        .count(),
+                    isr,
+                    harm,
+                ),
+                wait,
+            )
+        });
     let results = Vec::from_iter(results);
     let differs =
         |(kind, wait): &(_, u64)| results.iter().any(|it| it.0 != *kind || it.1 / 2 > *wait);
@@ -373,7 +418,7 @@ mod tests {
             response["verdict"]
                 .as_str()
                 .unwrap()
-                .contains("Every replica stayed in the ISR"),
+                .contains("verdict good"),
             "{response}"
         );
         assert_eq!(response["playbacks"].as_array().unwrap().len(), 2);

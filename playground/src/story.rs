@@ -1,7 +1,7 @@
 //! Turns the `about` of a scenario into steps that the page shows one by one.
 
-use isrlab_reports::Report;
 use isrlab_reports::document::{Status, Verdict};
+use isrlab_runner::{CheckKind, Outcome, Results};
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_sim::engine::SimDuration;
 use serde::Serialize;
@@ -62,12 +62,15 @@ fn time_of(sentence: &str) -> Option<f64> {
 ///
 /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states, and
 /// one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all of them hold.
-pub fn add_model_violation(report: &Report, verdict: &mut Verdict) {
-    let violation = report.cells.iter().find_map(|cell| {
-        let mut results = cell.expectations.iter();
-        let all_held = results.clone().all(|result| result.held > 0);
-        let marked = results.find_map(|it| it.expectation.split_once(COUNTEREXAMPLE_MARK));
-        Some((marked.filter(|_| all_held)?.1, &cell.name))
+pub fn add_model_violation(results: &Results, verdict: &mut Verdict) {
+    let violation = results.cells.iter().find_map(|cell| {
+        let mut checks = results
+            .checks
+            .iter()
+            .filter(|it| it.cell == Some(cell.cell) && it.check.kind == CheckKind::Expectation);
+        let all_held = checks.clone().all(|it| it.outcome == Outcome::Passed);
+        let marked = checks.find_map(|it| it.check.name.split_once(COUNTEREXAMPLE_MARK));
+        Some((marked.filter(|_| all_held)?.1, cell.profile))
     });
     if let Some((violation, profile)) = violation
         && matches!(verdict.status, Status::Ok | Status::Warning)

@@ -367,9 +367,9 @@
     $("copy-command").dataset.copy = command;
   }
 
-  /** Maps "version metric" to its cell in the last table, which has one row per version. */
+  /** Maps "version metric" to its cell in the first table, which has one row per version. */
   function metricCells() {
-    const rows = [...$("results").querySelectorAll("table")].at(-1)?.tBodies[0].rows ?? [];
+    const rows = $("results").querySelector("table")?.tBodies[0].rows ?? [];
     const entries = ({ cells }) =>
       [...cells].map((cell) => [`${cells[0].textContent} ${cell.dataset.head}`, cell]);
     return new Map([...rows].flatMap(entries));

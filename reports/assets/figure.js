@@ -157,11 +157,6 @@ isrlab.figure = (() => {
         .map(rectangle)
         .join("");
     }
-    if (data.kind === "between") {
-      data.x.forEach((at, i) => path.lineTo(x(at), y(data.high[i])));
-      for (let i = data.x.length - 1; i >= 0; i--) path.lineTo(x(data.x[i]), y(data.low[i]));
-      return path;
-    }
     const first = Math.max(0, lastIndexAtMost(data.x, from - 1e-9)),
       end = Math.min(data.x.length, lastIndexAtMost(data.x, to) + 2);
     if (end - first < points[0] || end - first > points[1]) return "";
@@ -494,13 +489,12 @@ isrlab.figure = (() => {
       return this.to - this.from >= (this.fullRange[1] - this.fullRange[0]) * 0.999999;
     }
 
-    /** Shows the panels that the drop-down lists select. Without a list, the first panel's choice applies. */
+    /** Shows the panels of the selected partition, or else those of the first one. */
     build() {
       const { panels } = this.json;
-      const isSelected = ([name, value], i) =>
-        value === (this.find(`select[name=${name}]`)?.value ?? panels[0].choices[i][1]);
+      const selected = this.find("select")?.value ?? panels[0]?.partition;
       this.panels = panels
-        .filter(({ choices }) => choices.every(isSelected))
+        .filter(({ partition }) => partition === selected)
         .map((panel) => new Panel(this, panel));
       this.find(".panels").replaceChildren(...this.panels.map(({ box }) => box));
       // The points in lanes are the ISR changes.
@@ -698,24 +692,7 @@ isrlab.figure = (() => {
    */
   const show = (host, json, { isCompact = false } = {}) => new Figure(host, json, isCompact);
 
-  const figures = {};
   for (const host of document.querySelectorAll("[data-figure]"))
-    figures[host.dataset.figure] = show(host, JSON.parse(host.nextElementSibling.textContent));
-  // A click on a time in a table zooms the timeline to it, in the partition of that row.
-  document.addEventListener("click", (event) => {
-    const button = event.target.closest("button[data-time]"),
-      { timeline } = figures;
-    if (!button || !timeline) return;
-    const cells = [...button.closest("tr").cells].map(({ textContent }) => textContent);
-    const option = [...(timeline.find("select[name=partition]") ?? [])].find(({ value }) =>
-      cells.includes(value),
-    );
-    if (option && !option.selected) {
-      option.selected = true;
-      timeline.build();
-    }
-    timeline.zoomTo(Number(button.dataset.time));
-    timeline.host.scrollIntoView();
-  });
-  return { show, lastIndexAtMost, formatValue, duration };
+    show(host, JSON.parse(host.nextElementSibling.textContent));
+  return { show, lastIndexAtMost, duration };
 })();

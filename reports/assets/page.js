@@ -140,7 +140,7 @@ const isrlab = (() => {
     repaint();
   });
 
-  // DOM helpers for the other scripts. `el` creates an element. The attribute `text` sets its text,
+  // Creates an element for the other scripts. The attribute `text` sets its text,
   // and attributes such as `onclick` add listeners.
   const el = (tag, attributes = {}, ...children) => {
     const element = document.createElement(tag);
@@ -153,26 +153,9 @@ const isrlab = (() => {
     element.append(...children.filter((child) => child !== null && child !== undefined));
     return element;
   };
-  const select = (label, values, selected, onChange) =>
-    el(
-      "label",
-      {},
-      label,
-      el(
-        "select",
-        { onchange: (event) => onChange(event.target.value) },
-        ...values.map(([value, text]) =>
-          el("option", { value, selected: String(value) === String(selected), text }),
-        ),
-      ),
-    );
-  const button = (text, title, action) =>
-    el("button", { type: "button", "aria-label": title, title, text, onclick: action });
   return {
     colour,
     onRepaint: (listener, options) => root.addEventListener("repaint", listener, options),
     el,
-    select,
-    button,
   };
 })();

@@ -2,20 +2,21 @@
 //!
 //! Runs the same sweep with 1, 2, … threads, up to the number of cores. Efficiency is the time with
 //! one thread ÷ (threads × the time with that many threads): 1.0 is linear. It is wall time, so the
-//! machine must be idle. All files of a sweep are written.
+//! machine must be idle. The parts and the tables of the runs are written.
 
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use cpu_time::ProcessTime;
-use isrlab_runner::folder::{FolderKind, Seeds};
-use isrlab_runner::{ClusterSimulator, Control, Plan, default_plots};
+use isrlab_reports::table::RunTables;
+use isrlab_runner::folder::{Folder, FolderKind, Manifest};
+use isrlab_runner::{Control, Parts, Plan, RunError, Seeds, run_unobserved};
 use isrlab_scenarios::Scenario;
 
 const ROUNDS: usize = 5;
 
 /// Wall and CPU seconds of a sweep, and its runs.
-fn measure(threads: usize, seeds: u64) -> (f64, f64, usize) {
+fn measure(threads: usize, seeds: u64) -> Result<(f64, f64, u64), RunError> {
     let folder = tempfile::tempdir().expect("a folder for the benchmark");
     let scenario = Scenario::from_library("flapping-map").expect("a scenario of the library");
     let axes = scenario
@@ -31,8 +32,6 @@ fn measure(threads: usize, seeds: u64) -> (f64, f64, usize) {
             count: seeds,
         },
         threads,
-        out: Some(folder.path().join("sweep")),
-        plots: default_plots(),
         ..Plan::replay(scenario, "flapping-map")
     };
     let control = Control {
@@ -40,18 +39,18 @@ fn measure(threads: usize, seeds: u64) -> (f64, f64, usize) {
         progress: &|_| {},
     };
     let (wall, cpu) = (Instant::now(), ProcessTime::now());
-    let report = isrlab_runner::SweepRunner {
-        simulator: &ClusterSimulator,
-        reporter: &isrlab_reports::output::SweepFiles,
-        control,
-    }
-    .start(&plan)
-    .expect("the sweep runs");
-    (
+    let mut folder = Folder::claim(folder.path(), Manifest::of(&plan), false)?;
+    let path = folder.parts()?;
+    let mut parts = Parts::open(&plan, &path, control)?;
+    parts.run(&run_unobserved)?;
+    let mut tables = RunTables::create(&mut folder, &plan, None)?;
+    let results = parts.results(|record| tables.add(record))?;
+    tables.commit()?;
+    Ok((
         wall.elapsed().as_secs_f64(),
         cpu.elapsed().as_secs_f64(),
-        report.manifest.runs_finished,
-    )
+        results.runs_finished,
+    ))
 }
 
 fn median(mut values: Vec<f64>) -> f64 {
@@ -68,7 +67,7 @@ fn main() {
     let mut runs = 0;
     for _ in 0..rounds {
         for threads in 1..=cores {
-            let (wall, cpu, done) = measure(threads, seeds);
+            let (wall, cpu, done) = measure(threads, seeds).expect("the sweep runs");
             times[threads - 1].0.push(wall);
             times[threads - 1].1.push(cpu);
             runs = done;

@@ -1,14 +1,10 @@
 //! Writes results as tables, figures, documents and traces.
 //!
-//! [`output`] writes the folder of a replay or sweep. Tables are written during a run. Figures and
-//! documents are made afterwards, from a [`Recording`](recording::Recording) or from the tables.
+//! It gets the [`Results`](isrlab_runner::Results) of the runner, and starts no run.
 //!
 //! | module | content |
 //! |---|---|
-//! | [`output`] | the files of replays and sweeps |
-//! | [`results`], [`stats`] | metrics, violations and expectations over many runs |
-//! | [`sweep_report`] | the results of a sweep, read back from its tables |
-//! | [`fuzz_report`] | the findings and the coverage of `isrlab fuzz` |
+//! | [`observer`] | the events of a replay, for its tables and figures |
 //! | [`recording`] | the time series and incidents of one run |
 //! | [`table`] | CSV files, one source file per table |
 //! | [`figure`] | figures, one source file per figure |
@@ -21,25 +17,19 @@
 //! The same scenario, seed and version give the same bytes on every machine and with any number of
 //! threads. No output contains a wall-clock time.
 //!
-//! A *profile* selects the rules of one Kafka version, or one ISR rule. Output files call it
-//! `criterion`. A *replay* runs a scenario for each profile and seed. A *sweep* also varies
+//! A *profile* selects the rules of one Kafka version, or one ISR rule.
+//! A *replay* runs a scenario for each profile and seed. A *sweep* also varies
 //! settings. A *cell* is one profile with one value of each varied key, over all seeds.
 
 pub mod ci;
 pub mod document;
 pub mod figure;
-pub mod fuzz_report;
+mod grid;
 mod group;
 pub mod human;
-pub mod output;
+pub mod observer;
 pub mod recording;
-pub mod results;
-pub mod stats;
 pub mod story;
-pub mod sweep_report;
 pub mod table;
 pub mod trace;
-
-pub use fuzz_report::FuzzReport;
-pub use results::Report;
-pub use sweep_report::SweepReport;
+mod wording;

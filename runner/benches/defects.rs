@@ -3,21 +3,18 @@
 //!
 //! With names of defects it only prints their rows. All rows take up to one CPU hour.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use isrlab_runner::evaluate::ViolationKind;
-use isrlab_runner::folder::{FolderKind, FuzzOptions, Seeds};
-use isrlab_runner::fuzz::random_cluster;
-use isrlab_runner::shrink::{findings, shrink};
-use isrlab_runner::{
-    ClusterSimulator, Control, Finding, Output, Plan, RunError, RunOutcome, RunRecord, run_all,
+use isrlab_runner::fuzz::{
+    BATCH_SEEDS, CAMPAIGN_SEEDS, Corpus, Coverage, Generator, random_cluster,
 };
+use isrlab_runner::shrink::{findings, shrink};
+use isrlab_runner::{CheckKind, Finding, Plan, cores, parallel, run};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::Named;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
-use rayon::prelude::*;
 use rustix::time::{ClockId, clock_gettime};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/findings/fuzzing.md");
@@ -75,7 +72,7 @@ impl Target {
 
     /// Whether the finding names the defect, or names no other and disappears without the defect.
     fn explains(&self, finding: &Finding, scenario: &Scenario) -> bool {
-        if finding.kind != ViolationKind::Guarantee {
+        if finding.kind != CheckKind::Guarantee {
             return false;
         }
         if finding.cause == self.defect.name() {
@@ -103,40 +100,6 @@ struct Hit {
     scenario: Scenario,
 }
 
-/// Receives the runs of one search, and stops it at the first hit or at the time limit.
-struct Search<'a> {
-    target: Target,
-    base: &'a Scenario,
-    started: Duration,
-    limit: Duration,
-    stop: &'a AtomicBool,
-    hit: Option<Hit>,
-}
-
-impl Output for Search<'_> {
-    type Data = ();
-
-    fn add(&mut self, record: RunRecord, (): ()) -> Result<(), RunError> {
-        let cpu_time = thread_cpu_time() - self.started;
-        if let RunOutcome::Fuzzed(run) = record.outcome
-            && let Some(file) = run.file.filter(|_| !run.findings.is_empty())
-        {
-            let scenario = self.base.with_file(file).expect("it has run");
-            let mut found = run.findings.into_iter();
-            let finding = found.find(|finding| self.target.explains(finding, &scenario));
-            self.hit = finding.map(|finding| Hit {
-                runs: record.run + 1,
-                cpu_time,
-                finding,
-                scenario,
-            });
-        }
-        let is_over = self.hit.is_some() || cpu_time > self.limit;
-        self.stop.store(is_over, Ordering::Relaxed);
-        Ok(())
-    }
-}
-
 fn limit(target: Target, uniform: bool) -> Duration {
     match (uniform, DEEP.contains(&target.defect)) {
         (true, _) => UNIFORM_CPU_TIME_MAX,
@@ -150,37 +113,48 @@ fn thread_cpu_time() -> Duration {
 }
 
 /// Does what `isrlab fuzz --profile P --set defects=D --seed FIRST --threads 1` does.
+///
+/// The command keeps only the first scenario of each finding, and [`Target::explains`] needs all.
 fn search(target: Target, first: u64, uniform: bool, limit: Duration) -> Option<Hit> {
     let mut file = random_cluster().file().clone();
     (file.compare, file.defects) = (vec![target.profile.name.into()], vec![Named(target.defect)]);
     let base = Scenario::from_values(file, "random").expect("the defect occurs in the version");
-    let plan = Plan {
-        kind: FolderKind::Fuzz,
-        seeds: Seeds {
-            first,
-            count: 10_000_000,
-        },
-        fuzz: FuzzOptions {
-            uniform,
-            examples: Some(usize::MAX),
-            ..FuzzOptions::default()
-        },
-        ..Plan::replay(base.clone(), "random")
-    };
-    let (stop, progress) = (&AtomicBool::new(false), &|_: &_| {});
-    let output = Search {
-        target,
-        base: &base,
-        started: thread_cpu_time(),
-        limit,
-        stop,
-        hit: None,
-    };
-    let control = Control { stop, progress };
-    let result = run_all(&plan, &ClusterSimulator, control, output, &|run| {
-        Box::new(run.expectations)
-    });
-    let hit = result.expect("the search runs").hit;
+    let (generator, started) = (Generator::new(&base, &target.profile), thread_cpu_time());
+    let (mut corpus, mut next) = (Corpus::default(), Corpus::default());
+    let hit = (0..)
+        .take_while(|_| thread_cpu_time() - started <= limit)
+        .find_map(|index| {
+            if index % CAMPAIGN_SEEDS == 0 {
+                next = Corpus::default();
+            }
+            if index % BATCH_SEEDS == 0 && !uniform {
+                corpus = next.clone();
+            }
+            let drawn = generator.scenario(first + index as u64, &corpus).ok()?;
+            let (cell, mut coverage) = (
+                Plan::replay(drawn, "").prepare(0).ok()?,
+                Coverage::default(),
+            );
+            let run = run(
+                &cell,
+                cell.scenario.seed(),
+                false,
+                &mut coverage,
+                &mut |_| true,
+            )
+            .ok()??;
+            let visits = next.discoveries(&coverage);
+            if !visits.is_empty() {
+                next.add(cell.scenario.file().clone(), &visits);
+            }
+            let mut found = Finding::all_in(&run.record.checks).into_iter();
+            Some(Hit {
+                runs: index + 1,
+                cpu_time: thread_cpu_time() - started,
+                finding: found.find(|finding| target.explains(finding, &cell.scenario))?,
+                scenario: cell.scenario,
+            })
+        });
     let outcome = hit.as_ref().map(|hit| (hit.runs, hit.finding.to_string()));
     eprintln!(
         "{}, seed {first}, uniform {uniform}: {outcome:?}",
@@ -205,7 +179,7 @@ fn median(target: Target, uniform: bool) -> Option<Hit> {
 }
 
 fn row(target: Target) -> String {
-    let (guided, uniform) = rayon::join(|| median(target, false), || median(target, true));
+    let (guided, uniform) = (median(target, false), median(target, true));
     let effort = |hit: &Option<Hit>, uniform| match hit {
         Some(hit) => format!("{} | {:.1}", hit.runs, hit.cpu_time.as_secs_f64()),
         None => format!("– | over {}", limit(target, uniform).as_secs()),
@@ -246,7 +220,10 @@ fn main() {
         .map(Target::of)
         .filter(|target| named.is_empty() || named.contains(&target.defect))
         .collect();
-    let rows: String = targets.into_par_iter().map(row).collect();
+    let rows = parallel(cores(), targets.len(), |index| {
+        Ok(Some(row(targets[index])))
+    });
+    let rows = rows.expect("no row fails").concat();
     if named.is_empty() {
         let page = std::fs::read_to_string(PAGE).expect("the page exists");
         let (before, rest) = page

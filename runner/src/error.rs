@@ -26,7 +26,7 @@ pub enum RunError {
     /// The request is invalid, so a retry would fail again.
     #[error("{0}")]
     Refused(String),
-    /// A sweep on Dask, or one of its shards, ended early. A retry may succeed.
+    /// Work on Dask ended early. A retry may succeed.
     #[error("{0}")]
     Incomplete(String),
     #[error("interrupted before there was a result")]
@@ -50,8 +50,7 @@ impl RunError {
     pub fn results(action: &'static str, path: &Path, source: io::Error) -> Self {
         let advice = match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-                "; every row in the CSV files is whole, but rows are missing: free some space, or choose another \
-                 folder with --out, and run the command again"
+                "; free some space, or choose another folder with --out, and run the command again"
             }
             io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
                 "; choose another folder with --out"

@@ -1,299 +1,262 @@
-//! Evaluates one run: its violations, its expectations, and the exit code that follows from them.
-//!
-//! An expectation is an `[[expect]]` table of the scenario. Its premise is the event that must
-//! occur for the expectation to be tested.
+//! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::{InvariantResult, RunSummary};
-use isrlab_sim::history::Cause;
+use isrlab_sim::cluster::{InvariantResult, LimitKind, Metric, RunSummary};
+use isrlab_sim::history::{Findings, RecordCounts, Recovery};
 use isrlab_sim::properties::Property;
-use serde::{Deserialize, Serialize};
 
-use crate::exit::ExitCode;
-use crate::plan::Cell;
+use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation};
 
-/// The verdict on an expectation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum VerdictKind {
-    /// It held, and its premise was met.
-    Held,
-    /// It held only because its premise was never met.
-    PremiseNeverMet,
-    Violated,
-    /// More runs are needed.
-    Inconclusive,
-}
+/// The name of the harm of a load that the cluster cannot carry.
+pub const OVERLOAD: &str = "the cluster cannot keep up";
 
-impl VerdictKind {
-    /// Combines counts of verdicts into the worst one. A premise counts as met if any run met it.
-    pub fn worst(violated: u64, inconclusive: u64, held: u64) -> Self {
-        if violated > 0 {
-            VerdictKind::Violated
-        } else if inconclusive > 0 {
-            VerdictKind::Inconclusive
-        } else if held == 0 {
-            VerdictKind::PremiseNeverMet
-        } else {
-            VerdictKind::Held
-        }
-    }
-
-    /// Whether it neither held nor was violated.
-    pub fn is_undecided(self) -> bool {
-        matches!(
-            self,
-            VerdictKind::PremiseNeverMet | VerdictKind::Inconclusive
-        )
-    }
-
-    /// With `strict`, an unmet premise is inconclusive.
-    pub fn exit_code(self, strict: bool) -> ExitCode {
-        match self {
-            VerdictKind::Violated => ExitCode::Violated,
-            VerdictKind::Inconclusive => ExitCode::Inconclusive,
-            VerdictKind::PremiseNeverMet if strict => ExitCode::Inconclusive,
-            _ => ExitCode::Held,
-        }
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            VerdictKind::Held => "held",
-            VerdictKind::PremiseNeverMet => "premise-never-met",
-            VerdictKind::Violated => "violated",
-            VerdictKind::Inconclusive => "inconclusive",
-        }
-    }
-}
-
-/// The verdict on one expectation in one run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct RunVerdict {
-    /// The index of the `[[expect]]` table in the scenario.
-    pub index: usize,
-    pub kind: VerdictKind,
-    /// The observed result, as text for the user.
-    pub got: String,
-    /// The expected result, as text for the user.
-    pub wanted: String,
-    /// The event that must occur for the expectation to be tested.
-    pub premise: String,
-}
-
-/// Evaluates the expectations of a run that reached its end.
-pub fn verdicts(
-    cell: &Cell,
-    observer: &ExpectationObserver,
-    summary: &RunSummary,
-) -> Vec<RunVerdict> {
-    let verdicts = cell
-        .scenario
-        .evaluate(&cell.spec.profile, observer, summary);
-    let verdicts = verdicts.into_iter().map(|verdict| RunVerdict {
-        index: verdict.index,
-        kind: match (verdict.held, verdict.premise_held) {
-            (false, _) => VerdictKind::Violated,
-            (true, false) => VerdictKind::PremiseNeverMet,
-            (true, true) => VerdictKind::Held,
-        },
-        got: verdict.got,
-        wanted: verdict.wanted,
-        premise: verdict.premise,
-    });
-    verdicts.collect()
-}
-
-/// How serious a violation is, the most serious first. See docs/reference/verdicts.md.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum ViolationKind {
-    /// isrlab contradicted itself.
-    SelfCheck,
-    /// Kafka did not keep a guarantee.
-    Guarantee,
-    /// An `[[invariant]]` of the user did not hold.
-    Invariant,
-    /// Records were lost, and the settings allow that.
-    AllowedLoss,
-}
-
-impl ViolationKind {
-    pub fn name(self) -> &'static str {
-        match self {
-            ViolationKind::SelfCheck => "self-check",
-            ViolationKind::Guarantee => "guarantee",
-            ViolationKind::Invariant => "invariant",
-            ViolationKind::AllowedLoss => "allowed-loss",
-        }
-    }
-}
-
-/// The violations of one property in one run that have the same cause, over all partitions.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RunViolation {
-    pub kind: ViolationKind,
-    /// The name of a [`Property`] or of an invariant.
-    pub property: String,
-    /// The name of a [`Cause`]; empty for an invariant.
-    pub cause: String,
-    /// The setting that allows it, such as `acks=1`.
-    pub allowed_by: Option<String>,
-    /// Whether an `[[expect]]` table of the scenario expects it.
-    pub expected: bool,
-    /// The virtual time and the partition of the first occurrence.
-    pub at_ns: u64,
-    pub partition: String,
-    /// The number of affected partitions.
-    pub partitions: u64,
-    /// The number of affected records; 0 if the property is not about records.
-    pub records: u64,
-    /// `None` unless `kind` is [`ViolationKind::Invariant`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub invariant: Option<InvariantFacts>,
-}
-
-/// The details of an [`InvariantViolation`](isrlab_sim::cluster::InvariantViolation).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct InvariantFacts {
-    pub text: String,
-    pub follower: Option<i32>,
-    pub event: String,
-    pub state: String,
-}
-
-/// Returns a verdict on each invariant, except those that are violated as the scenario expects.
-///
-/// `wanted` has the name and the text. A `within` period that is open at the end is inconclusive.
-pub fn invariant_verdicts(summary: &RunSummary, violations: &[RunViolation]) -> Vec<RunVerdict> {
-    let is_expected = |result: &InvariantResult| {
-        (violations.iter()).any(|it| it.expected && it.property == result.name)
-    };
-    let results = summary.invariants.iter().enumerate();
-    let verdicts = results.filter(|(_, result)| !is_expected(result)).map(|(index, result)| {
-        let (kind, got) = match (&result.violation, result.open) {
-            (Some(first), _) => (VerdictKind::Violated, format!("a violation at {}", first.at)),
-            (_, Some(since)) => (
-                VerdictKind::Inconclusive,
-                format!("not decided: the run ended within its time limit, with the condition false since {since}"),
-            ),
-            _ => {
-                let (kind, got) = match (result.is_tested, result.was_undecided) {
-                    (true, false) => (VerdictKind::Held, "held"),
-                    (true, true) => (VerdictKind::Held, "held whenever its quantities were known"),
-                    (false, false) => (VerdictKind::PremiseNeverMet, "not tested: its premise never held"),
-                    (false, true) => (VerdictKind::PremiseNeverMet, "not tested: its premise never held while its quantities were known"),
-                };
-                (kind, got.to_owned())
-            }
-        };
-        RunVerdict {
-            index,
-            kind,
-            got,
-            wanted: format!("{}: {}", result.name, result.text),
-            premise: String::new(),
-        }
-    });
-    verdicts.collect()
-}
-
-impl RunViolation {
-    /// With `strict`, an allowed loss fails unless the scenario expects it.
-    pub fn exit_code(&self, strict: bool) -> ExitCode {
-        match self.kind {
-            ViolationKind::SelfCheck => ExitCode::Bug,
-            _ if self.expected => ExitCode::Held,
-            ViolationKind::AllowedLoss if !strict => ExitCode::Held,
-            _ => ExitCode::Violated,
-        }
-    }
-
-    /// Returns whether both can be merged: they agree in property, cause, allowing setting and expectation.
-    pub fn is_like(&self, other: &RunViolation) -> bool {
-        (&self.property, &self.cause, &self.allowed_by, self.expected)
-            == (
-                &other.property,
-                &other.cause,
-                &other.allowed_by,
-                other.expected,
-            )
-    }
-
-    /// Returns the statement of the property.
-    pub fn sentence(&self) -> &str {
-        if let Some(invariant) = &self.invariant {
-            return &invariant.text;
-        }
-        Property::ALL
+/// Returns the checks of a run that reached its end.
+pub fn checks(cell: &Cell, expectations: &ExpectationObserver, summary: &RunSummary) -> Vec<Check> {
+    let scenario = &cell.scenario;
+    let mut checks = properties(cell, &summary.history);
+    checks.extend(
+        summary
+            .invariants
             .iter()
-            .find(|property| property.name() == self.property)
-            .map_or("", |candidate| candidate.sentence())
+            .map(|result| invariant(cell, result)),
+    );
+    for verdict in scenario.evaluate(&cell.spec.profile, expectations, summary) {
+        let (status, evidence) = match (verdict.held, verdict.is_open, verdict.premise_held) {
+            (false, ..) => (
+                Status::Violated,
+                format!("got {}, expected {}", verdict.got, verdict.wanted),
+            ),
+            (_, true, _) => (Status::Undecided, verdict.got),
+            (.., false) => (
+                Status::NotTested,
+                format!("this never happened: {}", verdict.premise),
+            ),
+            _ => (Status::Held, verdict.got),
+        };
+        let expectation = &scenario.expectations()[verdict.index];
+        let place = scenario.location_of(expectation);
+        checks.push(Check {
+            place,
+            ..Check::new(CheckKind::Expectation, expectation.that(), status, evidence)
+        });
     }
+    checks.extend(summary.exercised.faults.iter().map(|(name, count)| {
+        Check::new(
+            CheckKind::Fault,
+            name,
+            if *count > 0 {
+                Status::Held
+            } else {
+                Status::NotTested
+            },
+            "",
+        )
+    }));
+    if summary.events == 0 {
+        checks.push(Check::new(
+            CheckKind::Start,
+            "nothing ran",
+            Status::NotTested,
+            "choose a longer --duration",
+        ));
+    }
+    checks.extend(
+        harms(cell, summary).map(|name| Check::new(CheckKind::Harm, name, Status::Allowed, "")),
+    );
+    checks
+}
 
-    /// Returns the explanation of the cause, in complete sentences.
-    pub fn explanation(&self) -> &'static str {
-        Cause::all()
-            .find(|cause| cause.name() == self.cause)
-            .map_or("", |candidate| candidate.describe().1)
+/// Returns a check for each violated property and cause, and then one for each other property.
+fn properties(cell: &Cell, findings: &Findings) -> Vec<Check> {
+    let kind_of = |property: Property, is_allowed| match is_allowed {
+        _ if property.is_self_check() => CheckKind::SelfCheck,
+        true => CheckKind::AllowedLoss,
+        false => CheckKind::Guarantee,
+    };
+    let mut checks: Vec<Check> = Vec::new();
+    for found in &findings.violations {
+        let is_expected = cell.scenario.expects(&cell.spec.profile, found, findings);
+        let status = if is_expected {
+            Status::Allowed
+        } else {
+            Status::Violated
+        };
+        let check = Check {
+            cause: found.cause.name().to_owned(),
+            violation: Some(Box::new(Violation {
+                allowed_by: found.allowed_by.map(|setting| setting.to_string()),
+                at_ns: found.at.as_nanos(),
+                partition: cell.layout.partitions[found.partition].to_string(),
+                partitions: 1,
+                records: found.records,
+                invariant: None,
+            })),
+            ..Check::new(
+                kind_of(found.property, found.allowed_by.is_some()),
+                found.property.name(),
+                status,
+                "",
+            )
+        };
+        let same = checks
+            .iter_mut()
+            .find(|other| other.key() == check.key() && other.status == status);
+        match same.and_then(|same| same.violation.as_mut()) {
+            Some(sum) => {
+                (sum.partitions, sum.records) = (sum.partitions + 1, sum.records + found.records)
+            }
+            None => checks.push(check),
+        }
+    }
+    checks.sort_by_key(|check| check.violation.as_ref().map(|it| it.records == 0));
+    let others = Property::ALL
+        .iter()
+        .filter(|&&property| findings.violations.iter().all(|it| it.property != property));
+    checks.extend(others.map(|&property| {
+        let (status, reason) = untested(property, findings)
+            .map_or((Status::Held, String::new()), |reason| {
+                (Status::NotTested, reason)
+            });
+        Check::new(kind_of(property, false), property.name(), status, reason)
+    }));
+    checks
+}
+
+/// Returns the reason if the run did not test a property.
+fn untested(property: Property, findings: &Findings) -> Option<String> {
+    let RecordCounts { kept, lost, .. } = findings.records;
+    let reason = match property {
+        Property::AcknowledgedIsKept if kept + lost == 0 => "nothing was acknowledged",
+        Property::ReadIsKept if findings.reads.read == 0 => "nothing was read",
+        Property::NoDuplicates | Property::NoReordering if !findings.has_idempotence => {
+            "no idempotent writes"
+        }
+        Property::Recovers => match findings.health.recovery {
+            Recovery::NoFault => "no fault",
+            Recovery::FaultActive => "a fault lasts to the end",
+            Recovery::TooShort(needed) => {
+                &format!("the run ends less than {needed} after the last fault")
+            }
+            Recovery::CatchingUp => "a follower is still catching up",
+            Recovery::AtCapacity => "a network card, disk or socket buffer is still the limit",
+            Recovery::Held | Recovery::Violated => return None,
+        },
+        _ => return None,
+    };
+    Some(reason.to_owned())
+}
+
+fn invariant(cell: &Cell, result: &InvariantResult) -> Check {
+    let known = if result.was_undecided {
+        " while its quantities were known"
+    } else {
+        ""
+    };
+    let (status, evidence) = match (&result.violation, result.open) {
+        (Some(_), _)
+            if cell
+                .scenario
+                .expects_invariant(&cell.spec.profile, &result.name) =>
+        {
+            (Status::Allowed, String::new())
+        }
+        (Some(_), _) => (Status::Violated, String::new()),
+        (_, Some(since)) => (
+            Status::Undecided,
+            format!("the run ended within its time limit, with the condition false since {since}"),
+        ),
+        _ if result.is_tested => (Status::Held, format!("{} held{known}", result.text)),
+        _ => (Status::NotTested, format!("its premise never held{known}")),
+    };
+    let violation = result.violation.clone().map(|first| Violation {
+        allowed_by: None,
+        at_ns: first.at.as_nanos(),
+        partition: cell.layout.partitions[first.partition].to_string(),
+        partitions: result.partitions,
+        records: 0,
+        invariant: Some(InvariantFacts {
+            text: result.text.clone(),
+            follower: first.follower,
+            event: first.event,
+            state: first.state,
+        }),
+    });
+    Check {
+        violation: violation.map(Box::new),
+        ..Check::new(CheckKind::Invariant, &result.name, status, evidence)
     }
 }
 
-/// Returns the violations of a run that reached its end, merged over partitions.
-/// Unexpected ones come first, and among them the most serious.
-pub fn violations(cell: &Cell, summary: &RunSummary) -> Vec<RunViolation> {
-    let findings = &summary.history;
-    let mut merged: Vec<RunViolation> = Vec::new();
-    for violation in &findings.violations {
-        let current = RunViolation {
-            kind: match violation.allowed_by {
-                _ if violation.property.is_self_check() => ViolationKind::SelfCheck,
-                None => ViolationKind::Guarantee,
-                Some(_) => ViolationKind::AllowedLoss,
-            },
-            property: violation.property.name().to_owned(),
-            cause: violation.cause.name().to_owned(),
-            allowed_by: violation.allowed_by.map(|setting| setting.to_string()),
-            expected: cell
-                .scenario
-                .expects(&cell.spec.profile, violation, findings),
-            at_ns: violation.at.as_nanos(),
-            partition: cell.layout.partitions[violation.partition].to_string(),
-            partitions: 1,
-            records: violation.records,
-            invariant: None,
-        };
-        match merged
-            .iter_mut()
-            .find(|existing| existing.is_like(&current))
-        {
-            Some(existing) => {
-                (existing.partitions, existing.records) =
-                    (existing.partitions + 1, existing.records + current.records)
+/// Returns the metric of each harm in [`HEADLINES`], and a clause for each harm that no metric shows.
+fn harms(cell: &Cell, summary: &RunSummary) -> impl Iterator<Item = &'static str> {
+    let value = |name| Some((Metric::find(name)?.value)(summary)?.as_f64());
+    let spec = &cell.spec;
+    // Without a limit, only a fault keeps a replica behind.
+    let has_limits = spec.has_limits() || !summary.bottlenecks().is_empty();
+    let records = &summary.history.records;
+    let by_metric = HEADLINES.iter().filter_map(move |headline| {
+        let harm = headline.harm.as_ref()?;
+        let applies = match harm.trigger {
+            "recovery_never" | "catch_up_bytes_last" => has_limits,
+            // With acks=0 no record waits in the producer, even if none reaches a broker.
+            "records_pending" => {
+                records.delayed == 0
+                    && is_backed_up(summary)
+                    && records.pending > records.offered / 10
             }
-            None => merged.push(current),
-        }
-    }
-    merged.extend(summary.invariants.iter().filter_map(|result| {
-        let first = result.violation.clone()?;
-        Some(RunViolation {
-            kind: ViolationKind::Invariant,
-            property: result.name.clone(),
-            cause: String::new(),
-            allowed_by: None,
-            expected: (cell.scenario).expects_invariant(&cell.spec.profile, &result.name),
-            at_ns: first.at.as_nanos(),
-            partition: cell.layout.partitions[first.partition].to_string(),
-            partitions: result.partitions,
-            records: 0,
-            invariant: Some(InvariantFacts {
-                text: result.text.clone(),
-                follower: first.follower,
-                event: first.event,
-                state: first.state,
-            }),
-        })
-    }));
-    merged.sort_by_key(|entry| (entry.expected, entry.kind, entry.records == 0));
-    merged
+            _ => true,
+        };
+        (applies && value(harm.trigger)? > harm.threshold).then_some(headline.metric)
+    });
+    let has_backfill = (spec.consumers.iter())
+        .any(|it| it.start.as_nanos() > 0 || spec.topics[it.topic].storage.records > 0);
+    // The rules of a mirror are proposals. Only a share group has a lag that Kafka itself reports.
+    let groups = spec
+        .lag
+        .share_groups
+        .iter()
+        .filter_map(|group| summary.lag.readers.get(&group.name));
+    let others = [
+        (OVERLOAD, is_overloaded(summary)),
+        (
+            "an operation did not finish",
+            summary.operations.iter().any(|it| it.finished.is_none()),
+        ),
+        (
+            "a consumer had not caught up at the end",
+            has_backfill && value("consumer_caught_up_ms").is_none(),
+        ),
+        (
+            "a share group's reported lag was wrong",
+            groups
+                .flat_map(|it| &it.rules)
+                .any(|(_, counts)| counts.wrong_by_max > 0),
+        ),
+    ];
+    by_metric.chain(
+        others
+            .into_iter()
+            .filter_map(|(clause, is_true)| is_true.then_some(clause)),
+    )
+}
+
+const SECOND_NS: u64 = 1_000_000_000;
+
+/// Whether more than one second of the load is waiting at the end.
+fn is_backed_up(summary: &RunSummary) -> bool {
+    let records = &summary.history.records;
+    records.pending > 1
+        && records.pending as f64 * summary.duration_ns as f64
+            > records.offered as f64 * SECOND_NS as f64
+}
+
+/// Whether producers are backed up at the end, behind a saturated resource.
+fn is_overloaded(summary: &RunSummary) -> bool {
+    let last_full = summary.resources.iter().filter_map(|it| it.last_full).max();
+    is_backed_up(summary)
+        && (summary.records_appended as f64) < 0.95 * summary.history.records.offered as f64
+        && last_full.is_some_and(|at| at.as_nanos() >= summary.duration_ns / 4 * 3)
+        && (summary.bottlenecks().iter()).any(|it| it.kind != LimitKind::Throttle)
+        // An outage explains the waiting records better.
+        && summary.unavailable_max_ns < SECOND_NS
 }

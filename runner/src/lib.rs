@@ -1,46 +1,43 @@
-//! Runs many simulations and delivers their results in order.
+//! Runs many simulations, and returns their results as values.
 //!
-//! A [`Plan`] is a scenario with profiles, varied keys and seeds. [`run_all`] runs a plan once, as a
-//! replay does. A [`SweepRunner`] also keeps a journal, so a sweep can be resumed, split into
-//! [`shards`] and sent to Dask ([`remote`]). `isrlab fuzz` is a sweep whose runs have
-//! random scenarios ([`fuzz`]).
+//! A [`Plan`] is a scenario with profiles, varied keys and seeds. [`run`] does one run, and returns its metrics
+//! and [`Check`]s. [`Parts`] does all runs of a plan, on threads or on [`dask`], and saves them so that a repeated
+//! command continues. [`Results`] adds them up, for a replay, a sweep and a search ([`fuzz`]) alike.
 //!
-//! This crate knows no table and no figure. It passes each finished run to an [`Output`], which
-//! `isrlab-reports` implements.
-//!
-//! Results do not depend on threads, shards or interrupts. Memory does not grow with the number of runs.
+//! Results do not depend on threads, workers or interrupts. Memory does not grow with the number of seeds.
 
-mod campaign;
-mod drive;
+mod check;
+mod control;
+pub mod dask;
 mod error;
-pub mod evaluate;
+mod evaluate;
 mod exit;
+mod finding;
 pub mod folder;
 pub mod fuzz;
-mod journal;
+mod headline;
 pub mod layout;
-mod output;
 mod panic;
+mod parts;
 mod plan;
-mod record;
-pub mod remote;
+mod results;
 mod run;
 mod share;
 pub mod shrink;
-mod simulate;
-mod sweep;
+pub mod stats;
 
-pub use campaign::{CANNOT_RUN, PANIC};
-pub use drive::{Control, Progress, run_all};
+pub use check::{Check, CheckKind, CheckTotal, InvariantFacts, Outcome, Status, Violation};
+pub use control::{Control, Progress, parallel};
 pub use error::RunError;
-pub use evaluate::VerdictKind;
+pub use evaluate::OVERLOAD;
 pub use exit::ExitCode;
-pub use output::{Output, RunContext, RunObserver, RunOutput, SweepReporter, SweepWriter};
-pub use plan::{Cell, Plan, default_plots, default_plots_with, plottable, point_of, quoted};
-pub use record::{EXPECTATION, Finding, FuzzRun, RunDetails, RunOutcome, RunRecord};
+pub use finding::{EXPECTATION, Finding};
+pub use headline::{HEADLINES, Harm, Headline};
+pub use parts::{Parts, work};
+pub use plan::{Cell, Plan, Seeds, plottable, quoted};
+pub use results::{CellResult, Results};
+pub use run::{Run, RunRecord, run, run_unobserved, simulate};
 pub use share::{SHARES, Share};
-pub use simulate::{ClusterSimulator, RunStop, Simulator};
-pub use sweep::{SweepResult, SweepRunner, merge, shards};
 
 /// The version of isrlab, as manifests record it.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -42,3 +42,13 @@ fn short_path(path: &str) -> String {
     let components: Vec<&str> = path.split(['/', '\\']).collect();
     components[components.len().saturating_sub(3)..].join("/")
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_panic_has_its_message_and_place() {
+        let caught = super::catch_panic(|| panic!("as planned")).err().unwrap();
+        assert_eq!(caught.message, "as planned");
+        assert!(caught.location.starts_with("runner/src/panic.rs:"));
+    }
+}

@@ -1,45 +1,184 @@
-//! Runs one cell to its end, and evaluates it.
+//! Does one run.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::{Observer, RunSummary, Tee};
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::{
+    ClusterSpec, METRICS, MetricValue, NoObserver, Observer, RunEnd, RunOptions, RunSummary, Tee,
+};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use serde::{Deserialize, Serialize};
 
-use crate::RunError;
-use crate::evaluate::{RunVerdict, RunViolation, verdicts, violations};
-use crate::plan::Cell;
-use crate::simulate::{RunStop, Simulator};
+use crate::{Cell, Check, Outcome, RunError, SHARES, evaluate};
 
 /// A run that reached its end.
-pub struct Evaluated {
+pub struct Run {
+    pub record: RunRecord,
     pub summary: RunSummary,
-    pub verdicts: Vec<RunVerdict>,
-    pub violations: Vec<RunViolation>,
 }
 
-/// Returns `None` if `keep_going` interrupted the run.
+impl Run {
+    /// Evaluates the metrics and the checks. `expectations` has observed the run.
+    pub fn new(
+        cell: &Cell,
+        seed: u64,
+        expectations: &ExpectationObserver,
+        summary: RunSummary,
+    ) -> Self {
+        let record = RunRecord {
+            cell: cell.number,
+            seed,
+            duration_ns: summary.duration_ns,
+            metrics: METRICS
+                .iter()
+                .map(|metric| (metric.value)(&summary).map(ExactValue::from))
+                .collect(),
+            checks: evaluate::checks(cell, expectations, &summary),
+            files: Vec::new(),
+        };
+        Run { record, summary }
+    }
+}
+
+/// The part of a run that every command keeps.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunRecord {
+    /// The number of the cell in its plan.
+    pub cell: usize,
+    pub seed: u64,
+    pub duration_ns: u64,
+    /// In the order of [`METRICS`].
+    metrics: Vec<Option<ExactValue>>,
+    pub checks: Vec<Check>,
+    /// The name and the size in bytes of each file that the run wrote beside its part.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<(String, u64)>,
+}
+
+impl RunRecord {
+    /// Returns the value of a metric by its index in [`METRICS`].
+    pub fn metric(&self, index: usize) -> Option<MetricValue> {
+        self.metrics.get(index)?.map(MetricValue::from)
+    }
+
+    /// Returns the value of a metric in its unit; `None` if it has none.
+    pub fn value(&self, name: &str) -> Option<f64> {
+        Some(
+            self.metric(METRICS.iter().position(|metric| metric.name == name)?)?
+                .as_f64(),
+        )
+    }
+
+    /// Returns each of [`SHARES`] as 0 or 1, and then each metric that has a value.
+    pub fn values(&self) -> impl Iterator<Item = (&'static str, f64)> {
+        let shares = SHARES
+            .iter()
+            .map(|share| (share.name, f64::from(self.value(share.metric) > Some(0.0))));
+        shares.chain(
+            (0..)
+                .zip(METRICS.iter())
+                .filter_map(|(index, metric)| Some((metric.name, self.metric(index)?.as_f64()))),
+        )
+    }
+
+    pub fn outcome(&self, strict: bool) -> Outcome {
+        self.checks
+            .iter()
+            .map(|check| check.outcome(strict))
+            .fold(Outcome::Passed, Ord::max)
+    }
+}
+
+/// Runs a cluster, and judges nothing. Returns `None` if `keep_going`, which gets the virtual time, returned `false`.
+///
+/// `sample_every` is the virtual time between two samples; `None` takes no samples.
 ///
 /// # Errors
-/// If the cell is invalid or overloads the simulator.
-pub fn run_cell(
-    cell: &Cell,
+/// If the cluster is invalid or overloads the simulator.
+pub fn simulate(
+    spec: &ClusterSpec,
     seed: u64,
-    simulator: &dyn Simulator,
+    sample_every: Option<SimDuration>,
     observer: &mut dyn Observer,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
-) -> Result<Option<Evaluated>, RunError> {
-    let mut expectations = ExpectationObserver::new(&cell.scenario, &cell.spec.profile);
+) -> Result<Option<RunSummary>, RunError> {
+    let mut cluster =
+        Simulation::new(spec, seed).map_err(|error| RunError::refused(error.to_string()))?;
+    match cluster.run(&RunOptions { sample_every }, observer, keep_going) {
+        Ok((RunEnd::Finished, summary)) => Ok(Some(summary)),
+        Ok((RunEnd::Interrupted, _)) => Ok(None),
+        Ok((RunEnd::Overloaded(overload), _)) => Err(RunError::refused(overload.to_string())),
+        // The summary lists the failed self-check among its violations.
+        Err(failure) => Ok(Some(failure.summary)),
+    }
+}
+
+/// Runs a cell with one seed, and evaluates its checks. With `wants_samples`, the observer gets the scenario's samples.
+///
+/// # Errors
+/// As for [`simulate`], which also explains `None`.
+pub fn run(
+    cell: &Cell,
+    seed: u64,
+    wants_samples: bool,
+    observer: &mut dyn Observer,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<Run>, RunError> {
+    let (scenario, profile) = (&cell.scenario, &cell.spec.profile);
+    let needs_samples = scenario
+        .expectations()
+        .iter()
+        .any(|it| it.applies_to(profile) && it.needs_samples());
+    let sample_every = (wants_samples || needs_samples).then(|| scenario.sample_every());
+    let mut expectations = ExpectationObserver::new(scenario, profile);
     let observer = &mut Tee {
         checker: &mut expectations,
         observer,
     };
-    let sample_every = cell.needed_sample_interval();
-    match simulator.run(&cell.spec, seed, sample_every, observer, keep_going) {
-        RunStop::Finished(summary) => Ok(Some(Evaluated {
-            verdicts: verdicts(cell, &expectations, &summary),
-            violations: violations(cell, &summary),
-            summary,
-        })),
-        RunStop::Interrupted(_) => Ok(None),
-        RunStop::Refused(reason) => Err(RunError::refused(reason)),
+    let summary = simulate(&cell.spec, seed, sample_every, observer, keep_going)?;
+    Ok(summary.map(|summary| Run::new(cell, seed, &expectations, summary)))
+}
+
+/// Like [`run`], and returns only the record.
+pub fn run_unobserved(
+    cell: &Cell,
+    seed: u64,
+    keep_going: &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<RunRecord>, RunError> {
+    Ok(run(cell, seed, false, &mut NoObserver, keep_going)?.map(|run| run.record))
+}
+
+/// A [`MetricValue`] that survives a round trip through JSON exactly.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+enum ExactValue {
+    #[serde(rename = "c")]
+    Count(i64),
+    #[serde(rename = "n")]
+    Nanos(u64),
+    #[serde(rename = "m")]
+    Millis(i64),
+    /// The bits of the `f64`.
+    #[serde(rename = "r")]
+    PerSecond(u64),
+}
+
+impl From<MetricValue> for ExactValue {
+    fn from(value: MetricValue) -> Self {
+        match value {
+            MetricValue::Count(count) => ExactValue::Count(count),
+            MetricValue::Nanos(nanos) => ExactValue::Nanos(nanos),
+            MetricValue::Millis(millis) => ExactValue::Millis(millis),
+            MetricValue::PerSecond(rate) => ExactValue::PerSecond(rate.to_bits()),
+        }
+    }
+}
+
+impl From<ExactValue> for MetricValue {
+    fn from(number: ExactValue) -> Self {
+        match number {
+            ExactValue::Count(count) => MetricValue::Count(count),
+            ExactValue::Nanos(nanos) => MetricValue::Nanos(nanos),
+            ExactValue::Millis(millis) => MetricValue::Millis(millis),
+            ExactValue::PerSecond(bits) => MetricValue::PerSecond(f64::from_bits(bits)),
+        }
     }
 }

@@ -6,6 +6,7 @@
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::spec::ClusterSpec;
@@ -22,7 +23,9 @@ use crate::expect::{self, Check, Expectation, ExpectationObserver, RunLength, Ve
 use crate::file::{self, ExpectationScope, Rate, ScenarioFile, array_of_tables};
 use crate::file_kind::FileKind;
 use crate::library::library;
-use crate::properties::{Properties, setting_key, to_kafka_settings};
+use crate::properties::{
+    Properties, UnusedSetting, concerns_replication, setting_key, to_kafka_settings,
+};
 use crate::read::read_file;
 use crate::rule_file::{InvariantFile, RuleFile};
 use crate::schema::SchemaNode;
@@ -69,6 +72,8 @@ pub struct Scenario {
     overrides: Vec<(String, String)>,
     /// Warnings about the overrides; see [`Scenario::notes`].
     notes: Vec<String>,
+    /// The overrides that a more specific value of the file hides.
+    hidden: Vec<UnusedSetting>,
     /// The texts of the file and of the overrides, for positions in error messages.
     sources: Sources,
     /// The validated file, from which the cluster for each profile is built.
@@ -92,6 +97,8 @@ struct Input {
     additions: Vec<(String, String)>,
     /// The offset in `text` at which each addition starts.
     addition_starts: Vec<usize>,
+    /// The files of `--properties`, for [`Scenario::unused_settings`]. Runs depend only on the overrides.
+    properties: Arc<Properties>,
 }
 
 impl Scenario {
@@ -285,7 +292,97 @@ impl Scenario {
         }
         let mut all = self.overrides.clone();
         all.extend(properties.overrides(self.file()));
-        Ok((self.reload(&all, None)?, properties))
+        let mut scenario = self.reload(&all, None)?;
+        scenario.input.properties = Arc::new(properties.clone());
+        Ok((scenario, properties))
+    }
+
+    /// Returns the user's settings that could change the result and do not take effect, so that
+    /// `--strict` cannot pass. `axes` are those of a sweep. docs/guides/settings.md lists the cases.
+    pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
+        let cells = self.sample_cells(axes);
+        let mut unused = self.input.properties.unused.clone();
+        unused.extend(self.input.properties.unused_controller(self.selected()));
+        for scenario in cells.iter().chain(cells.is_empty().then_some(self)) {
+            for setting in scenario.unused_overrides() {
+                if !unused
+                    .iter()
+                    .any(|it| (&it.name, &it.place) == (&setting.name, &setting.place))
+                {
+                    unused.push(setting);
+                }
+            }
+        }
+        unused
+    }
+
+    /// Returns enough cells of a sweep to find its hidden settings.
+    fn sample_cells(&self, axes: &[Axis]) -> Vec<Scenario> {
+        // A value of the file can equal only one value of an axis, so two cells are enough.
+        let cells = (0..2).filter(|_| !axes.is_empty()).filter_map(|index| {
+            let point = axes
+                .iter()
+                .map(|axis| (axis, index.min(axis.values().len() - 1)));
+            self.at(&Vec::from_iter(point)).ok()
+        });
+        cells.collect()
+    }
+
+    /// Returns the overrides that the file hides, or that all selected profiles ignore.
+    fn unused_overrides(&self) -> Vec<UnusedSetting> {
+        let is_property = |name: &str| self.blueprint.properties.iter().any(|it| it == name);
+        let (mut unused, settings) = (self.hidden.clone(), self.blueprint.root.entry("settings"));
+        for name in settings.keys() {
+            let is_used =
+                |profile| build::has_setting(name, profile) && build::has_effect(name, profile);
+            if settings.entry(name).span.is_override()
+                && !self.selected().iter().any(is_used)
+                && (!is_property(name) || concerns_replication(name))
+            {
+                let profiles = Vec::from_iter(self.selected().iter().map(|it| it.name)).join(", ");
+                unused.push(UnusedSetting::new(
+                    name,
+                    "",
+                    &format!("it has no effect under {profiles}"),
+                ));
+            }
+        }
+        for setting in unused.iter_mut().filter(|it| is_property(&it.name)) {
+            setting.place = self.input.properties.place_of(&setting.name);
+        }
+        unused
+    }
+
+    /// Returns the settings that [`Scenario::with_properties`] has read, if any.
+    pub fn given_properties(&self) -> Option<&Properties> {
+        Some(&*self.input.properties).filter(|it| **it != Properties::default())
+    }
+
+    /// Returns the simulated settings of `--properties` that the file or a later override replaces.
+    pub fn replaced_properties(&self) -> Vec<String> {
+        let is_replaced = |name: &&String| {
+            !self.blueprint.properties.contains(name)
+                || self.hidden.iter().any(|it| it.name == **name)
+        };
+        let Properties {
+            used, of_tables, ..
+        } = &*self.input.properties;
+        let is_set = |name: &&String| {
+            let (section, key) = name.split_once('.').unwrap_or_default();
+            self.overrides.iter().any(|(it, _)| {
+                let setting = it.trim_start_matches("settings.");
+                it.starts_with(section) && it.ends_with(&format!(".{key}"))
+                    || section == "topic"
+                        && key.ends_with(&format!(".{}", setting.trim_start_matches("log.")))
+            })
+        };
+        let of_tables = of_tables.iter().map(|(name, _)| name).filter(is_set);
+        used.iter()
+            .map(|(name, _)| name)
+            .filter(is_replaced)
+            .chain(of_tables)
+            .cloned()
+            .collect()
     }
 
     /// Replaces values, like `--set KEY=VALUE`. Earlier overrides stay. Values need no quotes.
@@ -441,6 +538,14 @@ impl Scenario {
         let mut notes = self.notes.clone();
         let varied = axes.iter().filter_map(|axis| self.at(&[(axis, 0)]).ok());
         notes.extend(varied.flat_map(|scenario| scenario.notes));
+        // A varied value can apply where the value that it replaces was hidden.
+        if !axes.is_empty() {
+            let cells = self.sample_cells(axes);
+            notes.retain(|note| {
+                !note.contains(" does not apply to ")
+                    || cells.iter().any(|it| it.notes.contains(note))
+            });
+        }
         notes.extend(build::range_notes(self.file()));
         let specs = profiles.iter().filter_map(|it| self.cluster_spec(it).ok());
         if specs.flat_map(|spec| spec.producers).any(|it| it.scale > 1) {
@@ -681,6 +786,7 @@ impl Input {
             selection: Selection::Compared,
             additions: Vec::new(),
             addition_starts: Vec::new(),
+            properties: Arc::default(),
         }
     }
 
@@ -702,6 +808,7 @@ impl Input {
             root,
             notes,
             properties,
+            hidden,
         } = Document::read(text, SchemaNode::root(), overrides, &mut sources)
             .map_err(|problem| problem.resolve(&sources))?;
         let blueprint = Blueprint::new(file, root, properties, &mut self.recordings, scope)
@@ -716,6 +823,7 @@ impl Input {
             overrides: overrides.to_vec(),
             notes,
             sources,
+            hidden,
             written_duration: blueprint.file.duration.0,
             written_compare: blueprint.listed.clone(),
             blueprint,

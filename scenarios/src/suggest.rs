@@ -1,7 +1,7 @@
 //! Wording for error messages: "did you mean" suggestions, lists and excerpts.
 
 /// Returns the most similar known name, if `name` could be a misspelling or a part of it.
-fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub(crate) fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     // Nobody misspells such a long name, and comparing it is slow.
     if name.len() > 300 {
         return None;

@@ -8,6 +8,7 @@ isrlab_protocol::quantities! {
         Time, "time", Time, "The time since the start of the run.";
         Faults, "faults", Count, "The number of active faults. A fault that stops a broker is active until that broker starts again. A fault without a length is active only at its own moment.";
         HasLeader, "has_leader", Condition, "The controller has chosen a leader. That broker may be down without the controller knowing.";
+        Writable, "writable", Condition, "The partition can be written with `acks=all`. It is false during the time that `unavailable_ms` counts.";
         Leader, "leader", Count, "The broker id of the controller's leader; -1 without a leader.";
         IsrSize, "isr_size", Count, "The number of replicas in the controller's ISR, including the leader.";
         MinIsr, "min_isr", Count, "The effective `min.insync.replicas` at the controller.";

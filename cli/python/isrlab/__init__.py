@@ -2,8 +2,8 @@
 
 >>> import isrlab
 >>> result = isrlab.replay("broker-killed", profile=["kafka-3.9", "kafka-4.4"])
->>> result.verdict
-'Partitions were not writable for up to 8.965 s; replicas left the ISR and came back under all versions'
+>>> result.held
+True
 >>> result.table("leadership")  # a pandas data frame
 
 Options have the names of the command line, with underscores: `--min-insync-replicas 2` is
@@ -75,7 +75,7 @@ class Result:
     @property
     def verdict(self) -> str:
         """The one-sentence summary of the result."""
-        return self.data.get("verdict") or self.data["about"]
+        return self.data["verdict"]
 
     @property
     def findings(self) -> list[str]:
@@ -83,7 +83,7 @@ class Result:
 
     @property
     def held(self) -> bool:
-        """Whether no guarantee and no expectation was violated."""
+        """Whether the command exited with 0: it finished, and no check failed."""
         return self.data.get("exit_code", 0) == 0
 
     @property
@@ -142,7 +142,8 @@ def sweep(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Re
 def fuzz(scenario: Scenario | None = None, *, out: _Path | None = None, **options: Any) -> Result:
     """Searches for failures with random faults. Without a scenario the clusters are random too.
 
-    Pass `seeds=10_000` or `budget="5m"`. `data["found"]` has each finding with its examples.
+    Pass `seeds=10_000` or `budget="5m"`. `table("checks")` has the findings, and
+    `data["search"]["examples"]` their files.
     """
     return _run("fuzz", [] if scenario is None else scenario, out, options)
 

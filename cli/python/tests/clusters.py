@@ -1,8 +1,8 @@
 """Starts a real Dask cluster on this machine."""
 
+import contextlib
 import logging
 import time
-from pathlib import Path
 
 import psutil
 
@@ -17,15 +17,17 @@ def wait_for(condition, description, seconds=180):
 
 
 def workers_in(folder):
-    """Returns the `isrlab worker` processes that write below a folder."""
-    commands = (
-        (process, process.info["cmdline"] or []) for process in psutil.process_iter(["cmdline"])
-    )
+    """Returns the `isrlab worker` processes of the cluster in a folder, including orphans."""
     return [
         process
-        for process, arguments in commands
-        if arguments[1:2] == ["worker"] and Path(arguments[-1]).is_relative_to(folder)
+        for process in psutil.process_iter(["cmdline"])
+        if (process.info["cmdline"] or [])[1:] == ["worker"] and _folder(process) == str(folder)
     ]
+
+
+def _folder(process):
+    with contextlib.suppress(psutil.Error):
+        return process.environ().get("TEST_CLUSTER")
 
 
 def dask(folder):
@@ -39,5 +41,9 @@ def dask(folder):
         "silence_logs": logging.CRITICAL,
     }
     return LocalCluster(
-        n_workers=4, threads_per_worker=1, local_directory=str(folder), **local_only
+        n_workers=4,
+        threads_per_worker=1,
+        local_directory=str(folder),
+        env={"TEST_CLUSTER": str(folder)},
+        **local_only,
     )

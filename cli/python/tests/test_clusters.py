@@ -18,24 +18,24 @@ import psutil
 from clusters import wait_for, workers_in
 
 PROGRAM = isrlab._program()
-SWEEP = ["flapping-map", "--seeds=3"]
+SWEEP = ["sweep", "broker-killed", "--vary=broker.session.timeout.ms=3s..9s/4", "--seeds=4"]
 if os.environ.get("ISRLAB_MILLION"):
-    SWEEP = ["flapping-map", "--seeds=3907", "--duration=50ms"]
-ENDLESS = ["flapping-map", "--duration=100h"]
+    SWEEP = ["sweep", "flapping-map", "--seeds=3907", "--duration=50ms"]
+SEARCH = ["fuzz", "--profile=kafka-0.10.2", "--profile=kafka-4.4", "--seeds=300"]
+ENDLESS = ["sweep", "flapping-map", "--duration=100h"]
+EXIT_CODES = {"sweep": 0, "fuzz": 1}
 
 
 def setUpModule():
-    global WORK_DIR, LOCAL_RUN
+    global WORK_DIR
     # Paths must survive a shell.
     WORK_DIR = Path(
         unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="it's 5% "))
     ).resolve()
-    LOCAL_RUN = subprocess.run(
-        [PROGRAM, "sweep", *SWEEP, "--out=local"],
-        cwd=WORK_DIR,
-        capture_output=True,
-        text=True,
-    )
+    for command in (SWEEP, SEARCH):
+        arguments = [PROGRAM, *command, "--out", WORK_DIR / command[0]]
+        local = subprocess.run(arguments, capture_output=True, text=True)
+        assert local.returncode == EXIT_CODES[command[0]], local.stderr
 
 
 def digests(folder):
@@ -48,17 +48,14 @@ def wait_until_stopped(process):
     )
 
 
-def freeze_mid_shard():
-    """Stops a worker that has finished runs in an open journal, and returns it."""
+def freeze_busy_worker():
+    """Stops a worker that has begun its part, and returns it."""
     for worker in workers_in(WORK_DIR):
         with contextlib.suppress(psutil.Error):
             if worker.status() != psutil.STATUS_STOPPED:
                 worker.suspend()
                 wait_until_stopped(worker)
-                if any(
-                    file.path.endswith(".jsonl") and file.mode != "r" and file.position > 1500
-                    for file in worker.open_files()
-                ):
+                if worker.status() == psutil.STATUS_STOPPED and worker.cpu_times().user > 0:
                     return worker
                 worker.resume()
 
@@ -75,13 +72,15 @@ class Dask(unittest.TestCase):
     def start(self, *arguments):
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
         process = self.enterContext(
-            subprocess.Popen([PROGRAM, "sweep", *arguments], start_new_session=True, **pipes)
+            subprocess.Popen(
+                [PROGRAM, *arguments, "--out", self.out], start_new_session=True, **pipes
+            )
         )
         self.addCleanup(process.terminate)
         return process
 
     def submit(self, *arguments):
-        return self.start(*arguments, "--out", self.out, *self.on)
+        return self.start(*arguments, *self.on)
 
     def wait_for_exit(self, process, code):
         stderr = process.communicate(timeout=3600 if os.environ.get("ISRLAB_MILLION") else 300)[1]
@@ -89,19 +88,28 @@ class Dask(unittest.TestCase):
         return stderr
 
     def assert_matches_local_run(self, process):
-        stderr = self.wait_for_exit(process, LOCAL_RUN.returncode)
+        command = process.args[1]
+        stderr = self.wait_for_exit(process, EXIT_CODES[command])
         self.assertNotIn("error: ", stderr)
-        self.assertEqual(digests(self.out), digests(WORK_DIR / "local"))
+        self.assertEqual(digests(self.out), digests(WORK_DIR / command))
         return stderr
 
-    def test_a_search_gives_the_same_files(self):
-        search = [PROGRAM, "fuzz", "--profile=kafka-0.10.2", "--profile=kafka-4.4", "--seeds=300"]
-        local = WORK_DIR / f"{self.id()}.local"
-        for options in (["--out", local], ["--out", self.out, *self.on]):
-            process = subprocess.run(search + options, capture_output=True, text=True, timeout=300)
-            self.assertEqual(process.returncode, 1, process.stderr)
-        self.assertIn("KAFKA-1211.toml", digests(local))
-        self.assertEqual(digests(self.out), digests(local))
+    def assert_resumes(self, command):
+        process = self.submit(*command)
+        # The command cannot finish without this worker.
+        wait_for(freeze_busy_worker, "a busy worker")
+        wait_for(lambda: list(self.out.glob("parts/[0-9]*.json")), "a saved part")
+        os.killpg(process.pid, signal.SIGINT)
+        process.communicate(timeout=300)
+        # A violation outranks the interrupt.
+        self.assertIn(process.returncode, (3, EXIT_CODES[command[0]] or 3))
+        self.assertIn("continuing after", self.assert_matches_local_run(self.submit(*command)))
+
+    def test_an_interrupted_sweep_resumes(self):
+        self.assert_resumes(SWEEP)
+
+    def test_an_interrupted_search_resumes(self):
+        self.assert_resumes(SEARCH)
 
     def test_ctrl_c_cancels_the_workers(self):
         sweep = self.submit(*ENDLESS)
@@ -109,13 +117,13 @@ class Dask(unittest.TestCase):
         # A stopped worker cannot end by itself.
         workers[0].suspend()
         os.killpg(sweep.pid, signal.SIGINT)
-        self.assertIn("isrlab sweep --resume", self.wait_for_exit(sweep, 3))
+        self.wait_for_exit(sweep, 3)
         wait_for(lambda: not workers_in(WORK_DIR), "the end of the workers", 20)
 
     def install(self, script, workers):
         """Replaces isrlab on some of the workers."""
         program = WORK_DIR / "other-isrlab"
-        program.write_text(f"#!/bin/sh\n{script}\n")
+        program.write_text(f"#!/usr/bin/env bash\n{script}\n")
         program.chmod(0o755)
         client = self.enterContext(self.cluster.get_client())
         client.wait_for_workers(4)
@@ -126,32 +134,37 @@ class Dask(unittest.TestCase):
             workers=list(client.nthreads())[:workers],
         )
 
-    def test_killed_workers_do_not_change_the_output(self):
-        sweep = self.submit(*SWEEP)
-        killed, orphan = (wait_for(freeze_mid_shard, "a busy worker") for _ in range(2))
+    def assert_survives_killed_workers(self, command):
+        process = self.submit(*command)
+        killed, orphan = (wait_for(freeze_busy_worker, "a busy worker") for _ in range(2))
         killed.kill()
         orphan.parent().kill()
         orphan.resume()
-        self.assertIn("runs again", self.assert_matches_local_run(sweep))
+        self.assertIn("runs again", self.assert_matches_local_run(process))
 
-    def test_shards_avoid_broken_workers(self):
+    def test_killed_workers_do_not_change_a_sweep(self):
+        self.assert_survives_killed_workers(SWEEP)
+
+    def test_killed_workers_do_not_change_a_search(self):
+        self.assert_survives_killed_workers(SEARCH)
+        self.assertIn("KAFKA-1211.toml", digests(self.out))
+
+    def test_parts_avoid_broken_workers(self):
         self.install("exit 1", workers=3)
         self.assertIn("runs again", self.assert_matches_local_run(self.submit(*SWEEP)))
 
     def test_it_gives_up_if_all_workers_are_broken_and_one_machine_continues(self):
         self.install("echo no disk >&2; exit 3", workers=4)
         self.assertRegex(self.wait_for_exit(self.submit(*SWEEP), 3), "failed 5 times.*no disk")
-        self.assert_matches_local_run(self.start("--resume", self.out))
+        self.assert_matches_local_run(self.start(*SWEEP))
 
     def test_versions_must_agree(self):
-        self.install(
-            f"""sed -i 's/"version": "/&9/' "$2/round.json"; exec '{PROGRAM}' "$@" """, workers=4
-        )
+        self.install(f"""exec '{PROGRAM}' "$@" < <(sed -u 's/"version":"/&9/')""", workers=4)
         self.assertIn("install the same version", self.wait_for_exit(self.submit(*SWEEP), 2))
 
     def test_python_starts_a_local_cluster(self):
         local, remote = (
             isrlab.sweep("broker-killed", seeds=2, **options)
-            for options in ({}, {"on": "dask", "tasks": 1})
+            for options in ({}, {"on": "dask", "threads": 1})
         )
         self.assertEqual(digests(remote.folder), digests(local.folder))

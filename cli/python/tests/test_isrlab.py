@@ -33,9 +33,9 @@ class Package(unittest.TestCase):
 
     def test_a_search_needs_no_scenario(self):
         result = isrlab.fuzz(seeds=20, no_shrink=True, set={"fuzz.kinds": "crash,pause"})
-        self.assertEqual(result.data["runs"], 20)
-        faults = result.table("coverage").query("kind == 'fault'")
-        self.assertEqual(list(faults["name"]), ["crash", "pause"])
+        self.assertEqual(result.data["runs_finished"], 20)
+        faults = result.table("checks").query("kind == 'probe'")
+        self.assertEqual(sorted(faults["name"]), ["crash", "pause"])
 
     def test_a_longer_session_makes_the_outage_longer(self):
         result = isrlab.sweep(
@@ -71,7 +71,8 @@ class Package(unittest.TestCase):
     def test_a_shrunk_scenario_can_be_replayed(self):
         result = isrlab.shrink("acks-one-loses")
         self.assertLess(result.data["after"]["records"], result.data["before"]["records"])
-        self.assertIn("acks=1", isrlab.replay(result.data["toml"]).table("violations").to_csv())
+        checks = isrlab.replay(result.data["toml"]).table("checks")
+        self.assertIn("acks=1", set(checks["allowed_by"]))
 
     def test_models_are_checked(self):
         result = isrlab.check("timestamps")

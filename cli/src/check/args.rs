@@ -106,7 +106,7 @@ pub struct Common {
     /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`; only for isr, replication and kip-966
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub save: Option<PathBuf>,
-    /// Write results.csv, counterexamples and the input of `isrlab report` to this folder
+    /// Write results.csv, counterexamples and report.html to this folder
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub out: Option<PathBuf>,
 }

@@ -14,18 +14,21 @@ use std::path::{Path, PathBuf};
 pub use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 use isrlab_checker::Verdict;
-use isrlab_checker::trace::{Trace, itf};
+use isrlab_checker::trace::itf;
 use isrlab_models::check::{Cell, CheckError, Request, Results};
 use isrlab_models::parameter::{Argument, Values};
-use isrlab_reports::document::{CheckResults, CheckView, Counterexample, Detail, play_command};
-use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Replace, write_results};
-use isrlab_runner::{ExitCode, RunError, quoted};
+use isrlab_reports::document::check::{
+    CheckView, Detail, counterexample_text, document, page, results_csv,
+};
+use isrlab_reports::document::play_command;
+use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Manifest, REPORT_FILE};
+use isrlab_runner::{Check, CheckKind, CheckTotal, ExitCode, Outcome, RunError, Status, quoted};
 use progress::ProgressPrinter;
-use serde::Deserialize;
 use serde_json::json;
 
+use crate::annotate::unwritten;
 use crate::args::OutputOptions;
-use crate::{interrupt, output};
+use crate::{interrupt, output, paths};
 
 pub fn check(args: &CheckArgs) -> ExitCode {
     let code = args.request().and_then(|mut request| {
@@ -43,70 +46,95 @@ pub fn explore(args: &ExploreArgs) -> ExitCode {
 fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunError> {
     let (name, common) = (args.check.name, &args.options);
     // Lock the output folder first, so that a long search does not end in an error.
-    let claim = |folder| Folder::claim(folder, FolderKind::Check, name, Replace::Same);
+    let claim = |folder| {
+        Folder::claim(
+            folder,
+            Manifest::new(FolderKind::Check, name, command_line()),
+            // A check has no --force, so it replaces the check of any model.
+            Manifest::find(folder)
+                .is_ok_and(|it| it.is_some_and(|it| it.kind == FolderKind::Check)),
+        )
+    };
     let folder = common.out.as_deref().map(claim).transpose()?;
     let mut printer = ProgressPrinter::new(common.quiet, std::io::stderr().is_terminal());
     let results = args.check.run(request, &mut |event| {
         printer.print(&mut std::io::stderr(), event)
     });
+    let mut checks = Vec::new();
     let results = match results {
         Err(error @ CheckError::Contradiction(_)) => {
-            output::error(&error.to_string());
-            return Ok((ExitCode::Bug, Results::default()));
+            let check = Check::new(
+                CheckKind::SelfCheck,
+                "the searches agree",
+                Status::Violated,
+                error.to_string(),
+            );
+            checks.push(CheckTotal::new(check, common.strict));
+            Results {
+                check: name,
+                summary: vec![error.to_string()],
+                ..Results::default()
+            }
         }
         results => results.map_err(|error| RunError::refused(error.to_string()))?,
     };
-    let write_result = write_counterexamples(common, &results);
+    checks.extend(results.checks(common.strict, |trace| {
+        counterexample_text(trace, Detail::Story)
+    }));
+    let view = view(
+        common,
+        counterexample_command(args, &request.values, &results),
+    );
 
-    let check_code = exit_code(&results, common.strict);
-    let mut data = json!(results);
-    data["exit_code"] = json!(check_code as u8);
-    data["strict"] = json!(common.strict);
-    data["counterexample_command"] = json!(counterexample_command(args, &request.values, &results));
-    let report = CheckResults::deserialize(&data).expect("reports read what models write");
-    let mut document = report.document(&view(common));
-    let results_json = format!("{data}\n");
-    document.data = data;
-    let output_options = OutputOptions {
+    let mut traces = Vec::new();
+    if let Some(folder) = &common.traces {
+        traces = counterexample_files(&results, true);
+        traces
+            .iter()
+            .try_for_each(|(name, _)| paths::check_folder(&folder.join(name)))?;
+    }
+    let saved = write_counterexamples(common, &results, traces);
+    checks.extend(saved.as_ref().err().map(unwritten));
+    let in_folder = folder.map_or(Ok(None), |folder| {
+        write_folder(folder, &results, Outcome::of(&checks), &view)
+    });
+    checks.extend(in_folder.as_ref().err().map(unwritten));
+    let written = [saved, in_folder];
+
+    let mut document = document(&results, Outcome::of(&checks), &view);
+    document.data["strict"] = json!(common.strict);
+    let options = OutputOptions {
         junit: common.junit.clone(),
         format: common.format,
         quiet: false,
     };
-    let code = output_options.report(&document, Ok(report.cases()), check_code);
-
-    let mut scenario = write_result.as_ref().ok().cloned().flatten();
-    if let Some(folder) = folder {
-        let tables = [
-            (CheckResults::FILE, results_json.into_bytes()),
-            ("results.csv", report.csv()),
-        ];
-        let files = tables
-            .map(|(name, bytes)| (name.to_owned(), bytes))
-            .into_iter();
-        let counterexamples = counterexample_files(&results, false);
-        scenario = scenario.or(first_scenario(folder.path(), &counterexamples));
-        let files = files.chain(counterexamples).collect();
-        write_results(
-            &folder,
-            FolderKind::Check,
-            name,
-            &command_line(),
-            check_code as u8,
-            files,
-        )?;
-        let path = folder.path().display();
-        output::note(&format!(
-            "Wrote {path}; `isrlab report {path}` makes a page of it"
-        ));
+    let code = options.report(document, checks);
+    if let (Some(folder), [_, Ok(_)]) = (&common.out, &written) {
+        output::note(&format!("Wrote {}", folder.join(REPORT_FILE).display()));
     }
     if !common.quiet {
+        let scenario = written.into_iter().find_map(|result| result.ok()?);
         note_how_to_play(common, &results, scenario.as_deref());
     }
-    if let Err(error) = write_result {
-        output::error(&error.to_string());
-        return Ok((ExitCode::worst([code, ExitCode::Inconclusive]), results));
-    }
     Ok((code, results))
+}
+
+/// Writes the files of `--out`. Returns the path of the most important scenario among them.
+fn write_folder(
+    mut folder: Folder,
+    results: &Results,
+    outcome: Outcome,
+    view: &CheckView,
+) -> Result<Option<PathBuf>, RunError> {
+    folder.write("results.csv", &results_csv(results))?;
+    let files = counterexample_files(results, false);
+    for (name, content) in &files {
+        folder.write(name, content)?;
+    }
+    let page = page(document(results, outcome, view), &folder);
+    folder.write(REPORT_FILE, page.as_bytes())?;
+    folder.finish(outcome.exit_code())?;
+    Ok(first_scenario(folder.path(), &files))
 }
 
 /// Prints the command that opens the `saved` scenario, or else how to save the counterexample that was shown.
@@ -124,20 +152,6 @@ fn note_how_to_play(common: &Common, results: &Results, saved: Option<&Path>) {
         output::note(
             "To watch it in the browser, add --save run.toml, and then: isrlab play run.toml",
         );
-    }
-}
-
-fn exit_code(results: &Results, strict: bool) -> ExitCode {
-    if results.fails() {
-        ExitCode::Violated
-    } else if results.reports.iter().any(|report| !report.is_complete()) {
-        ExitCode::Inconclusive
-    } else if results.matrix.is_empty() {
-        ExitCode::NothingRan
-    } else if results.lacks_required || strict && !results.untested.is_empty() {
-        ExitCode::Inconclusive
-    } else {
-        ExitCode::Held
     }
 }
 
@@ -170,7 +184,7 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
     Some(format!("{command} --property {}", cell.property))
 }
 
-fn view(common: &Common) -> CheckView {
+fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
     let counterexamples = common.show.and_then(|show| match show {
         Show::None => None,
         Show::Ends => Some(Detail::Conclusion),
@@ -187,18 +201,22 @@ fn view(common: &Common) -> CheckView {
         full: common.full,
         properties,
         counterexamples,
+        counterexample_command,
     }
 }
 
 /// Writes the files of `--traces` and `--save`. Returns the path of the most important scenario among them.
-fn write_counterexamples(common: &Common, results: &Results) -> Result<Option<PathBuf>, RunError> {
+fn write_counterexamples(
+    common: &Common,
+    results: &Results,
+    traces: Vec<(String, Vec<u8>)>,
+) -> Result<Option<PathBuf>, RunError> {
     let mut first = None;
     if let Some(folder) = &common.traces {
         std::fs::create_dir_all(folder)
             .map_err(|source| RunError::io("create folder", folder, source))?;
-        let files = counterexample_files(results, true);
-        first = first_scenario(folder, &files);
-        for (name, content) in files {
+        first = first_scenario(folder, &traces);
+        for (name, content) in traces {
             AtomicFile::write(&folder.join(name), &content)?;
         }
     }
@@ -224,11 +242,6 @@ fn first_scenario(folder: &Path, files: &[(String, Vec<u8>)]) -> Option<PathBuf>
 /// Returns each counterexample as text and, if the simulator can replay it, as a scenario. `machine_readable` adds JSON
 /// and ITF.
 fn counterexample_files(results: &Results, machine_readable: bool) -> Vec<(String, Vec<u8>)> {
-    let text = |trace: &Trace| {
-        Counterexample::deserialize(json!(trace))
-            .expect("a trace")
-            .text(Detail::States)
-    };
     let (mut files, mut names) = (Vec::new(), BTreeSet::new());
     for cell in results.selected_cells() {
         let Some(trace) = results.trace(cell) else {
@@ -247,7 +260,7 @@ fn counterexample_files(results: &Results, machine_readable: bool) -> Vec<(Strin
             .find(|name| names.insert(name.clone()))
             .expect("some number is free");
         let formats = [
-            ("txt", Some(text(trace))),
+            ("txt", Some(counterexample_text(trace, Detail::States))),
             (
                 "json",
                 machine_readable.then(|| format!("{:#}\n", json!(trace))),

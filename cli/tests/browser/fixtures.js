@@ -39,11 +39,10 @@ export const test = base.extend({
     });
   },
 
-  /** Runs a command, writes its report and returns the report's URL. */
+  /** Runs a command and returns the URL of its report. */
   report: async ({ isrlab }, use, testInfo) => {
     await use((args, exitCodes = [0, 1]) => {
       isrlab([...args, "--out", "out", "--quiet"], exitCodes);
-      expect(isrlab(["report", "out", "--quiet"])).toBe("");
       return pathToFileURL(testInfo.outputPath("out", "report.html")).href;
     });
   },

@@ -54,8 +54,8 @@ test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open 
     await expectLayout(page, view);
     // Identical runs share a panel, which leaves three.
     await expectCharts(page, 3);
-    await expect(page.locator("#timeline .panel")).toHaveCount(3);
-    const title = page.locator("#timeline .panel h3").first();
+    await expect(page.locator("[data-figure=timeline] .panel")).toHaveCount(3);
+    const title = page.locator("[data-figure=timeline] .panel h3").first();
     expect(await title.evaluate((heading) => heading.firstChild.textContent)).toBe(
       "pre-4485, kafka-0.10.1",
     );
@@ -68,8 +68,8 @@ test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open 
 test("the timeline zooms from the whole run to a single fetch", async ({ report, open }) => {
   const page = await open(report(["replay", SCENARIO]));
   const timeline = page.locator("[data-figure=timeline]");
-  const chart = page.locator(".plot canvas").first();
-  const tooltip = page.locator(".tip").first();
+  const chart = timeline.locator(".plot canvas").first();
+  const tooltip = timeline.locator(".tip").first();
   const secondsShown = () => timeline.evaluate(({ dataset }) => dataset.to - dataset.from);
   await expect.poll(secondsShown).toBe(70);
 
@@ -95,7 +95,7 @@ test("the timeline zooms from the whole run to a single fetch", async ({ report,
     await expect.poll(secondsShown).toBeLessThan(1);
     await expect(tooltip).toHaveText(/^20\.000000 sISR check/);
     await expect(tooltip).toContainText("in the ISR: broker 1, broker 3");
-    const steps = page.locator(".panel details").first();
+    const steps = timeline.locator(".panel details").first();
     await steps.locator("summary").click();
     await expect(steps).toContainText("fetch of broker 2");
     await expect(steps).toContainText("1,998");
@@ -114,7 +114,7 @@ test("the timeline zooms from the whole run to a single fetch", async ({ report,
   });
 });
 
-test("tables sort and link to the timeline, and the theme changes", async ({ report, open }) => {
+test("tables sort, and the theme changes", async ({ report, open }) => {
   const page = await open(report(["replay", SCENARIO]));
   const firstCell = page.locator("#results tbody tr > *").first();
   const sortButtons = page.locator("#results th button");
@@ -128,13 +128,17 @@ test("tables sort and link to the timeline, and the theme changes", async ({ rep
   await sortButtons.nth(1).click();
   await expect(firstCell).toHaveText("pre-4485");
 
-  await page.locator("#changes tbody button").first().click();
-  await expect(page.locator("[data-figure=timeline]")).toHaveAttribute("data-exact", "true");
-
   await expect(page.locator("body")).toHaveCSS("background-color", BACKGROUND.light);
   await page.getByRole("button", { name: "Light or dark" }).click();
   await expect(page.locator("body")).toHaveCSS("background-color", BACKGROUND.dark);
   await expectCharts(page, 3);
+});
+
+test("a list selects the partition of the timeline", async ({ report, open }) => {
+  const page = await open(report(["replay", "broker-killed", "--profile", "kafka-4.4"]));
+  const timeline = page.locator("[data-figure=timeline]");
+  await timeline.locator("select").selectOption("orders-3");
+  await expect(timeline.locator(".panel h3")).toHaveText([/orders-3/]);
 });
 
 test("two fingers zoom the timeline", async ({ report, open }) => {
@@ -184,10 +188,10 @@ test("the results table fits a phone", async ({ report, open }) => {
 });
 
 for (const [subject, args, selector] of [
-  ["mirror lag", ["mirror-lag"], "#lag .panel"],
-  ["share group lag", ["share-lag"], "#lag .panel"],
-  ["timestamps", ["timestamps"], "#timestamps .panel"],
-  ["several seeds", [SCENARIO, "--seeds", "3"], "#timeline select"],
+  ["mirror lag", ["mirror-lag"], "[data-figure=lag] .panel"],
+  ["share group lag", ["share-lag"], "[data-figure=lag] .panel"],
+  ["timestamps", ["timestamps"], "[data-figure=timestamps] .panel"],
+  ["the worst of several seeds", [SCENARIO, "--seeds", "3"], "text=/worst (seed|of 3)/"],
   [
     "a failed expectation",
     [SCENARIO, "--set", "replica.lag.time.max.ms=30s", "--set", "expectations.scope=every-run"],
@@ -278,7 +282,7 @@ test("a hostile scenario is shown as text", async ({ report, open, complaints },
   });
 });
 
-test("a sweep is a heat map that describes each cell", async ({ report, open }) => {
+test("a sweep shows its grids and figures", async ({ report, open }) => {
   const ranges = [
     "replica.lag.time.max.ms=5s,10s,30s",
     "link.follower.latency=1ms..50ms/4",
@@ -288,30 +292,11 @@ test("a sweep is a heat map that describes each cell", async ({ report, open }) 
   for (const view of VIEWS) {
     const page = await open(url, view);
     await expectLayout(page, view);
-    await expectCharts(page, 1);
-    expect(await page.locator("#map td.heat").count()).toBeGreaterThanOrEqual(8);
+    await expect(page.locator("table").first()).toBeVisible();
+    const widths = await page
+      .locator("#figures img")
+      .evaluateAll((images) => images.map((image) => image.naturalWidth));
+    expect(widths.length).toBeGreaterThan(0);
+    expect(widths).not.toContain(0);
   }
-
-  const page = await open(url);
-  // The lists choose the metric, the two axes and the value of the third key.
-  await expect(page.locator("#map select")).toHaveCount(4);
-  // The highest value is at the top.
-  await expect(page.locator("#map tbody th").first()).toHaveText("50 ms");
-
-  const cell = page.locator("#map tbody tr:last-child td").first();
-  const description = page.locator(".selected-cell").first();
-  await cell.focus();
-  await expect(description).toContainText("pre-4485: isr_flaps 12");
-  await expect(description.locator("code").first()).toHaveText(
-    `isrlab replay ${SCENARIO} --profile pre-4485 --set replica.lag.time.max.ms=5s ` +
-      "--set link.follower.latency=1ms --set producer.p.record.bytes=100 --seed 1",
-  );
-  const before = await description.textContent();
-  await page.keyboard.press("ArrowUp");
-  await expect(description).not.toHaveText(before);
-
-  await page.locator("#map select").first().selectOption({ label: "isr_shrinks" });
-  await expect(page.locator("[data-map]")).toHaveAttribute("data-metric", "isr_shrinks");
-  await expect(cell).toHaveText("13");
-  await expectCharts(page, 1);
 });

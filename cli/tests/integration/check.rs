@@ -78,7 +78,6 @@ fn a_violated_guarantee_of_kafka_fails_everywhere() {
         csv.contains(",recovery-quorum,guarantee,not-tested,false,"),
         "{csv}"
     );
-    lab.run(&["report", "out"]).code(0);
     assert!(lab.read("out/report.html").contains("verdict bad"));
 }
 
@@ -355,12 +354,12 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     let (code, xml) = write(&format!("{SMALL} truncate-to-hw --log-size 3"));
     assert_eq!(code, ExitCode::Violated as u8);
     assert!(
-        xml.contains(r#"<failure message="violated: every member of"#),
+        xml.contains(r#"<failure message="the property weak-isr is violated: every member"#),
         "{xml}"
     );
     let (code, xml) = write(&format!("{SMALL} kip-320 --max-states 10"));
     assert_eq!(code, ExitCode::Inconclusive as u8);
-    assert_eq!(xml.matches("<skipped ").count(), 4);
+    assert_eq!(xml.matches("<error ").count(), 1);
     for check in [
         "timestamps --records 1",
         "mirror-lag --records 1 --rule jira",

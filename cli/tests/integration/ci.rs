@@ -49,16 +49,14 @@ fn a_replay_is_a_junit_report_of_its_expectations() {
     ])
     .code(1);
     let xml = lab.read("out.xml");
-    let head = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"isrlab wrong\" tests=\"3\" skipped=\"0\" \
-                failures=\"1\" errors=\"0\">\n    <testsuite name=\"pre-4485\" tests=\"3\"";
-    assert!(xml.starts_with(head), "{xml}");
+    assert_eq!(xml.matches("<failure").count(), 1, "{xml}");
     assert!(
         xml.contains("name=\"50 % &lt;of&gt; &quot;it&quot; &amp; more\""),
         "{xml}"
     );
     assert!(xml.contains("file=\"ci/wrong.toml\" line=\"16\""), "{xml}");
     assert!(
-        xml.contains("repeat  isrlab replay ci/wrong.toml --profile pre-4485 --seed 1"),
+        xml.contains("isrlab replay ci/wrong.toml --profile pre-4485 --seed 1"),
         "{xml}"
     );
     assert!(xml.contains("name=\"something is appended\""), "{xml}");
@@ -80,10 +78,7 @@ fn a_sweep_has_a_test_case_for_each_expectation_in_each_cell() {
     ];
     lab.run(&args).code(1);
     let xml = lab.read("out.xml");
-    assert!(
-        xml.contains("tests=\"7\" skipped=\"0\" failures=\"3\""),
-        "{xml}"
-    );
+    assert_eq!(xml.matches("<failure").count(), 3, "{xml}");
     assert!(
         xml.contains("name=\"something is appended [replica.lag.time.max.ms=6s]\""),
         "{xml}"
@@ -100,9 +95,8 @@ fn github_shows_what_failed_beside_its_line() {
         .output()
         .unwrap();
     let got = Got::of(args.join(" "), output).code(1);
-    let wanted = "::error file=ci/wrong.toml,line=16,title=wrong under pre-4485%3A 50 %25 <of> \"it\" & more::got \
-                  records_appended = 100 (seed 1), wanted records_appended = 1\n";
-    assert!(got.err.contains(wanted), "{}", got.err);
+    let wanted = "::error file=ci/wrong.toml,line=16,title=wrong under pre-4485%3A 50 %25 <of> \"it\" & more::";
+    got.err_has(wanted).err_has("records_appended = 100");
     assert!(
         !lab.run(&args).code(1).err.contains("::error"),
         "nobody else sees it"
@@ -130,7 +124,7 @@ fn a_violation_counts_even_if_the_junit_report_cannot_be_written() {
 
 #[cfg(unix)]
 #[test]
-fn the_action_replays_all_scenarios_and_writes_a_summary() {
+fn the_action_runs_all_commands_and_writes_a_summary() {
     let lab = Lab::new();
     let good = lab.run(&["show", "broker-killed"]).out;
     lab.write("good.toml", &good);
@@ -143,12 +137,57 @@ fn the_action_replays_all_scenarios_and_writes_a_summary() {
     let output = std::process::Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/action"))
         .current_dir(lab.path(""))
         .env("PATH", path.unwrap())
-        .env("SCENARIOS", "bad.toml good.toml")
+        .env("REPLAY", "bad.toml\n\n'good.toml'\n$(touch injected)")
+        .env("SWEEP", "good.toml --seeds 2")
+        .env("CHECK", "timestamps --records 1")
+        .env("FUZZ", "good.toml --seeds 1 --no-shrink")
         .env("GITHUB_STEP_SUMMARY", lab.path("summary.md"))
         .env("GITHUB_ACTIONS", "true")
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("::error file=bad.toml"));
-    assert_eq!(lab.read("summary.md").matches("Incidents").count(), 2);
+    assert_eq!(lab.read("summary.md").matches("```text").count(), 6);
+    assert!(!lab.path("injected").exists());
+    assert_eq!(
+        lab.names("isrlab-junit").join(" "),
+        "check-1.xml fuzz-1.xml replay-1.xml replay-2.xml sweep-1.xml"
+    );
+}
+
+#[test]
+fn the_gate_of_the_guide_depends_on_the_settings() {
+    let block = |language: &str| {
+        let mut blocks = include_str!("../../../docs/guides/ci.md").split("```");
+        blocks.find_map(|it| it.strip_prefix(language)).unwrap()
+    };
+    let lab = Lab::new();
+    lab.write("gate.toml", block("toml"));
+    lab.write("server.properties", block("properties"));
+    lab.run_line(block("sh")).code(0);
+    lab.write("producer.properties", "acks=1\nenable.idempotence=false");
+    lab.run_line(&format!(
+        "{} --properties producer.properties",
+        block("sh").trim()
+    ))
+    .code(1)
+    .out_has("records were lost");
+    lab.write(
+        "server.properties",
+        block("properties").replace("replicas=2", "replicas=3"),
+    );
+    lab.run_line(block("sh")).code(1);
+    assert!(lab.read("gate.xml").contains("<failure"));
+
+    lab.write(
+        "cluster.toml",
+        block("toml").split("[[fault]]").next().unwrap(),
+    );
+    for (min_isr, code) in [(2, 0), (1, 1)] {
+        lab.write(
+            "server.properties",
+            format!("min.insync.replicas={min_isr}"),
+        );
+        lab.run_line(block("shell")).code(code);
+    }
 }

@@ -11,9 +11,7 @@ fn a_replay_names_the_client_settings_that_differ() {
             .code(0)
     };
     let versions = "--profile kafka-2.5 --profile kafka-4.4";
-    replay(versions).out_has(
-        "These versions also differ in their clients: acks 1 or all, idempotence off or on",
-    );
+    replay(versions).out_has("differ in their clients: acks 1 or all, idempotence off or on");
     assert!(
         !replay(&format!("{versions} --set producer.p.acks=1"))
             .out

@@ -38,6 +38,10 @@ impl Lab {
         String::from_utf8(self.bytes(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }
 
+    pub fn json(&self, name: &str) -> Value {
+        serde_json::from_str(&self.read(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+    }
+
     pub fn bytes(&self, name: &str) -> Vec<u8> {
         std::fs::read(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }
@@ -114,10 +118,11 @@ impl Got {
         self
     }
 
+    /// The text may be wrapped or aligned in the output.
     #[track_caller]
     pub fn out_has(self, wanted: &str) -> Self {
         assert!(
-            self.out.contains(wanted),
+            self.out.contains(wanted) || unwrapped(&self.out).contains(wanted),
             "wanted in stdout\n~~~\n{wanted}\n~~~\ngot\n{}",
             self.shown()
         );
@@ -159,6 +164,23 @@ impl Got {
         serde_json::from_str(&self.out)
             .unwrap_or_else(|error| panic!("not JSON: {error}\n{}", self.shown()))
     }
+}
+
+/// Replaces every run of white space with one blank.
+pub fn unwrapped(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}
+
+/// Returns the first entry of `checks` with this name.
+#[track_caller]
+pub fn total<'a>(results: &'a Value, name: &str) -> &'a Value {
+    let checks = &results["checks"];
+    let found = checks
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["check"]["name"] == name);
+    found.unwrap_or_else(|| panic!("no {name} in {checks}"))
 }
 
 /// Checks that an object has exactly these fields.

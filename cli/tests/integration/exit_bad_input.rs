@@ -12,11 +12,7 @@ fn usage() {
     let lab = Lab::new();
     refused(&lab, &[], "Usage: isrlab <COMMAND>");
     refused(&lab, &["replay"], "<SCENARIO-or-FILE>");
-    refused(
-        &lab,
-        &["reply"],
-        "some similar subcommands exist: 'report', 'replay'",
-    );
+    refused(&lab, &["reply"], "'replay'");
     refused(&lab, &["replay", "healthy", "--sede", "1"], "--seed");
     refused(&lab, &["validate"], "<FILES>");
     refused(&lab, &["completions", "csh"], "[possible values: bash");
@@ -336,7 +332,7 @@ fn recorded_arrivals_as_spreadsheets_write_them() {
             .code(0)
             .json();
         assert_eq!(
-            json["variants"][0]["metrics"]["records_appended"]["mean"], 3.0,
+            json["cells"][0]["metrics"]["records_appended"]["mean"], 3.0,
             "{csv:?}"
         );
     }

@@ -10,19 +10,20 @@ fn a_library_scenario_holds_and_writes_its_folder() {
     got.out_has("Files in isrlab-out/kafka-4485-stall");
     let wanted = [
         "brokers.csv",
+        "checks.csv",
         "incidents.csv",
         "isr_changes.csv",
         "leadership.csv",
         "manifest.json",
         "overview.csv",
         "overview.svg",
+        "plan.json",
         "produce_latency.csv",
         "report.html",
         "summary.csv",
         "timeline.csv",
         "timeline.svg",
         "truncations.csv",
-        "violations.csv",
     ];
     let names = lab.names("isrlab-out/kafka-4485-stall");
     assert_eq!(names, wanted);
@@ -52,10 +53,7 @@ fn another_profile_skips_the_expectations_of_the_library() {
         "kafka-2.0",
         "--no-files",
     ];
-    lab.run(&args)
-        .code(0)
-        .err_is("")
-        .out_has("expectations were skipped.");
+    lab.run(&args).code(0).err_is("").out_has("was not tested");
 }
 
 #[test]

@@ -22,11 +22,14 @@ fn an_expectation_that_fails_says_what_came_and_how_to_repeat_it() {
         "3001ms",
     ]);
     // In a run that is longer than the file says, a number that is too small stays so.
-    let got = got.code(1).err_is("").out_has("✗ the follower is removed");
-    let got = got.out_has("expected isr_shrinks = 7, got isr_shrinks = 0");
+    let got = got
+        .code(1)
+        .err_is("")
+        .out_has("\"the follower is removed\" failed");
+    let got = got.out_has("got isr_shrinks = 0, expected exactly 7");
     let got = got.out_has("small.toml:15");
     let command = "isrlab replay small.toml --profile post-4485 --set duration=3001ms --seed 5";
-    let got = got.out_has(&format!("repeat it: {command}\n"));
+    let got = got.out_has(&format!("{command}\n"));
     let again = lab.run_line(command).code(1);
     assert!(
         again.out.contains("got isr_shrinks = 0"),
@@ -43,7 +46,7 @@ fn quiet_does_not_hide_what_is_wrong() {
     lab.run(&["replay", "small.toml", "--quiet", "--no-files"])
         .code(1)
         .err_is("")
-        .out_has("✗ the follower is removed");
+        .out_has("\"the follower is removed\" failed");
 }
 
 #[test]
@@ -56,9 +59,13 @@ fn the_json_tells_of_an_expectation_that_fails() {
         .err_is("")
         .json();
     assert_eq!(json["exit_code"], 1);
-    let expectation = &json["variants"][0]["expectations"][0];
-    assert_eq!(expectation["verdict"], "violated");
-    assert_eq!(expectation["got"], "isr_shrinks = 0");
+    let expectation = &total(&json, "the follower is removed")["check"];
+    assert_eq!(expectation["status"], "violated");
+    assert!(
+        expectation["evidence"]
+            .to_string()
+            .contains("isr_shrinks = 0")
+    );
     assert_eq!(expectation["place"], "small.toml:15");
 }
 
@@ -69,27 +76,11 @@ fn a_violation_shows_its_time_its_cause_and_the_command_that_repeats_it() {
     let got = lab
         .run(&["replay", "kafka-13141.toml", "--seed", "3"])
         .code(1);
-    let got = got.out_has("kafka-3.9-zk: in orders-0, first at 4.211 s; cause: KAFKA-13141");
-    let line = got
-        .out
-        .lines()
-        .find_map(|line| line.trim().strip_prefix("repeat it: "));
-    let line = line
-        .unwrap_or_else(|| panic!("no command that repeats it:\n{}", got.shown()))
-        .to_owned();
-    assert_eq!(
-        line,
-        "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3"
-    );
-    lab.run_line(&line)
-        .code(1)
-        .out_has("kafka-3.9-zk: in orders-0, first at 4.211 s; cause: KAFKA-13141");
-    assert!(
-        got.out
-            .contains("The property no-divergence is violated under all versions;"),
-        "{}",
-        got.shown()
-    );
+    let evidence = "in orders-0, first at 4.211 s; cause: KAFKA-13141";
+    let got = got.out_has(evidence);
+    let line = "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3";
+    got.out_has(line).out_has("no-divergence is violated");
+    lab.run_line(line).code(1).out_has(evidence);
 }
 
 #[test]
@@ -112,11 +103,7 @@ fn the_files_of_a_broken_run_are_whole_and_say_so() {
     {
         is_whole_csv(name, &lab.bytes(&format!("out/{name}")));
     }
-    let manifest: serde_json::Value = serde_json::from_str(&lab.read("out/manifest.json")).unwrap();
-    assert_eq!(
-        (&manifest["state"], &manifest["runs_finished"]),
-        (&"violated".into(), &1.into())
-    );
+    assert_eq!(lab.json("out/manifest.json")["exit_code"], 1);
 }
 
 #[test]
@@ -133,15 +120,11 @@ fn the_json_has_the_violation() {
         ])
         .code(1)
         .json();
+    let check = &total(&json, "no-divergence")["check"];
     assert_eq!(
-        (&json["exit_code"], &json["violations_total"]),
-        (&1.into(), &2.into())
+        [&check["status"], &check["cause"]],
+        ["violated", "KAFKA-13141"]
     );
-    let violation = &json["violations"][0];
-    assert_eq!(
-        (&violation["property"], &violation["cause"]),
-        (&"no-divergence".into(), &"KAFKA-13141".into())
-    );
-    assert_eq!(violation["at_ns"], 4_211_000_000_u64);
+    assert_eq!(check["violation"]["at_ns"], 4_211_000_000_u64);
     assert_eq!(json["runs_finished"], 2);
 }

@@ -11,7 +11,8 @@ fn results_of_another_scenario_are_replaced_by_force() {
     lab.write("out/notes.txt", "mine");
     let refused = lab.run(&["replay", "small.toml", "--out", "out"]).code(2);
     refused
-        .err_has("out holds a replay of kafka-4485-stall; nothing was changed")
+        .err_has("replay kafka-4485-stall")
+        .err_has("nothing was changed")
         .err_has("--force");
     assert!(lab.read("out/summary.csv").contains("kafka-4485-stall"));
     lab.run(&["replay", "small.toml", "--out", "out", "--force"])
@@ -153,8 +154,7 @@ fn a_pipe_in_a_folder_does_not_hang() {
     );
     for args in [
         &["replay", "healthy", "--out", "out"][..],
-        &["report", "out"],
-        &["sweep", "--resume", "out"],
+        &["check", "timestamps", "--out", "out"],
     ] {
         lab.run(args)
             .code(2)

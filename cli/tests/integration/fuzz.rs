@@ -1,4 +1,4 @@
-//! `isrlab fuzz` as a command. `reports/tests/integration/fuzz.rs` tests threads, resuming and workers.
+//! `isrlab fuzz` as a command. `parts.rs` tests resuming.
 
 use isrlab_sim::cluster::Condition;
 
@@ -41,9 +41,9 @@ fn a_broken_rule_is_found_and_can_be_allowed() {
         .out_has("high-watermark-within-isr");
     let hint = got.out.lines().find(|line| line.starts_with("    --allow"));
     let hint = hint.unwrap_or_else(|| panic!("{}", got.shown()));
-    lab.run_line(&format!("{search} {hint} --allow KAFKA-1211"))
+    lab.run_line(&format!("{search} {hint} --allow KAFKA-1211 --force"))
         .code(0)
-        .out_has("✓ No new failure in 40 runs")
+        .out_has("! No new failure in 40 runs")
         .out_has("Allowed, but never found: KAFKA-1211.");
 }
 
@@ -53,12 +53,7 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
     let search = "isrlab fuzz --seeds 6 --no-shrink --set min.insync.replicas=2 --set fixed=forgotten-proposal --set fuzz.kinds=crash,pause";
     for threads in ["1", "3"] {
         let got = lab.run_line(&format!("{search} --threads {threads} --out {threads}"));
-        assert!(
-            !got.code(0)
-                .err_has("runs/s")
-                .err
-                .contains("changes nothing")
-        );
+        assert!(!got.code(0).err.contains("changes nothing"));
     }
     for name in lab.names("1") {
         assert_eq!(
@@ -66,7 +61,7 @@ fn random_clusters_take_settings_and_give_the_same_bytes_on_any_threads() {
             lab.read(&format!("3/{name}"))
         );
     }
-    assert_eq!(lab.read("1/coverage.csv").matches(",fault,").count(), 2);
+    assert_eq!(lab.read("1/checks.csv").matches(",probe,").count(), 2);
 }
 
 #[test]
@@ -88,39 +83,30 @@ fn an_allowed_loss_fails_only_with_strict() {
 }
 
 #[test]
-fn a_failed_expectation_is_a_finding_and_a_resume_shrinks_it() {
+fn a_failed_expectation_is_a_finding_and_is_shrunk() {
     let lab = lab_with(
         "[[expect]]\nthat = \"the ISR never shrinks\"\nmetric = \"isr_shrinks\"\nequals = 0\n",
     );
-    lab.run_line("isrlab fuzz c.toml --seeds 2 --no-shrink --set fuzz.kinds=shutdown --set fuzz.faults.max=3 --out f")
+    let search =
+        "isrlab fuzz c.toml --seeds 2 --set fuzz.kinds=shutdown --set fuzz.faults.max=3 --out f";
+    lab.run_line(search)
         .code(1)
-        .out_has("--allow 'the ISR never shrinks'");
-    lab.run_line("isrlab sweep --resume f")
-        .code(2)
-        .err_has("isrlab fuzz --resume");
-    let json = lab
-        .run_line("isrlab fuzz --resume f --format json")
-        .code(1)
-        .json();
-    let shrunk = &json["found"][0]["examples"][0]["shrunk"];
+        .out_has("--allow 'the ISR never shrinks'")
+        .out_has("isrlab replay f/expectation.found.toml");
     assert_eq!(
-        *shrunk,
-        serde_json::json!({"file": "expectation.toml", "faults": 1})
+        lab.read("f/expectation.toml").matches("[[fault]]").count(),
+        1
     );
     lab.run_line("isrlab replay f/expectation.toml").code(1);
-    lab.run_line("isrlab report f").code(0);
     assert!(lab.read("f/report.html").contains("expectation.toml"));
-    lab.run_line("isrlab fuzz --resume f")
-        .out_has("isrlab replay f/expectation.found.toml");
-    let quiet = lab.run_line("isrlab fuzz --resume f -q").code(1);
-    assert!(quiet.out.contains("expectation.toml") && !quiet.out.contains("Coverage"));
+    lab.run_line(&format!("{search} -q"))
+        .code(1)
+        .out_has("expectation.toml");
     // Another search needs --force, and then removes all files of the old one.
     let other = "isrlab fuzz c.toml --seeds 1 --no-shrink --set fuzz.kinds=delete-records --out f";
-    for option in ["", " --restart"] {
-        lab.run_line(&format!("{other}{option}"))
-            .code(2)
-            .err_has("f holds the examples of another search");
-    }
+    lab.run_line(other)
+        .code(2)
+        .err_has("f holds the examples of another search");
     lab.run_line(&format!("{other} --force"));
     assert!(!lab.names("f").concat().contains("expectation"));
     // Without --out, another search gets the next free folder.
@@ -136,8 +122,8 @@ fn a_search_without_records_gets_no_green_tick() {
     lab.write("c.toml", CLUSTER.split_once("[[producer]]").unwrap().0);
     lab.run_line("isrlab fuzz c.toml --seeds 2")
         .code(3)
-        .out_has("? Nothing was tested under kafka-4.4: no record was acknowledged")
-        .out_has("add a [[producer]]");
+        .out_has("? No record was acknowledged")
+        .out_has("a [[producer]]");
 }
 
 #[test]
@@ -151,14 +137,14 @@ fn junit_has_a_case_for_each_expectation() {
         "isrlab fuzz c.toml --seeds 1 --set fuzz.kinds=pause --set fuzz.faults.max=1 --junit j.xml",
     )
     .code(1)
-    .out_has("\"never\" also fails without faults");
+    .out_has("also fails without faults");
     let junit = lab.read("j.xml");
     for (name, wanted) in [
         ("holds", (false, false)),
         ("dropped", (true, false)),
         ("never", (false, true)),
     ] {
-        let name = format!("name=\"expectation:{name}\"");
+        let name = format!("name=\"{name}\"");
         let cases = junit.split("<testcase").filter(|case| case.contains(&name));
         let outcomes = cases.map(|case| (case.contains("<skipped"), case.contains("<failure")));
         assert_eq!(Vec::from_iter(outcomes), [wanted], "{junit}");
@@ -206,10 +192,9 @@ fn bad_options_are_refused_before_the_first_run() {
     for (options, wanted) in [
         ("--allow KAFKA-1212", "did you mean \"KAFKA-1211\"?"),
         ("--allow zzzz", "forgotten-proposal"),
-        ("--resume nowhere", "holds no runs to continue"),
         ("--duration 10ms", "leaves no time for the faults"),
         ("--seeds 1 --budget 1s", "cannot be used with"),
-        ("--budget 1s --on dask", "needs --seeds N"),
+        ("--budget 1s --on dask", "needs --seeds"),
         (
             "--set replica.fetch.wait.max.ms=9s",
             "random scenarios cannot be drawn",

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Observer, RunOptions};
+use isrlab_sim::cluster::{METRICS, Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -56,14 +56,23 @@ fn results(path: &Path) -> Vec<(String, String, Value)> {
     if code == 2 {
         return rows;
     }
-    for cell in strict.json()["variants"].as_array().unwrap() {
+    let json = strict.json();
+    for cell in json["cells"].as_array().unwrap() {
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         let mut own = Vec::new();
-        for violation in cell["violations"].as_array().unwrap() {
+        let totals = json["checks"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|total| total["cell"] == cell["cell"]);
+        for check in totals.map(|total| &total["check"]) {
+            let Some(violation) = check.get("violation") else {
+                continue;
+            };
             let mut name = format!(
                 "violation {}:{}",
-                text(&violation["property"]),
-                text(&violation["cause"])
+                text(&check["name"]),
+                text(&check["cause"])
             );
             name.extend(
                 violation["allowed_by"]
@@ -77,16 +86,16 @@ fn results(path: &Path) -> Vec<(String, String, Value)> {
                 format!("{records} records in {partitions} partitions from {at} ns").into(),
             ));
         }
-        let metrics = cell["metrics"].as_object().unwrap();
-        own.extend(
-            metrics
-                .iter()
-                .map(|(name, metric)| (name.clone(), metric["max"].clone())),
-        );
+        own.extend(METRICS.iter().map(|metric| {
+            (
+                metric.name.to_owned(),
+                cell["metrics"][metric.name]["max"].clone(),
+            )
+        }));
         own.sort_by_key(|(name, value): &(String, Value)| (name.clone(), value.to_string()));
         rows.extend(
             own.into_iter()
-                .map(|(name, value)| (text(&cell["criterion"]), name, value)),
+                .map(|(name, value)| (text(&cell["profile"]), name, value)),
         );
     }
     rows

@@ -90,7 +90,6 @@ fn results_replace_links_and_do_not_wait_for_pipes() {
     lab.write("precious", "mine");
     lab.run_line("isrlab replay small.toml --out out").code(0);
     for (file, command) in [
-        ("out/report.html", "isrlab report out"),
         (
             "junit.xml",
             "isrlab replay small.toml --out other --junit junit.xml",
@@ -98,7 +97,7 @@ fn results_replace_links_and_do_not_wait_for_pipes() {
         ("trace.txt", "isrlab trace small.toml --out trace.txt"),
         (
             "out/index.html",
-            "isrlab play --export out --module precious",
+            "isrlab play --export out --module small.toml",
         ),
     ] {
         let path = lab.path(file);
@@ -113,7 +112,7 @@ fn results_replace_links_and_do_not_wait_for_pipes() {
         assert!(mkfifo.unwrap().success());
         lab.run_line(command).err_has("is not a regular file");
     }
-    lab.run_line("isrlab report out --out /dev/stdout")
+    lab.run_line("isrlab replay small.toml --no-files --junit /dev/stdout")
         .code(0)
-        .out_has("</html>");
+        .out_has("</testsuites>");
 }

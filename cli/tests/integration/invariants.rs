@@ -39,33 +39,33 @@ fn a_violation_shows_its_event_and_state_and_a_trace() {
         .code(1)
         .out_has("✗ The invariant full is violated")
         .out_has("in a-0 (follower 3), first at 25.001 s")
-        .out_has("✓ ordered: hw <= leo");
+        .out_has("1 invariant and");
     assert!(
-        lab.read("o/violations.csv")
-            .contains("invariant,full,,,false,25001")
+        lab.read("o/checks.csv")
+            .contains("invariant,full,violated,failed,1,1,,,25001")
     );
     assert!(lab.read("o/report.html").contains("in_isr = false"));
     assert!(lab.read("j.xml").contains("active faults = [stall]"));
     lab.run_line(trace_command(&got))
-        .code(1)
+        .code(0)
         .out_has("full (in_isr) is violated at 25.001 s: after the ISR");
     lab.run_line("isrlab trace s.toml --around violation")
-        .code(1);
+        .code(0);
     lab.run_line("isrlab trace s.toml --from 24s --to 25s")
         .code(0);
     let json = lab.run_line("isrlab replay s.toml --format json").json();
-    assert_eq!(json["violations"][0]["invariant"]["follower"], 3);
-    assert_eq!(json["variants"][0]["invariants"][1]["verdict"], "held");
+    assert_eq!(
+        total(&json, "full")["check"]["violation"]["invariant"]["follower"],
+        3
+    );
+    assert_eq!(total(&json, "ordered")["check"]["status"], "held");
 }
 
 #[test]
 fn an_undecided_invariant_fails_only_with_strict() {
     for (keys, message) in [
-        (
-            "premise = 'faults > 1'",
-            "not tested: its premise never held",
-        ),
-        ("within = '1m'", "not decided"),
+        ("premise = 'faults > 1'", "its premise never held"),
+        ("within = '1m'", "is undecided"),
     ] {
         let lab = lab_with(&[
             "[[invariant]]\nname = 'i'\ncondition = 'time < 44s'\n",
@@ -77,7 +77,7 @@ fn an_undecided_invariant_fails_only_with_strict() {
         lab.run_line("isrlab replay s.toml --strict").code(3);
         lab.run_line("isrlab sweep s.toml --seeds 2 --strict")
             .code(3)
-            .out_has("1 of 1 invariant could not be decided");
+            .out_has(message);
     }
 }
 
@@ -95,41 +95,34 @@ fn a_violation_can_be_expected() {
 }
 
 #[test]
-fn shards_of_a_sweep_merge_their_invariants() {
+fn a_sweep_checks_invariants_in_each_cell() {
     let lab = lab_with(&[]);
     lab.write("i.toml", [FULL, ORDERED].concat());
     let sweep = "isrlab sweep s.toml --invariants i.toml --vary fault.stall.for=1s,20s";
-    lab.run_line(&format!("{sweep} --shard 1/2 --out a"))
-        .code(0)
-        .out_has("2 invariants held");
-    lab.run_line(&format!("{sweep} --shard 2/2 --out b"))
-        .code(1);
     let got = lab
-        .run_line("isrlab merge a b --out m")
+        .run_line(sweep)
         .code(1)
-        .out_has("The invariant full is violated in 1 run")
-        .out_has("held in 1 cell; failed in 1 cell");
-    lab.run_line(trace_command(&got)).code(1);
-    lab.run_line("isrlab sweep --resume b")
-        .code(1)
+        .out_has("full is violated in 1 cell")
+        .out_has("1 of 2 cells pass")
         .out_has("follower 3");
+    lab.run_line(trace_command(&got)).code(0);
 }
 
 #[test]
 fn the_fuzzer_finds_and_shrinks_a_violation() {
     let lab = lab_with(&[FULL, ORDERED, NAMED]);
-    let search = "isrlab fuzz s.toml --seeds 6 --examples 1 --set fuzz.kinds=crash --out f";
+    let search = "isrlab fuzz s.toml --seeds 6 --set fuzz.kinds=crash --out f";
     lab.run_line(search)
         .code(1)
         .out_has("--allow full")
-        .out_has("The invariant ordered held in 6 runs.")
-        .out_has("No run tested the invariant named.");
+        .out_has("1 invariant and")
+        .out_has("named was not tested");
     lab.run_line("isrlab replay f/full.toml")
         .code(1)
-        .out_has("full: in_isr");
+        .out_has("full is violated");
     let allowed = format!("{search}2 --no-shrink --allow full");
     lab.run_line(&allowed).code(0);
-    lab.run_line(&format!("{allowed} --strict")).code(3);
+    lab.run_line(&format!("{allowed} --strict --force")).code(3);
 }
 
 #[test]
@@ -148,7 +141,7 @@ fn shrinking_keeps_the_invariant_and_the_fault_that_it_names() {
     );
     lab.run_line("isrlab replay small.toml")
         .code(0)
-        .out_has("your invariant; expected");
+        .out_has("named is violated as expected");
 }
 
 #[test]
@@ -157,7 +150,8 @@ fn a_rule_brings_its_invariants() {
     lab.write("r.toml", FULL);
     lab.run_line("isrlab replay s.toml --rule r.toml")
         .code(1)
-        .out_has("The invariant full is violated under kafka-4.4+r");
+        .out_has("The invariant full is violated")
+        .out_has("kafka-4.4+r: in a-0");
 }
 
 #[test]

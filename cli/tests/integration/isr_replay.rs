@@ -165,7 +165,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     let lab = Lab::new();
     let line = "isrlab check isr --rule pre-4485 --followers 1 --quiet --save saved.toml";
     lab.run_line(line).code(1).err_is("");
-    let replay = || lab.run_line("isrlab replay saved.toml --no-files");
+    let replay = || lab.run_line("isrlab replay saved.toml --no-files --format json");
     replay().code(0).out_has("the ISR check removes broker 2");
     lab.write(
         "saved.toml",

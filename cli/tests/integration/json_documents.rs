@@ -104,104 +104,46 @@ fn replay() {
             "verdict",
             "findings",
             "scenario",
+            "outcome",
             "exit_code",
-            "duration_ns",
-            "seeds",
             "command",
-            "runs",
             "runs_finished",
-            "variants",
-            "violations_total",
-            "violations",
-            "not_exercised",
-            "skipped",
-            "missing_total",
-            "missing",
+            "cells",
+            "checks",
+            "search",
             "folder",
         ],
     );
-    assert_eq!(
-        (&json["version"], &json["exit_code"]),
-        (&env!("CARGO_PKG_VERSION").into(), &0.into())
-    );
-    let variant = &json["variants"][0];
+    let cell = &json["cells"][0];
     has_fields(
-        variant,
+        cell,
         &[
-            "criterion",
-            "runs_finished",
-            "flapped",
-            "lags",
-            "timestamps",
+            "cell",
+            "profile",
+            "settings",
+            "outcome",
+            "runs",
+            "runs_failed",
+            "worst_seed",
             "metrics",
-            "expectations",
-            "exercised",
-            "not_tested",
-            "violations",
         ],
     );
-    has_fields(
-        &variant["flapped"],
-        &["runs", "share", "interval_95_wilson"],
-    );
-    let metric = [
-        "unit",
-        "runs",
-        "mean",
-        "standard_deviation",
-        "interval_95_t",
-        "min",
-        "max",
-    ];
-    for (name, value) in variant["metrics"].as_object().unwrap() {
-        has_fields(value, &metric);
-        assert!(
-            isrlab_sim::cluster::metric::Metric::find(name).is_some(),
-            "{name}"
-        );
+    for metric in cell["metrics"].as_object().unwrap().values() {
+        has_fields(metric, &["runs", "mean", "interval_95", "min", "max"]);
     }
-    assert_eq!(
-        variant["metrics"].as_object().unwrap().len(),
-        isrlab_sim::cluster::metric::METRICS.len()
-    );
+    let total = &json["checks"][0];
     has_fields(
-        &variant["expectations"][0],
+        total,
         &[
-            "expectation",
-            "verdict",
-            "runs_held",
-            "runs_premise_never_met",
-            "runs_violated",
-            "runs_inconclusive",
-            "seed",
-            "got",
-            "wanted",
-            "premise",
-            "place",
-            "command",
+            "cell", "profile", "settings", "outcome", "check", "seed", "runs", "command",
         ],
     );
     has_fields(
-        &variant["exercised"],
-        &[
-            "events",
-            "faults",
-            "isr_checks",
-            "join_attempts",
-            "invariant_checks",
-            "hw_within_isr_premise",
-            "acks_all_acknowledged",
-        ],
+        &total["check"],
+        &["kind", "name", "status", "cause", "evidence", "place"],
     );
-    has_fields(&json["folder"], &["path", "replaced", "files"]);
-    has_fields(&json["folder"]["files"][0], &["file", "rows", "sha256"]);
-    assert_eq!(
-        json["command"],
-        serde_json::from_str::<serde_json::Value>(
-            &lab.read("isrlab-out/kafka-4485-stall/manifest.json")
-        )
-        .unwrap()["command"]
-    );
+    let manifest = format!("{}/manifest.json", json["folder"].as_str().unwrap());
+    assert_eq!(json["command"], lab.json(&manifest)["command"]);
 }
 
 #[test]

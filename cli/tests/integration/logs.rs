@@ -37,10 +37,7 @@ fn logs_fill_the_tables_of_a_replay() {
         .json();
     lab.run(&["replay", "healthy", "--out", "found"])
         .code(2)
-        .err_has("holds a log report");
-    lab.run(&["report", "found"])
-        .code(2)
-        .err_has("run isrlab logs again");
+        .err_has("`isrlab logs server.log`");
 }
 
 #[test]
@@ -76,9 +73,9 @@ fn settings_of_real_brokers_are_used() {
     let got = got
         .err_has("not simulated: log.dirs")
         .err_has("not settings of Kafka: server.properties:3")
-        .err_has("1 of 2 settings are used");
+        .err_has("1 of 3 settings are used");
     assert_eq!(
-        got.json()["variants"][0]["metrics"]["isr_shrinks"]["mean"],
+        got.json()["cells"][0]["metrics"]["isr_shrinks"]["mean"],
         0.0
     );
     lab.write("server.properties", "replica.lag.time.max.ms=soon\n");
@@ -98,9 +95,8 @@ fn a_scenario_gives_its_settings_to_real_brokers() {
                  socket.send.buffer.bytes=-1\nzookeeper.session.timeout.ms=30000\n";
     lab.write("server.properties", got.out_is(lines).out);
     let replay = ["replay", "follower-pause", "--no-files", "--format", "json"];
-    let metrics = |more: &[&str]| {
-        lab.run(&[&replay[..], more].concat()).json()["variants"][0]["metrics"].take()
-    };
+    let metrics =
+        |more: &[&str]| lab.run(&[&replay[..], more].concat()).json()["cells"][0]["metrics"].take();
     assert_eq!(
         metrics(&[]),
         metrics(&["--properties", "server.properties"])

@@ -14,6 +14,7 @@ mod exit_violated;
 mod explore;
 mod folders;
 mod fuzz;
+mod gate;
 mod guard;
 #[cfg(unix)]
 mod hostile;
@@ -25,6 +26,9 @@ mod kip_966_replay;
 mod links;
 mod logs;
 mod overrides;
+#[cfg(unix)]
+mod parts;
+mod paths;
 mod play;
 mod progress;
 mod readme;

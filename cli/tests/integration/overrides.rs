@@ -16,7 +16,7 @@ fn a_setting_can_be_replaced() {
     ];
     let shrinks = |more: &[&str]| {
         let got = lab.run(&[&args[..], more].concat());
-        got.json()["variants"][0]["metrics"]["isr_shrinks"]["mean"]
+        got.json()["cells"][0]["metrics"]["isr_shrinks"]["mean"]
             .as_f64()
             .unwrap()
     };
@@ -52,11 +52,11 @@ fn profiles_replace_those_that_are_compared() {
         "pre-4485",
     ];
     let json = lab.run(&[&args[..], &more[..]].concat()).code(0).json();
-    let names: Vec<&str> = json["variants"]
+    let names: Vec<&str> = json["cells"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|variant| variant["criterion"].as_str().unwrap())
+        .map(|variant| variant["profile"].as_str().unwrap())
         .collect();
     assert_eq!(names, ["kafka-0.10.1", "pre-4485"]);
 }
@@ -83,8 +83,7 @@ fn the_manifest_makes_the_folder_again() {
     let command = manifest["command"].as_str().unwrap();
     let wanted = "isrlab replay 'my small.toml' --profile post-4485 --set producer.p.acks=1 --set duration=2s --seed 7 --seeds 2";
     assert_eq!(command, wanted);
-    lab.write("again.toml", manifest["scenario_text"].as_str().unwrap());
-    assert_eq!(lab.read("again.toml"), SMALL);
+    assert_eq!(lab.json("a/plan.json")["scenario"], SMALL);
     let again = command.replace("'my small.toml'", "my_small.toml");
     std::fs::rename(lab.path("my small.toml"), lab.path("my_small.toml")).unwrap();
     lab.run_line(&format!("{again} --out b")).code(0);
@@ -116,11 +115,11 @@ fn a_run_that_is_cut_short_says_so_and_fails_nothing() {
     let got = lab
         .run(&args)
         .code(0)
-        .out_has("? the old rule removes follower 2 at every check");
+        .out_has("the old rule removes follower 2 at every check");
     let flat = got.out.split_whitespace().collect::<Vec<_>>().join(" ");
-    let wanted = "this never happened: the run reached 40.000 s; it ended at 30.000 s";
+    let wanted = "the run reached 40.000 s; it ended at 30.000 s";
     assert!(flat.contains(wanted), "{}", got.shown());
-    let wanted = "this never happened: the run lasted 70s; it lasted 30s";
+    let wanted = "the run lasted 70s; it lasted 30s";
     assert!(flat.contains(wanted), "{}", got.shown());
     lab.run(&[&args[..], &["--strict"]].concat()).code(3);
     // What goes wrong within the time that is left is still wrong.
@@ -157,13 +156,12 @@ fn seeds_give_statistics() {
         .run(&args)
         .code(0)
         .out_has("seeds 10 to 14")
-        .out_has("Values are means over the runs");
+        .out_has("mean (95");
     let json = lab
         .run(&[&args[..], &["--format", "json"]].concat())
         .code(0)
         .json();
-    assert_eq!(json["seeds"], serde_json::json!([10, 11, 12, 13, 14]));
-    let records = &json["variants"][0]["metrics"]["records_appended"];
+    let records = &json["cells"][0]["metrics"]["records_appended"];
     let number = |key: &str| {
         records[key]
             .as_f64()
@@ -178,7 +176,7 @@ fn seeds_give_statistics() {
         "{}",
         got.shown()
     );
-    let interval = &records["interval_95_t"];
+    let interval = &records["interval_95"];
     has_fields(interval, &["low", "high"]);
     assert!(
         interval["low"].as_f64() < Some(number("mean"))
@@ -213,7 +211,7 @@ fn a_seed_that_is_given_replaces_the_scenarios() {
             seed,
         ]
         .concat();
-        lab.run(&args).code(0).json()["variants"][0]["metrics"].clone()
+        lab.run(&args).code(0).json()["cells"][0]["metrics"].clone()
     };
     assert_eq!(run(&["--seed", "3"]), run(&["--set", "seed=3"]));
     assert_ne!(run(&["--seed", "3"]), run(&["--seed", "4"]));
@@ -230,7 +228,7 @@ fn a_value_that_does_something_else_than_expected_is_noted() {
         "--set",
         "link.follower.latency=50ms",
     ];
-    let wanted = "note: link.follower.latency does not apply to link.far, which has its own response.latency";
+    let wanted = "note: link.follower.latency also replaces response.latency";
     lab.run(
         &[
             &["replay", "kafka-4485-stall", "--duration", "1s"],
@@ -277,14 +275,10 @@ fn overrides_are_checked_only_under_the_profiles_that_run() {
         .code(2)
         .err_has("does not exist under kafka-3.5");
     run("replay t.toml --profile kafka-4.4 --set KEY=3d --out r").code(0);
-    run("report r").code(0);
     run("trace t.toml --profile kafka-4.4 --set KEY=3d").code(0);
     run("trace t.toml --set KEY=3d").code(0);
     run("sweep t.toml --profile kafka-4.4 --vary KEY=3d,4d").code(0);
-    for part in 1..=2 {
-        run(&format!("sweep t.toml --profile kafka-4.4 --set KEY=3d --vary producer.p.rate=5/s,9/s --shard {part}/2 --out {part}")).code(0);
-    }
-    run("merge 1 2 --out all").code(0);
+    run("sweep t.toml --profile kafka-4.4 --set KEY=3d --vary producer.p.rate=5/s,9/s").code(0);
 }
 
 #[test]
@@ -309,7 +303,7 @@ fn a_version_ignores_the_properties_that_it_lacks() {
         .err_has("settings of topics or other clients: max.poll.records");
     let accepts = |got: &Got| {
         [0, 1].map(|variant| {
-            got.json()["variants"][variant]["metrics"]["timestamp_records_accepted"]["mean"]
+            got.json()["cells"][variant]["metrics"]["timestamp_records_accepted"]["mean"]
                 .as_f64()
                 .unwrap()
                 > 0.0
@@ -345,10 +339,8 @@ fn a_range_may_have_negative_durations() {
     let lab = lab_with_fast_clock();
     lab.run_line("isrlab sweep t.toml --vary producer.p.clock.offset=-1s..1s/3 --out s")
         .code(0);
-    let manifest: serde_json::Value = serde_json::from_str(&lab.read("s/manifest.json")).unwrap();
-    assert_eq!(
-        manifest["vary"][0]["values"],
-        serde_json::json!(["-1s", "0s", "1s"])
-    );
-    assert_eq!(manifest["vary"][0]["unit"], "ms");
+    let cells = lab.read("s/cells.csv");
+    let mut column = Vec::from_iter(cells.lines().map(|row| row.split(',').nth(3).unwrap()));
+    column.dedup();
+    assert_eq!(column, ["producer.p.clock.offset_ms", "-1000", "0", "1000"]);
 }

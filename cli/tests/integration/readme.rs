@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
-use isrlab_reports::SweepReport;
+use isrlab_reports::document;
 use isrlab_reports::figure::{self, Interpolation, Shape, Style};
-use isrlab_runner::folder::Source;
+use isrlab_reports::observer::Details;
+use isrlab_runner::folder::FolderKind;
+use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
 use snapbox::{Data, assert_data_eq, file};
 
 use crate::common::Lab;
@@ -30,14 +32,13 @@ fn the_readme_shows_what_the_main_command_prints() {
         output.lines().count() <= 20 && output.lines().all(|line| line.chars().count() <= 100),
         "{output}"
     );
-    assert!(!output.contains("(0"), "an empty file is listed: {output}");
     let survey = lab.run_line("isrlab check isr --junit isr.xml").code(0).out;
     assert!(
         survey.lines().count() <= 35 && survey.lines().all(|line| line.chars().count() <= 100),
         "{survey}"
     );
     let xml = lab.read("isr.xml");
-    assert!(xml.contains("stays-in-isr is violated as documented") && !xml.contains("<failure"));
+    assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
     let line = "isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr";
     let failure = lab.run_line(line).code(1).out;
     assert_shows(
@@ -66,7 +67,7 @@ fn a_changed_setting_gives_the_full_report() {
         ])
         .out;
     assert!(
-        output.contains("Skipped expectations") && !output.contains("Three healthy brokers"),
+        output.contains("was not tested") && !output.contains("Three healthy brokers"),
         "{output}"
     );
 }
@@ -102,22 +103,34 @@ fn first_removal_rate(round_trip_ms: f64) -> f64 {
 
 #[test]
 fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
-    let lab = Lab::new();
-    assert_shows(
-        "docs/guides/sweep.md",
-        &[lab.run(&["sweep", "flapping-map"]).code(0).out.trim_end()],
-    );
-    let folder = lab.path("isrlab-out/flapping-map-sweep");
-    let manifest = Source::open(&folder).unwrap().manifest().unwrap();
-    let report = SweepReport::read(&folder, &manifest, Vec::new()).unwrap();
-    let mut map = figure::regions(&report).unwrap();
-    assert_eq!(
-        figure::svg::draw(&map),
-        lab.read("isrlab-out/flapping-map-sweep/heat-map-regions.svg")
-    );
+    let text = include_str!("../../../scenarios/library/flapping-map.toml");
+    let scenario = isrlab_scenarios::Scenario::parse(text, "flapping-map").unwrap();
+    let sweep = scenario.sweep().unwrap().clone();
+    let mut plan = Plan {
+        kind: FolderKind::Sweep,
+        axes: sweep.axes,
+        ..Plan::replay(scenario, "flapping-map")
+    };
+    plan.seeds.count = sweep.seeds;
+    let records = parallel(cores(), plan.runs(), |run| {
+        let (cell, seed) = plan.run(run);
+        run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)
+    });
+    let results = Results::of::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
+    assert_eq!(results.outcome().exit_code() as u8, 0);
+    let details = Details::default();
+    let output = document::runs(&results, &details, Vec::new(), None).text();
+    assert_shows("docs/guides/sweep.md", &[&output]);
+    let mut figures = figure::figures(&results, &details.recording).into_iter();
+    let mut map = figures.find(|it| it.name == "heat-map-regions").unwrap();
 
     // The scenario lists the rates from the top row down, and the round trips from the left.
-    let [rates, round_trips] = [0, 1].map(|key| report.keys[key].numbers.clone().unwrap());
+    let [gaps, latencies] = [0, 1].map(|key| {
+        let values = plan.axes[key].values().iter();
+        values.map(|it| it.text().trim_end_matches("ms").parse::<f64>().unwrap())
+    });
+    let rates = Vec::from_iter(gaps.map(|ms| 1_000.0 / ms));
+    let round_trips = Vec::from_iter(latencies.map(|ms| 2.0 * ms));
     let marks = &mut map.panels[0].subplots[0].marks;
     let figure::Data::Cells { values, .. } = &marks[0].data else {
         panic!("a map has cells")
@@ -215,7 +228,13 @@ fn the_guide_to_own_rules_shows_what_its_commands_print() {
             paragraph(replay, 2).split("\nAlways").next().unwrap(),
             check,
             &paragraph(low_load, 1),
-            &paragraph(violation, 2),
+            violation
+                .split("\nChecks\n")
+                .nth(1)
+                .unwrap()
+                .split("\n  ! ")
+                .next()
+                .unwrap(),
             paragraph(recovery, 2)
                 .split("\nstays-in-isr")
                 .next()

@@ -2,10 +2,6 @@
 
 use crate::common::Lab;
 
-fn manifest(lab: &Lab, folder: &str) -> serde_json::Value {
-    serde_json::from_str(&lab.read(&format!("{folder}/manifest.json"))).unwrap()
-}
-
 #[test]
 fn a_rule_runs_beside_the_scenarios_profiles_or_on_top_of_the_given_ones() {
     let lab = Lab::new();
@@ -13,10 +9,10 @@ fn a_rule_runs_beside_the_scenarios_profiles_or_on_top_of_the_given_ones() {
     lab.run(&["list", "--rules"]).code(0).out_has("rejoin-wait");
     let profiles = |options: &str| {
         lab.run_line(&format!(
-            "isrlab replay kafka-4485 --duration 1s --out o {options}"
+            "isrlab replay kafka-4485 --duration 1s --out o --force {options}"
         ))
         .code(0);
-        serde_json::from_value::<Vec<String>>(manifest(&lab, "o")["profiles"].take()).unwrap()
+        serde_json::from_value::<Vec<String>>(lab.json("o/plan.json")["profiles"].take()).unwrap()
     };
     assert_eq!(
         profiles("--rule pre-4485.toml"),
@@ -60,7 +56,7 @@ fn the_invariants_of_a_scenario_can_be_checked_elsewhere() {
 }
 
 #[test]
-fn a_sweep_varies_a_parameter_and_its_parts_merge_without_the_rule_file() {
+fn a_sweep_varies_a_parameter_and_its_command_repeats_it() {
     let lab = Lab::new();
     lab.write(
         "r.toml",
@@ -68,19 +64,11 @@ fn a_sweep_varies_a_parameter_and_its_parts_merge_without_the_rule_file() {
     );
     let sweep = "isrlab sweep follower-pause --rule r.toml --vary rule.limit=1s,1h";
     lab.run_line(&format!("{sweep} --out whole")).code(0);
-    lab.run_line(&format!("{sweep} --shard 1/2 --out a"))
-        .code(0);
-    lab.run_line(&format!("{sweep} --shard 2/2 --out b"))
-        .code(0);
-    let command = manifest(&lab, "whole")["command"].take();
+    let command = lab.json("whole/manifest.json")["command"].take();
     lab.run_line(&format!("{} --out again", command.as_str().unwrap()))
         .code(0);
-    std::fs::remove_file(lab.path("r.toml")).unwrap();
-    lab.run_line("isrlab merge a b --out merged").code(0);
-    for folder in ["merged", "again"] {
-        assert_eq!(manifest(&lab, folder), manifest(&lab, "whole"));
-    }
     let cells = lab.read("whole/cells.csv");
+    assert_eq!(lab.read("again/cells.csv"), cells);
     let hits = |limit_ms| cells.contains(&format!(",r,{limit_ms},shrunk,share,1,1,"));
     assert!(hits(1_000) && !hits(3_600_000), "{cells}");
 }
@@ -90,7 +78,7 @@ fn a_trace_shows_the_run_of_the_rule() {
     Lab::new()
         .run_line("isrlab trace kafka-4485 --duration 21s --rule pre-4485 --around isr-shrink --format jsonl")
         .code(0)
-        .out_has("\"criterion\":\"custom-pre-4485\"")
+        .out_has("\"profile\":\"custom-pre-4485\"")
         .out_has("\"rule\"");
 }
 
@@ -98,7 +86,7 @@ fn a_trace_shows_the_run_of_the_rule() {
 fn the_fuzzer_finds_an_unsafe_rule_and_its_example_needs_no_other_file() {
     let lab = Lab::new();
     lab.write("eager.toml", "joins = 'true'");
-    lab.run_line("isrlab fuzz --profile kafka-4.4 --rule eager.toml --seeds 8 --no-shrink --examples 1 --out o")
+    lab.run_line("isrlab fuzz --profile kafka-4.4 --rule eager.toml --seeds 8 --no-shrink --out o")
         .code(1)
         .out_has("kafka-4.4+eager");
     let example = lab

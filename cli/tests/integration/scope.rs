@@ -1,6 +1,6 @@
 //! Which runs an expectation applies to, and what happens if there are none.
 
-use crate::common::{Lab, SMALL};
+use crate::common::{Lab, SMALL, total};
 
 /// A folder with `s.toml`, whose only expectation fails wherever it applies.
 fn lab(top: &str, expect: &str) -> Lab {
@@ -32,16 +32,15 @@ fn an_expectation_as_written_is_skipped_in_a_what_if() {
         let got = lab
             .run_line(&format!("isrlab {command} --junit s.xml"))
             .code(0);
-        got.out_has("1 expectation was skipped.")
-            .out_has("1 skipped, because no run")
-            .out_has("nothing is appended");
+        got.out_has("\"nothing is appended\" was not tested");
         assert!(lab.read("s.xml").contains("<skipped"), "{command}");
         let json = lab
             .run_line(&format!("isrlab {command} --strict --format json"))
             .code(3)
             .json();
         assert_eq!(
-            json["skipped"][0]["expectation"], "nothing is appended",
+            total(&json, "nothing is appended")["check"]["status"],
+            "not-tested",
             "{command}"
         );
     }
@@ -58,13 +57,6 @@ fn another_compare_does_not_drop_an_expectation_silently() {
         .run_line(command)
         .code(3)
         .out_has("no run uses post-4485");
-}
-
-#[test]
-fn an_expectation_with_conditions_is_not_skipped_in_a_replay() {
-    lab("", "cells = 'replica.lag.time.max.ms < 5s'")
-        .run_line("isrlab replay s.toml --no-files --strict")
-        .code(0);
 }
 
 #[test]

@@ -277,25 +277,6 @@ fn a_note_says_that_an_env_file_is_not_read() {
 }
 
 #[test]
-fn a_result_folder_does_not_need_the_reassignment_plan() {
-    let lab = lab();
-    let fault =
-        "[[fault]]\nname = 'move'\nkind = 'reassignment'\nat = '1s'\nfile = 'reassign.json'\n";
-    lab.write("s.toml", format!("{SCENARIO}{fault}"));
-    lab.run_line("isrlab replay s.toml --out r").code(0);
-    for (part, folder) in [("1/2", "a"), ("2/2", "b")] {
-        lab.run_line(&format!(
-            "isrlab sweep s.toml --vary num.io.threads=1,2 --shard {part} --out {folder}"
-        ))
-        .code(0);
-    }
-    std::fs::remove_file(lab.path("reassign.json")).unwrap();
-    for command in ["report r", "merge a b --out all", "sweep --resume all"] {
-        lab.run_line(&format!("isrlab {command}")).code(0);
-    }
-}
-
-#[test]
 fn a_file_for_another_command_names_that_command() {
     let lab = lab();
     lab.write(
@@ -375,7 +356,7 @@ fn a_scenario_names_a_reassignment_plan() {
     );
     assert_ne!(both, by_hand);
     assert_eq!(results(&fault("move", "file = 'plan.json'")), both);
-    assert!(lab.read("r/manifest.json").contains("log_dirs"));
+    assert!(lab.read("r/plan.json").contains("log_dirs"));
     for (duration, verdict) in [
         ("5s", "for 2 partitions and finished at"),
         ("1050ms", "move had completed 0 of 2 partitions"),

@@ -207,9 +207,19 @@ fn a_failed_expectation_keeps_its_question() {
         let length_ms = (fault.end().unwrap() - fault.at.0).as_millis();
         assert!(length_ms <= 10_000 && length_ms % 1_000 == 0, "{text}");
     }
-    let story = Story::of(&result).unwrap().paragraphs.concat();
+    let story = Story::of(
+        &result.scenario,
+        &result.profile,
+        &result.finding,
+        &result.checks,
+        result.fails_without_faults,
+        |spec, seed, observer| {
+            isrlab_runner::simulate(spec, seed, None, observer, &mut |_| true).unwrap()
+        },
+    );
+    let story = story.unwrap().paragraphs.concat();
     for part in [
-        "and should be at most 15000 ms",
+        "at most 15 s",
         "(waits for follower 2, waits for follower 3)",
         "broker 3 is unfenced",
     ] {

@@ -43,10 +43,10 @@ fn a_longer_request_timeout_lets_a_slow_fetch_finish() {
     let run = |timeout| Lab::new().run(&["replay", file, "--no-files", "--set", timeout]);
     run("request.timeout.ms=39s")
         .code(0)
-        .out_has("The expectation held");
+        .out_has("1 expectation and");
     run("request.timeout.ms=41s")
         .code(1)
-        .out_has("1 of 1 expectation failed");
+        .out_has("✗ The expectation");
 }
 
 /// The leader is cut off, so many requests are on the way at the same time.
@@ -61,7 +61,7 @@ fn requests_without_responses_are_counted_and_told_apart() {
         format!("{cluster}\n[[producer]]\nname = 'p'\nacks = 0\nrate = '10/s'\n{cut}"),
     );
     lab.run_line("isrlab replay s.toml --no-files --profile kafka-3.9")
-        .out_has("101 of 201 records");
+        .out_has("no outcome at the end: 101 of 201");
     let trace =
         lab.run_line("isrlab trace s.toml --profile kafka-3.9 --from 15s --kind request-sent");
     trace.out_has("request 151 ").out_has("request 152 ");

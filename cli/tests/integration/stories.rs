@@ -16,13 +16,13 @@ fn send(request: Value) -> Value {
     serde_json::from_str(&response).unwrap()
 }
 
-/// Runs a scenario as the page does. Its verdict must name `violation`, and its steps must follow the run.
+/// Runs a scenario as the page does. Its results must name `violation`, and its steps must follow the run.
 #[track_caller]
 fn assert_is_story(text: &str, profile: &str, violation: &str) -> Vec<f64> {
     let run = send(json!({ "type": "run", "text": text, "name": "mine", "profiles": [] }));
     let verdict = run["verdict"].to_string();
     assert!(
-        verdict.contains('✗') && verdict.contains(violation),
+        verdict.contains(['✗', '!']) && format!("{verdict}{}", run["results"]).contains(violation),
         "{verdict} {}",
         run["problem"]
     );
@@ -56,15 +56,14 @@ fn played(output: &str) -> &str {
 fn a_finding_of_fuzz_is_a_story() {
     let lab = Lab::new();
     let search = "isrlab fuzz --seeds 40 --profile kafka-3.9 --rule hybrid --set defects=no-high-watermark-check \
-                  --set fuzz.kinds=crash,partition --examples 1";
+                  --set fuzz.kinds=crash,partition";
     for (options, is_shrunk) in [("--out a --no-shrink", false), ("--out b", true)] {
         let got = lab.run_line(&format!("{search} {options}")).code(1);
         let file = played(&got.out);
         assert_eq!(!file.ends_with(".found.toml"), is_shrunk, "{file}");
         assert_is_story(&lab.read(file), "kafka-3.9+hybrid", "violated");
-        lab.run(&["report", &file[..1]]).code(0);
         let page = lab.read(&format!("{}/report.html", &file[..1]));
-        assert!(page.contains(&format!("isrlab play {file}")));
+        assert!(page.contains(&format!("isrlab play {}", &file[2..])));
     }
 }
 
@@ -106,7 +105,6 @@ fn a_check_and_its_page_say_how_to_watch_a_counterexample() {
         file.ends_with("weak-isr.toml") && lab.path(file).exists(),
         "{file}"
     );
-    lab.run(&["report", "c"]).code(0);
     assert!(
         lab.read("c/report.html")
             .contains(&format!("isrlab play {file}"))

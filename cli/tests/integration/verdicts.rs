@@ -7,15 +7,10 @@ use isrlab_runner::Control;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use crate::common::Lab;
+use crate::common::{Lab, unwrapped};
 
 fn case(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cases/{name}.toml"))
-}
-
-/// The text with every run of white space as one blank.
-fn unwrapped(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// File, exit code, and parts of the output.
@@ -24,43 +19,35 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         "forgotten-proposal",
         1,
         &[
-            "✗ committed-is-kept",
-            "75 of 300 acknowledged records lost (cause: forgotten-proposal)",
+            "✗ The property committed-is-kept",
+            "were lost: 75 of 300 (cause: forgotten-proposal)",
         ],
     ),
     (
         "removed-replica-is-elected",
         1,
         &[
-            "✗ committed-is-kept",
-            "150 of 1,200 acknowledged records lost (cause: removed-replica-elected)",
+            "✗ The property committed-is-kept",
+            "were lost: 150 of 1,200 (cause: removed-replica-elected)",
         ],
     ),
     (
         "removed-replica-called-unclean",
         1,
         &[
-            "✗ committed-is-kept",
-            "867 of 2,300 acknowledged records lost (cause: removed-replica-elected)",
+            "✗ The property committed-is-kept",
+            "were lost: 867 of 2,300 (cause: removed-replica-elected)",
         ],
     ),
-    (
-        "false-divergence",
-        0,
-        &["records_diverged = 0", "No property was violated"],
-    ),
-    (
-        "false-read-then-lost",
-        0,
-        &["! Records waited", "No property was violated"],
-    ),
+    ("false-divergence", 0, &["1 expectation and"]),
+    ("false-read-then-lost", 0, &["! Records waited"]),
     (
         "grey-green-tick",
         0,
         &[
             "! Records waited for up to 118.2 s",
             "t-0, t-3 1 118.2 s",
-            "kafka-3.7 110.1 s 118.2 s",
+            "kafka-3.7 118.2 s 5 s 110.1 s",
         ],
     ),
     (
@@ -68,56 +55,48 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         1,
         &[
             "broker 3 halted at 45.134 s and stayed down (KAFKA-3410)",
-            "✗ recovers",
+            "✗ The property recovers",
         ],
     ),
     (
         "hidden-buffer-stall",
         0,
-        &["42.3–63.4 s t-1, t-4 2 17.722 s – "],
+        &["42.3–63.4 s t-1, t-4 2 17.722 s during"],
     ),
     (
         "kafka-19522",
         1,
         &[
-            "fenced-not-in-isr is violated under kafka-4.0;",
-            "cause: KAFKA-19522",
-            "The expectation held",
+            "fenced-not-in-isr is violated under kafka-4.0 (cause: KAFKA-19522)",
+            "1 expectation and",
         ],
     ),
     (
         "late-ack-not-counted",
         0,
-        &["5 of 1,200 acknowledged records lost (cause: acks=1)"],
+        &["were lost: 5 of 1,200 (cause: acks=1)"],
     ),
     (
         "late-ack-then-election",
         0,
-        &["555 of 1,200 acknowledged records lost (cause: unclean-election)"],
+        &["were lost: 555 of 1,200 (cause: unclean-election)"],
     ),
     (
         "leader-disk-hangs",
         0,
-        &["! Records waited for up to 25.404 s", "(leader slow)"],
+        &["! Records waited for up to 25.404 s", "leader slow"],
     ),
-    (
-        "loss-before-healing",
-        0,
-        &["88 of 100 acknowledged records lost"],
-    ),
+    ("loss-before-healing", 0, &["were lost: 88 of 100"]),
     (
         "loss-missing-in-table",
         0,
-        &[
-            "5 of 1,200 acknowledged records lost (cause: acks=1)",
-            "a-0 1 → 2 5 ",
-        ],
+        &["were lost: 5 of 1,200 (cause: acks=1)", "a-0 1 → 2 5 "],
     ),
     (
         "lost-undercounted",
         0,
         &[
-            "12,000 of 54,000 acknowledged records lost",
+            "were lost: 12,000 of 54,000",
             "t-0 1 → 2 6,000",
             "t-3 1 → 3 6,000",
         ],
@@ -125,28 +104,25 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "replication-factor-raised",
         0,
-        &["✓ Every replica stayed in the ISR", "The expectation held"],
+        &["✓ No client was harmed", "1 expectation and"],
     ),
     (
         "slow-disk-is-green",
         0,
         &["! Records waited for up to 65.412 s"],
     ),
-    (
-        "two-outage-lengths",
-        0,
-        &["not writable for up to 55.611 s", "55.073 s 55.611 s"],
-    ),
+    ("two-outage-lengths", 0, &["55.073 s 55.611 s"]),
     (
         "unclean-leader-is-dead",
         0,
-        &["550 of 1,200 acknowledged records lost (cause: unclean-election)"],
+        &["were lost: 550 of 1,200 (cause: unclean-election)"],
     ),
     (
         "wrong-cause",
         0,
         &[
-            "kafka-0.9.0 and kafka-0.11.0: 2,228 of 5,419 acknowledged records lost (cause: power-loss)",
+            "! Acknowledged records were lost: 2,228 of 5,419",
+            "cause: power-loss",
         ],
     ),
 ];
@@ -169,7 +145,10 @@ fn every_case_has_its_verdict() {
                 got.shown()
             );
         }
-        let mut lines = got.out.lines().filter(|line| !line.contains("repeat it:"));
+        let mut lines = got
+            .out
+            .lines()
+            .filter(|line| !line.contains("isrlab replay"));
         assert_eq!(lines.find(|line| line.chars().count() > 100), None);
     }
 }
@@ -187,7 +166,7 @@ fn a_violation_must_be_expected_by_name_and_must_then_happen() {
     };
     run("violates = \"committed-is-kept\"", " --strict")
         .code(0)
-        .out_has("Kafka; expected)");
+        .out_has("violated as expected");
     run(
         "violates = \"committed-is-kept\"\ncause = \"removed-replica-elected\"",
         "",
@@ -222,7 +201,7 @@ fn a_sweep_has_the_exit_codes_of_a_replay() {
                 let (path, options) = (case(name), ["--seeds", "2", "--out", verb, "--force"]);
                 let got =
                     lab.run(&[&[verb, path.to_str().unwrap()], &options[..], strict].concat());
-                got.code(code).out_has("✗ Acknowledged records were lost");
+                got.code(code).out_has("records were lost");
             }
         }
     }
@@ -231,7 +210,7 @@ fn a_sweep_has_the_exit_codes_of_a_replay() {
 #[test]
 fn the_stall_of_a_replaced_leader_ends_when_it_resigns() {
     let line = "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --no-files --format json";
-    let metrics = &Lab::new().run_line(line).code(0).json()["variants"][0]["metrics"];
+    let metrics = &Lab::new().run_line(line).code(0).json()["cells"][0]["metrics"];
     assert_eq!(metrics["records_lost"]["max"], 5139.0);
     // Its followers leave it at 38.6 s, and it learns of that at 90 s.
     assert!(
@@ -247,7 +226,7 @@ fn later_events_do_not_change_the_verdict_on_a_loss() {
         lab.write("s.toml", format!("{LAST_REPLICA_LOSES_ITS_DISK}{more}"));
         lab.run_line("isrlab replay s.toml --no-files")
             .code(1)
-            .out_has("(a guarantee of Kafka)")
+            .out_has("✗ The property committed-is-kept")
     };
     run("");
     run("[[fault]]\nname = \"late\"\nkind = \"reassignment\"\nreplicas = [1]\nat = \"90s\"\n");
@@ -377,7 +356,7 @@ proptest! {
         lab.write("s.toml", &scenario);
         let text = unwrapped(&lab.run_line("isrlab replay s.toml --out o --junit junit.xml").out);
         let data = lab.run_line("isrlab replay s.toml --no-files --format json").json();
-        let metric = |name: &str| data["variants"][0]["metrics"][name]["mean"].as_f64().unwrap();
+        let metric = |name: &str| data["cells"][0]["metrics"][name]["mean"].as_f64().unwrap();
         let outcomes = ["records_kept", "records_lost", "records_failed", "records_pending"];
         prop_assert_eq!(outcomes.map(metric).iter().sum::<f64>(), metric("records_offered"));
         for name in outcomes.into_iter().chain(["produce_wait_ms_max", "unavailable_ms_max"]) {
@@ -394,19 +373,17 @@ proptest! {
         let request = json!({ "type": "run", "text": scenario, "name": "s", "profiles": [] }).to_string();
         let control = Control { stop: &false.into(), progress: &|_| {} };
         let playground: Value = serde_json::from_str(&isrlab_playground::respond(&request, 1, control)).unwrap();
-        let mut wanted = Vec::new();
-        if lost > 0.0 {
-            wanted.push(format!("{} of {} acknowledged records lost", human::count(lost), human::count(metric("records_acked"))));
-        }
         if metric("records_delayed") > 0.0 {
             prop_assert_eq!(max("o/incidents.csv", "produce_wait_max_ms"), wait);
-            wanted.push(format!("waited for up to {}", human::duration(wait)));
+            let wait = human::duration(wait);
+            prop_assert!(text.contains(&unwrapped(&wait)) && lab.read("o/report.html").contains(&wait), "{wait} in {text}");
         }
-        for output in [text, lab.read("o/report.html"), data["findings"].to_string(), playground["verdict"].to_string()] {
-            prop_assert!(wanted.iter().all(|part| output.contains(part)), "{wanted:?} in {output:.3000}");
+        let wanted = format!("records were lost: {} of {}", human::count(lost), human::count(metric("records_acked")));
+        for output in [text, lab.read("o/report.html"), data["verdict"].to_string(), playground["verdict"].to_string()] {
+            prop_assert!(output.contains(&wanted) == (lost > 0.0), "{wanted:?} in {output:.3000}");
         }
-        let violations = data["variants"][0]["violations"].as_array().unwrap().iter();
-        let records: Vec<f64> = violations.filter(|one| one["property"] == "committed-is-kept").map(|one| one["records"].as_f64().unwrap()).collect();
+        let violations = data["checks"].as_array().unwrap().iter().map(|total| &total["check"]);
+        let records: Vec<f64> = violations.filter(|one| one["name"] == "committed-is-kept").filter_map(|one| one["violation"]["records"].as_f64()).collect();
         prop_assert_eq!(records.iter().sum::<f64>(), lost);
         let junit = lab.read("junit.xml");
         prop_assert!(records.iter().all(|&count| junit.contains(&human::plural(count, "record", "records"))), "{junit}");

@@ -58,6 +58,17 @@ pub enum StopReason {
     Interrupt,
 }
 
+impl StopReason {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::MaxStates => "max-states",
+            Self::Timeout => "timeout",
+            Self::Memory => "memory",
+            Self::Interrupt => "interrupt",
+        }
+    }
+}
+
 /// Returns 80 % of the free memory in bytes, or 2 GiB if that is unknown. It respects the limit of
 /// a Linux control group, so that a search stops before the kernel kills it.
 pub fn default_memory_limit() -> u64 {

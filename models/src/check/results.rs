@@ -1,4 +1,4 @@
-//! The results of a check, in one structure for all models. It serializes to the input of reports.
+//! The results of a check, in one structure for all models.
 //!
 //! A *cell* is the result for one property of one model. A *rule* is a version of the protocol, and
 //! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use isrlab_checker::trace::Trace;
 use isrlab_checker::{Checker, PropertyKind, PropertyReport, Report, Verdict};
+use isrlab_runner::{Check, CheckKind, CheckTotal, Status};
 use itertools::Itertools;
 use serde::Serialize;
 
@@ -237,6 +238,62 @@ impl Results {
                     .map(|gap| format!("{}: {gap}", report.model)),
             );
         }
+    }
+
+    /// Returns the checks that decide the exit code. `story` renders the counterexample of a failure.
+    pub fn checks(&self, strict: bool, story: impl Fn(&Trace) -> String) -> Vec<CheckTotal> {
+        let results = self.matrix.iter().map(|cell| CheckTotal {
+            profile: cell.rule.clone(),
+            settings: cell.model.clone(),
+            ..CheckTotal::new(self.check_of(cell, &story), strict)
+        });
+        let stopped = self.reports.iter().find_map(|report| report.stopped);
+        let stopped = stopped.map(|reason| {
+            Check::new(
+                CheckKind::Completion,
+                "all searches are complete",
+                Status::Undecided,
+                format!("stopped by {reason}"),
+            )
+        });
+        let required = self
+            .lacks_required
+            .then_some((CheckKind::Completion, "the required properties are tested"));
+        let gaps = self
+            .untested
+            .iter()
+            .map(|name| (CheckKind::Premise, name.as_str()));
+        let gaps = gaps.chain(required).filter(|_| !self.matrix.is_empty());
+        let gaps =
+            gaps.map(|(kind, name)| Check::new(kind, name, Status::NotTested, "never tested"));
+        results
+            .chain(
+                gaps.chain(stopped)
+                    .map(|check| CheckTotal::new(check, strict)),
+            )
+            .collect()
+    }
+
+    fn check_of(&self, cell: &Cell, story: impl Fn(&Trace) -> String) -> Check {
+        let kind = match cell.kind {
+            PropertyKind::Probe if !cell.fails => CheckKind::Probe,
+            _ => CheckKind::Guarantee,
+        };
+        let (status, mut evidence) = match cell.verdict {
+            _ if self.survey && !cell.as_expected => {
+                (Status::Violated, cell.comparison.to_string())
+            }
+            _ if cell.fails => (Status::Violated, self.property(cell).statement.to_string()),
+            Verdict::Violated if self.survey => (Status::Allowed, "it is documented".into()),
+            Verdict::Violated => (Status::Allowed, "it is allowed".into()),
+            Verdict::Holds => (Status::Held, String::new()),
+            Verdict::NotTested => (Status::NotTested, String::new()),
+            Verdict::Inconclusive => (Status::Undecided, "the search ended early".into()),
+        };
+        if let Some(trace) = self.trace(cell).filter(|_| cell.fails) {
+            evidence += &format!("\n{}", story(trace));
+        }
+        Check::new(kind, cell.property, status, evidence)
     }
 
     /// Whether any result fails the check.

@@ -38,6 +38,7 @@ const ISR_SIZE: &str = RuleQuantity::IsrSize.name();
 const REPLICAS: &str = StateQuantity::Replicas.name();
 const TIME: &str = StateQuantity::Time.name();
 const HAS_LEADER: &str = StateQuantity::HasLeader.name();
+const WRITABLE: &str = StateQuantity::Writable.name();
 const LEADER: &str = StateQuantity::Leader.name();
 const FOLLOWER: &str = StateQuantity::Follower.name();
 const NAMED_FAULT: &str = "fault(…)";
@@ -59,6 +60,8 @@ enum Refusal {
         "has_leader is always true, because the model never loses its leader; use it only in the premise, or use `isrlab fuzz`"
     )]
     HasLeader,
+    #[error("writable does not exist, because the model has no outages; use `isrlab fuzz`")]
+    Writable,
     #[error("{0} does not exist, because the model has no broker ids; use `isrlab fuzz`")]
     BrokerId(&'static str),
     #[error("no fault has a name; use `faults`, the number of followers that may stop fetching")]
@@ -265,6 +268,7 @@ impl Analysis {
             Expression::Quantity(quantity) => match quantity.label() {
                 PENDING_OFFSET => return Err(Refusal::PendingOffset),
                 TIME => return Err(Refusal::Time),
+                WRITABLE => return Err(Refusal::Writable),
                 name @ (LEADER | FOLLOWER) => return Err(Refusal::BrokerId(name)),
                 NAMED_FAULT => return Err(Refusal::NamedFault),
                 name => self.quantities.extend([name]),

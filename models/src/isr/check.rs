@@ -220,11 +220,8 @@ fn bounds(
     let bound = |measure: &Measure| {
         let bounds = (measure.for_each_follower(setting).into_iter().rev())
             .map(|measure| Ok((measure, exact_bound_within(&graph, measure, budget)?)));
-        bounds.process_results(|bounds| {
-            bounds
-                .max_by_key(|(_, bound)| bound.size())
-                .expect("there is a follower")
-        })
+        let largest = bounds.process_results(|bounds| bounds.max_by_key(|(_, it)| it.size()));
+        largest.map(|largest| largest.expect("there is a follower"))
     };
     measures.iter().map(bound).collect()
 }

@@ -52,7 +52,12 @@ fn status(
     let followers = &state.followers[..setting.followers.into()];
     let value_of = |name| match name {
         Observed::Fault(_)
-        | Observed::State(StateQuantity::Time | StateQuantity::Leader | StateQuantity::Follower) => {
+        | Observed::State(
+            StateQuantity::Time
+            | StateQuantity::Writable
+            | StateQuantity::Leader
+            | StateQuantity::Follower,
+        ) => {
             unreachable!("the analysis refuses {name:?}")
         }
         Observed::State(StateQuantity::Faults) => {

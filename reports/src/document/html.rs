@@ -7,7 +7,7 @@ use itertools::Itertools;
 use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
 
-use super::{Action, Block, Cell, Document, Item, Section, Status, Table, Verdict};
+use super::{Block, Cell, Document, Item, Section, Status, Table, Verdict};
 use crate::figure::palette;
 
 const STYLE: &str = include_str!("../../assets/page.css");
@@ -15,7 +15,6 @@ const STYLE: &str = include_str!("../../assets/page.css");
 pub const PAGE_SCRIPT: &str = include_str!("../../assets/page.js");
 /// The script that draws figures.
 pub const FIGURE_SCRIPT: &str = include_str!("../../assets/figure.js");
-const MAP_SCRIPT: &str = include_str!("../../assets/map.js");
 
 impl Document {
     /// Renders the document as a complete HTML page.
@@ -26,9 +25,7 @@ impl Document {
             .filter(|section| section.in_html)
             .collect_vec();
         let blocks = || sections.iter().flat_map(|section| &section.blocks);
-        let scripts: &[&str] = if blocks().any(|block| matches!(block, Block::HeatMap(_))) {
-            &[PAGE_SCRIPT, FIGURE_SCRIPT, MAP_SCRIPT]
-        } else if blocks().any(|block| matches!(block, Block::Figure(_))) {
+        let scripts: &[&str] = if blocks().any(|block| matches!(block, Block::Figure(_))) {
             &[PAGE_SCRIPT, FIGURE_SCRIPT]
         } else {
             &[PAGE_SCRIPT]
@@ -188,7 +185,7 @@ impl Render for Block {
             Block::Note(text) => p.hint { (text) },
             Block::Table(table) => (table),
             Block::Items(items) => ul.items { @for item in items { (item) } },
-            Block::Properties(table) => (table),
+            Block::Rendered(_, markup) => (markup),
             Block::Command { label, command } => (command_line(label, command)),
             Block::Definitions(pairs) => dl.facts { @for (name, value) in pairs { dt { (name) } dd { (value) } } },
             Block::Preformatted(text) => div.command { div.line {
@@ -199,11 +196,8 @@ impl Render for Block {
                 div.figure data-figure=(figure.name) role="group" aria-label=(figure.description) {}
                 (json_script(figure))
             },
-            Block::HeatMap(map) => {
-                div.figure data-map role="group" aria-label="A metric over the varied keys" {}
-                (json_script(map))
-            },
-            Block::Counterexample(counterexample) => (counterexample),
+            Block::Image(figure) => img.figure-file alt=(figure.description) src={ "data:image/svg+xml;base64," (BASE64_STANDARD.encode(figure.svg_file().1)) };,
+            Block::Gap => {},
             Block::Collapsed(title, blocks) => details { summary { (title) } @for block in blocks { (block) } },
         } }
     }
@@ -275,11 +269,7 @@ impl Render for Cell {
     fn render(&self) -> Markup {
         html! {
             @if let Some(status) = self.status { (status) }
-            @match &self.action {
-                Some(Action::Copy(text)) => (copy_button(text)),
-                Some(Action::ShowTime(ms)) => button type="button" data-time=(ms.to_string()) title="Show it in the timeline" { (self.text) },
-                None => (self.text),
-            }
+            (self.text)
             @if !self.subtext.is_empty() { small { (self.subtext) } }
         }
     }

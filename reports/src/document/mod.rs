@@ -4,34 +4,27 @@
 //! To add a section, write a function that returns its blocks and add it to the document's list of sections.
 //! Empty blocks and sections are dropped.
 
-mod check;
-pub(crate) mod clients;
+#[cfg(not(target_family = "wasm"))]
+pub mod check;
+#[cfg(not(target_family = "wasm"))]
 mod counterexample;
-mod fuzz;
 pub mod html;
-mod load;
 mod logs;
+#[cfg(not(target_family = "wasm"))]
 mod property_table;
-mod replay;
+mod runs;
 mod sections;
 mod shrink;
-mod skipped;
-mod sweep;
 mod table;
 mod text;
 
-pub(crate) use check::page as check_page;
-pub use check::{CheckResults, CheckView};
-pub use counterexample::{Counterexample, Detail};
-pub use fuzz::fuzz;
-use isrlab_runner::VerdictKind;
+use isrlab_runner::Outcome;
 pub use logs::{logs, logs_files};
-pub use replay::{replay, replay_page, replay_with_summary};
+pub use runs::runs;
 pub use sections::play_command;
 use serde_json::Value;
 pub use shrink::shrink;
-pub use sweep::{sweep, sweep_page};
-use table::{Action, Cell, Table, TableBuilder};
+use table::{Cell, Table, TableBuilder};
 
 use crate::figure::Figure;
 
@@ -46,7 +39,7 @@ pub struct Document {
     scope: String,
     pub verdict: Verdict,
     pub sections: Vec<Section>,
-    /// The JSON output. Programs read it, so fields may be added but never renamed or removed.
+    /// The JSON output.
     pub data: Value,
 }
 
@@ -74,12 +67,13 @@ impl Status {
     }
 }
 
-impl From<VerdictKind> for Status {
-    fn from(kind: VerdictKind) -> Self {
-        match kind {
-            VerdictKind::Held => Status::Ok,
-            VerdictKind::Violated => Status::Failed,
-            VerdictKind::PremiseNeverMet | VerdictKind::Inconclusive => Status::Inconclusive,
+impl From<Outcome> for Status {
+    fn from(outcome: Outcome) -> Self {
+        match outcome {
+            Outcome::NotApplicable | Outcome::Passed => Status::Ok,
+            Outcome::Tolerated | Outcome::Skipped => Status::Warning,
+            Outcome::Incomplete | Outcome::NothingRan => Status::Inconclusive,
+            Outcome::Failed | Outcome::Bug => Status::Failed,
         }
     }
 }
@@ -116,7 +110,7 @@ impl Section {
             in_html: true,
             in_text: true,
             has_title_in_text: !title.is_empty()
-                && !matches!(blocks.first(), Some(Block::Table(_) | Block::Properties(_))),
+                && !matches!(blocks.first(), Some(Block::Table(_) | Block::Rendered(..))),
             blocks,
         }
     }
@@ -156,7 +150,9 @@ enum Block {
     Note(String),
     Table(Table),
     Items(Vec<Item>),
-    Properties(property_table::PropertyTable),
+    /// Content with its own layout, as terminal text and as HTML.
+    #[cfg_attr(target_family = "wasm", allow(dead_code))]
+    Rendered(String, maud::Markup),
     /// A shell command for the reader to copy.
     Command {
         label: &'static str,
@@ -166,9 +162,10 @@ enum Block {
     Definitions(Vec<(String, String)>),
     Preformatted(String),
     Figure(Box<Figure>),
-    /// The data of a sweep's interactive heat map, which `map.js` draws.
-    HeatMap(Value),
-    Counterexample(Box<Counterexample>),
+    /// A figure as in its SVG file.
+    Image(Box<Figure>),
+    /// An empty line in terminal text.
+    Gap,
     /// A title and its content. Collapsed in HTML, omitted from terminal text.
     Collapsed(String, Vec<Block>),
 }
@@ -232,11 +229,11 @@ impl Item {
 }
 
 impl Document {
-    /// Renders `data` as JSON, with the headline and findings of the verdict added.
-    pub fn json(&self) -> String {
+    /// Returns `data`, with the headline and findings of the verdict added.
+    pub fn json(&self) -> Value {
         let mut data = self.data.clone();
         data["verdict"] = self.verdict.headline.as_str().into();
         data["findings"] = self.verdict.findings.clone().into();
-        format!("{data:#}\n")
+        data
     }
 }

@@ -3,11 +3,10 @@
 //! It has a column for each rule. If the check has conditions, or too many rules, it has a column for each condition
 //! instead. A row then has a line for each group of rules with the same results.
 
-use std::collections::BTreeMap;
-
+use isrlab_checker::{PropertyKind, Verdict};
+use isrlab_models::check::{Results, RuleResult, Sentence};
 use itertools::Itertools;
 use maud::{Markup, Render, html};
-use serde::Deserialize;
 use textwrap::Options;
 use textwrap::core::display_width;
 
@@ -22,26 +21,6 @@ const RESULT_WIDTH: usize = 10;
 /// Longer lists of rules are wrapped, and so is a single column of results.
 const LIST_WIDTH: usize = 24;
 const GAP: &str = "  ";
-
-/// A property with its results, in the JSON form that the models write.
-#[derive(Deserialize)]
-pub struct Sentence {
-    sentence: String,
-    property: String,
-    kind: String,
-    allowed: bool,
-    results: Vec<RuleResult>,
-}
-
-#[derive(Deserialize)]
-struct RuleResult {
-    rule: String,
-    condition: Option<String>,
-    /// The index among all results of the check.
-    cell: Option<usize>,
-    verdict: String,
-    detail: String,
-}
 
 pub struct PropertyTable {
     /// The lines of each title, without that of the sentences.
@@ -67,44 +46,34 @@ struct Entry {
     counterexample: Option<usize>,
 }
 
-pub fn status(verdict: &str) -> Status {
+pub fn status(verdict: Verdict) -> Status {
     match verdict {
-        "holds" => Status::Ok,
-        "violated" => Status::Failed,
+        Verdict::Holds => Status::Ok,
+        Verdict::Violated => Status::Failed,
         _ => Status::Inconclusive,
     }
 }
 
-impl Sentence {
-    /// Returns the indices of its results among all results of the check.
-    pub fn cells(&self) -> impl Iterator<Item = usize> {
-        self.results.iter().filter_map(|result| result.cell)
-    }
-
-    fn entry(
-        &self,
-        rule: &str,
-        condition: Option<&str>,
-        has_counterexample: &dyn Fn(usize) -> bool,
-    ) -> Entry {
+impl Entry {
+    fn new(check: &Results, sentence: &Sentence, rule: &str, condition: Option<&str>) -> Self {
         let is_wanted = |it: &&RuleResult| it.rule == rule && it.condition.as_deref() == condition;
-        let Some(result) = self.results.iter().find(is_wanted) else {
+        let Some(result) = sentence.results.iter().find(is_wanted) else {
             return Entry::plain("–".to_owned());
         };
-        let (status, text) = match &*result.verdict {
-            "not-tested" => (Status::Inconclusive, "not tested"),
-            "violated" if self.allowed => (Status::Warning, &*result.detail),
+        let (status, text) = match result.verdict {
+            Verdict::NotTested => (Status::Inconclusive, "not tested"),
+            Verdict::Violated if sentence.allowed => (Status::Warning, &*result.detail),
             verdict => (status(verdict), &*result.detail),
         };
         Entry {
             status: Some(status),
             text: text.to_owned(),
-            counterexample: result.cell.filter(|&cell| has_counterexample(cell)),
+            counterexample: result
+                .cell
+                .filter(|&cell| check.trace(&check.matrix[cell]).is_some()),
         }
     }
-}
 
-impl Entry {
     fn plain(text: String) -> Self {
         Entry {
             text,
@@ -125,12 +94,8 @@ impl Entry {
 }
 
 impl PropertyTable {
-    /// `origins` has the subtitles of rules.
-    pub fn new(
-        sentences: &[Sentence],
-        origins: &BTreeMap<String, String>,
-        has_counterexample: &dyn Fn(usize) -> bool,
-    ) -> Self {
+    pub fn new(check: &Results) -> Self {
+        let sentences = &check.sentences;
         let results = || sentences.iter().flat_map(|it| &it.results);
         let rules = results().map(|it| &it.rule).unique().collect_vec();
         let conditions = results()
@@ -144,11 +109,12 @@ impl PropertyTable {
         let by_rule = conditions == [None] && SENTENCE_WIDTH_MIN + width <= WIDTH;
         let lists_rules = !by_rule && rules.len() > 1;
         let titles = if by_rule {
-            let title = |&rule| {
-                [rule]
+            let title = |rule: &&String| {
+                let origin = check.origins.get(rule.as_str()).copied();
+                [rule.as_str()]
                     .into_iter()
-                    .chain(origins.get(rule))
-                    .cloned()
+                    .chain(origin)
+                    .map(str::to_owned)
                     .collect()
             };
             rules.iter().map(title).collect()
@@ -164,7 +130,7 @@ impl PropertyTable {
                 Vec::from_iter(
                     conditions
                         .iter()
-                        .map(|&it| sentence.entry(rule, it, has_counterexample)),
+                        .map(|&it| Entry::new(check, sentence, rule, it)),
                 )
             };
             let lines = if lists_rules {
@@ -186,14 +152,17 @@ impl PropertyTable {
                 vec![rules.iter().flat_map(|rule| entries(rule)).collect()]
             };
             Row {
-                name: sentence.property.clone(),
+                name: sentence.property.to_owned(),
                 sentence: sentence.sentence.clone(),
                 lines,
             }
         };
         let groups = [
-            ("Guarantees", "guarantee"),
-            ("Probes, which fail only with --require", "probe"),
+            ("Guarantees", PropertyKind::Guarantee),
+            (
+                "Probes, which fail only with --require",
+                PropertyKind::Probe,
+            ),
         ]
         .map(|(heading, kind)| {
             (

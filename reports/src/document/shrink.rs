@@ -49,7 +49,11 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             counted(shrunk.runs, "run")
         ),
         verdict: Verdict {
-            status: Status::Failed,
+            status: if code == ExitCode::Held {
+                Status::Warning
+            } else {
+                Status::Inconclusive
+            },
             headline: story.headline.clone(),
             findings: findings.into_iter().flatten().collect(),
         },

@@ -30,16 +30,6 @@ pub struct Cell {
     /// The sort key in HTML. Without one, the cell sorts by its text.
     pub value: Option<f64>,
     pub status: Option<Status>,
-    pub action: Option<Action>,
-}
-
-/// The effect of a click on a cell.
-#[derive(Clone, PartialEq)]
-pub enum Action {
-    /// Zooms the timeline to this virtual time, in milliseconds.
-    ShowTime(f64),
-    /// Copies this text to the clipboard.
-    Copy(String),
 }
 
 impl<T: Into<String>> From<T> for Cell {

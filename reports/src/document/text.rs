@@ -66,15 +66,15 @@ fn block(block: &Block) -> String {
             }
             out
         }
-        Block::Properties(table) => table.text(),
+        Block::Rendered(text, _) => text.clone(),
         Block::Command { label, command } => format!("  {label}\n    {command}\n"),
         Block::Definitions(pairs) => pairs
             .iter()
             .map(|(name, value)| wrap(&format!("{name}: {value}"), 2, 4))
             .collect(),
         Block::Preformatted(text) => text.lines().map(|line| format!("  {line}\n")).collect(),
-        Block::Counterexample(counterexample) => counterexample.text(counterexample.detail),
-        Block::Figure(_) | Block::HeatMap(_) | Block::Collapsed(..) => String::new(),
+        Block::Gap => "\n".to_owned(),
+        Block::Figure(_) | Block::Image(_) | Block::Collapsed(..) => String::new(),
     }
 }
 
@@ -187,11 +187,12 @@ fn side_by_side(columns: &[&WrappedColumn]) -> String {
     out
 }
 
-/// Breaks a header into lines of about the width of its cells, at spaces and within names like `UnderReplicated`.
+/// Breaks a header into lines of about the width of its cells, at spaces and within names like `UnderReplicated` or `isr_flaps`.
 fn header_lines(title: &str, cell_width: usize) -> impl Iterator<Item = String> {
     let chars = title.chars().collect_vec();
-    let words =
-        chars.chunk_by(|last, next| *last != ' ' && !(last.is_lowercase() && next.is_uppercase()));
+    let words = chars.chunk_by(|last, next| {
+        !(matches!(last, ' ' | '_') || last.is_lowercase() && next.is_uppercase())
+    });
     words
         .map(String::from_iter)
         .collect_vec()

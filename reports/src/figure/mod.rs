@@ -25,19 +25,17 @@ mod timeline;
 mod timestamps;
 mod trade_off;
 
+use isrlab_runner::{Plan, Results};
 use itertools::Itertools;
 pub(crate) use observed::observed;
 pub use overview::slider;
 pub use scale::{Scale, ScaleKind, Unit};
 use serde::{Serialize, Serializer};
-pub(crate) use sweep::line_template;
-pub use sweep::{regions, sweep_files};
 
+use crate::grid::Grid;
 use crate::group::grouped;
-use crate::human::{self, ms};
+use crate::human::ms;
 use crate::recording::{FaultRecording, Recording, RunRecording};
-use crate::results::Report;
-use crate::sweep_report::SweepReport;
 
 pub struct Figure {
     /// The file stem, and the id on the HTML page.
@@ -129,8 +127,8 @@ pub struct Panel {
     pub title: String,
     /// The result in a few words, shown next to the title.
     pub summary: String,
-    /// The values of the page's drop-down lists that select this panel, such as `("seed", "1")`.
-    pub choices: Vec<(&'static str, String)>,
+    /// The entry of the page's drop-down list that selects this panel.
+    pub partition: Option<String>,
     /// Whether the SVG file shows this panel. The HTML page shows all panels.
     #[serde(skip)]
     pub in_svg: bool,
@@ -333,60 +331,44 @@ const FIGURES: [fn(&Replay<'_>) -> Option<Figure>; 4] = [
 
 /// The input of a replay's figures.
 struct Replay<'a> {
-    report: &'a Report,
+    plan: &'a Plan,
     recording: &'a Recording,
     groups: Vec<RunGroup<'a>>,
 }
 
-/// The runs of one seed whose recordings are equal. They share their panels.
+/// The runs whose recordings are equal. They share their panels.
 struct RunGroup<'a> {
     /// The names of the profiles, separated by commas.
     profiles: String,
-    seed: u64,
     run: &'a RunRecording,
 }
 
-/// Builds the figures of a replay, the most important first.
-pub fn figures(report: &Report, recording: &Recording) -> Vec<Figure> {
-    let runs = recording
-        .profiles
-        .iter()
-        .cartesian_product(&recording.seeds)
-        .zip(&recording.runs);
-    let groups = grouped(runs.map(|((profile, &seed), run)| ((seed, run), profile))).into_iter();
-    let groups = groups.map(|((seed, run), profiles)| RunGroup {
+/// Builds the figures, the most important first: those of the recording, and those over the varied keys.
+pub fn figures(results: &Results, recording: &Recording) -> Vec<Figure> {
+    let groups = grouped(recording.runs.iter().zip(&recording.profiles)).into_iter();
+    let groups = groups.map(|(run, profiles)| RunGroup {
         profiles: profiles.iter().join(", "),
-        seed,
         run,
     });
     let replay = Replay {
-        report,
+        plan: &results.plan,
         recording,
         groups: groups.collect(),
     };
-    FIGURES
+    let over_time = FIGURES
         .iter()
-        .filter_map(|figure| figure(&replay))
+        .filter(|_| !recording.runs.is_empty())
+        .filter_map(|figure| figure(&replay));
+    let grid = Grid::new(results);
+    over_time
+        .chain(sweep::figures(&grid))
+        .chain(trade_off::figure(&grid))
         .collect()
-}
-
-/// Returns the name and content of each SVG file of a replay.
-pub fn replay(report: &Report, recording: &Recording) -> Vec<(String, String)> {
-    figures(report, recording)
-        .iter()
-        .map(Figure::svg_file)
-        .collect()
-}
-
-/// Returns the name and content of each SVG file of a sweep.
-pub fn sweep(report: &SweepReport, has_regions: bool) -> Vec<(String, String)> {
-    let figures = sweep::figures(report, has_regions).into_iter();
-    let figures = figures.chain(trade_off::figure(report));
-    figures.map(|figure| figure.svg_file()).collect()
 }
 
 impl Figure {
-    pub(crate) fn svg_file(&self) -> (String, String) {
+    /// Returns the name and the content of its SVG file.
+    pub fn svg_file(&self) -> (String, String) {
         (format!("{}.svg", self.name), svg::draw(self))
     }
 }
@@ -406,13 +388,6 @@ impl Replay<'_> {
         self.groups.iter().map(|group| group.run)
     }
 
-    /// Returns the groups of the first seed, the only ones in SVG files.
-    fn first_seed(&self) -> impl Iterator<Item = &RunGroup<'_>> {
-        self.groups
-            .iter()
-            .filter(|group| Some(&group.seed) == self.recording.seeds.first())
-    }
-
     /// Creates panel number `index` of a group.
     fn panel(
         &self,
@@ -421,18 +396,17 @@ impl Replay<'_> {
         title: String,
         subplots: Vec<Subplot>,
     ) -> Panel {
-        let panels_per_group = (PANELS_MAX / self.first_seed().count().max(1)).max(1);
+        let panels_per_group = (PANELS_MAX / self.groups.len().max(1)).max(1);
         Panel {
             title,
-            choices: vec![("seed", group.seed.to_string())],
-            in_svg: Some(&group.seed) == self.recording.seeds.first() && index < panels_per_group,
+            in_svg: index < panels_per_group,
             bands: bands(&group.run.faults, None),
             subplots,
             ..Panel::default()
         }
     }
 
-    /// Returns a note for the caption if the SVG file omits some of the first seed's series.
+    /// Returns a note for the caption if the SVG file omits some of the series.
     fn omission_note(
         &self,
         panels: &[Panel],
@@ -440,7 +414,7 @@ impl Replay<'_> {
         noun: &str,
     ) -> String {
         let shown = panels.iter().filter(|panel| panel.in_svg).count();
-        let total: usize = self.first_seed().map(|group| total(group.run)).sum();
+        let total: usize = self.groups.iter().map(|group| total(group.run)).sum();
         if shown < total {
             format!(" Shown: {shown} of {total} {noun}.")
         } else {
@@ -449,21 +423,12 @@ impl Replay<'_> {
     }
 
     fn figure(&self, texts: Texts<'_>, legend: Vec<LegendEntry>, panels: Vec<Panel>) -> Figure {
-        let (scenario, recording) = (&self.report.manifest.scenario, self.recording);
-        let mut seed = format!("seed {}", recording.seeds.first().unwrap_or(&0));
-        if recording.seeds_total > 1 {
-            seed += &format!(" (the first of {})", recording.seeds_total);
+        let (scenario, recording) = (self.plan.scenario.name(), self.recording);
+        let mut seed = format!("seed {}", recording.seed);
+        if self.plan.seeds.count > 1 {
+            seed += &format!(" (the worst of {})", self.plan.seeds.count);
         }
-        let mut caption = provenance(&self.report.manifest, &seed) + texts.note;
-        for RunGroup { profiles, run, .. } in self
-            .first_seed()
-            .filter(|group| group.run.end_ns < recording.duration_ns)
-        {
-            caption += &format!(
-                " {profiles} was cut short at {}.",
-                human::duration(ms(run.end_ns))
-            );
-        }
+        let caption = provenance(self.plan, &seed) + texts.note;
         Figure {
             name: texts.name.into(),
             title: format!(
@@ -482,15 +447,25 @@ impl Replay<'_> {
 }
 
 /// Returns the sentence of a caption that names the scenario, seeds, changed settings and version.
-fn provenance(manifest: &isrlab_runner::folder::Manifest, seeds: &str) -> String {
-    let overrides = if manifest.overrides.is_empty() {
+fn provenance(plan: &Plan, seeds: &str) -> String {
+    let mut overrides = plan.overrides();
+    // A varied value replaces that of a properties file.
+    overrides.retain(|text| {
+        let key = text.split('=').next().unwrap_or(text);
+        let prefixes = ["properties.", "producer.", "consumer."];
+        let name = prefixes
+            .iter()
+            .fold(key, |key, it| key.trim_start_matches(it));
+        !plan.axes.iter().any(|axis| axis.key().ends_with(name))
+    });
+    let overrides = if overrides.is_empty() {
         String::new()
     } else {
-        format!(", with {}", manifest.overrides.join(", "))
+        format!(", with {}", overrides.join(", "))
     };
     format!(
         "Scenario {}, {seeds}{overrides}, isrlab {}.",
-        manifest.scenario,
+        plan.scenario.name(),
         isrlab_runner::VERSION
     )
 }

@@ -12,7 +12,6 @@ use super::{
 };
 use crate::human::{self, ms};
 use crate::recording::{Recording, RunRecording, UtilisationSeries};
-use crate::results::Report;
 
 const LOST: Style = Style::new("bad", Shape::Cross);
 /// Lower latencies are drawn at this value, because the scale is logarithmic.
@@ -155,11 +154,11 @@ const STATES: [State; 4] = [
     ("healthy", Style::new("good", Shape::Box), |_| true),
 ];
 
-/// Builds a small overview of the first seed, which the playground shows behind its time slider.
+/// Builds a small overview, which the playground shows behind its time slider.
 ///
 /// It has one panel: the throughput, and for each profile a lane with the state of the cluster.
-pub fn slider(report: &Report, recording: &Recording) -> Figure {
-    let runs = (recording.runs.iter().step_by(recording.seeds.len().max(1))).collect_vec();
+pub fn slider(plan: &isrlab_runner::Plan, recording: &Recording) -> Figure {
+    let runs = recording.runs.iter().collect_vec();
     let [offered, acknowledged] = [0, 1].map(|index| &SUBPLOTS[0].1[index]);
     let rates = runs.iter().flat_map(|run| points(run, offered).1).flatten();
     let rate_max = rates.fold(1.0, f64::max);
@@ -248,7 +247,7 @@ pub fn slider(report: &Report, recording: &Recording) -> Figure {
             .then(|| LOST.labelled("records lost")),
     );
     let replay = Replay {
-        report,
+        plan,
         recording,
         groups: Vec::new(),
     };

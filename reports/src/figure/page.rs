@@ -52,12 +52,12 @@ impl Figure {
     }
 
     fn markup(&self) -> Markup {
-        let choices = self.panels.iter().flat_map(|panel| &panel.choices).unique();
-        let choices = super::grouped(choices.map(|(name, value)| (name, value)));
+        let partitions = self.panels.iter().flat_map(|panel| &panel.partition);
+        let partitions = partitions.unique().collect_vec();
         html! {
             div.tools {
-                @for (name, values) in choices.iter().filter(|(_, values)| values.len() > 1) {
-                    label { (name) select name=(name) { @for value in values { option value=(value) { (value) } } } }
+                @if partitions.len() > 1 {
+                    label { "partition" select name="partition" { @for name in partitions { option value=(name) { (name) } } } }
                 }
                 @for (text, title, key) in BUTTONS.iter().filter(|_| self.is_zoomable()) {
                     button type="button" aria-label=(title) title=(title) value=(key) { (text) }

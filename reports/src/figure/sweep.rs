@@ -6,15 +6,17 @@
 
 use std::collections::BTreeMap;
 
+use isrlab_runner::CellResult;
 use itertools::Itertools;
 
 use super::{
     Data, Figure, Interpolation, LegendEntry, Mark, Panel, Scale, ScaleKind, Shape, Style, Subplot,
-    TRADE_OFF, Unit, palette, provenance,
+    Unit, palette, provenance,
 };
+use crate::grid::{Estimate, Grid, Quantity};
 use crate::group::grouped;
 use crate::human;
-use crate::sweep_report::{MetricColumns, Quantity, SweepReport};
+use crate::wording;
 
 const PANELS_MAX: usize = 12;
 /// The number of panels in a row.
@@ -31,69 +33,46 @@ const REGIONS: [(&str, &str); 3] = [
     ("out for good", "m4"),
 ];
 
-/// Returns the names of the SVG files of a complete sweep that varies `keys` keys and plots the metrics `plots`.
-pub fn sweep_files(plots: &[String], keys: usize, has_regions: bool) -> Vec<String> {
-    let kinds = [("heat-map", keys > 1), ("lines", keys > 0)]
-        .into_iter()
-        .filter(|(_, is_drawn)| *is_drawn);
-    let names = plots
-        .iter()
-        .cartesian_product(kinds)
-        .map(|(metric, (kind, _))| format!("{kind}-{metric}.svg"));
-    let has_trade_off = keys > 0 && plots.iter().any(|metric| metric == "recovery_ms");
-    names
-        .chain(has_trade_off.then(|| format!("{TRADE_OFF}.svg")))
-        .chain(has_regions.then(|| "heat-map-regions.svg".into()))
-        .collect()
-}
-
-/// Builds the heat maps and the line charts of a sweep.
-pub(super) fn figures(report: &SweepReport, has_regions: bool) -> Vec<Figure> {
-    let figures = report
-        .manifest
-        .plots
-        .iter()
-        .filter_map(|name| report.metric(name))
-        .flat_map(|metric| {
-            let format = |value| metric.format(value);
-            [
-                MetricPlot::new(report, metric, &format).heat_map(),
-                MetricPlot::new(report, metric, &format).lines(),
-            ]
-        });
+/// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells of each profile gets none.
+pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
+    let figures = grid.metrics().into_iter().flat_map(|metric| {
+        let format = |value| wording::value(metric, value);
+        let plot = || MetricPlot::new(grid, metric, |cell| Estimate::of(cell, metric), &format);
+        [plot().heat_map(), plot().lines()]
+    });
     figures
-        .chain(has_regions.then(|| regions(report)))
+        .chain([regions(grid)])
         .flatten()
+        .filter(|figure| !figure.panels.is_empty())
         .collect()
 }
 
-/// Builds a map of where replicas stay in the ISR, flap, or leave it for good. Returns `None` with fewer than two
-/// varied keys.
-pub fn regions(report: &SweepReport) -> Option<Figure> {
-    let (shrunk, flapped) = (report.metric("shrunk")?, report.metric("flapped")?);
-    // Maps the shares of runs with a shrink and with a flap to an index into `REGIONS`.
-    let region = |(&shrunk, &flapped): (&f64, &f64)| match (shrunk > 0.5, flapped > shrunk / 2.0) {
-        (false, _) => 0.0,
-        (true, true) => 1.0,
-        (true, false) => 2.0,
-    };
-    let mean = shrunk
-        .mean
-        .iter()
-        .zip(&flapped.mean)
-        .map(region)
-        .collect_vec();
-    let metric = MetricColumns {
-        name: "regions".into(),
-        low: mean.clone(),
-        high: mean.clone(),
-        mean,
-        ..Default::default()
+/// Builds a map of where replicas stay in the ISR, flap, or leave it for good. Returns `None` with fewer than two varied keys.
+///
+/// Under a fault, a replica that leaves and returns is not flapping. The map then needs `--plot flapped`.
+fn regions(grid: &Grid<'_>) -> Option<Figure> {
+    let plan = &grid.results.plan;
+    if !plan.scenario.file().faults.is_empty() && !plan.plots.contains(&"flapped") {
+        return None;
+    }
+    // The value is an index into `REGIONS`.
+    let region = |cell: &CellResult| {
+        let [shrunk, flapped] =
+            ["shrunk", "flapped"].map(|name| cell.metric(name).mean().unwrap_or(0.0));
+        let region = match (shrunk > 0.5, flapped > shrunk / 2.0) {
+            (false, _) => 0.0,
+            (true, true) => 1.0,
+            (true, false) => 2.0,
+        };
+        Estimate {
+            value: Some(region),
+            interval: None,
+        }
     };
     let format = |region: f64| REGIONS[region as usize].0.into();
     let mut plot = MetricPlot {
         high: 2.0,
-        ..MetricPlot::new(report, &metric, &format)
+        ..MetricPlot::new(grid, "regions", region, &format)
     };
     plot.notes.push(
         "In the ISR: at most half of the runs had a removal. Flapping: in most runs with a removal, a replica came back.".into(),
@@ -102,7 +81,7 @@ pub fn regions(report: &SweepReport) -> Option<Figure> {
     plot.format = &|_| String::new();
     let subject = "where replicas stay in the ISR, flap, or leave it for good";
     Some(Figure {
-        title: format!("{}: {subject}", report.manifest.scenario),
+        title: format!("{}: {subject}", plan.scenario.name()),
         description: format!("A map of {subject}."),
         legend: REGIONS
             .map(|(text, colour)| Style::new(colour, Shape::Band).labelled(text))
@@ -115,17 +94,16 @@ pub fn regions(report: &SweepReport) -> Option<Figure> {
 struct ProfileGroup {
     /// Separated by commas.
     names: String,
-    /// Maps a cell's coordinates (the index of each key's value) to its index in the vectors of
-    /// [`MetricColumns`].
-    indexes: BTreeMap<Vec<usize>, usize>,
+    /// By the coordinates of the cell: the index of each key's value.
+    values: BTreeMap<Vec<usize>, Estimate>,
     /// Whether the mean is the same in every cell.
     is_constant: bool,
 }
 
 /// Builds a figure of one metric.
 struct MetricPlot<'a> {
-    report: &'a SweepReport,
-    metric: &'a MetricColumns,
+    grid: &'a Grid<'a>,
+    metric: &'a str,
     format: &'a dyn Fn(f64) -> String,
     /// A note describes each group whose mean is the same in every cell. Such groups are here only
     /// for comparison with one that varies, and only if all fit into one row.
@@ -139,58 +117,49 @@ struct MetricPlot<'a> {
 
 impl<'a> MetricPlot<'a> {
     fn new(
-        report: &'a SweepReport,
-        metric: &'a MetricColumns,
+        grid: &'a Grid<'a>,
+        metric: &'a str,
+        estimate: impl Fn(&CellResult) -> Estimate,
         format: &'a dyn Fn(f64) -> String,
     ) -> Self {
-        let point = |index: usize| report.point(report.cells[index]);
-        let profiles = report
-            .manifest
-            .profiles
-            .iter()
-            .enumerate()
-            .map(|(profile, name)| {
-                // Compare bit patterns, because NaN is not equal to itself.
-                let values = |index: usize| {
-                    (
-                        point(index),
-                        [metric.mean[index], metric.low[index], metric.high[index]]
-                            .map(f64::to_bits),
-                    )
-                };
-                (
-                    report.indexes_of(profile).map(values).collect_vec(),
-                    (profile, name),
-                )
-            });
+        let profiles = grid.by_profile().into_iter().map(|(profile, cells)| {
+            (
+                BTreeMap::from_iter(cells.iter().map(|cell| (grid.point(cell), estimate(cell)))),
+                profile,
+            )
+        });
         let (mut groups, mut notes) = (Vec::new(), Vec::new());
-        for (_, profiles) in grouped(profiles) {
-            let indexes = || report.indexes_of(profiles[0].0);
-            let names = || profiles.iter().map(|(_, name)| name);
-            let means = indexes().filter_map(|index| metric.mean_at(index));
-            let is_constant = match means.dedup().at_most_one() {
-                Ok(None) => continue,
-                Ok(Some(mean)) => {
-                    let names = human::listed(names());
-                    notes.push(format!("Under {names} always {}.", format(mean)));
-                    true
-                }
-                Err(_) => false,
-            };
-            groups.push(ProfileGroup {
-                names: names().join(", "),
-                indexes: indexes().map(|index| (point(index), index)).collect(),
-                is_constant,
-            });
+        for (values, names) in grouped(profiles) {
+            let constant = values
+                .values()
+                .map(|estimate| estimate.value)
+                .all_equal_value()
+                .ok();
+            notes.extend(
+                constant.flatten().map(|value| {
+                    format!("Under {} always {}.", human::listed(&names), format(value))
+                }),
+            );
+            if constant != Some(None) {
+                groups.push(ProfileGroup {
+                    names: names.join(", "),
+                    values,
+                    is_constant: constant.is_some(),
+                });
+            }
         }
         if groups.len() > COLUMNS || groups.iter().all(|group| group.is_constant) {
             groups.retain(|group| !group.is_constant);
         }
-        // `min` and `max` ignore NaN.
-        let [low, high] =
-            [f64::min, f64::max].map(|extreme| metric.mean.iter().copied().fold(0.0, extreme));
+        let values = || {
+            grid.results
+                .cells
+                .iter()
+                .filter_map(|cell| estimate(cell).value)
+        };
+        let [low, high] = [f64::min, f64::max].map(|extreme| values().fold(0.0, extreme));
         MetricPlot {
-            report,
+            grid,
             metric,
             format,
             groups,
@@ -200,6 +169,10 @@ impl<'a> MetricPlot<'a> {
         }
     }
 
+    fn estimates(&self) -> impl Iterator<Item = &Estimate> {
+        self.groups.iter().flat_map(|group| group.values.values())
+    }
+
     fn figure(
         mut self,
         kind: &str,
@@ -207,7 +180,7 @@ impl<'a> MetricPlot<'a> {
         legend: Vec<LegendEntry>,
         mut panels: Vec<Panel>,
     ) -> Figure {
-        let manifest = &self.report.manifest;
+        let plan = &self.grid.results.plan;
         if panels.len() > PANELS_MAX {
             self.notes.push(format!(
                 "{} more panels are in cells.csv.",
@@ -215,18 +188,13 @@ impl<'a> MetricPlot<'a> {
             ));
         }
         self.notes.push(provenance(
-            manifest,
-            &human::seeds(manifest.seeds.first, manifest.seeds.count),
+            plan,
+            &human::seeds(plan.seeds.first, plan.seeds.count),
         ));
-        let meaning = self.metric.meaning();
-        let mean = if manifest.seeds.count > 1 && self.metric.unit != "share" {
-            ", mean over seeds"
-        } else {
-            ""
-        };
+        let meaning = self.grid.title(self.metric);
         Figure {
-            name: format!("{kind}-{}", self.metric.name),
-            title: format!("{}: {meaning}{mean}", manifest.scenario),
+            name: format!("{kind}-{}", self.metric),
+            title: format!("{}: {meaning}", plan.scenario.name()),
             description: format!("{meaning} over {}.", x.title),
             x,
             legend,
@@ -238,7 +206,7 @@ impl<'a> MetricPlot<'a> {
 
     /// Draws a panel for each profile group and each combination of the keys before the last two.
     fn heat_map(self) -> Option<Figure> {
-        let (other_keys, [down, across]) = self.report.keys.split_last_chunk()?;
+        let (other_keys, [down, across]) = self.grid.keys.split_last_chunk()?;
         let (mut rows, columns) = (down.ascending(), across.ascending());
         // The highest value is at the top, as on any y axis.
         rows.reverse();
@@ -249,8 +217,10 @@ impl<'a> MetricPlot<'a> {
             .cartesian_product(combinations(other_keys))
             .map(|(group, fixed)| {
                 let mean = |row, column| {
-                    self.metric
-                        .mean_at(*group.indexes.get(&[&fixed[..], &[row, column]].concat())?)
+                    group
+                        .values
+                        .get(&[&fixed[..], &[row, column]].concat())?
+                        .value
                 };
                 let values = rows
                     .iter()
@@ -301,7 +271,7 @@ impl<'a> MetricPlot<'a> {
                     self.low + (self.high - self.low) * f64::from(stop) / 4.0,
                 ))
             });
-        let has_gaps = self.metric.mean.iter().any(|mean| mean.is_nan());
+        let has_gaps = self.estimates().any(|it| it.value.is_none());
         let gaps = has_gaps.then(|| palette::NO_VALUE.labelled("no value"));
         let legend = legend.chain(gaps).collect();
         Some(self.figure("heat-map", x, legend, panels))
@@ -310,10 +280,10 @@ impl<'a> MetricPlot<'a> {
     /// Draws a panel for each profile group, with a line for each combination of the keys before the last.
     /// With one key, it draws one panel with a line for each group.
     fn lines(mut self) -> Option<Figure> {
-        let (metric, (across, other_keys)) = (self.metric, self.report.keys.split_last()?);
+        let (metric, (across, other_keys)) = (self.metric, self.grid.keys.split_last()?);
         let (order, x_scale) = (across.ascending(), x_scale(across));
         let x = x_scale.ticks.iter().map(|(x, _)| *x).collect_vec();
-        let unit = match metric.unit.as_str() {
+        let unit = match wording::unit(metric) {
             "ms" => Unit::Time,
             "share" => Unit::Share,
             _ => Unit::Count,
@@ -321,7 +291,10 @@ impl<'a> MetricPlot<'a> {
         let y_scale = Scale::linear(
             unit,
             self.low,
-            metric.high.iter().copied().fold(self.high, f64::max) * 1.05,
+            self.estimates()
+                .filter_map(|it| Some(it.interval?.high))
+                .fold(self.high, f64::max)
+                * 1.05,
         );
         let title = other_keys.last().map_or(String::new(), |key| {
             format!("a line for each {}", key.title)
@@ -333,12 +306,11 @@ impl<'a> MetricPlot<'a> {
             // Equal lines are drawn once.
             let lines = grouped(series.map(|(group, fixed)| {
                 let points = order.iter().map(|&value| {
-                    let index = group.indexes.get(&[&fixed[..], &[value]].concat());
-                    let at = |column: &[f64]| Some(column[*index?]).filter(|value| !value.is_nan());
-                    Estimate {
-                        mean: at(&metric.mean),
-                        interval: at(&metric.low).zip(at(&metric.high)),
-                    }
+                    group
+                        .values
+                        .get(&[&fixed[..], &[value]].concat())
+                        .copied()
+                        .unwrap_or_default()
                 });
                 let mut values =
                     (other_keys.iter().zip(&fixed)).map(|(key, &value)| &key.values[value]);
@@ -362,46 +334,11 @@ impl<'a> MetricPlot<'a> {
             self.notes
                 .push(format!("{omitted} more lines are in cells.csv."));
         }
-        if self.report.manifest.seeds.count > 1 {
+        if self.estimates().any(|it| it.interval.is_some()) {
             self.notes.push("Bands are 95 % intervals.".into());
         }
         Some(self.figure("lines", x_scale, Vec::new(), panels))
     }
-}
-
-/// Builds the HTML page's line chart over `key`, with a band and a line for each of `profiles` series.
-/// `assets/map.js` fills in the names, the data and the range of y for the selected metric and cell.
-pub(crate) fn line_template(key: &Quantity, profiles: usize) -> Figure {
-    let styles = (0..profiles).map(palette::series);
-    let point = Estimate {
-        mean: None,
-        interval: Some((0.0, 1.0)),
-    };
-    let marks = (styles.clone())
-        .flat_map(|style| line_marks(style, &[], &[0.0], std::slice::from_ref(&point)));
-    let subplot = Subplot::new(
-        "",
-        LINES_HEIGHT,
-        Scale::linear(Unit::Count, 0.0, 1.0),
-        marks,
-    );
-    Figure {
-        name: String::new(),
-        title: key.title.clone(),
-        description: String::new(),
-        x: x_scale(key),
-        legend: styles.map(|style| style.labelled("")).collect(),
-        columns: 1,
-        panels: vec![panel(String::new(), subplot)],
-        caption: String::new(),
-    }
-}
-
-/// The mean in one cell, and its 95 % confidence interval.
-#[derive(PartialEq)]
-struct Estimate {
-    mean: Option<f64>,
-    interval: Option<(f64, f64)>,
 }
 
 /// Returns the confidence band, unless it is empty, and the line of the means.
@@ -409,7 +346,7 @@ fn line_marks(style: Style, names: &[String], x: &[f64], points: &[Estimate]) ->
     let (band_x, (low, high)): (Vec<f64>, (Vec<f64>, Vec<f64>)) = x
         .iter()
         .zip(points)
-        .filter_map(|(&x, point)| Some((x, point.interval?)))
+        .filter_map(|(&x, point)| Some((x, (point.interval?.low, point.interval?.high))))
         .unzip();
     let band = (low != high).then(|| {
         style.mark(
@@ -425,7 +362,7 @@ fn line_marks(style: Style, names: &[String], x: &[f64], points: &[Estimate]) ->
         [first, _, .., last] => format!("{first} … {last}"),
         names => names.join(", "),
     };
-    let y = points.iter().map(|point| point.mean).collect();
+    let y = points.iter().map(|point| point.value).collect();
     band.into_iter()
         .chain([style.mark(
             name,

@@ -56,7 +56,7 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
             group.profiles.clone()
         };
         let mut panel = replay.panel(group, index, title, subplots(group.run, partition));
-        panel.choices.push(("partition", name.to_string()));
+        panel.partition = Some(name.to_string());
         panels.push(Panel {
             summary: summary(partition),
             steps: steps(partition),
@@ -84,7 +84,7 @@ pub fn figure(replay: &Replay<'_>) -> Option<Figure> {
         .iter()
         .filter(|panel| panel.in_svg)
         .count()
-        .div_ceil(replay.first_seed().count().max(1));
+        .div_ceil(replay.groups.len().max(1));
     let note = match (
         recording.partitions_total,
         recording.partitions_changed.saturating_sub(shown),

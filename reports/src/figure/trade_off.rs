@@ -7,70 +7,64 @@ use super::{
     Data, Figure, Interpolation, Panel, Scale, ScaleKind, Shape, Style, Subplot, TRADE_OFF, Unit,
     palette, provenance,
 };
+use crate::grid::{Estimate, Grid};
 use crate::group::grouped;
 use crate::human;
-use crate::sweep_report::SweepReport;
 
 const LINES_MAX: usize = 8;
 
 /// Returns `None` unless the sweep plots `recovery_ms`, and it differs between cells.
 /// The latency is the first plotted metric of producers, or else the 99th percentile. If that is
 /// constant and the longest wait is not, it is the longest wait.
-pub fn figure(report: &SweepReport) -> Option<Figure> {
-    let manifest = &report.manifest;
-    let plotted = |prefix| manifest.plots.iter().find(|name| name.starts_with(prefix));
-    let recovery = report.metric(plotted("recovery_ms")?)?;
-    let latency = report.metric(plotted("produce_").map_or("produce_latency_p99_ms", |it| it))?;
-    let wait = report.metric("produce_wait_ms_max");
-    let latency = wait
-        .filter(|wait| wait.differs() && !latency.differs())
-        .unwrap_or(latency);
-    if !recovery.differs() || latency.unit != "ms" {
-        return None;
-    }
-    let throttle = (manifest.vary.iter()).rposition(|key| key.key.ends_with("throttled.rate"));
-    let along = throttle.or(report.keys.len().checked_sub(1))?;
-    let (key, order) = (&report.keys[along], report.keys[along].ascending());
-    let points = report
-        .cells
+pub fn figure(grid: &Grid<'_>) -> Option<Figure> {
+    let (plan, cells) = (&grid.results.plan, &grid.results.cells);
+    let latencies = plan
+        .plots
         .iter()
-        .enumerate()
-        .filter_map(|(index, &cell)| {
-            let point = report.point(cell);
-            let others = report.keys.iter().zip(&point).enumerate();
-            let others = others.filter(|(position, _)| *position != along);
-            let others =
-                others.map(|(_, (key, &value))| format!("{} {}", key.title, key.values[value]));
-            let profile =
-                (manifest.profiles.len() > 1).then(|| report.profile_name(cell).to_owned());
-            let line = profile.into_iter().chain(others).join(", ");
-            Some((
-                line,
-                (
-                    point[along],
-                    recovery.mean_at(index)?,
-                    latency.mean_at(index)?,
-                ),
-            ))
-        });
+        .copied()
+        .filter(|name| name.starts_with("produce_"));
+    let latency = latencies
+        .chain(["produce_latency_p99_ms", "produce_wait_ms_max"])
+        .find(|name| grid.differs(name))
+        .unwrap_or("produce_latency_p99_ms");
+    let recovery = grid
+        .metrics()
+        .into_iter()
+        .find(|&name| name == "recovery_ms" && grid.differs(name))?;
+    let throttle = (plan.axes.iter()).rposition(|axis| axis.key().ends_with("throttled.rate"));
+    let along = throttle.or(grid.keys.len().checked_sub(1))?;
+    let (key, order) = (&grid.keys[along], grid.keys[along].ascending());
+    let points = cells.iter().filter_map(|cell| {
+        let point = grid.point(cell);
+        let others = grid.keys.iter().zip(&point).enumerate();
+        let others = others.filter(|(position, _)| *position != along);
+        let others =
+            others.map(|(_, (key, &value))| format!("{} {}", key.title, key.values[value]));
+        let profile = (plan.profiles.len() > 1).then(|| cell.profile.to_owned());
+        let line = profile.into_iter().chain(others).join(", ");
+        Some((
+            line,
+            (
+                point[along],
+                Estimate::of(cell, recovery).value?,
+                Estimate::of(cell, latency).value?,
+            ),
+        ))
+    });
     let mut lines = grouped(points);
     lines.truncate(LINES_MAX);
     let shown = || lines.iter().flat_map(|(_, points)| points);
-    let x_scale =
-        time_scale(shown().map(|point| point.1))?.titled("time until all replicas were in sync");
+    let x_scale = time_scale(shown().map(|point| point.1))?.titled(&grid.title(recovery));
     let y_scale = time_scale(shown().map(|point| point.2))?;
     let mut caption = format!("Each point is labelled with its {}. ", key.title);
-    let omitted = report.cells.len() - shown().count();
+    let omitted = cells.len() - shown().count();
     if omitted > 0 {
         caption += &format!(
             "Not shown: {} in which the replicas were not in sync at the end, or beyond {LINES_MAX} lines. ",
             human::counted(omitted, "cell")
         );
     }
-    caption += &provenance(
-        manifest,
-        &human::seeds(manifest.seeds.first, manifest.seeds.count),
-    );
+    caption += &provenance(plan, &human::seeds(plan.seeds.first, plan.seeds.count));
     let labels = Data::Labels {
         x: shown().map(|point| point.1).collect(),
         y: shown().map(|point| point.2).collect(),
@@ -96,7 +90,7 @@ pub fn figure(report: &SweepReport) -> Option<Figure> {
         name: TRADE_OFF.into(),
         title: format!(
             "{}: recovery time against produce latency",
-            manifest.scenario
+            plan.scenario.name()
         ),
         description: format!(
             "Recovery time against produce latency, for each {}.",
@@ -106,7 +100,7 @@ pub fn figure(report: &SweepReport) -> Option<Figure> {
         legend,
         columns: 1,
         panels: vec![Panel {
-            subplots: vec![Subplot::new(latency.meaning(), 170.0, y_scale, marks)],
+            subplots: vec![Subplot::new(grid.title(latency), 170.0, y_scale, marks)],
             in_svg: true,
             ..Panel::default()
         }],

@@ -27,6 +27,8 @@ const EVENTS_MAX: usize = 2_000;
 /// The maximum number of incidents. The last one includes all later episodes, so totals are right.
 const INCIDENTS_MAX: usize = 20;
 const BUFFER_FULL: &str = "buffer.memory full";
+/// The start of a reason that ends with the name of a fault.
+pub const DURING_FAULT: &str = "during fault ";
 
 /// Time in nanoseconds, broker id, and the name of a [`BrokerChangeKind`].
 pub type BrokerEvent = (u64, i32, &'static str);
@@ -397,7 +399,7 @@ impl IncidentRecorder {
                 .iter()
                 .filter(|(_, windows)| windows.iter().any(overlaps));
             let faults: Vec<_> = faults
-                .map(|(name, _)| format!("during fault {name}"))
+                .map(|(name, _)| format!("{DURING_FAULT}{name}"))
                 .collect();
             let full = (self.full.iter()).find(|(_, time)| has_long_wait && overlaps(time));
             let full = full.map(|(reason, _)| reason.clone());

@@ -17,6 +17,7 @@ pub(crate) mod timestamps;
 mod utilisation;
 
 pub use bursts::Burst;
+pub(crate) use incidents::DURING_FAULT;
 pub use incidents::{
     BrokerEvent, Episode, Impact, Incident, IncidentRecorder, Incidents, PartitionTimeline,
 };
@@ -30,8 +31,6 @@ pub use steps::{StepRecord, Steps};
 pub use timestamps::TimestampSeries;
 pub use utilisation::UtilisationSeries;
 
-/// The maximum number of seeds that are recorded.
-pub const SEEDS_MAX: usize = 5;
 /// The maximum number of partitions that figures show.
 const PARTITIONS_MAX: usize = 6;
 
@@ -40,9 +39,7 @@ const PARTITIONS_MAX: usize = 6;
 pub struct Recording {
     pub duration_ns: u64,
     pub profiles: Vec<String>,
-    /// The first [`SEEDS_MAX`] seeds.
-    pub seeds: Vec<u64>,
-    pub seeds_total: usize,
+    pub seed: u64,
     /// The partitions that figures show, the same in every run. Those with the most ISR and leader changes come first.
     pub partitions: Vec<PartitionName>,
     /// The index of each of `partitions` among all partitions of the cluster. It is not the
@@ -51,7 +48,7 @@ pub struct Recording {
     pub partitions_total: usize,
     /// Partitions whose ISR or leader changed in any recorded run.
     pub partitions_changed: usize,
-    /// Sorted by profile, then by seed.
+    /// Sorted by profile.
     pub runs: Vec<RunRecording>,
 }
 
@@ -71,7 +68,6 @@ pub struct RunRecording {
     pub bursts: Vec<Burst>,
     /// The first 5,000 ISR changes of all partitions.
     pub changes: Vec<Change>,
-    pub changes_total: u64,
     pub incidents: Vec<Incident>,
     /// The events of each broker, from its first failure on.
     pub broker_events: Vec<BrokerEvent>,

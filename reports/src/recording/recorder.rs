@@ -134,7 +134,7 @@ impl RunRecorder {
     }
 
     /// Returns the recording of a run that ended or was cut short.
-    pub fn finish(mut self, summary: RunSummary, incidents: Incidents) -> RunRecording {
+    pub fn finish(mut self, summary: &RunSummary, incidents: Incidents) -> RunRecording {
         let end_ns = summary.duration_ns;
         for (fault, open) in self.recording.faults.iter_mut().zip(&self.open_faults) {
             if let Some(from) = open
@@ -179,8 +179,8 @@ impl RunRecorder {
             partitions: partitions.collect(),
             incidents,
             broker_events,
-            overview: summary.history.overview,
-            losses: summary.history.losses,
+            overview: summary.history.overview.clone(),
+            losses: summary.history.losses.clone(),
             lags: self
                 .lags
                 .into_iter()
@@ -205,7 +205,6 @@ impl Observer for RunRecorder {
         }
         let name = &self.layout.partitions[change.partition];
         for replica in &change.replicas {
-            self.recording.changes_total += 1;
             if self.recording.changes.len() < CHANGES_MAX {
                 self.recording.changes.push(Change {
                     at,

@@ -6,23 +6,23 @@
 mod fault;
 mod files;
 mod recorder;
+mod write;
 
 pub use fault::describe_fault;
 pub use files::ShrunkFiles;
-use isrlab_runner::evaluate::{RunVerdict, RunViolation};
 use isrlab_runner::layout::Layout;
-use isrlab_runner::shrink::Shrunk;
-use isrlab_runner::{ClusterSimulator, Finding, RunError, RunOutcome, RunStop, Simulator};
+use isrlab_runner::{Check, Finding, RunError, Violation};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 use recorder::Recorder;
+pub use write::write_shrunk;
 
 use crate::human::{self, capitalized, counted, listed};
 use crate::recording::{Episode, IncidentRecorder};
-use crate::results::violation_facts;
+use crate::wording::evidence;
 
 /// Of the sentences between two faults, only the last ones are kept.
 const EFFECTS_MAX: usize = 4;
@@ -74,57 +74,46 @@ struct Step {
     text: String,
 }
 
+/// Runs a cluster with a seed and an observer; `None` if the run does not reach its end.
+pub type Simulate = fn(&ClusterSpec, u64, &mut dyn Observer) -> Option<RunSummary>;
+
 impl Story {
-    /// Runs the scenario again.
+    /// `checks` are those of the scenario's run. `simulate` repeats that run.
     ///
     /// # Errors
-    /// If the scenario is invalid under its profile, which shrinking rules out.
-    pub fn of(shrunk: &Shrunk) -> Result<Story, RunError> {
-        let Shrunk {
-            scenario,
-            profile,
-            finding,
-            outcome,
-            ..
-        } = shrunk;
-        Story::of_run(
-            scenario,
-            profile,
-            finding,
-            outcome,
-            shrunk.fails_without_faults,
-        )
-    }
-
-    /// Like [`Story::of`], for a scenario that need not be shrunk. `outcome` is the result of its run.
-    pub(crate) fn of_run(
+    /// If the scenario is invalid under its profile, or the checks do not have the finding.
+    pub fn of(
         scenario: &Scenario,
         profile: &Profile,
         finding: &Finding,
-        outcome: &RunOutcome,
+        checks: &[Check],
         fails_without_faults: bool,
+        simulate: Simulate,
     ) -> Result<Story, RunError> {
         let spec = (scenario.cluster_spec(profile))
             .map_err(|error| RunError::refused(error.to_string()))?;
-        let violation = outcome.violations().iter().find(|violation| {
-            (violation.kind, &violation.property, &violation.cause)
-                == (finding.kind, &finding.property, &finding.cause)
-        });
+        let check = checks
+            .iter()
+            .find(|check| Finding::of(check).as_ref() == Some(finding));
+        let check = check.ok_or_else(|| {
+            RunError::refused(format!("the run does not have the finding {finding}"))
+        })?;
+        let violation = check.violation.as_deref();
         let wait = violation
             .is_none()
-            .then(|| longest_wait(&spec, scenario.seed()))
+            .then(|| longest_wait(&spec, scenario.seed(), simulate))
             .flatten();
         let partition = (violation.map(|violation| violation.partition.as_str()))
             .or(wait.as_ref().map(|episode| episode.partition.as_str()));
         let mut recorder = Recorder::new(scenario.file(), &spec, partition);
-        ClusterSimulator.run(&spec, scenario.seed(), None, &mut recorder, &mut |_| true);
+        simulate(&spec, scenario.seed(), &mut recorder);
         let (opening, mut steps) = (recorder.opening(), recorder.steps);
         let (headline, ending) = match violation {
             Some(violation) => {
-                drop_aftermath(&mut steps, violation);
-                describe_violation(violation)
+                drop_aftermath(&mut steps, check, violation);
+                describe_violation(check, violation)
             }
-            None => describe_expectation(finding, outcome, fails_without_faults, wait.as_ref()),
+            None => describe_expectation(check, fails_without_faults, wait.as_ref()),
         };
         let mut paragraphs = vec![opening];
         paragraphs.extend(paragraphs_of(&steps));
@@ -152,8 +141,8 @@ impl Story {
 
 /// Drops the steps that follow the violation and the last fault. Those that complete a loss
 /// stay. A partition that does not recover has no aftermath.
-fn drop_aftermath(steps: &mut Vec<Step>, violation: &RunViolation) {
-    if violation.property == isrlab_sim::properties::Property::Recovers.name() {
+fn drop_aftermath(steps: &mut Vec<Step>, check: &Check, violation: &Violation) {
+    if check.name == isrlab_sim::properties::Property::Recovers.name() {
         return;
     }
     let faults = steps.iter().filter(|step| step.kind == StepKind::Fault);
@@ -164,21 +153,12 @@ fn drop_aftermath(steps: &mut Vec<Step>, violation: &RunViolation) {
 }
 
 /// Returns the headline and the last paragraph.
-fn describe_violation(violation: &RunViolation) -> (String, String) {
-    let RunViolation {
-        property,
-        cause,
-        partition,
-        ..
-    } = violation;
+fn describe_violation(check: &Check, violation: &Violation) -> (String, String) {
+    let (property, cause, partition) = (&check.name, &check.cause, &violation.partition);
     if let Some(invariant) = &violation.invariant {
         return (
             format!("The invariant {property} is violated"),
-            format!(
-                "So \"{}\" is violated {}.",
-                invariant.text,
-                violation_facts(violation)
-            ),
+            format!("So \"{}\" is violated {}.", invariant.text, evidence(check)),
         );
     }
     let records = match violation.records {
@@ -191,21 +171,18 @@ fn describe_violation(violation: &RunViolation) -> (String, String) {
         format!("{property} is violated{records} (cause: {cause})"),
         format!(
             "So {partition} violates \"{}\"{records}, first at {}. {}{allowance}",
-            violation.sentence(),
+            check.sentence(),
             time(SimTime::from_nanos(violation.at_ns)),
-            violation.explanation()
+            check.explanation()
         ),
     )
 }
 
 /// Returns the episode in which a record waited longest; `None` if no record was delayed.
-fn longest_wait(spec: &ClusterSpec, seed: u64) -> Option<Episode> {
+fn longest_wait(spec: &ClusterSpec, seed: u64, simulate: Simulate) -> Option<Episode> {
     let layout = Layout::of(spec);
     let mut recorder = IncidentRecorder::new(spec, &layout);
-    let stop = ClusterSimulator.run(spec, seed, None, &mut recorder, &mut |_| true);
-    let RunStop::Finished(summary) = stop else {
-        return None;
-    };
+    let summary = simulate(spec, seed, &mut recorder)?;
     let incidents = recorder.finish(&layout, &summary.history).incidents;
     (incidents.into_iter().flat_map(|incident| incident.episodes))
         .filter(|episode| episode.impact.wait_ns > 0)
@@ -213,13 +190,12 @@ fn longest_wait(spec: &ClusterSpec, seed: u64) -> Option<Episode> {
 }
 
 fn describe_expectation(
-    finding: &Finding,
-    outcome: &RunOutcome,
+    check: &Check,
     fails_without_faults: bool,
     wait: Option<&Episode>,
 ) -> (String, String) {
-    let headline = format!("The expectation \"{}\" fails", finding.cause);
-    let results = outcome.verdicts().iter().map(describe_verdict).join("; ");
+    let headline = format!("The expectation \"{}\" fails", check.name);
+    let results = &check.evidence;
     let mut ending = format!("{headline}: {results}.");
     if fails_without_faults {
         ending += " It also fails without faults.";
@@ -236,16 +212,6 @@ fn describe_expectation(
         ending += &format!(" Records for {partition} waited for up to {longest}{reasons}.");
     }
     (headline, ending)
-}
-
-/// The texts of a metric have the form `NAME = VALUE`.
-fn describe_verdict(RunVerdict { got, wanted, .. }: &RunVerdict) -> String {
-    match (got.split_once(" = "), wanted.split_once(" = ")) {
-        (Some((name, value)), Some((same, range))) if name == same => {
-            format!("{name} is {value}, and should be {range}")
-        }
-        _ => format!("expected {wanted}, got {got}"),
-    }
 }
 
 /// Splits the steps before each fault, and keeps the last parts. Also returns whether it dropped any.

@@ -9,10 +9,8 @@
 
 mod brokers;
 mod cells;
-mod csv_file;
-mod expectations;
-mod failures;
-mod fuzz;
+mod checks;
+mod files;
 mod incidents;
 mod isr_changes;
 mod lag;
@@ -21,35 +19,27 @@ mod observed;
 mod overview;
 mod plan;
 mod produce_latency;
-mod read;
 mod reference;
 mod rows;
-mod runs;
+mod summary;
 mod timeline;
 mod timestamps;
 mod truncations;
 mod utilisation;
-mod violations;
 
 use std::sync::Arc;
 
-pub(crate) use cells::{CellRow, Cells};
-pub(crate) use csv_file::{CsvFile, TableFile};
-pub(crate) use expectations::Expectations;
-pub(crate) use failures::{FailureRow, Failures};
-pub(crate) use fuzz::{Coverage, FailedRun, FailedRuns, Findings};
-use isrlab_runner::evaluate::RunViolation;
+pub(crate) use files::CsvFile;
+pub use files::{EventFiles, RunTables, write_checks};
 use isrlab_runner::layout::{Layout, PartitionName};
 use isrlab_scenarios::Axis;
 use isrlab_sim::cluster::{ClusterSpec, IsrAuthor, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
 pub(crate) use observed::observed;
-pub(crate) use plan::{identity_fields, omitted_columns, plan_columns, used_metrics};
-pub(crate) use read::read_rows;
-pub use reference::{csv_reference, sweep_reference};
+pub(crate) use plan::{identity_fields, omitted_columns};
+pub use reference::csv_reference;
 use rows::Digits;
-pub use rows::{Chunk, Millis, Rows};
-pub(crate) use runs::{Runs, Summary, is_unused};
+pub use rows::{Millis, Rows};
 
 use crate::recording::Incident;
 
@@ -75,7 +65,6 @@ pub trait Table: Sized + Send + 'static {
 /// The results of a run that reached its end.
 pub struct RunResults<'a> {
     pub summary: &'a RunSummary,
-    pub violations: &'a [RunViolation],
     pub incidents: &'a [Incident],
 }
 
@@ -187,17 +176,17 @@ impl<T: Table> Columns<T> {
 
 /// Returns the leading columns of every table, which identify the run or the cell of a sweep.
 pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
-    let criterion = "The Kafka version or ISR rule, such as `kafka-0.10.1` or `pre-4485`.";
+    let profile = "The Kafka version or ISR rule, such as `kafka-0.10.1` or `pre-4485`.";
     let mut columns = vec![
         Column::new("scenario", "name", "The scenario."),
-        Column::new("criterion", "name", criterion),
+        Column::new("profile", "name", profile),
     ];
     if has_seed {
         columns.push(Column::new("seed", "number", "The seed of the run."));
     }
     if let Some(axes) = sweep {
         let cell =
-            "The cell, counted from 0. The ISR rule varies fastest, then the last varied key.";
+            "The cell, counted from 0. The profile varies fastest, then the last varied key.";
         columns.insert(0, Column::new("cell", "number", cell));
         columns.extend(axes.iter().map(|axis| {
             let doc = format!("The value of `{}`.", axis.key());
@@ -310,8 +299,7 @@ impl EventTable {
 }
 
 /// All event tables, in the order of the manifest.
-pub static EVENT_TABLES: [EventTable; 12] = [
-    EventTable::of::<violations::Violations>(),
+pub static EVENT_TABLES: [EventTable; 11] = [
     EventTable::of::<overview::Overview>(),
     EventTable::of::<incidents::Incidents>(),
     EventTable::of::<leadership::Leadership>(),
@@ -341,4 +329,12 @@ pub(crate) fn author(by: IsrAuthor) -> &'static str {
         IsrAuthor::Leader => "leader",
         IsrAuthor::Controller(operation) => operation,
     }
+}
+
+/// Returns the name under which a unit variant is serialised.
+fn name_of(variant: impl serde::Serialize) -> String {
+    serde_json::json!(variant)
+        .as_str()
+        .unwrap_or_default()
+        .to_owned()
 }

@@ -80,7 +80,7 @@ fn file<T: Table>(objects: impl Iterator<Item = Value>) -> (String, Vec<u8>) {
     let columns = columns_of::<T>(identity_columns(None, true), &[]);
     let mut rows = Rows::default();
     for mut object in objects {
-        (object["scenario"], object["criterion"]) = ("logs".into(), "observed".into());
+        (object["scenario"], object["profile"]) = ("logs".into(), "observed".into());
         for column in &columns {
             match &object[&column.name] {
                 Value::Null => rows.text(""),
@@ -92,6 +92,6 @@ fn file<T: Table>(objects: impl Iterator<Item = Value>) -> (String, Vec<u8>) {
     }
     (
         format!("{}.csv", T::NAME),
-        [Rows::header(&columns), rows.take().bytes].concat(),
+        [Rows::header(&columns), rows.take()].concat(),
     )
 }

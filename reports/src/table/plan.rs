@@ -1,58 +1,42 @@
 //! The columns that depend on the plan.
-//!
-//! A *plan* is a scenario with its profiles, seeds and varied keys (axes). A *cell* is one profile
-//! with one value of each varied key, over all seeds.
 
 use isrlab_runner::Plan;
 use isrlab_runner::folder::FolderKind;
 use isrlab_scenarios::Axis;
-use isrlab_sim::cluster::{METRICS, Metric};
+use isrlab_sim::cluster::METRICS;
 
-use super::{Column, Table, columns_of, identity_columns, is_unused};
+use super::summary::is_unused;
 
-/// The values of the [`identity_columns`] of a run, or of a cell if there is no seed.
-pub fn identity_fields(plan: &Plan, cell: usize, seed: Option<u64>) -> Vec<String> {
+/// Returns the values of the [`identity_columns`](super::identity_columns) of a run, a cell, or the whole command.
+pub fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64>) -> Vec<String> {
+    let (number, of_cell) = (cell.unwrap_or(0), |text: &str| {
+        cell.map_or("", |_| text).to_owned()
+    });
     let mut fields = vec![
         plan.scenario.name().to_owned(),
-        plan.profile(cell).name.to_owned(),
+        of_cell(plan.profile(number).name),
     ];
     fields.extend(seed.map(|seed| seed.to_string()));
     if plan.kind == FolderKind::Sweep {
-        fields.insert(0, cell.to_string());
-        let point = plan.point(cell);
+        fields.insert(0, of_cell(&number.to_string()));
         fields.extend(
-            point
+            plan.point(number)
                 .iter()
-                .map(|(axis, value)| axis.values()[*value].in_column().to_owned()),
+                .map(|(axis, value)| of_cell(axis.values()[*value].in_column())),
         );
     }
     fields
 }
 
-/// The metrics that apply to the plan's cluster, with their indexes in [`METRICS`].
-pub fn used_metrics(plan: &Plan) -> impl Iterator<Item = (usize, &'static Metric)> {
-    let specs = plan.specs_with_varied_keys();
-    METRICS
-        .iter()
-        .enumerate()
-        .filter(move |(_, metric)| specs.iter().any(|spec| !is_unused(metric, spec)))
-}
-
-/// The columns of unused metrics, and those that would repeat the column of a varied key.
+/// Returns the metrics that do not apply to the plan's cluster, and the columns of the varied keys.
 pub fn omitted_columns(plan: &Plan) -> Vec<String> {
-    let used: Vec<&str> = used_metrics(plan).map(|(_, metric)| metric.name).collect();
-    let unused = METRICS
-        .iter()
-        .map(|metric| metric.name)
-        .filter(|name| !used.contains(name));
+    let (cells, asked) = (plan.corner_cells(), plan.asked_metrics());
+    let unused = METRICS.iter().filter(|metric| {
+        !asked.contains(&metric.name) && cells.iter().all(|cell| is_unused(metric, &cell.spec))
+    });
     unused
+        .map(|metric| metric.name)
         .chain(plan.axes.iter().map(Axis::column))
         .map(str::to_owned)
         .collect()
-}
-
-/// All columns that the table has under this plan.
-pub fn plan_columns<T: Table>(plan: &Plan, has_seed: bool) -> Vec<Column> {
-    let axes = (plan.kind == FolderKind::Sweep).then_some(plan.axes.as_slice());
-    columns_of::<T>(identity_columns(axes, has_seed), &omitted_columns(plan))
 }

@@ -28,20 +28,11 @@ impl Display for Digits {
     }
 }
 
-/// Complete rows as bytes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Chunk {
-    /// Each row ends with CR LF.
-    pub bytes: Vec<u8>,
-    pub rows: u64,
-}
-
 /// Collects rows in the format of RFC 4180.
 pub struct Rows {
     writer: csv::Writer<Vec<u8>>,
     /// A reused buffer for formatting one value.
     scratch: String,
-    rows: u64,
     /// The approximate size of the buffered rows. It ignores quoting.
     bytes: usize,
 }
@@ -51,7 +42,6 @@ impl Default for Rows {
         Rows {
             writer: new_writer(),
             scratch: String::new(),
-            rows: 0,
             bytes: 0,
         }
     }
@@ -71,7 +61,7 @@ impl Rows {
         let mut rows = Rows::default();
         columns.iter().for_each(|column| rows.text(&column.name));
         rows.end();
-        rows.take().bytes
+        rows.take()
     }
 
     /// Adds a field of text.
@@ -96,7 +86,6 @@ impl Rows {
         self.writer
             .write_record(None::<&[u8]>)
             .expect("every row of a table has the same number of fields");
-        self.rows += 1;
     }
 
     /// Returns the approximate size of the buffered rows, in bytes.
@@ -105,17 +94,10 @@ impl Rows {
     }
 
     /// Removes and returns the buffered rows. Call it only between rows.
-    pub fn take(&mut self) -> Chunk {
-        let rows = std::mem::take(&mut self.rows);
+    pub fn take(&mut self) -> Vec<u8> {
         self.bytes = 0;
-        if rows == 0 {
-            return Chunk::default();
-        }
         let writer = std::mem::replace(&mut self.writer, new_writer());
-        Chunk {
-            bytes: writer.into_inner().expect("writing to a Vec cannot fail"),
-            rows,
-        }
+        writer.into_inner().expect("writing to a Vec cannot fail")
     }
 }
 
@@ -124,18 +106,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn special_characters_are_quoted_and_rows_counted() {
+    fn special_characters_are_quoted() {
         let mut rows = Rows::default();
         for text in ["plain", "a,b", "say \"hi\"", "two\nlines", "日本", ""] {
             rows.text(text);
         }
         rows.end();
-        let chunk = rows.take();
         assert_eq!(
-            String::from_utf8(chunk.bytes).unwrap(),
+            String::from_utf8(rows.take()).unwrap(),
             "plain,\"a,b\",\"say \"\"hi\"\"\",\"two\nlines\",日本,\r\n"
         );
-        assert_eq!((chunk.rows, rows.take()), (1, Chunk::default()));
+        assert!(rows.take().is_empty());
     }
 
     #[test]

@@ -5,12 +5,11 @@
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use isrlab_runner::{ClusterSimulator, RunStop, Simulator};
 use isrlab_sim::cluster::{IsrChange, IsrChangeKind, Observer, TraceEvent};
 use isrlab_sim::engine::SimTime;
 
 use super::names::Names;
-use super::{TraceError, TraceRequest};
+use super::{Simulate, TraceError, TraceRequest};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnchorKind {
@@ -59,7 +58,12 @@ impl AnchorQuery {
     /// # Errors
     ///
     /// Fails if the run has fewer than `nth` such events, or if `stop` is set first.
-    pub fn find(self, request: &TraceRequest, stop: &AtomicBool) -> Result<SimTime, TraceError> {
+    pub fn find(
+        self,
+        request: &TraceRequest,
+        simulate: Simulate,
+        stop: &AtomicBool,
+    ) -> Result<SimTime, TraceError> {
         let TraceRequest {
             spec, filter, seed, ..
         } = request;
@@ -72,9 +76,9 @@ impl AnchorQuery {
         };
         let mut keep_going =
             |_| (matches.borrow().len() as u64) < self.nth && !stop.load(Ordering::Relaxed);
-        let run = ClusterSimulator.run(spec, *seed, None, &mut search, &mut keep_going);
+        let run = simulate(spec, *seed, None, &mut search, &mut keep_going);
         let mut matches = matches.into_inner();
-        if let (RunStop::Finished(summary), AnchorKind::Violation) = (&run, self.kind) {
+        if let (Ok(Some(summary)), AnchorKind::Violation) = (&run, self.kind) {
             let violations = summary
                 .history
                 .violations
@@ -105,7 +109,7 @@ impl AnchorQuery {
         };
         let (kind, nth, profile) = (self.kind.name(), self.nth, spec.profile.name);
         Err(match (run, matches.len()) {
-            (RunStop::Interrupted(_), _) => TraceError::Interrupted { kind, nth },
+            (Ok(None), _) => TraceError::Interrupted { kind, nth },
             (_, 0) => TraceError::NoAnchor {
                 kind,
                 scope,

@@ -34,7 +34,7 @@ impl Exporter for JsonLinesExporter<'_> {
         } = self.request;
         let object = common_fields(window.from, None, "begin")
             .field("scenario", scenario)
-            .field("criterion", spec.profile.name)
+            .field("profile", spec.profile.name)
             .field("seed", seed)
             .field("version", VERSION)
             .time("from_ms", window.from)

@@ -26,18 +26,25 @@ pub use anchor::{AnchorKind, AnchorQuery};
 pub use error::TraceError;
 use export::Exporter;
 pub use filter::{Filter, Window};
-use isrlab_runner::{ClusterSimulator, ExitCode, RunStop, Simulator};
-use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{ClusterSpec, InvariantResult};
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Findings, Violation};
-use isrlab_sim::protocol::Profile;
+use isrlab_runner::{ExitCode, RunError};
+use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::Violation;
 use names::Names;
 pub use reference::trace_reference;
 use state::State;
 use tracer::Tracer;
 
 use crate::human;
+
+/// The signature of [`isrlab_runner::simulate`]. The caller passes it in, because this crate starts no run.
+pub type Simulate = fn(
+    &ClusterSpec,
+    u64,
+    Option<SimDuration>,
+    &mut dyn Observer,
+    &mut dyn FnMut(SimTime) -> bool,
+) -> Result<Option<RunSummary>, RunError>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceFormat {
@@ -82,12 +89,7 @@ pub struct TraceSummary {
     /// End of the window, or time of the interruption.
     until: SimTime,
     interrupted: bool,
-    /// The history checker's findings for the run up to the end of the window.
-    history: Findings,
-    /// The violated invariants. [`TraceSummary::evaluate`] drops those that the scenario expects.
-    invariants: Vec<InvariantResult>,
-    /// Set by [`TraceSummary::evaluate`].
-    violation: Option<Violation>,
+    self_check_failure: Option<Violation>,
     /// The reason if the simulator refused to run the cluster.
     refusal: Option<String>,
     /// Whether the reader closed the output early, as `head` does.
@@ -95,23 +97,9 @@ pub struct TraceSummary {
 }
 
 impl TraceSummary {
-    /// Finds the violation that decides the exit code: a failed self-check, or else the first violated guarantee
-    /// that the scenario does not expect.
-    pub fn evaluate(&mut self, scenario: &Scenario, profile: &Profile) {
-        let unexpected = self
-            .history
-            .forbidden()
-            .find(|violation| !scenario.expects(profile, violation, &self.history));
-        self.violation = self.history.self_check_failure().or(unexpected).copied();
-        self.invariants
-            .retain(|it| !scenario.expects_invariant(profile, &it.name));
-    }
-
     pub fn exit_code(&self) -> ExitCode {
-        match self.violation {
-            Some(violation) if violation.property.is_self_check() => ExitCode::Bug,
-            Some(_) => ExitCode::Violated,
-            None if !self.invariants.is_empty() => ExitCode::Violated,
+        match self.self_check_failure {
+            Some(_) => ExitCode::Bug,
             None if self.refusal.is_some() => ExitCode::BadInput,
             None if self.broken_pipe => ExitCode::Held,
             None if self.interrupted || self.omitted_lines > 0 => ExitCode::Inconclusive,
@@ -128,30 +116,9 @@ impl TraceSummary {
                 .as_ref()
                 .map(|reason| format!("error: {reason}")),
         );
-        if let Some(Violation {
-            property,
-            cause,
-            at,
-            ..
-        }) = self.violation
-        {
-            let bug = if property.is_self_check() {
-                "; this is a bug in isrlab"
-            } else {
-                ""
-            };
-            notes.push(format!(
-                "error: {} is violated at {at} (cause: {}){bug}",
-                property.name(),
-                cause.name()
-            ));
-        }
-        notes.extend(self.invariants.iter().filter_map(|result| {
-            let at = result.violation.as_ref()?.at;
-            Some(format!(
-                "error: the invariant {} is violated at {at}",
-                result.name
-            ))
+        notes.extend(self.self_check_failure.map(|failure| {
+            let (name, at) = (failure.property.name(), failure.at);
+            format!("error: {name} is violated at {at}; this is a bug in isrlab")
         }));
         if self.interrupted {
             notes.push(format!(
@@ -195,6 +162,7 @@ impl TraceSummary {
 /// Returns the first write error, except for a broken pipe.
 pub fn trace(
     request: &TraceRequest,
+    simulate: Simulate,
     out: &mut dyn Write,
     stop: &AtomicBool,
 ) -> io::Result<TraceSummary> {
@@ -227,8 +195,8 @@ pub fn trace(
         reached = now;
         error.get().is_none() && !stop.load(Ordering::Relaxed)
     };
-    match ClusterSimulator.run(&spec, request.seed, None, &mut tracer, &mut keep_going) {
-        RunStop::Finished(run) => {
+    match simulate(&spec, request.seed, None, &mut tracer, &mut keep_going) {
+        Ok(Some(run)) => {
             run.history
                 .violations
                 .iter()
@@ -236,16 +204,15 @@ pub fn trace(
             for result in run.invariants {
                 if let Some(violation) = &result.violation {
                     tracer.invariant_violation(&result, violation);
-                    tracer.summary.invariants.push(result);
                 }
             }
-            tracer.summary.history = run.history;
+            tracer.summary.self_check_failure = run.history.self_check_failure().copied();
         }
-        RunStop::Interrupted(_) => {
+        Ok(None) => {
             tracer.summary.until = reached;
             tracer.summary.interrupted = true;
         }
-        RunStop::Refused(reason) => tracer.summary.refusal = Some(reason),
+        Err(reason) => tracer.summary.refusal = Some(reason.to_string()),
     }
     tracer.finish();
     match error.into_inner().map_or_else(|| out.flush(), Err) {

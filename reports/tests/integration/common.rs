@@ -1,17 +1,23 @@
-//! Shared fixtures: small clusters, and a simulator that follows a script.
+//! Shared fixtures: small clusters, and runs that follow a script.
 
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 
-use isrlab_reports::Report;
-use isrlab_runner::folder::Seeds;
-use isrlab_runner::{Control, Plan, RunError, RunStop, Simulator};
-use isrlab_scenarios::Scenario;
+use isrlab_reports::document::{self, Document};
+use isrlab_reports::figure;
+use isrlab_reports::observer::{Details, ReplayObserver};
+use isrlab_reports::table::{EventFiles, RunTables, write_checks};
+use isrlab_runner::folder::{Folder, FolderKind, Manifest};
+use isrlab_runner::{
+    Cell, CheckKind, CheckTotal, Control, ExitCode, Parts, Plan, Results, Run, Seeds,
+};
+use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::cluster::{
     ClusterSpec, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
-    Observer, ReplicaSample, RunSummary, Sample,
+    NoObserver, Observer, ReplicaSample, RunSummary, Sample,
 };
-use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Cause, Findings, LatencyQuantiles, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::{Acks, ReplicaSet};
@@ -39,38 +45,33 @@ latency = "5ms"
 "#;
 
 /// A replay of [`DEMO`] under these profiles.
-pub fn plan(profiles: &[&str], seeds: u64, threads: usize, out: Option<PathBuf>) -> Plan {
-    plan_of(DEMO, "demo", profiles, seeds, threads, out)
+pub fn plan(profiles: &[&str], seeds: u64) -> Plan {
+    plan_of(DEMO, "demo", profiles, seeds)
 }
 
-pub fn plan_of(
-    text: &str,
-    name: &str,
-    profiles: &[&str],
-    seeds: u64,
-    threads: usize,
-    out: Option<PathBuf>,
-) -> Plan {
+pub fn plan_of(text: &str, name: &str, profiles: &[&str], seeds: u64) -> Plan {
     let scenario = Scenario::parse(text, name).unwrap();
     let overrides = [("replica.lag.time.max.ms".to_owned(), "10s".to_owned())];
     Plan {
-        profiles: profiles
-            .iter()
-            .map(|profile| profile.parse().unwrap())
-            .collect(),
+        profiles: profiles.iter().map(|name| name.parse().unwrap()).collect(),
         seeds: Seeds {
             first: 1,
             count: seeds,
         },
-        threads,
-        out,
         ..Plan::replay(scenario.with_overrides(&overrides).unwrap(), name)
     }
 }
 
-/// Runs a replay without an interrupt.
-pub fn run(plan: &Plan, simulator: &dyn Simulator) -> Result<Report, RunError> {
-    isrlab_reports::output::replay(plan, simulator, control(&AtomicBool::new(false)))
+pub fn library(name: &str) -> Plan {
+    Plan::replay(Scenario::from_library(name).unwrap(), name)
+}
+
+pub fn varied(plan: Plan, vary: &[&str]) -> Plan {
+    Plan {
+        kind: FolderKind::Sweep,
+        axes: vary.iter().map(|axis| axis.parse().unwrap()).collect(),
+        ..plan
+    }
 }
 
 pub fn control(stop: &AtomicBool) -> Control<'_> {
@@ -80,41 +81,116 @@ pub fn control(stop: &AtomicBool) -> Control<'_> {
     }
 }
 
-pub fn sweeps<'a>(
-    simulator: &'a dyn Simulator,
-    stop: &'a AtomicBool,
-) -> isrlab_runner::SweepRunner<'a> {
-    isrlab_runner::SweepRunner {
-        simulator,
-        reporter: &isrlab_reports::output::SweepFiles,
-        control: control(stop),
+/// The results of a plan, with its tables and figures in a folder.
+pub struct Report {
+    pub results: Results,
+    pub document: Document,
+    folder: tempfile::TempDir,
+}
+
+impl Report {
+    pub fn exit_code(&self) -> ExitCode {
+        self.results.outcome().exit_code()
+    }
+
+    pub fn checks(&self, kind: CheckKind) -> Vec<&CheckTotal> {
+        Vec::from_iter(
+            self.results
+                .checks
+                .iter()
+                .filter(|it| it.check.kind == kind),
+        )
+    }
+
+    pub fn read(&self, name: &str) -> String {
+        std::fs::read_to_string(self.folder.path().join(name)).expect(name)
+    }
+
+    /// Returns the rows of a CSV file, and checks that its columns have different names.
+    pub fn rows(&self, name: &str) -> Vec<BTreeMap<String, String>> {
+        let mut reader = csv::Reader::from_path(self.folder.path().join(name)).unwrap();
+        let rows: Vec<BTreeMap<_, _>> = reader.deserialize().map(Result::unwrap).collect();
+        assert_eq!(rows[0].len(), reader.headers().unwrap().len(), "{name}");
+        rows
     }
 }
 
-/// A simulator that follows a script.
-pub struct Script<F>(F);
-
-pub fn script<F>(run: F) -> Script<F>
-where
-    F: Fn(&ClusterSpec, u64, &mut dyn Observer, &mut dyn FnMut(SimTime) -> bool) -> RunStop + Sync,
-{
-    Script(run)
+pub fn run(plan: &Plan) -> Report {
+    run_by(plan, &|cell, seed, observer| {
+        let run = isrlab_runner::run(
+            cell,
+            seed,
+            plan.kind == FolderKind::Replay,
+            observer,
+            &mut |_| true,
+        );
+        run.unwrap().unwrap()
+    })
 }
 
-impl<F> Simulator for Script<F>
-where
-    F: Fn(&ClusterSpec, u64, &mut dyn Observer, &mut dyn FnMut(SimTime) -> bool) -> RunStop + Sync,
-{
-    fn run(
-        &self,
-        spec: &ClusterSpec,
-        seed: u64,
-        _: Option<SimDuration>,
-        observer: &mut dyn isrlab_sim::cluster::Observer,
-        keep_going: &mut dyn FnMut(SimTime) -> bool,
-    ) -> RunStop {
-        (self.0)(spec, seed, observer, keep_going)
+/// Like [`run`], with a script in place of the simulator.
+pub fn scripted(
+    plan: &Plan,
+    script: impl Fn(&ClusterSpec, u64, &mut dyn Observer) -> RunSummary + Sync,
+) -> Report {
+    run_by(plan, &|cell, seed, observer| {
+        judged(cell, seed, script(&cell.spec, seed, observer))
+    })
+}
+
+pub fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
+    let expectations = ExpectationObserver::new(&cell.scenario, &cell.spec.profile);
+    Run::new(cell, seed, &expectations, summary)
+}
+
+fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Sync)) -> Report {
+    let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
+    let mut folder = Folder::claim(lab.path(), Manifest::of(plan), false).unwrap();
+    let (path, observed) = (folder.parts().unwrap(), Mutex::new(Vec::new()));
+    let events = (plan.kind == FolderKind::Replay).then(|| EventFiles::new(plan, &path));
+    let mut parts = Parts::open(plan, &path, control(&stop)).unwrap();
+    let ran = parts.run(&|cell, seed, _| {
+        if events.is_none() {
+            return Ok(Some(run(cell, seed, &mut NoObserver).record));
+        }
+        let mut observer = ReplayObserver::new(plan, cell, seed, events.as_ref(), true);
+        let run = run(cell, seed, &mut observer);
+        let record = run.record.clone();
+        observed.lock().unwrap().push(observer.finish(run)?);
+        Ok(Some(record))
+    });
+    ran.unwrap();
+    let mut tables = RunTables::create(&mut folder, plan, events.as_ref()).unwrap();
+    let results = parts.results(|record| tables.add(record)).unwrap();
+    tables.commit().unwrap();
+    write_checks(&mut folder, &results).unwrap();
+    let mut observed = observed.into_inner().unwrap();
+    observed.retain(|run| run.record.seed == results.worst_cell().unwrap().worst_seed);
+    observed.sort_by_key(|run| run.record.cell);
+    let details = Details::new(plan, observed);
+    let figures = figure::figures(&results, &details.recording);
+    for (name, svg) in figures.iter().map(figure::Figure::svg_file) {
+        std::fs::write(folder.file(&name), svg).unwrap();
     }
+    Report {
+        document: document::runs(&results, &details, figures, None),
+        results,
+        folder: lab,
+    }
+}
+
+/// Ignores line breaks, the padding of tables, and case.
+#[track_caller]
+pub fn assert_has(text: &str, parts: &[&str]) {
+    let words = Vec::from_iter(text.split_whitespace())
+        .join(" ")
+        .to_lowercase();
+    let missing = Vec::from_iter(
+        parts
+            .iter()
+            .filter(|part| !words.contains(&part.to_lowercase())),
+    );
+    assert!(missing.is_empty(), "no {missing:?} in\n{text}");
 }
 
 /// Broker 2 leaves the ISR of the partition, or joins it.
@@ -187,7 +263,7 @@ pub fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
 }
 
 /// A run that violates a property at 1.5 s.
-pub fn violating(property: Property) -> RunStop {
+pub fn violating(property: Property) -> RunSummary {
     let (mut summary, at) = (summary(), SimTime::from_millis(1_500));
     summary.history.violations.push(Violation {
         property,
@@ -197,7 +273,7 @@ pub fn violating(property: Property) -> RunStop {
         partition: 0,
         records: 0,
     });
-    RunStop::Finished(summary)
+    summary
 }
 
 /// The summary of [`short_run`].
@@ -245,32 +321,4 @@ pub fn summary() -> RunSummary {
         },
         ..RunSummary::default()
     }
-}
-
-/// The rows of a CSV file, the header first.
-pub fn read_csv(path: &Path) -> Vec<Vec<String>> {
-    let mut reader = csv::ReaderBuilder::new()
-        .has_headers(false)
-        .from_path(path)
-        .unwrap();
-    reader
-        .records()
-        .map(|row| row.unwrap().iter().map(str::to_owned).collect())
-        .collect()
-}
-
-/// The names and bytes of all files in a folder, in order.
-pub fn contents(folder: &Path) -> Vec<(String, Vec<u8>)> {
-    let mut files: Vec<_> = std::fs::read_dir(folder)
-        .unwrap()
-        .map(|entry| entry.unwrap())
-        .map(|entry| {
-            (
-                entry.file_name().into_string().unwrap(),
-                std::fs::read(entry.path()).unwrap(),
-            )
-        })
-        .collect();
-    files.sort();
-    files
 }

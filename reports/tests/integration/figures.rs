@@ -1,28 +1,9 @@
 //! The figures of replays.
 
-use isrlab_runner::{ClusterSimulator, Plan, VERSION};
-use isrlab_scenarios::Scenario;
+use isrlab_runner::VERSION;
 use snapbox::{assert_data_eq, file};
 
-use crate::common::{plan_of, run};
-
-/// Runs a plan and gives back one of its files.
-fn drawn(plan: Plan, file: &str) -> String {
-    let folder = tempfile::tempdir().unwrap();
-    run(
-        &Plan {
-            out: Some(folder.path().to_owned()),
-            ..plan
-        },
-        &ClusterSimulator,
-    )
-    .unwrap();
-    std::fs::read_to_string(folder.path().join(file)).unwrap()
-}
-
-fn library(name: &str) -> Plan {
-    Plan::replay(Scenario::from_library(name).unwrap(), name)
-}
+use crate::common::{library, plan_of, run};
 
 #[track_caller]
 fn assert_well_formed(svg: &str) {
@@ -33,7 +14,7 @@ fn assert_well_formed(svg: &str) {
 
 #[test]
 fn the_timeline_is_drawn_as_recorded() {
-    let svg = drawn(library("kafka-4485-stall"), "timeline.svg");
+    let svg = run(&library("kafka-4485-stall")).read("timeline.svg");
     assert_well_formed(&svg);
     assert_data_eq!(
         svg.replace(VERSION, "VERSION"),
@@ -43,7 +24,7 @@ fn the_timeline_is_drawn_as_recorded() {
 
 #[test]
 fn lags_and_timestamps_are_drawn() {
-    let lags = drawn(library("mirror-lag"), "lag.svg");
+    let lags = run(&library("mirror-lag")).read("lag.svg");
     assert_well_formed(&lags);
     for text in [
         "true backlog, records",
@@ -54,7 +35,7 @@ fn lags_and_timestamps_are_drawn() {
     ] {
         assert!(lags.contains(text), "{text}");
     }
-    let stamps = drawn(library("timestamps"), "timestamps.svg");
+    let stamps = run(&library("timestamps")).read("timestamps.svg");
     assert_well_formed(&stamps);
     assert!(stamps.contains(">rejected, as sent<"));
 }
@@ -68,10 +49,7 @@ fn the_partitions_that_changed_are_drawn_and_the_others_are_counted() {
          [[producer]]\nname = 'p'\ntopic = 'ill'\narrivals = {{ kind = 'constant', interval = '50ms' }}\n\
          [[fault]]\nname = 'pause'\nkind = 'pause'\nbroker = 3\nat = '5s'\nfor = '20s'\n"
     );
-    let svg = drawn(
-        plan_of(&text, "demo", &["post-4485"], 1, 1, None),
-        "timeline.svg",
-    );
+    let svg = run(&plan_of(&text, "demo", &["post-4485"], 1)).read("timeline.svg");
     assert!(svg.contains("post-4485, ill-0"), "{svg}");
     assert!(svg.contains("of 40 partitions"), "{svg}");
     let first = svg.find("ill-0").unwrap();
@@ -84,8 +62,8 @@ fn the_partitions_that_changed_are_drawn_and_the_others_are_counted() {
 #[test]
 fn odd_names_leave_a_figure_well_formed() {
     let scenario = "]]> <script>alert(1)</script> & 日本";
-    let plan = plan_of(crate::common::DEMO, scenario, &["pre-4485"], 1, 1, None);
-    let svg = drawn(plan, "timeline.svg");
+    let plan = plan_of(crate::common::DEMO, scenario, &["pre-4485"], 1);
+    let svg = run(&plan).read("timeline.svg");
     assert_well_formed(&svg);
     assert!(!svg.contains("<script"));
 }

@@ -3,79 +3,54 @@
 use std::path::Path;
 
 use isrlab_reports::table::{Column, EVENT_TABLES, csv_reference};
-use isrlab_runner::RunStop;
+use isrlab_runner::VERSION;
 use isrlab_runner::folder::Manifest;
 use snapbox::data::DataFormat;
 use snapbox::{Data, assert_data_eq, file};
 
-use crate::common::{DEMO, contents, plan, plan_of, read_csv, run, script, short_run};
+use crate::common::{DEMO, plan, plan_of, scripted, short_run};
 
 #[test]
 fn each_file_is_as_recorded() {
-    let folder = tempfile::tempdir().unwrap();
-    let plan = plan(
-        &["pre-4485", "kafka-2.5"],
-        2,
-        1,
-        Some(folder.path().to_owned()),
-    );
-    run(
-        &plan,
-        &script(|_, _, observer, _| RunStop::Finished(short_run(observer))),
-    )
-    .unwrap();
-    for (name, bytes) in contents(folder.path())
-        .iter()
-        .filter(|(name, _)| name.ends_with(".csv"))
-    {
+    let plan = plan(&["pre-4485", "kafka-2.5"], 2);
+    let report = scripted(&plan, |_, _, observer| short_run(observer));
+    let text = report.read("manifest.json");
+    let manifest: Manifest = serde_json::from_str(&text).unwrap();
+    // The tests of the command recompute `cells.csv`.
+    for name in manifest.files.iter().filter(|name| *name != "cells.csv") {
         // As binary data, so that the line endings count.
         let golden = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join("tests/golden")
             .join(name);
         assert_data_eq!(
-            Data::binary(bytes.clone()),
+            Data::binary(report.read(name)),
             Data::read_from(&golden, Some(DataFormat::Binary)).raw()
         );
     }
-    let mut manifest = Manifest::find(folder.path()).unwrap().unwrap();
-    assert!(manifest.files.iter().all(|entry| entry.sha256.is_some()));
-    // Figures and pages have tests of their own.
-    manifest.files.retain(|entry| entry.file.ends_with(".csv"));
-    manifest.version = "VERSION".to_owned();
+    // The digest depends on the version.
+    let text = text.replace(&manifest.plan_sha256.unwrap(), "DIGEST");
     assert_data_eq!(
-        serde_json::to_string_pretty(&manifest).unwrap() + "\n",
+        text.replace(&format!("{VERSION:?}"), "\"VERSION\""),
         file!["../golden/manifest.json"].raw()
     );
 }
 
 #[test]
 fn special_characters_survive() {
-    let folder = tempfile::tempdir().unwrap();
     let name = "a, \"b\"\nc\r\n日本 <&>";
-    let plan = plan_of(
-        DEMO,
-        name,
-        &["pre-4485"],
-        1,
-        1,
-        Some(folder.path().to_owned()),
-    );
-    run(
-        &plan,
-        &script(|_, _, observer, _| RunStop::Finished(short_run(observer))),
-    )
-    .unwrap();
-    for file in ["isr_changes.csv", "timeline.csv", "summary.csv"] {
-        let rows = read_csv(&folder.path().join(file));
+    let plan = plan_of(DEMO, name, &["pre-4485"], 1);
+    let report = scripted(&plan, |_, _, observer| short_run(observer));
+    for file in [
+        "isr_changes.csv",
+        "timeline.csv",
+        "summary.csv",
+        "checks.csv",
+    ] {
         assert!(
-            rows.len() > 1 && rows[1..].iter().all(|row| row[0] == name),
+            report.rows(file).iter().all(|row| row["scenario"] == name),
             "{file}"
         );
     }
-    assert_eq!(
-        Manifest::find(folder.path()).unwrap().unwrap().scenario,
-        name
-    );
 }
 
 #[test]

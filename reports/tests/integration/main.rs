@@ -3,13 +3,13 @@
 mod capacity;
 mod common;
 mod documents;
-mod failures;
 mod figures;
 mod file_formats;
+mod folders;
 mod fuzz;
 mod lag;
 mod logs;
+mod parts;
 mod results;
-mod run_order;
 mod sweep;
 mod trace;

@@ -1,156 +1,85 @@
 //! The results of a replay, and its exit code.
 
-use isrlab_reports::Report;
-use isrlab_reports::ci::Outcome;
-use isrlab_runner::{ClusterSimulator, ExitCode, Plan, RunStop, VerdictKind};
+use isrlab_runner::{CheckKind, ExitCode, Plan, Status};
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::properties::Property;
 
-use crate::common::{DEMO, plan, plan_of, run, script, short_run, violating};
-
-/// Two runs of [`DEMO`] with an expectation about `isr_shrinks`, which is 1 in each.
-fn judged(expectation: &str, strict: bool) -> Report {
-    let text = format!(
-        "{DEMO}\n[[expect]]\nthat = \"nobody leaves\"\nmetric = \"isr_shrinks\"\n{expectation}\n"
-    );
-    let plan = Plan {
-        strict,
-        ..plan_of(&text, "demo.toml", &["pre-4485"], 2, 1, None)
-    };
-    let isr_checks = u64::from(!expectation.contains("premise"));
-    run(
-        &plan,
-        &script(|_, _, observer, _| {
-            let mut summary = short_run(observer);
-            summary.exercised.faults.clear();
-            summary.exercised.isr_checks = isr_checks;
-            RunStop::Finished(summary)
-        }),
-    )
-    .unwrap()
-}
+use crate::common::{DEMO, assert_has, plan, plan_of, scripted, summary, violating};
 
 #[test]
-fn verdicts_decide_the_exit_code() {
-    for (expectation, strict, kind, code) in [
-        ("\"at.most\" = 1", true, VerdictKind::Held, ExitCode::Held),
-        (
-            "\"at.most\" = 0",
-            false,
-            VerdictKind::Violated,
-            ExitCode::Violated,
-        ),
-        (
-            "share = 0.9\n\"at.most\" = 1",
-            false,
-            VerdictKind::Inconclusive,
-            ExitCode::Inconclusive,
-        ),
-        (
-            "\"at.most\" = 1 # no premise",
-            false,
-            VerdictKind::PremiseNeverMet,
-            ExitCode::Held,
-        ),
-        (
-            "\"at.most\" = 1 # no premise",
-            true,
-            VerdictKind::PremiseNeverMet,
-            ExitCode::Inconclusive,
-        ),
+fn expectations_decide_the_exit_code() {
+    for (limit, isr_checks, strict, status, code) in [
+        (1, 1, true, Status::Held, ExitCode::Held),
+        (0, 1, false, Status::Violated, ExitCode::Violated),
+        (1, 0, false, Status::NotTested, ExitCode::Held),
+        (1, 0, true, Status::NotTested, ExitCode::Inconclusive),
     ] {
-        let report = judged(expectation, strict);
-        let known = &report.cells[0].expectations[0];
-        assert_eq!(
-            (known.kind(), report.exit_code()),
-            (kind, code),
-            "{expectation}, strict: {strict}"
-        );
-        assert_eq!(known.place, "demo.toml:21");
-        assert!(
-            known
-                .first
-                .command
-                .starts_with("isrlab replay demo.toml --profile pre-4485")
-        );
+        let text =
+            format!("{DEMO}\n[[expect]]\nthat = 'few'\nmetric = 'isr_shrinks'\nat.most = {limit}");
+        let plan = Plan {
+            strict,
+            ..plan_of(&text, "demo.toml", &["pre-4485"], 2)
+        };
+        let report = scripted(&plan, |_, _, _| {
+            let mut summary = summary();
+            summary.exercised.faults.clear();
+            summary.exercised.isr_checks = isr_checks;
+            summary
+        });
+        let check = &report.checks(CheckKind::Expectation)[0].check;
+        assert_eq!((check.status, report.exit_code()), (status, code));
+        assert_eq!(check.place, "demo.toml:21");
     }
 }
 
 #[test]
 fn a_fault_that_never_happened_does_not_pass_strict() {
-    let simulator = script(|_, _, observer, _| RunStop::Finished(short_run(observer)));
-    let mut plan = plan(&["pre-4485"], 1, 1, None);
-    let report = run(&plan, &simulator).unwrap();
-    assert_eq!(report.exit_code(), ExitCode::Held);
-    assert_eq!(
-        report.not_exercised()[0].what,
-        "fault 'broker 3 paused' never happened"
-    );
-    plan.strict = true;
-    assert_eq!(
-        run(&plan, &simulator).unwrap().exit_code(),
-        ExitCode::Inconclusive
-    );
+    for (strict, code) in [(false, ExitCode::Held), (true, ExitCode::Inconclusive)] {
+        let plan = Plan {
+            strict,
+            ..plan(&["pre-4485"], 1)
+        };
+        let report = scripted(&plan, |_, _, _| summary());
+        assert_eq!(report.exit_code(), code);
+        assert_has(
+            &report.document.text(),
+            &["broker 3 paused", "never happened"],
+        );
+    }
 }
 
 #[test]
-fn a_violated_invariant_comes_with_the_command_that_repeats_it() {
-    let simulator = script(|_, seed, observer, _| {
-        if seed == 1 {
-            return RunStop::Finished(short_run(observer));
-        }
-        violating(Property::HighWatermarkMonotonic)
+fn a_violated_property_comes_with_the_command_that_repeats_it() {
+    let property = Property::HighWatermarkMonotonic;
+    let report = scripted(&plan(&["kafka-0.10.1"], 5), |_, seed, _| match seed {
+        1 => summary(),
+        _ => violating(property),
     });
-    let folder = tempfile::tempdir().unwrap();
-    let report = run(
-        &plan(&["kafka-0.10.1"], 15, 2, Some(folder.path().to_owned())),
-        &simulator,
-    )
-    .unwrap();
     assert_eq!(report.exit_code(), ExitCode::Violated);
-    let first = report.violations().next().unwrap();
+    let mut rows = report.rows("checks.csv");
+    rows.retain(|row| row["name"] == property.name());
+    let command =
+        "isrlab replay demo --profile kafka-0.10.1 --set replica.lag.time.max.ms=10s --seed 2";
+    assert_eq!(rows.len(), 1);
     assert_eq!(
-        (first.seed, first.runs, first.first.at_ns),
-        (2, 14, 1_500_000_000)
+        ["seed", "runs", "cause", "command"].map(|name| &rows[0][name]),
+        ["2", "4", "unknown", command]
     );
-    assert_eq!(
-        first.command,
-        "isrlab replay demo --profile kafka-0.10.1 --set replica.lag.time.max.ms=10s --seed 2"
-    );
-    let Outcome::Failed { details, .. } = &report.cases()[0].outcome else {
-        panic!("it did not fail")
-    };
-    assert!(
-        details.contains("cause unknown") && details.contains(&first.command),
-        "{details}"
-    );
+    assert_eq!(rows[0]["time_ms"].parse(), Ok(1_500.0));
+    assert_has(&report.document.text(), &[command]);
 }
 
 #[test]
 fn a_failed_self_check_has_its_own_exit_code() {
-    let simulator = script(|_, _, _, _| violating(Property::HistoryIsConsistent));
-    let report = run(&plan(&["kafka-0.10.1"], 1, 1, None), &simulator).unwrap();
+    let report = scripted(&plan(&["kafka-0.10.1"], 1), |_, _, _| {
+        violating(Property::HistoryIsConsistent)
+    });
     assert_eq!(report.exit_code() as u8, 5);
-    assert!(
-        isrlab_reports::document::replay(&report)
-            .text()
-            .contains("✗ This is a bug in isrlab")
-    );
+    assert_has(&report.document.text(), &["✗", "bug in isrlab"]);
 }
 
 #[test]
 fn a_run_without_events_is_no_success() {
-    for plan in [plan(&[], 3, 1, None), plan(&["pre-4485"], 0, 1, None)] {
-        assert_eq!(
-            run(&plan, &ClusterSimulator).unwrap().exit_code(),
-            ExitCode::NothingRan
-        );
-    }
-    let idle = script(|_, _, _, _| RunStop::Finished(RunSummary::default()));
-    assert_eq!(
-        run(&plan(&["pre-4485"], 1, 1, None), &idle)
-            .unwrap()
-            .exit_code(),
-        ExitCode::NothingRan
-    );
+    let report = scripted(&plan(&["pre-4485"], 1), |_, _, _| RunSummary::default());
+    assert_eq!(report.exit_code(), ExitCode::NothingRan);
 }

@@ -19,7 +19,7 @@ fn scenario(name: &str) -> Scenario {
     Scenario::from_library(name).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// A trace of the whole run under the scenario's first criterion, without a limit.
+/// A trace of the whole run under the scenario's first profile, without a limit.
 fn request(scenario: &Scenario, format: TraceFormat) -> TraceRequest {
     let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
     let window = Window::new(None, None, spec.duration).unwrap();
@@ -36,7 +36,13 @@ fn request(scenario: &Scenario, format: TraceFormat) -> TraceRequest {
 
 fn traced(request: &TraceRequest) -> (TraceSummary, String) {
     let mut out = Vec::new();
-    let traced = trace(request, &mut out, &AtomicBool::new(false)).unwrap();
+    let traced = trace(
+        request,
+        isrlab_runner::simulate,
+        &mut out,
+        &AtomicBool::new(false),
+    )
+    .unwrap();
     (traced, String::from_utf8(out).unwrap())
 }
 

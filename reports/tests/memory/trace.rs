@@ -25,7 +25,15 @@ fn peak(scenario: &Scenario, format: TraceFormat, from_s: u64) -> (u64, usize) {
         format,
     };
     let stop = AtomicBool::new(false);
-    let work = || trace(&request, &mut std::io::sink(), &stop).unwrap();
+    let work = || {
+        trace(
+            &request,
+            isrlab_runner::simulate,
+            &mut std::io::sink(),
+            &stop,
+        )
+        .unwrap()
+    };
     let (traced, peak) = allocator::peak_of(work);
     (traced.lines, peak)
 }

@@ -3,123 +3,171 @@
 //! Functions that touch the disk fail with [`RunError::Io`].
 
 mod atomic_file;
-mod manifest;
-mod read;
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind};
 use std::path::{Component, Path, PathBuf};
 
 pub use atomic_file::AtomicFile;
-pub(crate) use manifest::digest;
-pub use manifest::{
-    CheckManifest, FileEntry, FolderKind, FuzzOptions, Input, MADE_BY, MANIFEST, Manifest,
-    RunState, Seeds, Shard, Skipped, VariedKey, write_results,
-};
-pub use read::{Source, check_files};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::RunError;
+use crate::{ExitCode, Plan, RunError, VERSION};
 
-/// The page that `isrlab replay` and `isrlab report` write.
+/// The page that every command writes.
 pub const REPORT_FILE: &str = "report.html";
-
-/// The folder with the journals of a sweep on a cluster, until they are merged.
-pub const SHARDS: &str = "journal.shards";
-
+const MANIFEST: &str = "manifest.json";
+/// The subfolder with the [`Parts`](crate::Parts) of an unfinished command.
+const PARTS: &str = "parts";
+const MADE_BY: &str = "isrlab";
 /// The prefix of temporary files.
 const TEMPORARY_PREFIX: &str = ".isrlab-";
 
-/// Which new results may replace an earlier result in the folder.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Replace {
-    /// A new result of the same kind and scenario.
-    #[default]
-    Same,
-    /// Any new result (`--force`).
-    Any,
-    /// Any new result, even if a sweep in the folder is unfinished (`--restart`).
-    Unfinished,
+/// The command whose results a folder holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum FolderKind {
+    Replay,
+    Sweep,
+    Fuzz,
+    Check,
+    Logs,
+}
+
+impl FolderKind {
+    pub fn name(self) -> &'static str {
+        ["replay", "sweep", "fuzz", "check", "logs"][self as usize]
+    }
+}
+
+/// The content of `manifest.json`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Manifest {
+    made_by: String,
+    version: String,
+    pub kind: FolderKind,
+    /// The scenario or the model.
+    pub name: String,
+    /// The command that gives the same results.
+    pub command: String,
+    /// The digest of [`Plan::to_json`]; `None` for a command without a plan.
+    pub plan_sha256: Option<String>,
+    /// `None` until the command has finished.
+    pub exit_code: Option<u8>,
+    /// Each file is listed before it is written.
+    pub files: Vec<String>,
+}
+
+impl Manifest {
+    pub fn new(kind: FolderKind, name: &str, command: String) -> Self {
+        Manifest {
+            made_by: MADE_BY.to_owned(),
+            version: VERSION.to_owned(),
+            kind,
+            name: name.to_owned(),
+            command,
+            plan_sha256: None,
+            exit_code: None,
+            files: Vec::new(),
+        }
+    }
+
+    pub fn of(plan: &Plan) -> Self {
+        Manifest {
+            plan_sha256: Some(digest(plan.to_json().as_bytes())),
+            ..Manifest::new(plan.kind, plan.scenario.name(), plan.command())
+        }
+    }
+
+    /// Returns `None` unless the folder has a manifest by isrlab.
+    pub fn find(folder: &Path) -> Result<Option<Self>, RunError> {
+        let manifest = read_member(&folder.join(MANIFEST))?
+            .and_then(|bytes| serde_json::from_slice::<Manifest>(&bytes).ok());
+        Ok(manifest.filter(|manifest| manifest.made_by == MADE_BY))
+    }
 }
 
 /// A folder that this process alone writes to.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
-    /// Whether an earlier result was replaced.
-    pub replaced: bool,
+    pub manifest: Manifest,
     /// The folder's own handle, which holds the lock. `None` if the system cannot open a folder.
     _lock: Option<File>,
 }
 
 impl Folder {
-    /// Creates the folder, or removes the files of an earlier result from it. Other files stay.
-    pub fn claim(
-        path: &Path,
-        kind: FolderKind,
-        scenario: &str,
-        replace: Replace,
-    ) -> Result<Self, RunError> {
-        match fs::metadata(path) {
-            Ok(metadata) if !metadata.is_dir() => {
-                return Err(RunError::refused(format!(
-                    "{} is a file, not a folder; choose a folder for the results with --out",
-                    path.display()
-                )));
-            }
-            Ok(_) => {}
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                fs::create_dir_all(path)
-                    .map_err(|source| RunError::results("create folder", path, source))?;
-            }
-            Err(source) => return Err(RunError::io("access", path, source)),
-        }
-        let mut folder = Folder::open(path)?;
-        let mut entries =
-            fs::read_dir(path).map_err(|source| RunError::io("list", path, source))?;
-        if entries.next().is_none() {
-            return Ok(folder);
-        }
-        let Some(earlier) = Manifest::find(path)? else {
-            return Err(RunError::refused(format!(
-                "folder {} is not empty and was not written by isrlab (it has no {MANIFEST} by isrlab); nothing was \
-                 changed: empty it, or choose another folder with --out",
+    /// Creates the folder, or removes the files of an earlier result. Other files stay, and so do the parts of the same plan.
+    ///
+    /// # Errors
+    /// If the folder is in use, or has files but no manifest. Without `force`, also if it holds the results of another
+    /// command or scenario, or the finished runs of another, unfinished plan.
+    pub fn claim(path: &Path, manifest: Manifest, force: bool) -> Result<Self, RunError> {
+        let refuse = |problem: &str| {
+            Err(RunError::refused(format!(
+                "{} {problem}, or choose another folder with --out",
                 path.display()
-            )));
+            )))
         };
-        earlier.check_replaceable(path, kind, scenario, replace)?;
-        if earlier.kind.has_journal() {
-            folder.remove_tree(SHARDS)?;
+        if path.exists() && !path.is_dir() {
+            return refuse("is a file, not a folder; remove it");
         }
-        // Remove the manifest last, so that the folder is still recognised after a crash.
-        let listed = earlier
-            .files
-            .iter()
-            .map(|entry| entry.file.as_str())
-            .filter(|file| is_plain_name(file));
-        for name in listed.chain([REPORT_FILE, MANIFEST]) {
-            folder.remove(name)?;
-        }
-        folder.remove_temporary_files()?;
-        folder.replaced = true;
-        Ok(folder)
-    }
-
-    /// Locks a folder and changes nothing in it.
-    pub fn open(path: &Path) -> Result<Self, RunError> {
+        fs::create_dir_all(path)
+            .map_err(|source| RunError::results("create folder", path, source))?;
         // Some systems cannot lock a folder. There, continue without the lock.
         let lock = File::open(path).ok();
         if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock) {
-            return Err(RunError::refused(format!(
-                "another process is writing to {}; wait for it, or choose another folder with --out",
-                path.display()
-            )));
+            return refuse("is being written by another process; wait for it");
         }
-        Ok(Folder {
+        let folder = Folder {
             path: path.to_owned(),
-            replaced: false,
+            manifest,
             _lock: lock,
-        })
+        };
+        let entries = fs::read_dir(path).map_err(|source| RunError::io("list", path, source))?;
+        let names = entries
+            .flatten()
+            .map(|entry| entry.file_name().to_string_lossy().into_owned());
+        let (mut stale, others): (Vec<_>, Vec<_>) =
+            names.partition(|name| name.starts_with(TEMPORARY_PREFIX));
+        if !others.is_empty() {
+            let Some(earlier) = Manifest::find(path)? else {
+                return refuse(
+                    "is not empty and was not written by isrlab; nothing was changed: empty it",
+                );
+            };
+            let new = &folder.manifest;
+            let is_same_plan = earlier.plan_sha256 == new.plan_sha256;
+            let has_runs =
+                fs::read_dir(folder.file(PARTS)).is_ok_and(|mut parts| parts.next().is_some());
+            if !force
+                && ((earlier.kind, &earlier.name) != (new.kind, &new.name)
+                    || (has_runs && !is_same_plan))
+            {
+                let what = if has_runs {
+                    "unfinished results"
+                } else {
+                    "results"
+                };
+                let advice = match new.kind {
+                    FolderKind::Check => "remove them",
+                    _ => "replace them with --force",
+                };
+                return refuse(&format!(
+                    "holds the {what} of `{}`; nothing was changed: {advice}",
+                    earlier.command
+                ));
+            }
+            if !is_same_plan || folder.file(PARTS).is_symlink() {
+                folder.remove_parts()?;
+            }
+            stale.extend(earlier.files.into_iter().filter(|name| is_plain_name(name)));
+        }
+        stale
+            .iter()
+            .try_for_each(|name| remove(&folder.file(name)))?;
+        folder.write_manifest()?;
+        Ok(folder)
     }
 
     pub fn path(&self) -> &Path {
@@ -130,68 +178,59 @@ impl Folder {
         self.path.join(name)
     }
 
-    /// Removes a file, if it exists.
-    pub fn remove(&self, name: &str) -> Result<(), RunError> {
-        let file = self.file(name);
-        // A read-only file system would also refuse to remove a missing file.
-        if fs::symlink_metadata(&file).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-            return Ok(());
-        }
-        fs::remove_file(&file).map_err(|source| RunError::io("remove", &file, source))
+    /// Creates the subfolder for [`Parts`](crate::Parts), and returns its path.
+    pub fn parts(&self) -> Result<PathBuf, RunError> {
+        let path = self.file(PARTS);
+        fs::create_dir_all(&path)
+            .map_err(|source| RunError::results("create folder", &path, source))?;
+        Ok(path)
     }
 
-    /// Removes a folder with its content, if it exists. Links are not followed.
-    pub fn remove_tree(&self, name: &str) -> Result<(), RunError> {
-        let tree = self.file(name);
-        match fs::remove_dir_all(&tree) {
+    /// Links are not followed.
+    fn remove_parts(&self) -> Result<(), RunError> {
+        match fs::remove_dir_all(self.file(PARTS)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            removed => removed.map_err(|source| RunError::io("remove", &tree, source)),
+            removed => removed.map_err(|source| RunError::io("remove", &self.file(PARTS), source)),
         }
     }
 
-    /// Removes the temporary files of a process that was killed.
-    pub fn remove_temporary_files(&self) -> Result<(), RunError> {
-        let entries =
-            fs::read_dir(&self.path).map_err(|source| RunError::io("list", &self.path, source))?;
-        for entry in entries.flatten() {
-            if let Some(name) = entry
-                .file_name()
-                .to_str()
-                .filter(|name| name.starts_with(TEMPORARY_PREFIX))
-            {
-                self.remove(name)?;
-            }
-        }
-        Ok(())
+    /// Lists a file in the manifest, and returns its path.
+    pub fn add(&mut self, name: &str) -> Result<PathBuf, RunError> {
+        self.manifest.files.retain(|other| other != name);
+        self.manifest.files.push(name.to_owned());
+        self.write_manifest().map(|()| self.file(name))
     }
 
-    /// Creates a file to append to. A link of that name is replaced, not followed.
-    pub fn create(&self, name: &str) -> Result<File, RunError> {
-        self.remove(name)?;
-        let file = self.file(name);
-        File::options()
-            .read(true)
-            .write(true)
-            .create_new(true)
-            .open(&file)
-            .map_err(|source| RunError::results("create", &file, source))
+    /// Lists a file, and writes it atomically.
+    pub fn write(&mut self, name: &str, content: &[u8]) -> Result<(), RunError> {
+        AtomicFile::write(&self.add(name)?, content)
     }
 
-    /// Writes a file atomically.
-    pub fn write(&self, name: &str, content: &[u8]) -> Result<FileEntry, RunError> {
-        let path = self.file(name);
-        let failed = |source| RunError::results("write", &path, source);
-        let mut file = temporary_file(&self.path).map_err(failed)?;
-        let mut hashed = Hashed::new(file.as_file_mut());
-        hashed.write_all(content).map_err(failed)?;
-        let sha256 = hashed.digest();
-        file.persist(&path).map_err(|error| failed(error.error))?;
-        Ok(FileEntry {
-            file: name.to_owned(),
-            rows: None,
-            sha256: Some(sha256),
-        })
+    /// Marks the command as finished, so that repeating it starts from the beginning.
+    pub fn finish(&mut self, code: ExitCode) -> Result<(), RunError> {
+        self.manifest.exit_code = Some(code as u8);
+        self.write_manifest()?;
+        self.remove_parts()
     }
+
+    fn write_manifest(&self) -> Result<(), RunError> {
+        let text = serde_json::to_string_pretty(&self.manifest).expect("a manifest is plain data");
+        AtomicFile::write(&self.file(MANIFEST), (text + "\n").as_bytes())
+    }
+}
+
+/// Returns the SHA-256 digest in hexadecimal.
+pub(crate) fn digest(bytes: &[u8]) -> String {
+    format!("{:x}", Sha256::digest(bytes))
+}
+
+/// Removes a file, if it exists.
+fn remove(file: &Path) -> Result<(), RunError> {
+    // A read-only file system would also refuse to remove a missing file.
+    if fs::symlink_metadata(file).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+        return Ok(());
+    }
+    fs::remove_file(file).map_err(|source| RunError::io("remove", file, source))
 }
 
 /// The size limit for reading a JSON file.
@@ -217,7 +256,7 @@ pub fn open_member(path: &Path) -> Result<Option<File>, RunError> {
 }
 
 /// The content of a small file in a result folder; `None` if it does not exist.
-fn read_member(path: &Path) -> Result<Option<Vec<u8>>, RunError> {
+pub(crate) fn read_member(path: &Path) -> Result<Option<Vec<u8>>, RunError> {
     let Some(file) = open_member(path)? else {
         return Ok(None);
     };
@@ -229,50 +268,6 @@ fn read_member(path: &Path) -> Result<Option<Vec<u8>>, RunError> {
     fs::read(path)
         .map(Some)
         .map_err(|source| RunError::io("read", path, source))
-}
-
-/// The text of a file in a result folder; `None` if it does not exist.
-///
-/// # Errors
-/// Like [`open_member`], or if it is larger than 256 MiB.
-pub fn read_member_text(path: &Path) -> Result<Option<String>, RunError> {
-    Ok(read_member(path)?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
-}
-
-/// A writer that computes the SHA-256 digest of all bytes that pass through it.
-#[derive(Debug)]
-pub struct Hashed<W> {
-    inner: W,
-    hash: Sha256,
-}
-
-impl<W: Write> Hashed<W> {
-    pub fn new(inner: W) -> Self {
-        Hashed {
-            inner,
-            hash: Sha256::new(),
-        }
-    }
-
-    pub fn inner(&mut self) -> &mut W {
-        &mut self.inner
-    }
-
-    pub fn digest(&self) -> String {
-        format!("{:x}", self.hash.clone().finalize())
-    }
-}
-
-impl<W: Write> Write for Hashed<W> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.inner.write(bytes)?;
-        self.hash.update(&bytes[..written]);
-        Ok(written)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.inner.flush()
-    }
 }
 
 /// Creates a temporary file in `folder`. The caller renames it when it is complete.
@@ -309,6 +304,14 @@ pub fn is_plain_name(name: &str) -> bool {
 mod tests {
     use super::*;
 
+    fn claim(path: &Path) -> Result<Folder, RunError> {
+        Folder::claim(
+            path,
+            Manifest::new(FolderKind::Logs, "", String::new()),
+            false,
+        )
+    }
+
     #[test]
     fn only_names_in_the_folder_count() {
         for name in ["../a", "/etc/passwd", "a/b", "", "..", "a/"] {
@@ -320,15 +323,12 @@ mod tests {
     #[test]
     fn a_folder_has_one_writer() {
         let folder = tempfile::tempdir().unwrap();
-        let first = Folder::open(folder.path()).unwrap();
-        let second = Folder::open(folder.path()).unwrap_err().to_string();
-        assert!(
-            second.starts_with("another process is writing to "),
-            "{second}"
-        );
+        let first = claim(folder.path()).unwrap();
+        let second = claim(folder.path()).unwrap_err().to_string();
+        assert!(second.contains("another process"), "{second}");
         drop(first);
         // A process that another test starts may hold a copy of the lock for a moment.
-        while Folder::open(folder.path()).is_err() {
+        while claim(folder.path()).is_err() {
             std::thread::yield_now();
         }
     }
@@ -340,15 +340,8 @@ mod tests {
             tempfile::tempdir().unwrap(),
             tempfile::NamedTempFile::new().unwrap(),
         );
-        let folder = Folder::open(directory.path()).unwrap();
-        for name in ["timeline.csv", REPORT_FILE] {
-            std::os::unix::fs::symlink(link_target.path(), folder.file(name)).unwrap();
-        }
-        folder
-            .create("timeline.csv")
-            .unwrap()
-            .write_all(b"rows")
-            .unwrap();
+        let mut folder = claim(directory.path()).unwrap();
+        std::os::unix::fs::symlink(link_target.path(), folder.file(REPORT_FILE)).unwrap();
         folder.write(REPORT_FILE, b"page").unwrap();
         assert_eq!(fs::read(link_target.path()).unwrap(), b"");
     }

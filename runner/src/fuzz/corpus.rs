@@ -114,7 +114,7 @@ impl Corpus {
         found.into_values().collect()
     }
 
-    fn is_improved_by(&self, visit: &Visit) -> bool {
+    pub(super) fn is_improved_by(&self, visit: &Visit) -> bool {
         let known = self.indexes.get(&visit.state);
         known.is_none_or(|&index| visit.is_better_than(&self.entries[index].0))
     }

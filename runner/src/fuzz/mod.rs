@@ -4,8 +4,14 @@
 //! protocol states that its run reaches. A [`Corpus`] remembers how each state was reached, so that
 //! later seeds can continue from there with other faults. No part of the search knows a defect.
 
+mod campaign;
 mod corpus;
 mod generate;
+mod search;
 
+pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Example, PANIC};
+pub(crate) use campaign::{Campaign, check};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster};
+pub use search::Search;
+pub(crate) use search::results;

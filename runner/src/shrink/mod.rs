@@ -20,12 +20,11 @@ use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
 use oracle::Oracle;
-pub use oracle::outcome;
+pub use oracle::checks;
 use search::{Margin, Search};
 use serde::{Deserialize, Serialize};
 
-use crate::evaluate::ViolationKind;
-use crate::{Control, EXPECTATION, Finding, RunError, RunOutcome};
+use crate::{Check, CheckKind, Control, EXPECTATION, Finding, RunError};
 
 /// The search ends after this many runs. The last steps add a few more.
 pub const RUNS_MAX: usize = 4_000;
@@ -64,7 +63,7 @@ pub struct Shrunk {
     pub profile: Profile,
     pub finding: Finding,
     /// The result of running `scenario`.
-    pub outcome: RunOutcome,
+    pub checks: Vec<Check>,
     /// The number of simulations that shrinking took.
     pub runs: usize,
     pub before: Size,
@@ -111,7 +110,7 @@ impl Shrunk {
     /// Returns the file with an `[[expect]]` table for each violation, so that its replay exits with 0.
     pub fn file_expecting_violations(&self) -> ScenarioFile {
         let mut file = self.scenario.file().clone();
-        let mut findings = Finding::all_in(&self.scenario, &self.outcome);
+        let mut findings = Finding::all_in(&self.checks);
         findings.retain(|finding| finding.property != EXPECTATION);
         let tables = findings.into_iter().map(|finding| {
             let cause = Some(finding.cause).filter(|cause| !cause.is_empty());
@@ -131,9 +130,9 @@ impl Shrunk {
 /// Runs a scenario with its own seed, and returns its findings, the most serious first.
 ///
 /// # Errors
-/// As for [`outcome`].
+/// As for [`checks`].
 pub fn findings(scenario: &Scenario, profile: &Profile) -> Result<Vec<Finding>, RunError> {
-    Ok(Finding::all_in(scenario, &outcome(scenario, profile)?))
+    Ok(Finding::all_in(&checks(scenario, profile)?))
 }
 
 /// Returns the smallest scenario found that has `finding` under `profile`. Once `stop` is set, it
@@ -188,12 +187,12 @@ pub fn shrink_with(
         failed,
         tried: TEST_SEEDS.count(),
     });
-    let (outcome, after) = oracle::measure(&scenario, profile)?;
+    let (checks, after) = oracle::measure(&scenario, profile)?;
     Ok(Shrunk {
         scenario,
         profile: *profile,
         finding: finding.clone(),
-        outcome,
+        checks,
         runs: oracle.runs(),
         before: oracle.size,
         after,
@@ -230,8 +229,6 @@ fn prepare(
         under: Vec::new(),
         given_fault: Vec::new(),
         cells: Vec::new(),
-        share: None,
-        confidence: None,
         ..file.expectations[expectation.index()].clone()
     });
     file.expectations = tables.collect();
@@ -244,7 +241,7 @@ fn prepare(
     }
     file.title = match finding.property.as_str() {
         EXPECTATION => format!("An expectation fails: {}", finding.cause),
-        name if finding.kind == ViolationKind::Invariant => {
+        name if finding.kind == CheckKind::Invariant => {
             format!("The invariant {name} is violated")
         }
         property => format!("{property} is violated (cause: {})", finding.cause),

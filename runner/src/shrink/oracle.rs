@@ -11,10 +11,8 @@ use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Profile;
 
 use super::{RUNS_MAX, Size, refused};
-use crate::evaluate::ViolationKind;
 use crate::panic::{Panic, catch_panic};
-use crate::run::run_cell;
-use crate::{Cell, ClusterSimulator, Control, Finding, Progress, RunError, RunOutcome};
+use crate::{Cell, Check, CheckKind, Control, Finding, Progress, RunError};
 
 pub struct Oracle<'a> {
     profile: &'a Profile,
@@ -53,8 +51,8 @@ impl<'a> Oracle<'a> {
         finding: &'a Finding,
         control: Control<'a>,
     ) -> Result<Self, RunError> {
-        let (outcome, size) = measure(original, profile)?;
-        let findings = Finding::all_in(original, &outcome);
+        let (checks, size) = measure(original, profile)?;
+        let findings = Finding::all_in(&checks);
         if !findings.contains(finding) {
             return Err(RunError::refused(format!(
                 "{} does not have the finding {finding} under {}",
@@ -84,8 +82,8 @@ impl<'a> Oracle<'a> {
             oracle.fails_without_faults = holds == Some(false);
             oracle.guard = match holds {
                 Some(true) => Guard::HoldsWithoutFaults,
-                _ if finding.kind == ViolationKind::Invariant => Guard::None,
-                _ => Guard::SameValues(values(&outcome)),
+                _ if finding.kind == CheckKind::Invariant => Guard::None,
+                _ => Guard::SameValues(values(&checks)),
             };
         } else if finding.cause == Cause::Unknown.name() {
             oracle.guard = Guard::UnknownCause;
@@ -110,13 +108,13 @@ impl<'a> Oracle<'a> {
         if fewest_replicas(candidate) < self.replicas_min || self.is_easier_to_fail(candidate) {
             return false;
         }
-        let Some(outcome) = self.run(candidate, seed) else {
+        let Some(checks) = self.run(candidate, seed) else {
             return false;
         };
-        let findings = Finding::all_in(candidate, &outcome);
+        let findings = Finding::all_in(&checks);
         let mut new = findings.iter().filter(|one| !self.findings.contains(one));
         findings.contains(self.finding)
-            && new.clone().all(|one| one.kind != ViolationKind::SelfCheck)
+            && new.clone().all(|one| one.kind != CheckKind::SelfCheck)
             && match &self.guard {
                 Guard::None => true,
                 Guard::UnknownCause => {
@@ -125,7 +123,7 @@ impl<'a> Oracle<'a> {
                 Guard::HoldsWithoutFaults => {
                     self.holds_without_faults(candidate, seed) == Some(true)
                 }
-                Guard::SameValues(original) => values(&outcome) == *original,
+                Guard::SameValues(original) => values(&checks) == *original,
             }
     }
 
@@ -142,11 +140,11 @@ impl<'a> Oracle<'a> {
         let mut file = scenario.file().clone();
         file.faults.clear();
         let healthy = scenario.with_file(file).ok()?;
-        let outcome = self.run(&healthy, seed)?;
-        Some(!Finding::all_in(&healthy, &outcome).contains(self.finding))
+        let checks = self.run(&healthy, seed)?;
+        Some(!Finding::all_in(&checks).contains(self.finding))
     }
 
-    fn run(&self, scenario: &Scenario, seed: u64) -> Option<RunOutcome> {
+    fn run(&self, scenario: &Scenario, seed: u64) -> Option<Vec<Check>> {
         if self.is_stopped() {
             return None;
         }
@@ -161,15 +159,17 @@ impl<'a> Oracle<'a> {
             virtual_ns: (virtual_ns / runs as u64).saturating_mul(RUNS_MAX as u64),
             virtual_ns_done: virtual_ns,
         });
-        let (outcome, _) = run(scenario, self.profile, seed, self.control.stop).ok()?;
-        Some(outcome)
+        let (checks, _) = run(scenario, self.profile, seed, self.control.stop).ok()?;
+        Some(checks)
     }
 }
 
 /// Returns the values that the expectations observed.
-fn values(outcome: &RunOutcome) -> Vec<String> {
-    let verdicts = outcome.verdicts().iter();
-    verdicts.map(|verdict| verdict.got.clone()).collect()
+fn values(checks: &[Check]) -> Vec<String> {
+    let verdicts = checks
+        .iter()
+        .filter(|check| check.kind == CheckKind::Expectation);
+    verdicts.map(|verdict| verdict.evidence.clone()).collect()
 }
 
 fn longest_fault(scenario: &Scenario) -> Option<SimDuration> {
@@ -204,13 +204,13 @@ fn fewest_replicas(scenario: &Scenario) -> usize {
 ///
 /// # Errors
 /// If the scenario is invalid under the profile, if it overloads the simulator, or if the simulator panics.
-pub fn outcome(scenario: &Scenario, profile: &Profile) -> Result<RunOutcome, RunError> {
+pub fn checks(scenario: &Scenario, profile: &Profile) -> Result<Vec<Check>, RunError> {
     Ok(measure(scenario, profile)?.0)
 }
 
-/// Like [`outcome`], with the size of the scenario.
-pub fn measure(scenario: &Scenario, profile: &Profile) -> Result<(RunOutcome, Size), RunError> {
-    let (outcome, summary) = run(scenario, profile, scenario.seed(), &AtomicBool::new(false))?;
+/// Like [`checks`], with the size of the scenario.
+pub fn measure(scenario: &Scenario, profile: &Profile) -> Result<(Vec<Check>, Size), RunError> {
+    let (checks, summary) = run(scenario, profile, scenario.seed(), &AtomicBool::new(false))?;
     let (file, spec) = (
         scenario.file(),
         scenario.cluster_spec(profile).map_err(refused)?,
@@ -228,7 +228,7 @@ pub fn measure(scenario: &Scenario, profile: &Profile) -> Result<(RunOutcome, Si
         records: summary.history.records.offered,
         duration_ms: scenario.duration().as_millis(),
     };
-    Ok((outcome, size))
+    Ok((checks, size))
 }
 
 fn run(
@@ -236,23 +236,12 @@ fn run(
     profile: &Profile,
     seed: u64,
     stop: &AtomicBool,
-) -> Result<(RunOutcome, RunSummary), RunError> {
+) -> Result<(Vec<Check>, RunSummary), RunError> {
     let cell = Cell::new(0, scenario.clone(), profile).map_err(refused)?;
     let mut keep_going = |_| !stop.load(Ordering::Relaxed);
-    let simulate = || {
-        run_cell(
-            &cell,
-            seed,
-            &ClusterSimulator,
-            &mut NoObserver,
-            &mut keep_going,
-        )
-    };
+    let simulate = || crate::run(&cell, seed, false, &mut NoObserver, &mut keep_going);
     match catch_panic(simulate) {
-        Ok(Ok(Some(run))) => {
-            let outcome = RunOutcome::finished(&run.summary, run.verdicts, run.violations);
-            Ok((outcome, run.summary))
-        }
+        Ok(Ok(Some(run))) => Ok((run.record.checks, run.summary)),
         Ok(Ok(None)) => Err(RunError::Interrupted),
         Ok(Err(reason)) => Err(RunError::refused(format!(
             "the scenario under {} cannot be run: {reason}",

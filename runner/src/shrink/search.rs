@@ -10,7 +10,7 @@ use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
 
 use super::{Pass, RUNS_MAX};
 use crate::folder::digest;
-use crate::{ClusterSimulator, RunStop, Simulator};
+use crate::simulate;
 
 /// The budget of the steps that follow the search.
 const LAST_RUNS_MAX: usize = 300;
@@ -81,10 +81,7 @@ impl<'a> Search<'a> {
     pub fn observe(&self, observer: &mut dyn Observer) -> Option<RunSummary> {
         let mut keep_going = |_| !self.is_exhausted();
         let (spec, seed) = (self.spec(), self.best.seed());
-        match ClusterSimulator.run(&spec, seed, None, observer, &mut keep_going) {
-            RunStop::Finished(summary) => Some(summary),
-            _ => None,
-        }
+        simulate(&spec, seed, None, observer, &mut keep_going).ok()?
     }
 
     pub fn is_exhausted(&self) -> bool {

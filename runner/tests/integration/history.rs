@@ -254,8 +254,11 @@ proptest! {
             delayed: waits.iter().filter(|&&(producer, wait)| wait > DELAY_THRESHOLD + linger(producer)).count() as u64,
             duplicated: naive.duplicated,
             diverged: found.records.diverged,
+            stuck: found.records.stuck,
         };
         prop_assert_eq!(found.records, expected);
+        let overdue = waiting.iter().filter(|&&(producer, since)| end - since > DELAY_THRESHOLD + linger(producer)).count();
+        prop_assert!((overdue..=waiting.len()).contains(&(found.records.stuck as usize)));
         prop_assert_eq!(found.wait_max, waits.into_iter().map(|(_, wait)| wait).max().unwrap_or_default());
         let read_and_lost = naive.read.iter().filter(|(_, position)| !surviving.contains(position)).count();
         prop_assert_eq!((found.reads.lost, found.reads.again), (read_and_lost as u64, naive.read_again));

@@ -14,22 +14,15 @@ use super::{Blueprint, check_order, check_replica, find, or_millis};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::expect::{
-    Check, Expectation, IsrCheck, LeaderCheck, MetricCheck, Partition, ShareRule, State,
-    StateCheck, StateValue, Subject,
+    Check, Expectation, IsrCheck, LeaderCheck, MetricCheck, Partition, State, StateCheck,
+    StateValue, Subject,
 };
 use crate::file::{Duration, Expect, ExpectationScope, MaybeKnown, Quantity};
 use crate::suggest::{did_you_mean, excerpt};
 use crate::sweep::{Axis, Cells, Condition};
 
 /// The keys that every type of check accepts.
-const COMMON: [&str; 6] = [
-    "that",
-    "under",
-    "given.fault",
-    "cells",
-    "share",
-    "confidence",
-];
+const COMMON: [&str; 4] = ["that", "under", "given.fault", "cells"];
 const COMPARISONS: [&str; 4] = ["equals", "at.least", "at.most", "between"];
 /// The keys that check a partition's state at the time `when`.
 const PARTITION_STATE: [&str; 5] = [
@@ -96,13 +89,6 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
         if table.that.trim().contains(['\n', '\r']) {
             return at.refuse("that", "has a line break", "a sentence on one line");
         }
-        if table.confidence.is_some() && table.share.is_none() {
-            return at.refuse(
-                "confidence",
-                "is given without `share`",
-                "`confidence` together with `share`",
-            );
-        }
         for (name, at) in at.zip("given.fault", &table.given_fault) {
             find("fault", name, &faults, at)?;
         }
@@ -121,10 +107,7 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
             index,
             in_scope,
             cells,
-            share: table.share.map(|share| ShareRule {
-                share,
-                confidence: table.confidence.unwrap_or(0.95),
-            }),
+            metric: table.metric.and_then(|name| Metric::find(name.0.0)),
             that: table.that.clone(),
             under: builder.under()?.or_else(|| default_under.clone()),
             given_faults: table.given_fault.clone(),

@@ -62,9 +62,9 @@ const DEFAULT_SAMPLES: u64 = 30_000;
 pub(crate) struct Blueprint {
     pub file: ScenarioFile,
     /// The location of the file's top-level table, for error messages.
-    root: Location,
+    pub root: Location,
     /// The keys of `[settings]` whose values come from `server.properties` files.
-    properties: Vec<String>,
+    pub properties: Vec<String>,
     /// The profiles in `compare`, or the defaults if it is absent.
     pub listed: Vec<Profile>,
     /// The profiles to run: those `listed`, and the rules that are not.

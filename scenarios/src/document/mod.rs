@@ -17,7 +17,7 @@ use toml::de::DeValue;
 use toml::{Spanned, Value};
 
 use crate::diagnostic::Problem;
-use crate::properties::setting_key;
+use crate::properties::{UnusedSetting, setting_key};
 use crate::schema::SchemaNode;
 use crate::source::{PROPERTIES_NAME, Sources, Span};
 use crate::suggest::excerpt;
@@ -31,6 +31,8 @@ pub(crate) struct Document<T> {
     pub notes: Vec<String>,
     /// The keys of `[settings]` whose values come from `server.properties` files.
     pub properties: Vec<String>,
+    /// The overridden keys of `[settings]` that a more specific value of the file hides.
+    pub hidden: Vec<UnusedSetting>,
 }
 
 /// The position of a value in the sources, with the positions of its keys or elements.
@@ -65,6 +67,7 @@ impl<T: DeserializeOwned> Document<T> {
                 sources.mark_property();
             }
         }
+        let hidden = overrides::resolve_precedence(&mut table, text, sources, &mut notes)?;
         let table = Spanned::new(0..0, DeValue::Table(table));
         let (value, root) = check::check(table, schema, String::new())?;
         root.note_bare_rates(&value, &mut notes);
@@ -89,6 +92,7 @@ impl<T: DeserializeOwned> Document<T> {
             root,
             notes,
             properties,
+            hidden,
         })
     }
 }

@@ -8,8 +8,10 @@ use toml::de::{DeString, DeTable, DeValue};
 use super::{join_dotted_keys, label};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Rule};
+use crate::library::library;
+use crate::properties::UnusedSetting;
 use crate::schema::SchemaNode;
-use crate::source::{Sources, Span};
+use crate::source::{PROPERTIES_NAME, Sources, Span};
 use crate::suggest::{did_you_mean, excerpt};
 
 const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; fuzz.KEY; machine.KEY; link.follower.KEY, \
@@ -30,7 +32,7 @@ fn alternatives(key: &str) -> &'static [&'static str] {
 }
 
 /// Replaces or adds one value, which is checked later with the rest. Returns notes about values in
-/// the file that the override removes, or that take precedence over it.
+/// the file that the override removes.
 pub(super) fn apply<'a>(
     root: &mut DeTable<'a>,
     key: &str,
@@ -66,35 +68,143 @@ pub(super) fn apply<'a>(
         Spanned::new(key_span, DeString::Owned(target.key.to_owned())),
         value,
     );
+    Ok(notes)
+}
 
-    // A named link takes precedence over the default link, and a topic or share group over the
-    // brokers' setting.
-    let link_key = key
-        .strip_prefix("link.follower.")
-        .or(key.strip_prefix("link.producer."));
-    let inner_key = link_key.or(key.strip_prefix("settings.")).unwrap_or(key);
-    // A topic's setting about its log lacks the prefix that the brokers' setting has.
-    let inner_key = inner_key.strip_prefix("log.").unwrap_or(inner_key);
-    let section = match link_key {
-        Some(_) => "link",
-        None if inner_key.contains("share.") => "share-group",
-        None => "topic",
-    };
-    for (name, table) in named_tables(root, section) {
-        if link_key.is_some() && DEFAULT_LINKS.contains(&name.as_str()) {
-            continue;
-        }
-        join_dotted_keys(table, SchemaNode::section(section), section)?;
-        for specific_key in alternatives(inner_key).iter().chain([&inner_key]) {
-            let setting = table
-                .get(*specific_key)
-                .map(|value| assignment(specific_key, value.span().into()));
-            notes.extend(setting.map(|setting| {
-                format!("{key} does not apply to {section}.{name}, which has its own {setting}")
-            }));
+/// The tables that hold defaults, each with the sections whose tables can have their own values.
+const DEFAULTS: [(&str, &[&str]); 5] = [
+    ("settings", &["settings", "broker", "topic", "share-group"]),
+    ("machine", &["machine", "broker"]),
+    ("link.follower", &["link"]),
+    ("link.producer", &["link"]),
+    ("link.rack", &["link"]),
+];
+
+/// Whether the table `name`, from one of the sections in [`DEFAULTS`], takes values from `defaults`.
+fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
+    let has = |key: &str| table.contains_key(key);
+    match defaults {
+        "link.follower" => name == "rack" || has("racks") || has("client.broker"),
+        "link.producer" => name == "rack" || has("racks") || has("client.producer"),
+        "link.rack" => has("racks"),
+        _ => true,
+    }
+}
+
+/// Returns the position of the override that sets a value or a part of it, such as `latency.median`.
+fn override_in(value: &Spanned<DeValue<'_>>) -> Option<Span> {
+    Some(Span::from(value.span()))
+        .filter(|span| span.is_override())
+        .or_else(|| value.get_ref().as_table()?.values().find_map(override_in))
+}
+
+/// Returns the key for both directions, if `key` is for one.
+fn two_way_key(key: &str) -> Option<&'static str> {
+    match key {
+        "request.latency" | "response.latency" => Some("latency"),
+        "network.inbound" | "network.outbound" => Some("network.bandwidth"),
+        _ => None,
+    }
+}
+
+/// Returns the keys that take precedence over a default, in its table or in a more specific one.
+fn stronger_keys(key: &str) -> Vec<&str> {
+    match key {
+        "latency" => vec![key, "request.latency", "response.latency"],
+        "network.bandwidth" => vec![key, "network.inbound", "network.outbound"],
+        "log.retention.hours" => vec!["log.retention.minutes", "log.retention.ms", "retention.ms"],
+        "log.retention.minutes" => vec!["log.retention.ms", "retention.ms"],
+        _ => [
+            Some(key),
+            key.strip_prefix("log."),
+            key.strip_prefix("group."),
+        ]
+        .into_iter()
+        .flatten()
+        .collect(),
+    }
+}
+
+/// Handles the values that take precedence over an overridden key of [`DEFAULTS`], such as a topic's.
+///
+/// Those of a library scenario are removed, and so are those of `--properties` that hide a `--set`.
+/// Those of the user's scenario stay, and the hidden settings are returned. Only `text` decides
+/// whether the scenario is from the library, so a run can be repeated from a copy of its file.
+pub(super) fn resolve_precedence(
+    root: &mut DeTable<'_>,
+    text: &str,
+    sources: &Sources,
+    notes: &mut Vec<String>,
+) -> Result<Vec<UnusedSetting>, Problem> {
+    let mut overridden = Vec::new();
+    for (defaults, sections) in DEFAULTS {
+        let table = (defaults.split('.'))
+            .try_fold(&*root, |table, name| table.get(name)?.get_ref().as_table());
+        for (key, value) in table.into_iter().flatten() {
+            overridden.extend(
+                override_in(value)
+                    .map(|span| (defaults, sections, key.clone(), value.clone(), span)),
+            );
         }
     }
-    Ok(notes)
+    let is_from_library = || library().iter().any(|entry| text.starts_with(entry.text));
+    let is_property = |span| sources.name(span) == PROPERTIES_NAME;
+    let value_at = |span| sources.text_of(span).trim_matches(['"', '\'']);
+    let mut hidden = Vec::new();
+    for (defaults, sections, key, value, span) in overridden {
+        let setting = format!("{defaults}.{}", key.get_ref());
+        let setting = setting.trim_start_matches("settings.");
+        for &section in sections {
+            let tables = match section {
+                "settings" | "machine" => Vec::from_iter(
+                    root.get_mut(section)
+                        .and_then(as_table)
+                        .map(|table| (String::new(), table)),
+                ),
+                _ => named_tables(root, section),
+            };
+            for (name, table) in tables {
+                join_dotted_keys(table, SchemaNode::section(section), section)?;
+                if !inherits(&name, table, defaults) {
+                    continue;
+                }
+                let two_way = two_way_key(key.get_ref());
+                for stronger in stronger_keys(key.get_ref()).into_iter().chain(two_way) {
+                    let is_two_way = Some(stronger) == two_way;
+                    let own = (table.get(stronger))
+                        .filter(|_| !(is_two_way && table.contains_key(&key)))
+                        .map(|own| override_in(own).unwrap_or(own.span().into()));
+                    let Some(own) = own.filter(|&own| value_at(own) != value_at(span)) else {
+                        continue;
+                    };
+                    if !own.is_override() && is_from_library()
+                        || is_property(own) && !is_property(span)
+                    {
+                        if is_two_way {
+                            // The other direction keeps its value.
+                            table.insert(key.clone(), value.clone());
+                        } else {
+                            table.remove(stronger);
+                        }
+                        continue;
+                    }
+                    let path = format!("{section}.{name}");
+                    let reason = format!(
+                        "does not apply to {}, which has its own {stronger}",
+                        path.trim_end_matches('.')
+                    );
+                    notes.push(format!(
+                        "{setting} {reason} = {}",
+                        excerpt(sources.text_of(own))
+                    ));
+                    if !own.is_override() {
+                        hidden.push(UnusedSetting::new(setting, "", &format!("it {reason}")));
+                    }
+                }
+            }
+        }
+    }
+    Ok(hidden)
 }
 
 /// Whether a key takes a string that may look like another TOML value, such as the version `3.9`.

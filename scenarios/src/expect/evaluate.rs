@@ -5,15 +5,16 @@
 use std::cmp::Ordering;
 
 use isrlab_sim::cluster::RunSummary;
-use isrlab_sim::cluster::metric::{MetricValue, Premise, Unit};
+use isrlab_sim::cluster::metric::{MetricValue, Premise};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::Cause;
 
 use super::observer::{EventTimes, IsrHistory, LeaderHistory};
 use super::{
-    Check, Expectation, ExpectationObserver, IsrCheck, LeaderCheck, MetricCheck, ShareRule, State,
-    StateCheck, Subject, state,
+    Check, Expectation, ExpectationObserver, IsrCheck, LeaderCheck, MetricCheck, State, StateCheck,
+    Subject, state,
 };
+use crate::sweep::Cells;
 
 /// The result of one expectation in one run.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,9 +23,10 @@ pub struct Verdict {
     pub expectation: String,
     /// Its index among the `[[expect]]` tables, from 0.
     pub index: usize,
-    /// The fraction of runs in which it must hold; `None` if it must hold in all.
-    pub share: Option<ShareRule>,
+    /// False only if it was violated.
     pub held: bool,
+    /// Whether a wait that has not ended leaves it undecided. Then `held` is true, and `got` says why.
+    pub is_open: bool,
     /// Whether the check had something to test.
     pub premise_held: bool,
     /// The events that must happen for the check to test anything, as a sentence.
@@ -53,6 +55,8 @@ struct Comparison {
 enum Outcome {
     Held,
     Failed,
+    /// The result depends on a wait that has not ended.
+    Open,
     /// An override changed the duration, and that alone can explain the difference. Holds the
     /// premise that was not met.
     DurationChanged(String),
@@ -108,7 +112,7 @@ pub(crate) fn evaluate(
     let summary = of_topic.as_ref().unwrap_or(summary);
     let comparison = match &expectation.check {
         Check::OutOfScope => None,
-        Check::Metric(check) => Some(compare_metric(check, summary, length)),
+        Check::Metric(check) => Some(compare_metric(check, &expectation.cells, summary, length)),
         Check::Violates { property, cause } => {
             let violations = summary
                 .history
@@ -176,7 +180,7 @@ pub(crate) fn evaluate(
         got: "nothing, because the run was not observed".to_owned(),
         wanted: String::new(),
     });
-    let held = outcome != Outcome::Failed;
+    let (held, is_open) = (outcome != Outcome::Failed, outcome == Outcome::Open);
     let (premise_held, premise) = match outcome {
         Outcome::DurationChanged(sentence) => (false, sentence),
         _ => premise(expectation, summary),
@@ -184,8 +188,8 @@ pub(crate) fn evaluate(
     Verdict {
         expectation: expectation.that.clone(),
         index,
-        share: expectation.share,
         held,
+        is_open,
         premise_held,
         premise,
         got,
@@ -228,12 +232,36 @@ fn premise(expectation: &Expectation, summary: &RunSummary) -> (bool, String) {
     (held, sentences.join("; "))
 }
 
-fn compare_metric(check: &MetricCheck, summary: &RunSummary, length: RunLength) -> Comparison {
+fn compare_metric(
+    check: &MetricCheck,
+    cells: &Cells,
+    summary: &RunSummary,
+    length: RunLength,
+) -> Comparison {
     let MetricCheck {
         metric, min, max, ..
     } = *check;
     let value = (metric.value)(summary);
+    let so_far = metric.time_so_far(summary);
+    // Other expectations describe the run as written, which may end in an outage on purpose.
+    let is_count = matches!(min, Some(MetricValue::Count(_)));
+    let expects_harm = (is_count || min == max) && min.is_some_and(|min| min.as_f64() > 0.0);
+    let is_gate = *cells != Cells::AsWritten && !expects_harm;
+    let is_limit = is_gate || min.is_none() || length.is_shorter();
+    let open_wait = max
+        .filter(|_| is_limit)
+        .and_then(|max| metric.open_wait(summary, max));
     let outcome = match value {
+        None if max.is_none() && so_far.is_some() => match so_far.zip(min) {
+            Some((so_far, min)) if order(so_far, min).is_lt() => Outcome::Open,
+            _ => Outcome::Held,
+        },
+        None if so_far
+            .zip(max)
+            .is_some_and(|(so_far, max)| order(so_far, max).is_gt()) =>
+        {
+            Outcome::Failed
+        }
         None => length.mismatch(length.is_shorter()),
         Some(value) if min.is_some_and(|min| order(value, min).is_lt()) => {
             length.mismatch(metric.is_monotonic() && length.is_shorter())
@@ -241,21 +269,17 @@ fn compare_metric(check: &MetricCheck, summary: &RunSummary, length: RunLength) 
         Some(value) if max.is_some_and(|max| order(value, max).is_gt()) => {
             // An upper bound of 0 means "never", so it also applies to a longer run.
             let may_happen = max.is_some_and(|max| max.as_f64() > 0.0);
-            length.mismatch(metric.is_monotonic() && length.is_longer() && may_happen)
+            length.mismatch(metric.is_monotonic() && length.is_longer() && may_happen && !is_gate)
         }
+        Some(_) if open_wait.is_some() => Outcome::Open,
         Some(_) => Outcome::Held,
     };
-    let range = match (min, max) {
-        (Some(min), Some(max)) if min == max => min.to_string(),
+    let wanted = match (min.map(with_unit), max.map(with_unit)) {
+        (Some(min), Some(max)) if min == max => format!("exactly {min}"),
         (Some(min), Some(max)) => format!("{min} to {max}"),
         (Some(min), None) => format!("at least {min}"),
         (None, Some(max)) => format!("at most {max}"),
         (None, None) => "any value".to_owned(),
-    };
-    let unit = match metric.unit {
-        Unit::Count => "",
-        Unit::Milliseconds => " ms",
-        Unit::PerSecond => " per second",
     };
     let name = check
         .topic
@@ -263,11 +287,29 @@ fn compare_metric(check: &MetricCheck, summary: &RunSummary, length: RunLength) 
         .map_or(metric.name.to_owned(), |(topic, _)| {
             format!("{} of {topic}", metric.name)
         });
-    let got = value.map_or("no value".to_owned(), |value| format!("{value}{unit}"));
+    let got = match (value.map(with_unit), open_wait, so_far.map(with_unit)) {
+        (Some(value), Some(wait), _) if outcome == Outcome::Open => {
+            format!("{name} = {value}, but {wait}")
+        }
+        (Some(value), ..) => format!("{name} = {value}"),
+        (None, _, Some(so_far)) => format!("{name} is more than {so_far}: the run ended first"),
+        (None, _, None) => format!("{name} has no value"),
+    };
     Comparison {
         outcome,
-        got: format!("{name} = {got}"),
-        wanted: format!("{name} = {range}{unit}"),
+        got,
+        wanted,
+    }
+}
+
+/// Returns a text such as `8.606 s`. Times are not rounded, so a value never looks equal to a limit that it exceeds.
+fn with_unit(value: MetricValue) -> String {
+    match value {
+        MetricValue::Count(_) => value.to_string(),
+        MetricValue::PerSecond(_) => format!("{value} per second"),
+        MetricValue::Nanos(nanos @ 1_000_000_000..) => format!("{} s", nanos as f64 / 1e9),
+        MetricValue::Millis(millis @ 1_000..) => format!("{} s", millis as f64 / 1e3),
+        _ => format!("{value} ms"),
     }
 }
 

@@ -21,15 +21,6 @@ pub(crate) use state::{State, StateValue, Subject};
 use crate::source::Span;
 use crate::sweep::Cells;
 
-/// The fraction of a sweep cell's runs in which an expectation must hold. Not about share groups.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct ShareRule {
-    /// The required fraction of runs over all possible seeds, from 0 to below 1.
-    pub share: f64,
-    /// The confidence level of each bound of the share, from 0.5 to below 1.
-    pub confidence: f64,
-}
-
 /// One checked `[[expect]]` table.
 #[derive(Clone, Debug)]
 pub struct Expectation {
@@ -37,13 +28,13 @@ pub struct Expectation {
     /// Whether the replay or sweep cell that the scenario was loaded for is among `cells`.
     pub(crate) in_scope: bool,
     pub(crate) cells: Cells,
-    pub(crate) share: Option<ShareRule>,
     /// The expectation as a sentence.
     pub(crate) that: String,
     /// The profiles that it applies to; `None` for every profile.
     pub(crate) under: Option<Vec<Profile>>,
     /// The names of the faults that must happen for the expectation to count as tested.
     pub(crate) given_faults: Vec<String>,
+    pub(crate) metric: Option<&'static Metric>,
     pub(crate) check: Check,
     pub(crate) span: Span,
 }
@@ -57,6 +48,11 @@ impl Expectation {
     /// Returns its index among the `[[expect]]` tables, from 0.
     pub fn index(&self) -> usize {
         self.index
+    }
+
+    /// Returns the metric that it limits, also if it is about other cells of a sweep.
+    pub fn metric(&self) -> Option<&'static Metric> {
+        self.metric
     }
 
     /// Whether it selects sweep cells by conditions, so that it never applies to a replay.
@@ -102,11 +98,6 @@ impl Expectation {
             }
             _ => false,
         }
-    }
-
-    /// Returns the share of runs in which it must hold; `None` if it must hold in all.
-    pub fn share(&self) -> Option<ShareRule> {
-        self.share
     }
 
     /// Whether the run must sample its partitions for this expectation.

@@ -39,15 +39,6 @@ pub struct Expect {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub cells: Vec<String>,
-    /// It must hold in at least this share of all possible runs of a cell. The check passes if the
-    /// exact (Clopper–Pearson) lower bound of that share is high enough, and fails if the upper
-    /// bound is too low. Between the two it is inconclusive, and you need more seeds. Default: it
-    /// must hold under every seed.
-    #[schemars(range(min = 0, max = 0.999_999))]
-    pub share: Option<f64>,
-    /// Confidence of `share`: each of the two bounds is right with this probability. Default: 0.95.
-    #[schemars(range(min = 0.5, max = 0.999_999))]
-    pub confidence: Option<f64>,
     /// The cause that the violation in `violates` must have, such as `KAFKA-1211`. Default: any
     /// cause.
     pub cause: Option<String>,

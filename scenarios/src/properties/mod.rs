@@ -15,13 +15,13 @@ use java::Entry;
 use serde::Serialize;
 pub(crate) use yaml::looks_like_yaml;
 
-use crate::build::has_setting;
+use crate::build::{has_effect, has_setting};
 use crate::diagnostic::LoadError;
-use crate::file::{ScenarioFile, parse_size};
-use crate::kafka::{is_setting, is_setting_of, setting_names};
+use crate::file::{ScenarioFile, Topic, parse_size};
+use crate::kafka::{is_not_simulated, is_setting, is_setting_of, setting_names};
 use crate::read::read_bytes;
 use crate::schema::SchemaNode;
-use crate::suggest::did_you_mean;
+use crate::suggest::nearest;
 use crate::versions::versions_with;
 
 /// The override `properties.NAME` is like `settings.NAME`, but a profile that lacks the setting
@@ -32,17 +32,56 @@ const BROKER: &str = "broker";
 const CLIENTS: [&str; 2] = ["producer", "consumer"];
 
 /// Number of unknown names that get a suggestion. Finding one takes a comparison with every setting.
-const SUGGESTIONS_MAX: usize = 8;
+const SUGGESTIONS_MAX: usize = 256;
+
+/// Names of librdkafka (its CONFIGURATION.md), each with the name in the Java clients.
+const LIBRDKAFKA_NAMES: [(&str, &str); 10] = [
+    ("compression.codec", "compression.type"),
+    ("fetch.message.max.bytes", "max.partition.fetch.bytes"),
+    ("fetch.wait.max.ms", "fetch.max.wait.ms"),
+    ("max.in.flight", "max.in.flight.requests.per.connection"),
+    ("message.send.max.retries", "retries"),
+    ("message.timeout.ms", "delivery.timeout.ms"),
+    ("metadata.broker.list", "bootstrap.servers"),
+    ("queue.buffering.max.ms", "linger.ms"),
+    ("request.required.acks", "acks"),
+    ("sasl.mechanisms", "sasl.mechanism"),
+];
+
+/// The beginnings of the names of the settings that decide about losses and outages.
+const REPLICATION_PREFIXES: [&str; 14] = [
+    "acks",
+    "broker.heartbeat.",
+    "broker.session.",
+    "controlled.shutdown.enable",
+    "default.replication.factor",
+    "eligible.leader.",
+    "enable.idempotence",
+    "flush.",
+    "log.flush.interval.",
+    "min.insync.replicas",
+    "replica.",
+    "replication.factor",
+    "unclean.leader.",
+    "zookeeper.session.",
+];
+
+/// Plugins of brokers have their own clients and topics, whose settings end with Kafka's names.
+const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "rsm."];
 
 /// Files that a Compose file names are not opened, because it may come from a stranger.
 const ENV_FILE_HELP: &str =
     "`env_file` is not read; pass the output of `docker compose config` instead";
+
+const AMBIGUOUS_HELP: &str = "the file fits both a broker and a client, and only the brokers got it; \
+    add `node.id` to a broker's file, or the prefix `producer.` or `consumer.` to a client's settings";
 
 /// Returns the key that the override `properties.NAME` sets, and `None` for other overrides.
 pub(crate) fn setting_key(key: &str) -> Option<String> {
     let name = key.strip_prefix(PROPERTY_PREFIX)?;
     Some(match split_client(name) {
         Some(_) => name.to_owned(),
+        None if name.starts_with("topic.") => name.to_owned(),
         None => format!("settings.{name}"),
     })
 }
@@ -53,13 +92,40 @@ fn split_client(name: &str) -> Option<(&str, &str)> {
         .filter(|(client, _)| CLIENTS.contains(client))
 }
 
+pub(crate) fn concerns_replication(name: &str) -> bool {
+    REPLICATION_PREFIXES
+        .iter()
+        .any(|prefix| name.starts_with(prefix))
+}
+
+/// A setting of the user that could change the result, and does not take effect. It holds no secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnusedSetting {
+    /// For a misspelt name, this is the correct one.
+    pub name: String,
+    /// `FILE:LINE`; empty for a setting from the command line.
+    pub place: String,
+    /// A clause, such as "it is not simulated".
+    pub reason: String,
+}
+
+impl UnusedSetting {
+    pub(crate) fn new(name: &str, place: &str, reason: &str) -> Self {
+        UnusedSetting {
+            name: name.to_owned(),
+            place: place.to_owned(),
+            reason: reason.to_owned(),
+        }
+    }
+}
+
 /// The settings of some files, grouped by whether isrlab uses them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Properties {
     /// Names and values of the settings that are keys of `[settings]`.
     pub used: Vec<(String, String)>,
-    /// The settings of the scenario's clients, with names such as `producer.acks`.
-    pub of_clients: Vec<(String, String)>,
+    /// The settings of the scenario's clients and topics, such as `producer.acks` or `topic.NAME.partitions`.
+    pub of_tables: Vec<(String, String)>,
     /// Settings of Kafka that are not simulated.
     pub not_simulated: BTreeSet<String>,
     /// Settings that their reader ignores, such as `acks` in a broker's file, and settings of a kind
@@ -67,12 +133,20 @@ pub struct Properties {
     pub not_applicable: BTreeSet<String>,
     /// `FILE:LINE` of each name that Kafka does not have. The name itself might be a secret.
     pub unknown: Vec<String>,
-    /// The Compose files that take variables from an `env_file`, which is not read.
-    pub with_env_file: Vec<String>,
     /// Whether the brokers use ZooKeeper instead of KRaft; `None` if the files do not say.
     pub has_zookeeper: Option<bool>,
     /// The first two numbers of `inter.broker.protocol.version`.
     pub protocol_version: Option<(u8, u8)>,
+    /// The settings that are unused under every profile, and that could change the result.
+    pub(crate) unused: Vec<UnusedSetting>,
+    /// Notes that hold under every profile.
+    file_notes: Vec<String>,
+    /// The file that decided `has_zookeeper`.
+    controller_file: String,
+    /// `FILE:LINE` of each used setting.
+    places: BTreeMap<String, String>,
+    /// Whether the producer's settings have a name that only librdkafka has.
+    has_librdkafka: bool,
 }
 
 impl Properties {
@@ -84,12 +158,20 @@ impl Properties {
     /// Returns those of the used settings that at least one of the `profiles` has.
     pub fn used_under(&self, profiles: &[Profile]) -> Vec<(String, String)> {
         let mut used = self.used.clone();
-        used.retain(|(name, _)| profiles.iter().any(|profile| has_setting(name, profile)));
+        used.retain(|(name, _)| {
+            profiles
+                .iter()
+                .any(|it| has_setting(name, it) && has_effect(name, it))
+        });
         used
     }
 
+    pub(crate) fn place_of(&self, name: &str) -> String {
+        self.places.get(name).cloned().unwrap_or_default()
+    }
+
     /// Returns a note about each of the used settings that one of the `profiles` lacks, about each
-    /// file with an `env_file`, and a note if one of the profiles has the other kind of controller.
+    /// part of a file that is not read or is ambiguous, and a note if a profile has the other kind of controller.
     pub fn notes(&self, profiles: &[Profile]) -> Vec<String> {
         let note = |(name, _): &(String, String)| {
             let lacking = profiles
@@ -104,8 +186,11 @@ impl Properties {
                 )
             })
         };
-        let unread = (self.with_env_file.iter()).map(|file| format!("{file}: {ENV_FILE_HELP}"));
-        let notes = self.used.iter().filter_map(note).chain(unread);
+        let notes = self
+            .used
+            .iter()
+            .filter_map(note)
+            .chain(self.file_notes.clone());
         notes.chain(self.controller_note(profiles)).collect()
     }
 
@@ -116,6 +201,19 @@ impl Properties {
             .protocol_version
             .map(|(major, minor)| vec![major.into(), minor.into(), u32::MAX]);
         Some(Profile::latest(limit.as_deref(), Some(self.has_zookeeper?)))
+    }
+
+    /// Reports the brokers' kind of controller if none of the `profiles` has it.
+    pub(crate) fn unused_controller(&self, profiles: &[Profile]) -> Option<UnusedSetting> {
+        let reason = self.controller_note(profiles)?;
+        let differs = |it: &Profile| Some(it.controller.has_zookeeper()) != self.has_zookeeper;
+        let name = if self.has_zookeeper? {
+            "zookeeper.connect"
+        } else {
+            "process.roles"
+        };
+        let unused = UnusedSetting::new(name, &self.controller_file, &reason);
+        profiles.iter().all(differs).then_some(unused)
     }
 
     fn controller_note(&self, profiles: &[Profile]) -> Option<String> {
@@ -141,8 +239,26 @@ impl Properties {
     /// Returns the overrides that apply the settings to a scenario.
     pub(crate) fn overrides(&self, scenario: &ScenarioFile) -> Vec<(String, String)> {
         let mut overrides = self.used.clone();
-        for (name, value) in &self.of_clients {
-            let (client, name) = split_client(name).unwrap_or_default();
+        let library = (
+            "producer.client.library".to_owned(),
+            "librdkafka".to_owned(),
+        );
+        for (name, value) in self
+            .of_tables
+            .iter()
+            .chain(self.has_librdkafka.then_some(&library))
+        {
+            let Some((client, name)) = split_client(name) else {
+                // A topic that already has this many replicas keeps their brokers.
+                let is_same = |topic: &Topic| {
+                    *name == format!("topic.{}.replication.factor", topic.name)
+                        && has_factor(topic, value)
+                };
+                if !scenario.topics.iter().any(is_same) {
+                    overrides.push((name.clone(), value.clone()));
+                }
+                continue;
+            };
             let tables = client_names(scenario, client).into_iter();
             overrides.extend(tables.map(|it| (format!("{client}.{it}.{name}"), value.clone())));
         }
@@ -162,29 +278,60 @@ impl Properties {
         let is_yaml = (path.extension()).is_some_and(|it| it == "yaml" || it == "yml")
             || text.starts_with('{')
             || looks_like_yaml(text);
+        let mut used = 0;
+        let mut has_env_file = false;
+        let had_zookeeper = self.has_zookeeper;
         let mut sections = if is_yaml {
             let found = yaml::find(text)
                 .map_err(|error| LoadError::in_file(&file, error.to_string(), None))?;
             self.has_zookeeper = self.has_zookeeper.or(found.has_zookeeper);
-            self.with_env_file
-                .extend(found.has_env_file.then(|| file.clone()));
+            has_env_file = found.has_env_file;
+            if has_env_file {
+                self.file_notes.push(format!("{file}: {ENV_FILE_HELP}"));
+                self.unused
+                    .push(UnusedSetting::new("env_file", &file, ENV_FILE_HELP));
+            }
+            self.file_notes.extend(found.version_line.map(|line| {
+                format!(
+                    "{file}:{line}: `version` is not read; --profile selects the version of Kafka"
+                )
+            }));
+            used += self.add_topics(&found.topics, &file, scenario)?;
             found.sections
         } else {
-            vec![java::entries(text, 1)]
+            let entries = java::entries(text, 1);
+            if let Some(Entry { name, line, .. }) = ambiguous_entry(&entries, scenario) {
+                let place = format!("{file}:{line}");
+                self.file_notes.push(format!("{file}: {AMBIGUOUS_HELP}"));
+                self.unused
+                    .push(UnusedSetting::new(name, &place, AMBIGUOUS_HELP));
+            }
+            vec![entries]
         };
         for entry in sections.iter_mut().flatten() {
+            let java_name = java_name(&entry.name);
+            self.has_librdkafka |= java_name.is_some_and(|it| !is_setting_of("consumer", it.1));
             entry.name = setting_name(&entry.name);
         }
-        sections.retain(|entries| entries.iter().any(|entry| is_known(&entry.name)));
+        let simulated = SchemaNode::section("settings").key_names();
+        sections.retain(|entries| {
+            entries.iter().any(|Entry { name, .. }| {
+                is_known(name)
+                    || name == "min.isr"
+                    || simulated.iter().any(|it| is_typo_of(name, it))
+            })
+        });
 
-        let mut used = 0;
         for entries in &sections {
             used += self.add(entries, &file, scenario)?;
+        }
+        if self.has_zookeeper != had_zookeeper {
+            self.controller_file.clone_from(&file);
         }
         if used > 0 {
             return Ok(());
         }
-        let help = if self.with_env_file.contains(&file) {
+        let help = if has_env_file {
             ENV_FILE_HELP
         } else if sections.is_empty() {
             "--properties reads Java properties, KAFKA_* variables, Compose files, Helm values and Strimzi resources"
@@ -215,10 +362,7 @@ impl Properties {
         {
             let place = format!("{file}:{}", entry.line);
             if !is_known(&entry.name) {
-                let may_suggest = self.unknown.len() < SUGGESTIONS_MAX;
-                let near = may_suggest.then(|| did_you_mean(&entry.name, setting_names()));
-                let near = near.flatten().map(|near| format!(" ({near})"));
-                self.unknown.push(place + &near.unwrap_or_default());
+                self.add_unknown(&entry.name, &place);
                 continue;
             }
             let (mut owners, name) = match split_client(&entry.name) {
@@ -233,6 +377,11 @@ impl Properties {
             });
             if owners.is_empty() {
                 self.not_applicable.insert(entry.name.clone());
+                self.add_unused(
+                    name,
+                    &place,
+                    "no broker or client of the scenario reads it from this file",
+                );
                 continue;
             }
             let before = used;
@@ -250,16 +399,108 @@ impl Properties {
             }
             if used == before {
                 self.not_simulated.insert(name.to_owned());
+                if name != "default.replication.factor" {
+                    self.add_unused(name, &place, "it is not simulated");
+                } else if !scenario
+                    .topics
+                    .iter()
+                    .all(|topic| has_factor(topic, &entry.value))
+                {
+                    self.add_unused(
+                        name,
+                        &place,
+                        "a topic of the scenario has another number of replicas",
+                    );
+                }
             }
         }
         Ok(used)
     }
 
+    /// Adds the settings of single topics, and returns how many of them are used.
+    fn add_topics(
+        &mut self,
+        topics: &[(String, Vec<Entry>)],
+        file: &str,
+        scenario: &ScenarioFile,
+    ) -> Result<usize, LoadError> {
+        // Other topics do not matter if the file describes all those of the scenario.
+        let is_complete = scenario
+            .topics
+            .iter()
+            .all(|own| topics.iter().any(|it| it.0 == own.name));
+        let mut used = 0;
+        for (topic, entries) in topics {
+            for Entry { name, value, line } in entries {
+                let place = format!("{file}:{line}");
+                let schema = SchemaNode::section("topic")
+                    .key(name)
+                    .filter(|_| !name.ends_with(".throttled.replicas"));
+                if !is_setting(name) && schema.is_none() {
+                    self.add_unknown(name, &place);
+                } else if !scenario.topics.iter().any(|own| own.name == *topic) {
+                    self.not_applicable.insert(name.clone());
+                    if !is_complete {
+                        self.add_unused(name, &place, "the scenario has no topic of this name");
+                    }
+                } else if let Some(schema) = schema {
+                    let key = format!("topic.{topic}.{name}");
+                    let value = plain_value(value, schema)
+                        .ok_or_else(|| invalid_value(&place, &key, value, schema))?;
+                    self.insert(&key, value, &place)?;
+                    used += 1;
+                } else {
+                    self.not_simulated.insert(name.clone());
+                    self.add_unused(name, &place, "it is not simulated for a single topic");
+                }
+            }
+        }
+        Ok(used)
+    }
+
+    fn add_unused(&mut self, name: &str, place: &str, reason: &str) {
+        if concerns_replication(name) {
+            self.unused.push(UnusedSetting::new(name, place, reason));
+        }
+    }
+
+    /// Records a name that Kafka lacks. It may be a typo, or belong to a plugin or a container image.
+    fn add_unknown(&mut self, name: &str, place: &str) {
+        let name = split_client(name).map_or(name, |(_, name)| name);
+        let names = setting_names().chain(LIBRDKAFKA_NAMES.map(|it| it.0));
+        let is_plugin = PLUGIN_PREFIXES.iter().any(|it| name.starts_with(it));
+        let is_checked = !is_plugin && self.unknown.len() < SUGGESTIONS_MAX;
+        let meant = is_checked.then(|| replication_setting_in(name)).flatten();
+        let near = meant.or_else(|| is_checked.then(|| nearest(name, names)).flatten());
+        if let Some(meant) = meant {
+            self.add_unused(
+                meant,
+                place,
+                "the file has it under a name that Kafka lacks",
+            );
+        } else if let Some(near) =
+            near.filter(|near| is_typo_of(name, near) || !is_not_simulated(near))
+        {
+            self.unused
+                .push(UnusedSetting::new(near, place, "its name is misspelt"));
+        } else if self.unknown.len() == SUGGESTIONS_MAX {
+            self.unused.push(UnusedSetting::new(
+                "an unknown name",
+                place,
+                "there are too many to check their spelling",
+            ));
+        }
+        let hint = near.map(|near| format!(" (did you mean \"{near}\"?)"));
+        self.unknown
+            .push(format!("{place}{}", hint.unwrap_or_default()));
+    }
+
     fn insert(&mut self, key: &str, value: String, place: &str) -> Result<(), LoadError> {
         let (settings, name) = match key.strip_prefix("settings.") {
             Some(name) => (&mut self.used, name),
-            None => (&mut self.of_clients, key),
+            None => (&mut self.of_tables, key),
         };
+        self.places.insert(name.to_owned(), place.to_owned());
         match settings.binary_search_by_key(&name, |(name, _)| name) {
             Err(index) => settings.insert(index, (name.to_owned(), value)),
             Ok(index) if settings[index].1 == value => {}
@@ -296,8 +537,67 @@ pub(crate) fn looks_like_settings(text: &str) -> bool {
     (java::entries(text, 1).iter()).any(|entry| is_known(&setting_name(&entry.name)))
 }
 
-/// Converts the name of a container's variable, and drops the prefix of one listener's setting.
+/// Returns the setting about replication that an unknown name abbreviates, or has after a prefix
+/// such as `spring.kafka.producer.`.
+fn replication_setting_in(name: &str) -> Option<&'static str> {
+    if name == "min.isr" {
+        return Some("min.insync.replicas");
+    }
+    let name = name
+        .trim_end_matches(']')
+        .to_lowercase()
+        .replace(['-', '_', '['], ".");
+    // Plugins have a `replication.factor` for their own topics.
+    setting_names()
+        .filter(|it| concerns_replication(it) && *it != "replication.factor")
+        .find(|it| {
+            name.strip_suffix(it)
+                .is_some_and(|rest| rest.ends_with('.'))
+        })
+}
+
+/// Returns the first simulated setting of a file that fits both a broker and a client of the scenario.
+fn ambiguous_entry<'a>(entries: &'a [Entry], scenario: &ScenarioFile) -> Option<&'a Entry> {
+    let known = || {
+        entries
+            .iter()
+            .filter(|it| is_known(&setting_name(&it.name)))
+    };
+    let fits = |owner| known().all(|it| is_setting_of(owner, &it.name));
+    CLIENTS
+        .into_iter()
+        .filter(|&client| {
+            fits(BROKER) && fits(client) && !client_names(scenario, client).is_empty()
+        })
+        .find_map(|client| {
+            let mut names = known().filter(|it| it.name != "compression.type");
+            names.find(|it| SchemaNode::section(client).key(&it.name).is_some())
+        })
+}
+
+fn is_typo_of(name: &str, known: &str) -> bool {
+    name.len().abs_diff(known.len()) <= 2 && strsim::osa_distance(name, known) <= 2
+}
+
+fn has_factor(topic: &Topic, value: &str) -> bool {
+    let factor = topic
+        .replication_factor
+        .or(topic.replicas.first().map(Vec::len));
+    factor == value.parse().ok()
+}
+
+/// For a name of librdkafka, returns its prefix such as `producer.`, and the name in the Java clients.
+fn java_name(name: &str) -> Option<(&str, &'static str)> {
+    let bare = split_client(name).map_or(name, |(_, bare)| bare);
+    let (_, java) = LIBRDKAFKA_NAMES.iter().find(|it| it.0 == bare)?;
+    Some((name.strip_suffix(bare)?, java))
+}
+
+/// Converts a name of librdkafka or of a container's variable, and drops the prefix of one listener's setting.
 fn setting_name(name: &str) -> String {
+    if let Some((prefix, name)) = java_name(name) {
+        return format!("{prefix}{name}");
+    }
     let variable = (name.strip_prefix("KAFKA_CFG_")).or(name.strip_prefix("KAFKA_"));
     let name = variable.map_or(name.to_owned(), |it| it.to_lowercase().replace('_', "."));
     let of_listener = name.strip_prefix("listener.name.").and_then(|rest| {

@@ -17,11 +17,10 @@ const EXPANDED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Keys and kinds of resources whose settings are not those of brokers or clients.
 const SKIPPED_KEYS: [&str; 4] = ["cruiseControl", "provisioning", "topics", "zookeeper"];
-const SKIPPED_KINDS: [&str; 5] = [
+const SKIPPED_KINDS: [&str; 4] = [
     "KafkaConnect",
     "KafkaConnector",
     "KafkaMirrorMaker2",
-    "KafkaTopic",
     "Secret",
 ];
 
@@ -40,10 +39,14 @@ pub(super) enum YamlError {
 pub(super) struct Found {
     /// The entries of each mapping, list or embedded file that may hold settings.
     pub sections: Vec<Vec<Entry>>,
+    /// The name and the settings of each `KafkaTopic` of Strimzi, and of each topic that a chart provisions.
+    pub topics: Vec<(String, Vec<Entry>)>,
     /// Whether a Strimzi resource or a chart uses ZooKeeper instead of KRaft; `None` if none says.
     pub has_zookeeper: Option<bool>,
-    /// Whether a Compose service takes variables from another file.
+    /// Whether a Compose service that may be a broker takes variables from another file.
     pub has_env_file: bool,
+    /// The line of `spec.kafka.version` in a Strimzi resource.
+    pub version_line: Option<usize>,
 }
 
 enum Value {
@@ -182,6 +185,31 @@ impl Node {
         Some(self.entry(name, value))
     }
 
+    /// Reads the name and the settings of a `KafkaTopic`, or of a chart's topic with its `defaults`.
+    fn as_topic(&self, defaults: Option<&Node>) -> (String, Vec<Entry>) {
+        let spec = self.get("spec").unwrap_or(self);
+        let name = spec
+            .text_at("topicName")
+            .or_else(|| self.get("metadata").unwrap_or(self).text_at("name"));
+        let get = |key, default| spec.get(key).or_else(|| defaults?.get(default));
+        let factor = get("replicationFactor", "replicationFactor");
+        let mut nodes = vec![
+            ("partitions", get("partitions", "numPartitions")),
+            ("replication.factor", spec.get("replicas").or(factor)),
+        ];
+        if let Some(Value::Mapping(config)) = spec.get("config").map(|it| &it.value) {
+            nodes.extend(
+                config
+                    .iter()
+                    .map(|(key, node)| (key.as_str(), Some(&**node))),
+            );
+        }
+        let entries = nodes
+            .into_iter()
+            .filter_map(|(key, node)| Some(node?.entry(key, node?.text().unwrap_or_default())));
+        (name.unwrap_or_default().to_owned(), entries.collect())
+    }
+
     /// Reads each `--override NAME=VALUE` of a command, unless it only passes on a `KAFKA_*` variable.
     fn overrides(&self, command: &str) -> Vec<Entry> {
         let arguments = command.split("--override").skip(1);
@@ -269,11 +297,32 @@ impl Found {
             }
             Value::Mapping(children) => {
                 let kind = node.text_at("kind").unwrap_or_default();
+                if kind == "KafkaTopic" {
+                    return self.topics.push(node.as_topic(None));
+                }
+                if kind == "Kafka" {
+                    let version = node
+                        .get("spec")
+                        .and_then(|it| it.get("kafka")?.get("version"));
+                    self.version_line = self.version_line.or(version.map(|it| it.line));
+                }
+                if let Some(chart) = node.get("provisioning")
+                    && chart.text_at("enabled") != Some("false")
+                    && let Some(Value::List(topics)) = chart.get("topics").map(|it| &it.value)
+                {
+                    self.topics
+                        .extend(topics.iter().map(|it| it.as_topic(Some(chart))));
+                }
                 if SKIPPED_KINDS.contains(&kind) {
                     return;
                 }
                 self.has_zookeeper = self.has_zookeeper.or(node.has_zookeeper());
-                self.has_env_file |= children.contains_key("env_file");
+                let is_kafka = |name: &str| name.contains("kafka") || name.contains("broker");
+                let may_be_broker = is_kafka(key)
+                    || node
+                        .text_at("image")
+                        .map_or(!children.contains_key("build"), is_kafka);
+                self.has_env_file |= may_be_broker && children.contains_key("env_file");
                 for (key, child) in children {
                     match key.as_str() {
                         // Compose ignores `x-` keys. They hold anchors, which services may override.

@@ -11,6 +11,7 @@ mod failover;
 mod fault_runs;
 mod fetch_cost;
 mod files;
+mod gate;
 mod holds;
 mod invariants;
 mod keys;

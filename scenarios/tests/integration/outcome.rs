@@ -38,7 +38,7 @@ pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> 
     );
     let wrong = verdicts
         .into_iter()
-        .filter(|verdict| !verdict.held || !verdict.premise_held);
+        .filter(|verdict| !verdict.held || verdict.is_open || !verdict.premise_held);
     let lines = wrong.map(|verdict| {
         format!(
             "{} under {}, seed {seed}: {}\n  got:    {}\n  wanted: {}\n  premise ({}): {}\n",

@@ -200,10 +200,10 @@ fn the_latency_of_a_link_replaces_that_of_each_way() {
         (follower.request_latency, follower.response_latency),
         (constant(7), constant(7))
     );
-    // The link of broker 2 has its own response latency.
+    // It also beats the response latency that the library gives the link of broker 2.
     assert_eq!(
         (far.request_latency, far.response_latency),
-        (constant(7), constant(25))
+        (constant(7), constant(7))
     );
     let (follower, far) = text("far.latency");
     assert_eq!(
@@ -223,7 +223,6 @@ fn notes_name_the_keys_that_interact_with_an_override() {
     let wanted = [
         "link.follower.latency also replaces request.latency = \"0s\", which the scenario sets explicitly",
         "link.follower.latency also replaces response.latency = \"3ms\", which the scenario sets explicitly",
-        "link.follower.latency does not apply to link.far, which has its own response.latency = \"25ms\"",
     ];
     assert_eq!(latency, wanted);
     let rate = notes("producer.p.rate", "100/s");

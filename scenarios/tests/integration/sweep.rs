@@ -33,8 +33,6 @@ equals = 0
 [[expect]]
 that = "where it is near"
 cells = ["link.follower.latency <= 5ms", "replica.lag.time.max.ms > 5s"]
-share = 0.9
-confidence = 0.99
 metric = "isr_shrinks"
 equals = 0
 "#;
@@ -87,8 +85,10 @@ fn expectations_apply_to_their_cells() {
         "10 s is the default"
     );
     assert_eq!(applying(&at(2, 1)), ["everywhere"]);
-    let rule = at(0, 1).expectations()[2].share().unwrap();
-    assert_eq!((rule.share, rule.confidence), (0.9, 0.99));
+    assert_eq!(
+        at(2, 1).expectations()[2].metric().unwrap().name,
+        "isr_shrinks"
+    );
 }
 
 #[test]
@@ -140,7 +140,6 @@ fn errors_in_a_sweep_give_the_reason() {
             "\"link.folower.latency <= 5ms\"",
             "did you mean \"link.follower.latency\"?",
         ),
-        ("share = 0.9\n", "", "is given without `share`"),
         (
             "latency <= 5ms",
             "latency < 1ms",
@@ -151,8 +150,6 @@ fn errors_in_a_sweep_give_the_reason() {
             "latency <= 5",
             "is met by no value of the sweep",
         ),
-        ("share = 0.9", "share = 1", "expect.3.share: is 1"),
-        ("share = 0.9", "share = 1.1", "expect.3.share: is 1.1"),
     ] {
         let text = TEXT.replace(from, to);
         assert_ne!(text, TEXT, "{from}");

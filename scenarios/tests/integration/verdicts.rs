@@ -126,21 +126,18 @@ fn metrics_are_compared_in_their_unit() {
         ("metric = \"under_replicated_ms\"\nequals = \"40s\"", true),
         ("metric = \"under_replicated_ms\"\nequals = 40000", true),
         ("metric = \"under_replicated_ms\"\nat.most = 39999.5", false),
-        ("metric = \"isr_shrink_first_ms\"\nat.least = 0", false),
+        ("metric = \"isr_shrink_first_ms\"\nat.most = 1", false),
     ] {
         assert_eq!(verdict_of(expect).held, held, "{expect}");
     }
     let verdict = verdict_of("metric = \"under_replicated_ms\"\nbetween = [1, \"2s\"]");
     assert_eq!(
         (verdict.got.as_str(), verdict.wanted.as_str()),
-        (
-            "under_replicated_ms = 40000 ms",
-            "under_replicated_ms = 1 to 2000 ms"
-        )
+        ("under_replicated_ms = 40 s", "1 ms to 2 s")
     );
     assert_eq!(
         verdict_of("metric = \"isr_shrink_first_ms\"\nat.least = 0").got,
-        "isr_shrink_first_ms = no value"
+        "isr_shrink_first_ms is more than 0 ms: the run ended first"
     );
 }
 

@@ -20,10 +20,12 @@ pub struct Findings {
     pub losses: Vec<Loss>,
     /// In order of time. Their records add up to [`RecordCounts::duplicated`].
     pub duplicates: Vec<Duplicate>,
-    /// From `send` to the acknowledgement, for each acknowledged record.
+    /// From `send` to the acknowledgement, for each record. Long waits of failed and pending records count too.
     pub latency: LatencyQuantiles,
     /// The same for each `acks` setting that has any.
     pub latency_by_acks: Vec<(Acks, LatencyQuantiles)>,
+    /// The latencies if failed and stuck records wait forever (`u64::MAX`); `None` without such records.
+    pub latency_at_worst: Option<LatencyQuantiles>,
     /// The longest wait of any record: until it was acknowledged or failed, or until the run ended.
     pub wait_max: SimDuration,
     /// The periods in which delayed records were waiting; by partition, then by time.
@@ -52,6 +54,8 @@ pub struct RecordCounts {
     /// Without an outcome when the run ended. With acks=0 this includes records on their way to a
     /// broker.
     pub pending: u64,
+    /// Pending records that are not just in flight: they are delayed, or their partition is not writable.
+    pub stuck: u64,
     /// Failed records that are in the final log anyway.
     pub failed_but_written: u64,
     /// Records that waited for longer than [`super::DELAY_THRESHOLD`] plus `linger.ms`.

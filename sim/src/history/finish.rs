@@ -4,10 +4,13 @@
 //! appended in one epoch; see [`crate::protocol::log`].
 
 use super::acks_log::ACKS;
-use super::latency::LatencyRecorder;
+use super::latency::{LatencyQuantiles, LatencyRecorder};
 use super::replicas::Explanation;
 use super::stream::{Copies, Outcome};
-use super::{Cause, Findings, HistoryChecker, Loss, PartitionHistory, Span, Violation};
+use super::{
+    Cause, DELAY_THRESHOLD, Findings, HistoryChecker, Loss, PartitionHistory, ProducerInfo, Span,
+    Violation,
+};
 use crate::engine::SimTime;
 use crate::properties::Property;
 use crate::protocol::Acks;
@@ -100,7 +103,14 @@ impl HistoryChecker {
                     findings
                         .overview
                         .add_wait(offer.at, self.now - offer.at, offer.records);
-                    waits.add(partition as usize, producer.info.linger, offer, self.now);
+                    let ProducerInfo { acks, linger, .. } = producer.info;
+                    waits.add(partition as usize, linger, offer, self.now);
+                    waits.add_unacknowledged(acks, linger, offer, self.now);
+                    if self.now - offer.at > DELAY_THRESHOLD + linger
+                        || acks == Acks::All && self.health.is_unwritable(partition as usize)
+                    {
+                        findings.records.stuck += u64::from(offer.records);
+                    }
                 }
             }
         }
@@ -113,11 +123,26 @@ impl HistoryChecker {
             .iter()
             .map(|stall| stall.until - stall.from)
             .sum();
+        let latency = ACKS.map(|acks| {
+            LatencyRecorder::sum([
+                &waits.latency[acks as usize],
+                &waits.unacknowledged[acks as usize],
+            ])
+        });
         let by_acks = ACKS
             .into_iter()
-            .zip(waits.latency.iter().map(LatencyRecorder::quantiles));
+            .zip(latency.iter().map(LatencyRecorder::quantiles));
         findings.latency_by_acks = by_acks.filter(|(_, latency)| latency.count > 0).collect();
-        findings.latency = LatencyRecorder::sum(&waits.latency).quantiles();
+        findings.latency = LatencyRecorder::sum(&latency).quantiles();
+        let unacknowledged = findings.records.stuck + findings.records.failed;
+        findings.latency_at_worst = (unacknowledged > 0).then(|| {
+            let mut worst = LatencyRecorder::sum(&waits.latency);
+            worst.record(u64::MAX, unacknowledged);
+            LatencyQuantiles {
+                mean_ns: u64::MAX,
+                ..worst.quantiles()
+            }
+        });
     }
 }
 

@@ -1,6 +1,6 @@
 //! The health of the cluster over time, and whether it recovers after the last fault.
 //!
-//! A partition is unhealthy if it is under-replicated, offline or unavailable. The quiet time is
+//! A partition is unhealthy if it is under-replicated, offline or not writable. The quiet time is
 //! the time without faults after which every partition must be healthy, and every reassignment complete.
 
 use std::collections::BTreeSet;
@@ -41,7 +41,7 @@ pub struct PartitionCounts {
     pub under_min_isr: u32,
     /// `OfflinePartitionsCount`.
     pub offline: u32,
-    /// A failure keeps them from committing records.
+    /// They cannot commit records.
     pub unavailable: u32,
 }
 
@@ -54,6 +54,9 @@ pub struct HealthSummary {
     pub under_min_isr: SimDuration,
     /// Partitions that were under-replicated, offline or unavailable when the run ended.
     pub unhealthy_at_end: u32,
+    pub counts_at_end: PartitionCounts,
+    /// When the last fault ended. `None` without a fault, or while one is active.
+    pub quiet_since: Option<SimTime>,
     /// The time from the end of the last fault until all partitions stayed healthy. `None` without
     /// a fault, while one is active, or if a partition was unhealthy at the end.
     pub recovery_time: Option<SimDuration>,
@@ -68,7 +71,8 @@ pub struct HealthSummary {
 #[derive(Clone, Copy, Debug, Default)]
 struct PartitionHealth {
     status: Status,
-    unhealthy_since: Option<SimTime>,
+    /// Since when a failure has made it unhealthy. Kafka cannot recover from wrong settings.
+    failing_since: Option<SimTime>,
     reassigning_since: Option<SimTime>,
     /// The latest fetch from outside the ISR that was too far behind to join.
     behind_at: Option<SimTime>,
@@ -79,6 +83,17 @@ struct PartitionHealth {
     at_capacity: Option<SimTime>,
     /// The defect that keeps the partition from making progress, if one was reported.
     stalled_by: Option<Cause>,
+}
+
+impl Status {
+    fn is_failing(self) -> bool {
+        self.missing_replicas > 0 || self.is_offline || self.is_unavailable
+    }
+
+    /// Includes a full ISR that is smaller than `min.insync.replicas`.
+    fn is_unwritable(self) -> bool {
+        self.is_unavailable || self.is_under_min_isr && self.missing_replicas == 0
+    }
 }
 
 impl PartitionHealth {
@@ -141,24 +156,26 @@ impl HealthTracker {
             status.is_under_min_isr
         });
         update(&mut self.counts.offline, |status| status.is_offline);
-        update(&mut self.counts.unavailable, |status| status.is_unavailable);
+        update(&mut self.counts.unavailable, Status::is_unwritable);
         update(&mut self.out_of_sync, Status::is_out_of_sync);
         if status.is_out_of_sync() {
             self.first_out_of_sync.get_or_insert(at);
         } else if old.is_out_of_sync() {
             self.synced_at = at;
         }
-        let is_unhealthy =
-            status.missing_replicas > 0 || status.is_offline || status.is_unavailable;
         let before = self.unhealthy;
-        self.unhealthy =
-            before + u32::from(is_unhealthy) - u32::from(health.unhealthy_since.is_some());
+        update(&mut self.unhealthy, |status| {
+            status.is_failing() || status.is_unwritable()
+        });
         match (before, self.unhealthy) {
             (0, 1..) => self.unhealthy_since = at,
             (1.., 0) if at - self.unhealthy_since >= OUTAGE_MIN => self.healed_at = at,
             _ => {}
         }
-        health.unhealthy_since = health.unhealthy_since.or(Some(at)).filter(|_| is_unhealthy);
+        health.failing_since = health
+            .failing_since
+            .or(Some(at))
+            .filter(|_| status.is_failing());
         let is_reassigning = status.reassignment_backlog.is_some();
         health.reassigning_since = health
             .reassigning_since
@@ -167,7 +184,7 @@ impl HealthTracker {
         health.caught_up_at = None;
         // A halted broker stays down, although its partitions look healthy until its session ends.
         health.stalled_by = health.stalled_by.filter(|&cause| {
-            is_unhealthy || is_reassigning || cause == Cause::Defect(Defect::Kafka3410)
+            status.is_failing() || is_reassigning || cause == Cause::Defect(Defect::Kafka3410)
         });
     }
 
@@ -205,6 +222,10 @@ impl HealthTracker {
         self.partitions[partition].stalled_by = Some(cause);
     }
 
+    pub fn is_unwritable(&self, partition: usize) -> bool {
+        self.partitions[partition].status.is_unwritable()
+    }
+
     pub fn fault_started(&mut self) {
         self.faults += 1;
     }
@@ -240,13 +261,11 @@ impl HealthTracker {
         let is_recent = |at: Option<SimTime>| at.is_some() && !is_older(at, quiet_time);
         let (mut unrecovered, mut is_catching_up, mut is_at_capacity) = (Vec::new(), false, false);
         for (partition, health) in self.partitions.iter().enumerate() {
-            let is_overdue = is_older(health.unhealthy_since, quiet_time)
+            let is_overdue = is_older(health.failing_since, quiet_time)
                 || is_older(health.reassigning_since, quiet_time);
             let is_excused = is_recent(health.at_capacity) && !health.status.is_offline;
             is_at_capacity |= is_excused
-                && (is_overdue
-                    || health.unhealthy_since.is_some()
-                    || health.status.is_out_of_sync());
+                && (is_overdue || health.failing_since.is_some() || health.status.is_out_of_sync());
             if is_older(quiet_since, quiet_time) && is_overdue {
                 // A follower that could have joined only long ago has fallen behind again.
                 let (first, latest) = health.caught_up_at.unzip();
@@ -274,6 +293,8 @@ impl HealthTracker {
             under_replicated,
             under_min_isr,
             unhealthy_at_end,
+            counts_at_end: self.counts,
+            quiet_since,
             recovery_time: recovered.map(|since| self.healed_at.max(since) - since),
             first_out_of_sync: self.first_out_of_sync,
             time_to_sync: (self.out_of_sync == 0)

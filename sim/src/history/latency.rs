@@ -87,7 +87,11 @@ impl LatencyRecorder {
             .filter(|&(_, records)| records > 0)
     }
 
-    pub fn sum(all: &[Self]) -> Self {
+    pub fn max_ns(&self) -> u64 {
+        self.max_ns
+    }
+
+    pub fn sum<'a>(all: impl IntoIterator<Item = &'a Self>) -> Self {
         let mut sum = Self::default();
         for one in all {
             one.buckets()

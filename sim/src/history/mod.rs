@@ -406,6 +406,8 @@ impl HistoryChecker {
             self.findings.records.offered -= u64::from(records);
             return;
         }
+        self.waits
+            .add_unacknowledged(producer.info.acks, producer.info.linger, offer, self.now);
         self.waits.add(
             stream.partition as usize,
             producer.info.linger,
@@ -454,6 +456,8 @@ impl HistoryChecker {
                 .add_wait(offer.at, now - offer.at, offer.records);
             if outcome == Outcome::Acknowledged {
                 self.waits.add_latency(acks, offer, now);
+            } else {
+                self.waits.add_unacknowledged(acks, linger, offer, now);
             }
         });
         if acks != Acks::None {

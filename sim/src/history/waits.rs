@@ -28,6 +28,8 @@ pub struct Stall {
 pub(super) struct WaitTracker {
     /// The latencies of acknowledged records, indexed by `acks` in the order of `ACKS`.
     pub latency: [LatencyRecorder; ACKS.len()],
+    /// The same for the long waits of records that failed or are pending.
+    pub unacknowledged: [LatencyRecorder; ACKS.len()],
     /// The longest wait of any record.
     pub longest: SimDuration,
     /// The number of delayed records; see [`DELAY_THRESHOLD`].
@@ -42,6 +44,21 @@ impl WaitTracker {
     #[inline]
     pub fn add_latency(&mut self, acks: Acks, offer: Offer, now: SimTime) {
         self.latency[acks as usize].record((now - offer.at).as_nanos(), offer.records.into());
+    }
+
+    /// Counts the wait of failed or pending records as a latency, if they are delayed or slower than
+    /// every acknowledged record. A shorter wait would make the latencies look better.
+    pub fn add_unacknowledged(
+        &mut self,
+        acks: Acks,
+        linger: SimDuration,
+        offer: Offer,
+        now: SimTime,
+    ) {
+        let (wait, slowest_ns) = (now - offer.at, self.latency[acks as usize].max_ns());
+        if wait > DELAY_THRESHOLD + linger || (1..wait.as_nanos()).contains(&slowest_ns) {
+            self.unacknowledged[acks as usize].record(wait.as_nanos(), offer.records.into());
+        }
     }
 
     /// The wait of some records ends, because they have an outcome or because the run ends.

@@ -151,7 +151,7 @@ fn the_first_violation_is_found_in_a_run_that_has_one() {
         "violation",
     ];
     lab.run(&args)
-        .code(1)
+        .code(0)
         .out_has(" violation ")
         .err_has("note: violation 1 is at 4.211 s");
 }

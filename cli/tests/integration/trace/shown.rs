@@ -63,7 +63,7 @@ fn json_lines_begin_and_end_with_the_run() {
         .collect();
     let (first, last) = (&lines[0], &lines[lines.len() - 1]);
     assert_eq!(
-        (&first["scenario"], &first["criterion"]),
+        (&first["scenario"], &first["profile"]),
         (&"kafka-4485-stall".into(), &"pre-4485".into())
     );
     assert_eq!(

@@ -45,6 +45,8 @@ pub struct Target<'a> {
     /// The visit that a mutation continues from. Most new faults aim at its partition, and many at its replica.
     pub focus: Option<Visit>,
     pub is_safe: bool,
+    /// One broker may lose data even if the settings do not protect against that.
+    pub is_strict: bool,
     /// The version protects against a lost disk by default, but the settings switch that off.
     pub has_elr_disabled: bool,
     pub length_max_ms: u64,
@@ -302,7 +304,13 @@ impl Target<'_> {
             }
         }
         let changed = faults().filter_map(|fault| Some(fault.min_insync_replicas? as usize));
-        let mut minimums = self.spec.effective_min_isrs().chain(changed);
-        !self.has_elr_disabled && minimums.all(|minimum| stopped.len() < minimum)
+        let lowest = if self.is_strict { 2 } else { 1 };
+        let mut minimums = self
+            .spec
+            .effective_min_isrs()
+            .map(|it| it.max(lowest))
+            .chain(changed);
+        (self.is_strict || !self.has_elr_disabled)
+            && minimums.all(|minimum| stopped.len() < minimum)
     }
 }

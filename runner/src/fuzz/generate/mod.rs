@@ -38,6 +38,7 @@ pub struct Generator {
     template: ScenarioFile,
     limits: Fuzz,
     profile: Profile,
+    is_strict: bool,
 }
 
 impl Generator {
@@ -55,7 +56,6 @@ impl Generator {
                 && (under.is_empty() || under.iter().any(|named| named.0 == profile.name))
                 && table.given_fault.is_empty()
                 && table.violates.is_none()
-                && table.share.is_none()
         });
         let limits = template.fuzz.take().unwrap_or_default();
         template.faults.clear();
@@ -72,7 +72,16 @@ impl Generator {
             template,
             limits,
             profile: *profile,
+            is_strict: false,
         }
+    }
+
+    /// Gives a cluster with weak settings the faults that `min.insync.replicas=2` survives, as
+    /// `--strict` does. It has no effect on random clusters.
+    #[must_use]
+    pub fn strict(mut self, is_strict: bool) -> Self {
+        self.is_strict = is_strict && !self.has_random_cluster();
+        self
     }
 
     /// Returns the kinds of fault that it can draw.
@@ -126,6 +135,7 @@ impl Generator {
             spec: &spec,
             focus: parent.map(|parent| parent.1),
             is_safe: self.is_safe(),
+            is_strict: self.is_strict,
             has_triggers: self.limits.triggers.unwrap_or(true),
             has_elr_disabled: has_elr(&self.profile) && !has_elr(&spec.profile),
             length_max_ms: self

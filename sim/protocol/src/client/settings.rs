@@ -104,7 +104,11 @@ impl ProducerSettings {
             ("retry.backoff.ms", self.retry_backoff.as_nanos()),
             ("reconnect.backoff.ms", self.reconnect_backoff.as_nanos()),
         ];
-        let min = self.linger + self.request_timeout;
+        // librdkafka only requires `message.timeout.ms` to be greater than `linger.ms`.
+        let min = match self.rules.is_librdkafka {
+            true => self.linger + SimDuration::from_millis(1),
+            false => self.linger + self.request_timeout,
+        };
         if let Some(&(key, _)) = positive.iter().find(|(_, value)| *value == 0) {
             Err(Zero { key })
         } else if self.rules.delivery_timeout && self.delivery_timeout < min {

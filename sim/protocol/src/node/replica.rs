@@ -228,6 +228,12 @@ impl Replica {
         self.following.is_some()
     }
 
+    /// Whether a `fetcher-stall` keeps it from fetching.
+    pub fn is_stalled(&self) -> bool {
+        self.following
+            .is_some_and(|it| matches!(it.stage, FetchStage::Stalled(_)))
+    }
+
     pub(super) fn has_role(&self) -> bool {
         self.leader_epoch != UNKNOWN_EPOCH
     }

@@ -4,6 +4,7 @@
 
 mod capacity;
 mod lag;
+mod open;
 
 use std::fmt;
 
@@ -189,6 +190,7 @@ impl Metric {
             && !is_quantile
             && !is_lag
             && ![
+                "isr_left_at_end",
                 "isr_shrink_first_ms",
                 "catch_up_bytes_last",
                 "operation_ms",
@@ -250,7 +252,7 @@ fn per_second(value: u64, summary: &RunSummary) -> Option<MetricValue> {
     (summary.duration_ns > 0).then(|| MetricValue::PerSecond(value as f64 / seconds))
 }
 
-/// A quantile of the produce latency; `None` without an acknowledged record.
+/// A quantile of the produce latency; `None` if no record counts.
 fn latency(summary: &RunSummary, of: fn(&LatencyQuantiles) -> u64) -> Option<MetricValue> {
     let quantiles = &summary.history.latency;
     (quantiles.count > 0).then(|| MetricValue::Nanos(of(quantiles)))
@@ -301,7 +303,9 @@ const GENERAL: &[Metric] = {
         metric("isr_flaps", Count, P::ISR_CHECKED, |s| count(s.flaps),
             "Removed replicas that rejoined the ISR."),
         metric("isr_stayed_out", Count, P::ISR_CHECKED, |s| count(s.replicas_stayed_out),
-            "Removed replicas that had not rejoined the ISR at the end. Those that a reassignment removed do not count."),
+            "Removed replicas that had not rejoined the ISR at the end. Those that a reassignment removed, or that left in the last second, do not count."),
+        metric("isr_left_at_end", Count, P::ISR_CHECKED, |s| count(s.replicas_left_at_end),
+            "Replicas that left an ISR in the last second of the run, and had no time to rejoin."),
         metric("isr_shrink_first_ms", Ms, P::ISR_CHECKED, |s| time(s.first_shrink),
             "When the first replica was removed from an ISR; no value if none was."),
         metric("isr_change_last_ms", Ms, P::ISR_CHECKED, |s| time(s.last_isr_change),
@@ -323,7 +327,7 @@ const GENERAL: &[Metric] = {
         metric("at_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.at_min_isr_ns),
             "Time with exactly `min.insync.replicas` in-sync replicas, summed over partitions (`AtMinIsrPartitionCount`)."),
         metric("unavailable_ms", Ms, P::RAN, |s| nanos(s.unavailable_ns),
-            "Total time in which partitions could not be written with acks=all. The partition had no leader, its leader was stopped, paused, cut off or took more than a second for a request, the ISR was too small, or requests waited for a stopped or paused follower."),
+            "Total time in which partitions could not be written with acks=all. The partition had no leader, its leader was stopped, paused, cut off or took more than a second for a request, the ISR was too small, or requests waited for a stopped, paused, stalled or cut-off follower. A follower that is only slow does not count; see `hw_stalled_ms`."),
         metric("unavailable_ms_max", Ms, P::RAN, |s| nanos(s.unavailable_max_ns),
             "Longest time in which one partition could not be written with acks=all."),
         metric("leader_changes", Count, P::RAN, |s| count(s.leader_changes),
@@ -403,7 +407,7 @@ const GENERAL: &[Metric] = {
         metric("fetches_delayed", Count, P::FETCHED, |s| count(s.fetches_delayed),
             "Fetches that had to wait for data."),
         metric("produce_latency_min_ms", Ms, P::ACKNOWLEDGED, |s| latency(s, |q| q.min_ns),
-            "Shortest produce latency: the time from `send` to the acknowledgement. Each record counts, including its wait for `buffer.memory` and for retries."),
+            "Shortest produce latency: the time from `send` to the acknowledgement. Each record counts, including its wait for `buffer.memory` and for retries. A failed or pending record counts with its wait if that was long."),
         metric("produce_latency_mean_ms", Ms, P::ACKNOWLEDGED, |s| latency(s, |q| q.mean_ns),
             "Mean produce latency."),
         metric("produce_latency_p50_ms", Ms, P::ACKNOWLEDGED, |s| latency(s, |q| q.p50_ns),
@@ -492,6 +496,7 @@ mod tests {
             .map(|metric| metric.name)
             .collect();
         let wanted = [
+            "isr_left_at_end",
             "isr_shrink_first_ms",
             "recovery_ms",
             "recovery_after_faults_ms",

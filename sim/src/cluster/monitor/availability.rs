@@ -16,7 +16,7 @@ pub(super) struct Outage {
     /// The outage has been reported up to this time. `reason` applies from here on.
     since: SimTime,
     /// When it will end if nothing else happens; `SimTime::MAX` if it does not end by itself.
-    ends: SimTime,
+    pub ends: SimTime,
 }
 
 impl Monitor {
@@ -97,7 +97,7 @@ impl Monitor {
     }
 
     /// Returns why a partition is unavailable, and the value for `Outage::ends`.
-    fn outage_reason(
+    pub(super) fn outage_reason(
         &self,
         view: &View<'_>,
         partition: PartitionIndex,
@@ -155,6 +155,7 @@ impl Monitor {
             let cannot_fetch = view.machines[id.index()].is_paused()
                 || !view.brokers[id.index()].is_serving()
                     && !view.replica(partition, slot).is_following()
+                || view.replica(partition, slot).is_stalled()
                 || view.network.cannot_fetch(id, leader.broker);
             // KAFKA-15021: the leader also waits for a follower outside the ISR while that counts
             // as caught up.
@@ -211,6 +212,7 @@ impl Monitor {
                     ends,
                 });
                 partition_state.last_outage = last;
+                self.touch_availability(partition);
             }
             self.emit_min_isr(view, partition, out);
             self.emit_status(partition, out);

@@ -1,7 +1,7 @@
 //! Checks the invariants that users write.
 //!
 //! An event *touches* the partitions whose quantities it can change, and only these are evaluated
-//! after it. Between events only `time` and `since_caught_up` change. So an expression is evaluated
+//! after it. Between events only `time`, `since_caught_up` and `writable` change. So an expression is evaluated
 //! on ranges of values, which shows how long its result stays the same. The partition is *due*
 //! again after that time, or when a `within` period ends.
 //!
@@ -65,6 +65,7 @@ mod group {
     pub const LEADER_LOG: u8 = 1;
     pub const FETCH: u8 = 2;
     pub const FOLLOWER_LOG: u8 = 4;
+    pub const AVAILABILITY: u8 = 8;
     pub const ALL: u8 = u8::MAX;
 
     /// Returns the groups whose events change a quantity. Those of [`ALL`] change every quantity.
@@ -75,6 +76,7 @@ mod group {
             Lag => LEADER_LOG | FETCH,
             Offset | SinceCaughtUp => FETCH,
             FollowerLeo => FOLLOWER_LOG,
+            Writable => AVAILABILITY,
             _ => 0,
         }
     }
@@ -91,6 +93,7 @@ enum Change {
     Fetched(i32),
     Replicated(i32),
     Appended,
+    Availability,
     Metadata(i32),
     Truncated(i32),
     Resigned(i32),
@@ -110,6 +113,7 @@ impl Change {
             Change::HighWatermark | Change::Appended => group::LEADER_LOG,
             Change::IdleFetch | Change::Fetched(_) => group::FETCH,
             Change::Replicated(_) => group::FOLLOWER_LOG,
+            Change::Availability => group::AVAILABILITY,
             _ => group::ALL,
         }
     }
@@ -128,6 +132,7 @@ impl Change {
             Change::Truncated(id) => format!("broker {id} truncated its log"),
             Change::Resigned(id) => format!("broker {id} stopped leading"),
             Change::BecameLeader(id) => format!("broker {id} began to lead"),
+            Change::Availability => "an outage began or ended".to_owned(),
             Change::Isr => "the ISR or the replicas changed".to_owned(),
             Change::MinIsr => "min.insync.replicas changed".to_owned(),
             Change::Elected(Some(id)) => format!("the controller elected broker {id}"),
@@ -232,6 +237,13 @@ impl Reading<'_> {
         let value = match quantity {
             Time => return self.growing(self.now.as_millis() as i64),
             SinceCaughtUp => return self.since_caught_up(),
+            Writable => {
+                let last = self.now + SimDuration::from_millis(self.span_ms as u64);
+                return Bounds(
+                    record.is_writable(self.now).into(),
+                    record.is_writable(last).into(),
+                );
+            }
             Faults => Some(self.faults.iter().filter(|it| it.is_active()).count() as i64),
             HasLeader => Some(record.leader.is_some().into()),
             Leader => Some(record.leader.map_or(-1, |slot| self.id(slot).into())),
@@ -483,11 +495,12 @@ pub(super) struct InvariantChecker {
 impl InvariantChecker {
     /// Returns `None` if the cluster has no invariants.
     pub fn new(spec: &ClusterSpec, partitions: usize) -> Option<Box<Self>> {
-        use StateQuantity::{SinceCaughtUp, Time};
+        use StateQuantity::{SinceCaughtUp, Time, Writable};
         let checks = Vec::from_iter(spec.invariants.iter().map(|invariant| Check {
             groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
             is_of_follower: quantities(invariant).any(StateQuantity::is_of_follower),
-            reads_time: quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp)),
+            reads_time:
+                quantities(invariant).any(|it| matches!(it, Time | SinceCaughtUp | Writable)),
             is_violated: vec![false; partitions],
             failing: vec![Failing::default(); invariant.within.as_ref().map_or(0, |_| partitions)],
             result: InvariantResult {
@@ -652,6 +665,12 @@ impl Monitor {
             _ => return,
         };
         checker.touch(partition, change);
+    }
+
+    pub(super) fn touch_availability(&mut self, partition: PartitionIndex) {
+        if let Some(checker) = &mut self.invariants {
+            checker.touch(partition, Change::Availability);
+        }
     }
 
     /// Records that a fault has begun. It is active until it ends and all `stopped` have started again.

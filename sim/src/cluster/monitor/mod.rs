@@ -26,8 +26,8 @@ use super::observer::{
 };
 use super::spec::ClusterSpec;
 use super::summary::RunSummary;
-use crate::engine::SimTime;
-use crate::history::{self, Batch, Cause, HistoryEvent, Span, Stream};
+use crate::engine::{SimDuration, SimTime};
+use crate::history::{self, Batch, Cause, DELAY_THRESHOLD, HistoryEvent, Span, Stream};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
@@ -35,6 +35,10 @@ use crate::protocol::node::{
     Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
 };
 use crate::protocol::{Acks, History, ReplicaSlot};
+
+/// A replica that leaves an ISR less than this long before the end has no chance to rejoin. It is
+/// the default of `replica.fetch.backoff.ms`.
+const REJOIN_TIME: SimDuration = SimDuration::from_secs(1);
 
 /// Read access to the brokers, their machines and the network.
 pub(super) struct View<'a> {
@@ -233,7 +237,11 @@ impl Monitor {
             });
             out.history(HistoryEvent::BecameLeader { replica, epoch });
             self.emit_status(partition, out);
+            if self.outage_reason(view, partition, out.now).is_some() {
+                self.changed_partitions.push(partition);
+            }
         }
+        self.update_availability(view, out);
     }
 
     /// Counts the frequent events that only a trace reports. Returns whether [`Self::on_event`]
@@ -719,6 +727,8 @@ impl Monitor {
                     .consumers
                     .gap_max_ns
                     .max((now - up_to_date).as_nanos());
+                self.stats.consumers.ends_in_gap |= now - up_to_date > DELAY_THRESHOLD
+                    || !self.partitions[partition].is_writable(now);
             }
         }
         let out = &mut Reporter {
@@ -726,12 +736,22 @@ impl Monitor {
             now,
             observer,
         };
+        let ended_stalls = self.stats.hw_stalls;
         for partition in view.partitions() {
             self.report_outage(partition, out);
             self.count_isr_time(partition, out);
             let state = &self.partitions[partition];
-            self.stats.replicas_stayed_out +=
-                state.removed.intersection(state.replicas).len() as u64;
+            if !state.is_writable(now) {
+                self.stats.ends_unavailable = true;
+                self.stats.ends_stalled |= state.behind_since.iter().any(Option::is_some);
+            }
+            for slot in state.removed.intersection(state.replicas).iter() {
+                if now - state.removed_at[slot] < REJOIN_TIME {
+                    self.stats.replicas_left_at_end += 1;
+                } else {
+                    self.stats.replicas_stayed_out += 1;
+                }
+            }
             for slot in 0..view.config.partitions[partition].hosts.len() {
                 self.partitions[partition].end_stall(slot, now, &mut self.stats);
                 let replica = view.replica(partition, slot);
@@ -745,6 +765,7 @@ impl Monitor {
                 });
             }
         }
+        self.stats.ends_stalled |= self.stats.hw_stalls > ended_stalls;
         self.stats.catch_up.predict(&self.backlog.readings);
         self.stats.invariants = self.finish_invariants(view, now);
         self.stats.duration_ns = now.as_nanos();

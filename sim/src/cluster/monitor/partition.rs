@@ -72,6 +72,8 @@ pub(super) struct PartitionRecord {
     isr_since: SimTime,
     /// Replicas that have left the ISR and have not come back.
     pub removed: ReplicaSet,
+    /// By slot: when that replica last left the ISR.
+    pub removed_at: [SimTime; REPLICAS_MAX],
     /// It has had an unclean election, and no leader has changed its ISR since.
     is_recovering: bool,
     /// A cancelled reassignment has replaced the ISR with a replica that was not eligible, and no
@@ -129,6 +131,11 @@ impl PartitionRecord {
         is_completion && eligible.intersection(replicas).len() < before.min(required)
     }
 
+    /// Whether it can be written with `acks=all` at `time`, if nothing happens until then.
+    pub fn is_writable(&self, time: SimTime) -> bool {
+        self.outage.is_none_or(|outage| outage.ends <= time)
+    }
+
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
     pub fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
         let length = self.behind_since[slot]
@@ -138,6 +145,9 @@ impl PartitionRecord {
             stats.hw_stalls += 1;
             stats.hw_stalled_ns += length;
             stats.hw_stall_max_ns = stats.hw_stall_max_ns.max(length);
+            if self.has_acks_all && self.leader == Some(slot) {
+                stats.commit_stall_max_ns = stats.commit_stall_max_ns.max(length);
+            }
         }
     }
 }
@@ -394,12 +404,15 @@ impl Monitor {
             stats.isr_shrinks_by_leader += u64::from(by == IsrAuthor::Leader);
             stats.first_shrink.get_or_insert(now);
             record.removed = record.removed.union(slots);
+            slots.iter().for_each(|slot| record.removed_at[slot] = now);
         }
         stats.last_isr_change = Some(now);
+        // A leader keeps no follower state for itself.
+        let leader = (by != IsrAuthor::Leader).then_some(record.latest);
         let describe = |slot| {
             let follower = follower_state(slot);
             let (since_caught_up_ms, limit) = (
-                lag_ms(follower, now),
+                lag_ms(follower, now).filter(|_| leader != Some(slot)),
                 config.partitions[partition].leader.lag.time_max,
             );
             let cause = match (by, kind) {

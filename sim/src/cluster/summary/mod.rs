@@ -48,7 +48,16 @@ pub struct RunSummary {
     /// Removed replicas that came back: an expand of a replica after its shrink.
     pub flaps: u64,
     /// Replicas that left an ISR, had not rejoined at the end, and were still assigned to their partition.
+    /// Excludes `replicas_left_at_end`.
     pub replicas_stayed_out: u64,
+    /// Replicas that left an ISR in the last second of the run, and had no time to rejoin.
+    pub replicas_left_at_end: u64,
+    /// Whether a partition could not be written when the run ended.
+    pub ends_unavailable: bool,
+    /// Whether a high watermark was stalled when the run ended.
+    pub ends_stalled: bool,
+    /// The longest stall of a high watermark that blocked `acks=all` writes. Deposed leaders do not count.
+    pub commit_stall_max_ns: u64,
     pub catch_up: CatchUp,
     /// When the first replica was removed.
     pub first_shrink: Option<SimTime>,
@@ -300,6 +309,8 @@ pub struct ConsumerStats {
     /// The longest time in which a consumer got no records although there were new ones,
     /// in nanoseconds.
     pub gap_max_ns: u64,
+    /// Whether the run ended in such a gap, after more than a second or during an outage.
+    pub ends_in_gap: bool,
     /// The longest time from a consumer's start until it had caught up, in nanoseconds. `None`
     /// without consumers, or if one never caught up.
     pub caught_up_ns: Option<u64>,

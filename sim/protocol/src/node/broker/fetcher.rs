@@ -220,6 +220,7 @@ impl Broker {
             self.stop_fetching(index, cx);
             let stage = FetchStage::Stalled(fault);
             self.replicas[index].following = following.map(|it| Following { stage, ..it });
+            cx.emit(Event::RoleChanged(self.replicas[index].partition));
         }
         is_fetching
     }
@@ -238,6 +239,7 @@ impl Broker {
             let id = following.fetcher;
             self.process.fetchers[id].joining.push(index);
             self.start_fetcher(id, cx.now, cx);
+            cx.emit(Event::RoleChanged(self.replicas[index].partition));
         }
     }
 

@@ -1,0 +1,128 @@
+//! Saves and shrinks the examples of a search.
+
+use std::collections::BTreeMap;
+
+use isrlab_reports::story::{Story, write_shrunk};
+use isrlab_runner::folder::{Folder, is_plain_name};
+use isrlab_runner::fuzz::{Example, PANIC};
+use isrlab_runner::shrink::{checks, shrink};
+use isrlab_runner::{CheckKind, Plan, Results, RunError, parallel};
+use isrlab_scenarios::Scenario;
+use isrlab_scenarios::file::ScenarioFile;
+
+use crate::interrupt;
+use crate::shrink::{story_of, unjudged};
+
+/// The end of the name of an example as it was drawn.
+pub const FOUND: &str = ".found.toml";
+
+/// Writes each example, and adds its files to `results`. An example that cannot be shrunk only gets a `note`.
+///
+/// # Errors
+/// If a file cannot be written.
+pub fn save(
+    results: &mut Results,
+    folder: &mut Folder,
+    shrinks: bool,
+    note: &(dyn Fn(&str) + Sync),
+) -> Result<(), RunError> {
+    let (shrinks, plan) = (shrinks && results.is_complete(), &results.plan);
+    let Some(examples) = results.search.as_mut().map(|search| &mut search.examples) else {
+        return Ok(());
+    };
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    for example in examples.iter_mut() {
+        let Example {
+            finding,
+            seed,
+            profile,
+            text,
+            ..
+        } = &*example;
+        let mut stem = match finding.kind {
+            CheckKind::Guarantee | CheckKind::AllowedLoss => &finding.cause,
+            _ => &finding.property,
+        }
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "-");
+        let count = *counts
+            .entry(stem.clone())
+            .and_modify(|count| *count += 1)
+            .or_insert(1);
+        stem.extend((count > 1).then(|| format!("-{count}")));
+        let text = with_story(plan, example).unwrap_or_else(|_| text.clone());
+        let name = stem + FOUND;
+        folder.write(
+            &name,
+            format!("# isrlab fuzz drew this for seed {seed} under {profile}.\n{text}").as_bytes(),
+        )?;
+        example.files.push(name);
+    }
+    // The examples need the recorded files that the scenario reads.
+    for input in plan
+        .scenario
+        .inputs()
+        .iter()
+        .filter(|input| is_plain_name(&input.name))
+    {
+        if !folder.file(&input.name).exists() {
+            folder.write(&input.name, input.text.as_bytes())?;
+        }
+    }
+    let shrunk = parallel(
+        plan.threads,
+        if shrinks { examples.len() } else { 0 },
+        |index| {
+            let (example, file) = (&examples[index], &examples[index].files[0]);
+            note(&format!("shrinking {file}"));
+            let shrunk = load(plan, example).and_then(|it| {
+                shrink(
+                    &it,
+                    &it.variants()[0],
+                    &example.finding,
+                    &interrupt::catch(),
+                )
+            });
+            let shrunk =
+                shrunk.inspect_err(|error| note(&format!("note: {file} is not shrunk: {error}")));
+            Ok((!interrupt::is_caught()).then_some(shrunk.ok()))
+        },
+    )?;
+    for (example, shrunk) in examples.iter_mut().zip(shrunk) {
+        let Some(shrunk) = shrunk else { continue };
+        let [name, page] = [".toml", ".story.md"].map(|end| example.files[0].replace(FOUND, end));
+        folder.add(&page)?;
+        write_shrunk(&shrunk, story_of(&shrunk)?, &folder.add(&name)?, false)?;
+        example.files.insert(0, name);
+        (example.other_seeds, example.fails_without_faults) =
+            (shrunk.other_seeds, shrunk.fails_without_faults);
+    }
+    Ok(())
+}
+
+fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
+    if example.finding.property == PANIC {
+        return Err(RunError::refused("its run does not reach the end"));
+    }
+    let origin = example.files.last().map_or("example.toml", String::as_str);
+    Scenario::parse_with(&example.text, origin, plan.scenario.inputs().to_vec())
+        .map_err(|error| RunError::refused(error.to_string()))
+}
+
+/// Runs an example again, and returns its text with the story as `about`.
+fn with_story(plan: &Plan, example: &Example) -> Result<String, RunError> {
+    let scenario = load(plan, example)?;
+    let profile = &scenario.variants()[0];
+    let story = Story::of(
+        &scenario,
+        profile,
+        &example.finding,
+        &checks(&scenario, profile)?,
+        false,
+        unjudged,
+    )?;
+    Ok(ScenarioFile {
+        about: Some(story.text()),
+        ..scenario.file().clone()
+    }
+    .to_toml())
+}

@@ -1,0 +1,82 @@
+//! `isrlab replay` and `isrlab sweep`. A replay is a sweep that varies no key, and records the events of its runs.
+
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use isrlab_runner::folder::FolderKind;
+use isrlab_runner::{ExitCode, Plan, RunError, plottable};
+use isrlab_scenarios::{Axis, VaryError};
+
+use crate::execute::{Remote, RunOptions};
+use crate::output::Error;
+use crate::scenario::{ByDefault, load_for};
+
+#[derive(Debug, Args)]
+pub struct ReplayArgs {
+    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
+    #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
+    scenario: String,
+    /// Number of seeds for each profile and value [default: 1, or in a sweep the scenario's]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    seeds: Option<u64>,
+    #[command(flatten)]
+    run: RunOptions,
+}
+
+#[derive(Debug, Args)]
+pub struct SweepArgs {
+    /// Try several values of a setting: a list, such as replica.lag.time.max.ms=5s,10s,30s, or a
+    /// range, such as link.follower.latency=1ms..50ms/8 (8 evenly spaced values; 1ms..1s/7/log for
+    /// logarithmic spacing). Repeat the option to run all combinations [default: the scenario's
+    /// own]
+    #[arg(long, value_name = "KEY=VALUES")]
+    vary: Vec<String>,
+    /// Show and plot this metric, besides those of the expectations; repeatable [default: the most
+    /// serious metrics that differ]
+    #[arg(long, value_name = "METRIC", value_parser = plottable)]
+    plot: Vec<&'static str>,
+    #[command(flatten)]
+    replay: ReplayArgs,
+    #[command(flatten)]
+    remote: Remote,
+}
+
+fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
+    let scenario = load_for(
+        &args.scenario,
+        &args.run.changes,
+        &args.run.profile,
+        ByDefault::Compared,
+    )?;
+    Ok(args
+        .run
+        .plan(scenario, &args.scenario, args.seeds.unwrap_or(1)))
+}
+
+pub fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
+    Ok(args.run.execute(&plan(args)?, &Remote::default(), false)?)
+}
+
+pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
+    let axes = args.vary.iter().map(|text| {
+        let invalid = |error| {
+            RunError::refused(format!(
+                "--vary {text}: {error}\n  accepted: {}",
+                VaryError::ACCEPTED
+            ))
+        };
+        text.parse::<Axis>().map_err(invalid)
+    });
+    let mut plan = Plan {
+        kind: FolderKind::Sweep,
+        axes: axes.collect::<Result<_, _>>()?,
+        plots: args.plot.clone(),
+        ..plan(&args.replay)?
+    };
+    if let Some(sweep) = plan.scenario.sweep() {
+        plan.seeds.count = args.replay.seeds.unwrap_or(sweep.seeds);
+        if plan.axes.is_empty() {
+            plan.axes.clone_from(&sweep.axes);
+        }
+    }
+    Ok(args.replay.run.execute(&plan, &args.remote, false)?)
+}

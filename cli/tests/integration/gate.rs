@@ -1,0 +1,355 @@
+//! Inputs that once passed CI wrongly, or gave a misleading result. The files are in `tests/gate`.
+
+use isrlab_runner::fuzz::{Corpus, Generator, random_cluster};
+use proptest::prelude::*;
+use serde_json::Value;
+
+use crate::common::{Got, Lab};
+
+fn lab() -> Lab {
+    let lab = Lab::new();
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/gate")).unwrap() {
+        let file = file.unwrap();
+        std::fs::copy(file.path(), lab.path(file.file_name().to_str().unwrap())).unwrap();
+    }
+    lab
+}
+
+/// Runs a command, and asserts that its mark, its exit code and its JUnit file agree.
+#[track_caller]
+fn run_in(lab: &Lab, command: &str) -> Got {
+    let got = lab.run_line(&format!("isrlab {command} --junit j.xml"));
+    assert_ne!(got.code, 2, "{}", got.shown());
+    let mark = got
+        .out
+        .split("\n\n")
+        .nth(1)
+        .and_then(|verdict| verdict.chars().next());
+    let junit = lab.read("j.xml");
+    let all = (
+        got.code,
+        mark.unwrap(),
+        junit.contains("<failure"),
+        junit.contains("<error"),
+    );
+    let agree = matches!(
+        all,
+        (0, '✓' | '!', false, false) | (1, '✗', true, _) | (3 | 4, '?', false, true)
+    );
+    assert!(agree, "{all:?}\n{}", got.shown());
+    Got {
+        out: Vec::from_iter(got.out.split_whitespace()).join(" "),
+        ..got
+    }
+}
+
+#[track_caller]
+fn run(command: &str) -> Got {
+    run_in(&lab(), &format!("{command} --no-files"))
+}
+
+/// Returns the maximum of a metric in the first cell.
+fn metric(command: &str, name: &str) -> f64 {
+    let json = lab()
+        .run_line(&format!("isrlab {command} --no-files --format json"))
+        .json();
+    json["cells"][0]["metrics"][name]["max"].as_f64().unwrap()
+}
+
+#[test]
+fn a_partition_that_is_never_writable_is_unavailable() {
+    let command = "replay never-writable.toml --strict";
+    run(command).code(1).out_has("below min");
+    assert_eq!(metric(command, "unavailable_ms_max"), 60_000.0);
+    let command = "replay gate.toml --set min.insync.replicas=4 --profile kafka-3.3";
+    run(command).out_has("3 partitions not healthy at the end");
+    assert_eq!(metric(command, "unavailable_ms_max"), 120_000.0);
+}
+
+#[test]
+fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
+    let lab = lab();
+    let cluster = lab.read("no-expectation.toml");
+    let stuck = "--set min.insync.replicas=3 --duration 30s";
+    let expired = "--set min.insync.replicas=3 --set producer.app.delivery.timeout.ms=900ms \
+                   --set producer.app.request.timeout.ms=500ms";
+    let unreplicated = "--set producer.app.acks=1 --set link.follower.latency=200ms --duration 15s";
+    let longer = "--set min.insync.replicas=3 --duration 121s";
+    for (metric, bound, options, code) in [
+        ("records_failed", "equals = 0", stuck, 3),
+        ("records_lost", "equals = 0", stuck, 0),
+        ("records_lost", "equals = 0", unreplicated, 3),
+        ("under_min_isr_ms", "equals = 0", "--duration 12s", 3),
+        ("isr_shrinks", "at.most = 3", "--duration 12s", 3),
+        ("at_min_isr_ms", "at.most = '100s'", "--duration 30s", 3),
+        ("produce_wait_ms_max", "between = ['1ms', '30s']", stuck, 3),
+        ("produce_wait_ms_max", "at.most = '12s'", expired, 3),
+        ("produce_wait_ms_max", "at.most = '12s'", longer, 1),
+    ] {
+        let expectation = format!("[[expect]]\nthat = 'x'\nmetric = '{metric}'\n{bound}");
+        lab.write("s.toml", format!("{cluster}\n{expectation}"));
+        run_in(&lab, "replay s.toml --strict --no-files").code(0);
+        run_in(
+            &lab,
+            &format!("replay s.toml --strict --no-files {options}"),
+        )
+        .code(code);
+    }
+}
+
+#[test]
+fn a_stalled_or_slow_follower_does_not_pass_a_limit_on_the_outage() {
+    let lab = lab();
+    let text = lab.read("no-expectation.toml");
+    let cluster = text.split("kind =").next().unwrap();
+    let rest = "at = '10s'\nfor = '20s'\n\
+                [[expect]]\nthat = 'x'\nmetric = 'unavailable_ms_max'\nat.most = '10s'";
+    for (fault, code, part) in [
+        ("'fetcher-stall'\nbroker = 2", 1, "= 20 s"),
+        (
+            "'link-delay'\nclient.broker = 2\nextra = '15s'",
+            3,
+            "committed no record",
+        ),
+    ] {
+        lab.write("s.toml", format!("{cluster}kind = {fault}\n{rest}"));
+        run_in(&lab, "replay s.toml --strict --no-files")
+            .code(code)
+            .out_has(part);
+    }
+}
+
+#[test]
+fn more_seeds_do_not_hide_a_fault_that_never_happened() {
+    let lab = lab();
+    let fault = "[[fault]]\nname = 'second'\nkind = 'crash'\nbroker = 2\nat = '1s'\nuntil = '18s'\n\
+                 after = 'isr-shrink'\nrestart.after = '1s'";
+    lab.write("s.toml", lab.read("no-expectation.toml") + "\n" + fault);
+    let run = |options: &str| run_in(&lab, &format!("sweep s.toml --strict --no-files {options}"));
+    let missed = (1..=8)
+        .filter(|seed| run(&format!("--seed {seed}")).code == 3)
+        .count();
+    assert!((1..8).contains(&missed));
+    run("--seeds 8")
+        .code(3)
+        .out_has(&format!("in {missed} of 8 runs"));
+}
+
+#[test]
+fn an_expectation_about_other_cells_has_not_held() {
+    let lab = lab();
+    let gate = lab.read("gate.toml");
+    lab.write(
+        "s.toml",
+        format!("{gate}\ncells = 'min.insync.replicas <= 2'"),
+    );
+    run_in(&lab, "replay s.toml --strict").code(3);
+    run_in(&lab, "sweep s.toml --vary min.insync.replicas=2,3")
+        .out_has("No expectation applies to 1 cell");
+}
+
+#[test]
+fn a_missing_junit_file_and_an_early_timeout_are_incomplete() {
+    let command = "isrlab replay gate.toml --no-files --junit gate.toml/j.xml";
+    lab().run_line(command).code(3).out_has("\n? ");
+    run_in(&lab(), "check isr --rule post-4485 --timeout 1ms").code(3);
+}
+
+#[test]
+fn the_longest_wait_of_a_sweep_is_a_maximum() {
+    run("sweep zone-cut.toml --vary broker.session.timeout.ms=5s,5250ms --set producer.app.request.timeout.ms=5s --seeds 10")
+        .code(1)
+        .out_has("longest wait, maximum of 10 seeds")
+        .out_has("15.11 s")
+        .out_has("✗ 4/10");
+}
+
+#[test]
+fn a_setting_takes_effect_or_is_named() {
+    run("replay gate.toml --strict --properties strimzi.yaml")
+        .code(1)
+        .out_has("up to 34.5");
+    run("replay broker-killed --properties min-isr-3.properties").out_has("34.5");
+    let typo = "replay gate.toml --properties typo.properties";
+    run(&format!("{typo} --strict"))
+        .code(3)
+        .err_has("1 of 2 settings are used");
+    run(typo).code(0).out_has("is not used");
+    let lab = lab();
+    lab.write(
+        "own.toml",
+        lab.read("gate.toml")
+            .replace("partitions = 3", "partitions = 3\nmin.insync.replicas = 2"),
+    );
+    run_in(
+        &lab,
+        "replay own.toml --strict --no-files --properties min-isr-3.properties",
+    )
+    .code(3);
+    run("replay gate.toml --strict --properties min-isr-3.properties --set min.insync.replicas=2")
+        .code(0);
+    run(
+        "sweep gate.toml --strict --properties min-isr-3.properties --vary min.insync.replicas=1,2",
+    )
+    .code(0);
+}
+
+#[test]
+fn a_varied_setting_of_a_file_does_not_count_as_used() {
+    let sweep = "sweep gate.toml --duration 1s --vary min.insync.replicas=1,2 --properties";
+    run(&format!("{sweep} min-isr-3.properties")).err_has("0 of 1 settings are used");
+    run(&format!("{sweep} strimzi.yaml")).err_has("topic.payments.min.insync.replicas");
+}
+
+#[test]
+fn a_check_does_not_advise_an_option_that_it_lacks() {
+    let lab = lab();
+    run_in(&lab, "replay gate.toml --duration 1s --out o");
+    let got = lab
+        .run_line("isrlab check isr --out o")
+        .code(2)
+        .err_has("remove them");
+    assert!(!got.err.contains("--force"), "{}", got.shown());
+}
+
+#[test]
+fn the_mark_of_a_shrunk_failure_agrees_with_its_exit_code() {
+    lab()
+        .run_line("isrlab shrink never-writable.toml")
+        .code(0)
+        .out_has("\n! ");
+}
+
+#[test]
+fn a_strict_search_does_not_spare_weak_settings() {
+    for min_isr in [1, 2] {
+        run(&format!(
+            "fuzz no-expectation.toml --seeds 100 --strict --set min.insync.replicas={min_isr}"
+        ))
+        .code(1);
+    }
+}
+
+#[test]
+fn a_limit_on_an_open_wait_has_not_held() {
+    run("replay p99-of-survivors.toml --strict --set min.insync.replicas=3").code(1);
+    run("replay gate.toml --strict --set min.insync.replicas=3 --duration 15s")
+        .code(3)
+        .out_has("undecided");
+}
+
+#[test]
+fn a_fault_that_never_happens_is_no_pass() {
+    for command in [
+        "sweep gate.toml --duration 9s --vary min.insync.replicas=2,3",
+        "replay gate.toml --duration 9s",
+        "sweep never.toml --seeds 2",
+    ] {
+        run(&format!("{command} --strict"))
+            .code(3)
+            .out_has("never happened");
+        assert!(
+            !run(command)
+                .code(0)
+                .out_has("never happened")
+                .out
+                .contains('✓')
+        );
+    }
+}
+
+#[test]
+fn an_event_that_never_happened_is_later_than_the_run() {
+    run("replay late-shrink.toml").code(0);
+}
+
+#[test]
+fn an_invariant_can_limit_an_outage() {
+    let lab = lab();
+    lab.write(
+        "writable.toml",
+        lab.read("has-leader.toml")
+            .replace("has_leader", "writable"),
+    );
+    run_in(
+        &lab,
+        "replay no-expectation.toml --invariants writable.toml --strict --no-files",
+    )
+    .code(1);
+}
+
+#[test]
+fn a_sweep_names_the_passing_cells_and_draws_the_metric_of_the_expectation() {
+    let lab = lab();
+    let keys = "--vary broker.session.timeout.ms=4s,6s,9s --vary producer.app.request.timeout.ms=2s,5s,8s,30s";
+    let got = run_in(
+        &lab,
+        &format!("sweep zone-cut.toml {keys} --seeds 8 --out o"),
+    )
+    .code(1)
+    .out_has("3 of 12 cells pass");
+    assert_eq!(got.out.matches("Passes: ").count(), 3);
+    assert!(
+        lab.read("o/heat-map-produce_wait_ms_max.svg")
+            .contains("kafka-")
+    );
+}
+
+#[test]
+fn a_sweep_says_if_a_key_made_no_difference() {
+    let got = run(
+        "sweep gate.toml --vary min.insync.replicas=1,2 --vary broker.session.timeout.ms=6s,9s",
+    );
+    assert_eq!(
+        got.out_has("min.insync.replicas made no difference")
+            .out
+            .matches("no difference")
+            .count(),
+        1
+    );
+}
+
+#[test]
+fn a_removal_at_the_last_instant_is_no_staying_out() {
+    assert_eq!(metric("replay flap.toml", "isr_stayed_out"), 0.0);
+    run("replay flap.toml").out_has("at the end of the run");
+}
+
+#[test]
+fn a_removed_leader_was_not_behind() {
+    let lab = lab();
+    run_in(&lab, "replay zone-cut.toml --out o");
+    let mut changes = csv::Reader::from_path(lab.path("o/isr_changes.csv")).unwrap();
+    let rows = changes
+        .deserialize::<std::collections::HashMap<String, String>>()
+        .map(Result::unwrap);
+    let times = rows
+        .filter(|row| row["change"] == "shrink")
+        .map(|row| row["since_caught_up_ms"].parse().unwrap_or(0));
+    assert!(times.max().is_some_and(|ms| ms < 10_000));
+}
+
+#[test]
+fn a_killed_broker_fits_on_a_screen() {
+    let got = Lab::new().run_line("isrlab replay broker-killed").code(0);
+    assert!(got.out.lines().count() <= 30, "{}", got.out);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..ProptestConfig::with_cases(24) })]
+
+    #[test]
+    fn replay_and_sweep_agree(seed: u32, is_strict: bool, limit_s in 1..120, profile in "kafka-(0\\.10\\.1|2\\.4|3\\.9|4\\.4)") {
+        let generator = Generator::new(&random_cluster(), &profile.parse().unwrap());
+        let text = generator.scenario(seed.into(), &Corpus::default()).unwrap().file().to_toml();
+        let lab = Lab::new();
+        lab.write("s.toml", format!("{text}\n[[expect]]\nthat = 'short'\nmetric = 'produce_wait_ms_max'\nat.most = '{limit_s}s'"));
+        let [replay, sweep] = ["replay", "sweep"].map(|verb| {
+            let command = format!("{verb} s.toml --seeds 2 --no-files {}", if is_strict { "--strict" } else { "" });
+            let json = lab.run_line(&format!("isrlab {command} --format json")).json();
+            assert_eq!(json["exit_code"], run_in(&lab, &command).code);
+            ["checks", "cells", "outcome"].map(|key| Value::clone(&json[key]))
+        });
+        prop_assert_eq!(replay, sweep);
+    }
+}

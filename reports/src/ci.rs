@@ -1,0 +1,177 @@
+//! Checks as JUnit XML and as GitHub annotations.
+
+use std::path::Path;
+
+use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::{CheckKind, CheckTotal, Outcome, RunError};
+use itertools::Itertools;
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+
+use crate::group::grouped;
+use crate::wording::{clause, evidence};
+
+/// GitHub shows no more than ten errors of a step.
+const SHOWN_MAX: usize = 10;
+
+/// Writes a JUnit report with a suite for each profile, and a test case for each check except harms. It has no times or dates.
+///
+/// # Errors
+/// If the file cannot be written.
+pub fn write_junit(path: &Path, name: &str, checks: &[CheckTotal]) -> Result<(), RunError> {
+    let mut report = Report::new(format!("isrlab {name}"));
+    let checks = checks
+        .iter()
+        .filter(|total| total.check.kind != CheckKind::Harm);
+    for (profile, checks) in grouped(checks.map(|total| (total.profile.as_str(), total))) {
+        let profile = if profile.is_empty() {
+            "command"
+        } else {
+            profile
+        };
+        let mut suite = TestSuite::new(profile);
+        suite.add_test_cases(
+            checks
+                .iter()
+                .map(|total| test_case(&format!("{name}.{profile}"), total)),
+        );
+        report.add_test_suite(suite);
+    }
+    let text = report.to_string().expect("writing to a String cannot fail");
+    AtomicFile::write(path, format!("{}\n", text.trim_end()).as_bytes())
+}
+
+fn title(
+    CheckTotal {
+        check, settings, ..
+    }: &CheckTotal,
+) -> String {
+    let mut title = match check.kind {
+        CheckKind::Fault => format!("fault {} happens", check.name),
+        CheckKind::Setting => format!("setting {} is used", check.name),
+        _ => check.name.clone(),
+    };
+    title.extend((!check.cause.is_empty()).then(|| format!(":{}", check.cause)));
+    title.extend((!settings.is_empty()).then(|| format!(" [{settings}]")));
+    title
+}
+
+/// Returns the result of a check in one line.
+fn message(total: &CheckTotal) -> String {
+    let seed = total
+        .seed
+        .map_or(String::new(), |seed| format!(" (seed {seed})"));
+    [clause(&total.check).as_str()]
+        .into_iter()
+        .chain(evidence(&total.check).lines().next())
+        .join(": ")
+        + &seed
+}
+
+fn test_case(class: &str, total: &CheckTotal) -> TestCase {
+    let mut status = match total.outcome {
+        Outcome::Passed | Outcome::Tolerated => TestCaseStatus::success(),
+        Outcome::NotApplicable | Outcome::Skipped => TestCaseStatus::skipped(),
+        Outcome::Failed => TestCaseStatus::non_success(NonSuccessKind::Failure),
+        Outcome::Incomplete | Outcome::NothingRan | Outcome::Bug => {
+            TestCaseStatus::non_success(NonSuccessKind::Error)
+        }
+    };
+    status.set_message(message(total));
+    if total.outcome >= Outcome::Failed {
+        let repeat = (!total.command.is_empty()).then(|| format!("\nrepeat it: {}", total.command));
+        status.set_description(evidence(&total.check) + &repeat.unwrap_or_default());
+    }
+    let mut test = TestCase::new(title(total), status);
+    test.set_classname(class);
+    if total.check.status >= isrlab_runner::Status::Allowed && total.outcome < Outcome::Failed {
+        test.set_system_out(message(total));
+    }
+    if let Some((file, line)) = total.check.place.rsplit_once(':') {
+        test.extra
+            .extend([("file".into(), file.into()), ("line".into(), line.into())]);
+    }
+    test
+}
+
+/// Formats workflow commands, one per line: an error for each check that fails the command, and a warning for each skipped one.
+pub fn annotations(name: &str, checks: &[CheckTotal]) -> String {
+    let mut out = String::new();
+    for (level, outcomes) in [
+        ("error", Outcome::Incomplete..=Outcome::Bug),
+        ("warning", Outcome::Skipped..=Outcome::Skipped),
+    ] {
+        let checks = checks
+            .iter()
+            .filter(|total| outcomes.contains(&total.outcome));
+        let mut checks = checks.sorted_by_key(|total| std::cmp::Reverse(total.outcome));
+        for total in checks.by_ref().take(SHOWN_MAX) {
+            // Library scenarios are not files of the tested repository.
+            let place = total
+                .check
+                .place
+                .rsplit_once(':')
+                .filter(|(file, _)| !file.starts_with("library/"));
+            let place = place.map_or(String::new(), |(file, line)| {
+                format!(
+                    "file={},line={},",
+                    escape_property(file),
+                    escape_property(line)
+                )
+            });
+            let under = if total.profile.is_empty() {
+                ""
+            } else {
+                " under "
+            };
+            let title =
+                escape_property(&format!("{name}{under}{}: {}", total.profile, title(total)));
+            out += &format!(
+                "::{level} {place}title={title}::{}\n",
+                escape_data(&message(total))
+            );
+        }
+        if let more @ 1.. = checks.count() {
+            out += &format!(
+                "::{level} title={}::and {more} more like it\n",
+                escape_property(name)
+            );
+        }
+    }
+    out
+}
+
+fn escape_data(text: &str) -> String {
+    text.replace('%', "%25")
+        .replace('\r', "%0D")
+        .replace('\n', "%0A")
+}
+
+fn escape_property(text: &str) -> String {
+    escape_data(text).replace(':', "%3A").replace(',', "%2C")
+}
+
+#[cfg(test)]
+mod tests {
+    use isrlab_runner::{Check, Status};
+
+    use super::*;
+
+    #[test]
+    fn texts_cannot_break_out_of_a_command() {
+        let check = Check::new(CheckKind::Expectation, "a,\n::b", Status::Violated, "100 %");
+        let total = CheckTotal::new(
+            Check {
+                place: "my:dir/s.toml:12".into(),
+                ..check
+            },
+            false,
+        );
+        let text = annotations("s", &vec![total; 25]);
+        let first = "::error file=my%3Adir/s.toml,line=12,title=s%3A a%2C%0A%3A%3Ab::the expectation \"a,%0A::b\" failed: 100 %25";
+        assert_eq!(
+            (text.lines().next(), text.lines().count()),
+            (Some(first), 11)
+        );
+        assert!(text.ends_with("and 15 more like it\n"), "{text}");
+    }
+}

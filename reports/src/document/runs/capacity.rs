@@ -1,0 +1,177 @@
+//! The bottlenecks of a run, its operations, and the replicas that were still catching up.
+
+use std::collections::BTreeSet;
+
+use isrlab_runner::OVERLOAD;
+use isrlab_sim::cluster::{Forecast, OperationSummary};
+use isrlab_sim::engine::SimDuration;
+use itertools::Itertools;
+
+use crate::document::{Block, Cell};
+use crate::group::grouped;
+use crate::human::{self, bytes, counted, duration, ms};
+use crate::observer::{Details, RunDetails};
+
+/// Faster replication gets a warning. This is the capacity of a 10 Gbit/s network card.
+const PLAUSIBLE_BYTES_PER_S: f64 = 1.25e9;
+/// A larger catch-up gets a warning too, because a real one would compete with the clients for seconds.
+const HARMLESS_BYTES: f64 = 1e9;
+
+fn time(time: SimDuration) -> String {
+    duration(ms(time.as_nanos()))
+}
+
+pub fn blocks(details: &Details) -> Vec<Block> {
+    let mut blocks = details.table(
+        ["bottleneck", "was the limit for", "more like it", "setting"],
+        |run| {
+            let by_kind = grouped(
+                run.summary
+                    .bottlenecks()
+                    .into_iter()
+                    .map(|it| (it.kind, it)),
+            )
+            .into_iter();
+            let rows = by_kind.map(|(_, all)| {
+                let more = if all.len() > 1 {
+                    Cell::count(all.len() - 1)
+                } else {
+                    "".into()
+                };
+                let longest = Cell::number(Some(ms(all[0].time.as_nanos())), duration);
+                [
+                    all[0].name.clone().into(),
+                    longest,
+                    more,
+                    all[0].setting.iter().join("").into(),
+                ]
+            });
+            rows.collect()
+        },
+    );
+    blocks.extend(details.notes(|run| {
+        let has_limits = run.spec.has_limits() || !run.summary.bottlenecks().is_empty();
+        let of_limits = [overload(run), catch_up(run), bystanders(run)]
+            .into_iter()
+            .flatten()
+            .filter(|_| has_limits);
+        run.summary
+            .operations
+            .iter()
+            .map(operation)
+            .chain(of_limits)
+            .chain(warning(run))
+            .collect()
+    }));
+    blocks
+}
+
+fn operation(operation: &OperationSummary) -> String {
+    let (name, steps) = (&operation.name, counted(operation.steps, operation.unit));
+    let skipped = match operation.skipped {
+        0 => String::new(),
+        skipped => format!(
+            " (it skipped {} with a replica on the added broker)",
+            counted(skipped, operation.unit)
+        ),
+    };
+    match operation.finished.zip(operation.duration()) {
+        Some((at, took)) => format!(
+            "the operation {name} took {} for {steps} and finished at {}{skipped}",
+            time(took),
+            human::moment(ms(at.as_nanos()))
+        ),
+        None => format!(
+            "the operation {name} had completed {} of {steps} at the end{skipped}",
+            human::count(operation.steps_completed)
+        ),
+    }
+}
+
+/// Assumes that the waiting records are as large as the appended ones.
+fn overload(RunDetails { record, .. }: &RunDetails) -> Option<String> {
+    record.checks.iter().find(|check| check.name == OVERLOAD)?;
+    let appended = record.value("bytes_appended_per_s")?;
+    let offered = appended * record.value("records_offered")? / record.value("records_appended")?;
+    (appended > 0.0).then(|| {
+        format!(
+            "about {}/s were offered, and {}/s appended",
+            bytes(offered),
+            bytes(appended)
+        )
+    })
+}
+
+fn catch_up(run: &RunDetails) -> Option<String> {
+    let catch_up = &run.summary.catch_up;
+    let rate = bytes(catch_up.growth_bytes_per_s.unsigned_abs() as f64);
+    let forecast = match catch_up.forecast {
+        Forecast::Done => return None,
+        Forecast::Needs(more) => format!(
+            "falls by {rate}/s, and will be gone in about {}",
+            duration((ms(more.as_nanos()) / 1e3).ceil() * 1e3)
+        ),
+        Forecast::Unknown => "remains; a longer --duration shows for how long".to_owned(),
+        Forecast::Never if catch_up.growth_bytes_per_s > 0 => format!("grows by {rate}/s"),
+        Forecast::Never => "does not fall".to_owned(),
+    };
+    Some(format!(
+        "at the end, the backlog of {} {forecast}",
+        counted(catch_up.replicas, "replica")
+    ))
+}
+
+/// Names the topics whose records were delayed while only replicas of other topics were out of sync.
+fn bystanders(run: &RunDetails) -> Option<String> {
+    let topic = |partition: usize| &run.layout.partitions[partition].topic;
+    let recovering = BTreeSet::from_iter(
+        run.summary
+            .catch_up
+            .was_out_of_sync
+            .iter()
+            .positions(|was| *was)
+            .map(topic),
+    );
+    let stalls = run
+        .summary
+        .history
+        .stalls
+        .iter()
+        .filter(|it| !recovering.is_empty() && !recovering.contains(topic(it.partition)));
+    let longest = stalls.clone().max_by_key(|stall| stall.wait_max)?;
+    let more = stalls.map(|stall| topic(stall.partition)).unique().count() - 1;
+    let topics = human::listed(
+        [topic(longest.partition).clone()]
+            .into_iter()
+            .chain((more > 0).then(|| counted(more, "more topic"))),
+    );
+    Some(format!(
+        "writes to {topics} waited for up to {}, although no replica there left an ISR or moved",
+        time(longest.wait_max)
+    ))
+}
+
+/// Warns if machines without limits copied or store much data.
+fn warning(run: &RunDetails) -> Option<String> {
+    let stored: f64 = run
+        .spec
+        .topics
+        .iter()
+        .map(|it| it.storage.records as f64 * f64::from(it.storage.record_bytes))
+        .sum();
+    let [rate, backlog] = ["replicated_bytes_per_s_max", "catch_up_bytes_max"]
+        .map(|name| run.record.value(name).unwrap_or(0.0));
+    let fact = match () {
+        () if run.spec.has_shared_limits() => return None,
+        () if rate > PLAUSIBLE_BYTES_PER_S => {
+            format!("a broker copied {} in one second", bytes(rate))
+        }
+        () if backlog > HARMLESS_BYTES => format!("replicas had {} to catch up", bytes(backlog)),
+        () if stored > HARMLESS_BYTES => format!("the topics store {}", bytes(stored)),
+        () => return None,
+    };
+    Some(format!(
+        "warning: {fact}. Disks and network cards have no limits here, so real replicas can take longer and \
+         slow down clients. Set `network.bandwidth` and `disk.throughput` under [machine]"
+    ))
+}

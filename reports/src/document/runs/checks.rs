@@ -1,0 +1,201 @@
+//! Lists the checks that did not pass, and counts the others.
+
+use std::cmp::Reverse;
+
+use isrlab_runner::{Check, CheckKind, CheckTotal, Outcome, Results, Status};
+use itertools::Itertools;
+
+use super::headline::has_true_summary;
+use crate::document::{self, Block, Item};
+use crate::group::grouped;
+use crate::human::{capitalized, count, counted, listed};
+use crate::wording::{clause, evidence};
+
+/// The maximum number of different results that are quoted for one check.
+const QUOTED_MAX: usize = 4;
+
+/// Groups the same check in different cells, the worst first.
+fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Vec<&CheckTotal>> {
+    let totals = results.checks.iter().filter(|total| is_wanted(total));
+    let groups = grouped(totals.map(|total| ((total.check.key(), total.check.status), total)))
+        .into_iter()
+        .map(|(_, totals)| totals);
+    groups
+        .sorted_by_key(|totals| {
+            (
+                Reverse(totals[0].outcome),
+                totals[0].cell.is_none(),
+                totals[0].check.kind,
+            )
+        })
+        .collect()
+}
+
+/// Returns the checks that did not pass, without harms.
+pub fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
+    groups(results, |total| {
+        total.outcome > Outcome::Passed && total.check.kind != CheckKind::Harm
+    })
+}
+
+/// Whether the scenario states it.
+pub fn is_users(check: &Check) -> bool {
+    matches!(check.kind, CheckKind::Expectation | CheckKind::Invariant)
+}
+
+pub fn blocks(results: &Results) -> Vec<Block> {
+    let problems = problems(results);
+    // A search has a table of its findings.
+    let listed_here = problems.iter().filter(|totals| {
+        results.search.is_none()
+            || totals[0].check.status < Status::Allowed
+            || totals[0].outcome == Outcome::Bug
+    });
+    let mut items = listed_here
+        .map(|totals| item(results, totals))
+        .collect_vec();
+    // One cause often violates several properties, and one change skips several expectations.
+    for index in (1..items.len()).rev() {
+        let earlier = items[index - 1].details.clone();
+        items[index]
+            .details
+            .retain(|detail| !(earlier.contains(detail) && detail.ends_with('.')));
+    }
+    let is_clean = |total: &CheckTotal| {
+        problems
+            .iter()
+            .all(|totals| totals[0].check.name != total.check.name)
+    };
+    let held = groups(results, |total| {
+        total.check.status == Status::Held && is_clean(total)
+    });
+    let kinds = [
+        (CheckKind::Expectation, "expectation"),
+        (CheckKind::Invariant, "invariant"),
+        (CheckKind::Guarantee, "guarantee"),
+    ];
+    let counts = kinds.map(|(kind, noun)| {
+        (
+            held.iter()
+                .filter(|totals| totals[0].check.kind == kind)
+                .count(),
+            noun,
+        )
+    });
+    let counts = listed(
+        counts
+            .iter()
+            .filter(|(number, _)| *number > 0)
+            .map(|(number, noun)| counted(*number, noun)),
+    );
+    let untested = groups(results, |total| {
+        total.outcome == Outcome::NotApplicable && total.check.kind == CheckKind::Guarantee
+    });
+    let untested = untested
+        .iter()
+        .filter(|totals| totals.len() == results.cells.len())
+        .map(|totals| (&totals[0].check.evidence, &totals[0].check.name));
+    // An introductory example has room for a hint, but not for the reasons.
+    let is_example = has_true_summary(results);
+    let untested = grouped(untested)
+        .into_iter()
+        .map(|(reason, names)| match is_example {
+            true => names.iter().join(", "),
+            false => format!("{} ({reason})", listed(names)),
+        })
+        .join(", ");
+    let sentences = [
+        (!counts.is_empty()).then(|| format!("{counts} held.")),
+        (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
+        is_example.then(|| {
+            "For other rules and versions, add --profile, as in --profile kafka-4.4.".to_owned()
+        }),
+        (!results.is_complete())
+            .then(|| "The same command continues the runs, unless it writes no files.".to_owned()),
+    ];
+    let own = held.iter().filter(|totals| is_users(&totals[0].check));
+    vec![
+        Block::Items(items),
+        Block::Note(sentences.into_iter().flatten().join(" ")),
+        Block::collapsed(
+            "Expectations and invariants that held",
+            [Block::items(own.map(|totals| item(results, totals)))],
+        ),
+    ]
+}
+
+fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
+    let (
+        plan,
+        CheckTotal {
+            check,
+            outcome,
+            command,
+            ..
+        },
+    ) = (&results.plan, totals[0]);
+    let mut text = capitalized(&clause(check));
+    if !plan.axes.is_empty() && totals[0].cell.is_some() {
+        text += &format!(" in {}", counted(totals.len(), "cell"));
+    }
+    text.extend((!check.place.is_empty()).then(|| format!(" ({})", check.place)));
+    text.extend(
+        check
+            .violation
+            .is_some()
+            .then(|| format!(": {}", check.sentence())),
+    );
+    let describe = |total: &CheckTotal| match (total.seed, evidence(&total.check)) {
+        (Some(seed), evidence) if plan.seeds.count > 1 && check.status != Status::NotTested => {
+            format!(
+                "in {}; with seed {seed} {evidence}",
+                counted(total.runs, "run")
+            )
+        }
+        (Some(seed), evidence) if results.search.is_none() && total.runs < plan.seeds.count => {
+            let runs = format!(
+                "in {} of {} runs, such as seed {seed}",
+                total.runs, plan.seeds.count
+            );
+            [runs, evidence]
+                .iter()
+                .filter(|it| !it.is_empty())
+                .join("; ")
+        }
+        (_, evidence) => evidence,
+    };
+    let cell = |total: &CheckTotal| {
+        [&total.profile, &total.settings]
+            .into_iter()
+            .filter(|it| !it.is_empty())
+            .join(", ")
+    };
+    // The grid shows the other cells of a sweep.
+    let quoted = totals
+        .iter()
+        .take(if plan.axes.is_empty() { usize::MAX } else { 1 });
+    let quoted = grouped(quoted.map(|total| (describe(total), cell(total))));
+    let lines = quoted.iter().take(QUOTED_MAX).map(|(evidence, cells)| {
+        [&listed(cells), evidence]
+            .into_iter()
+            .filter(|it| !it.is_empty())
+            .join(": ")
+    });
+    // The name of the only profile says nothing by itself.
+    let lines = lines.filter(|line| plan.cells() > 1 || *line != totals[0].profile);
+    let more = (quoted.len() > QUOTED_MAX)
+        .then(|| format!("checks.csv has {} more", count(quoted.len() - QUOTED_MAX)));
+    let explanation = (check.kind != CheckKind::SelfCheck).then(|| check.explanation().to_owned());
+    Item {
+        status: document::Status::from(*outcome),
+        text,
+        details: lines
+            .chain(more)
+            .chain(explanation)
+            .filter(|line| !line.is_empty())
+            .collect(),
+        commands: Vec::from_iter(
+            (*outcome >= Outcome::Failed && !command.is_empty()).then(|| command.clone()),
+        ),
+    }
+}

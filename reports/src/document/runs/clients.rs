@@ -1,0 +1,114 @@
+//! Differences between the clients of compared profiles. They can explain a result that would
+//! otherwise be attributed to the brokers.
+//!
+//! A *profile* is the rule set of one Kafka version.
+
+use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::cluster::spec::Partitioner;
+use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::client::Stickiness;
+use itertools::Itertools;
+
+use crate::group::grouped;
+use crate::human;
+
+/// The maximum number of settings that the note names.
+const NAMED_MAX: usize = 6;
+
+/// Names the client settings that differ between clusters, with their values: `acks 1 or all`.
+pub fn differences<'a>(specs: impl Iterator<Item = &'a ClusterSpec>) -> Option<String> {
+    let by_client = grouped(
+        specs
+            .flat_map(settings)
+            .map(|(client, name, value)| ((client, name), value)),
+    );
+    let differences = by_client
+        .into_iter()
+        .filter(|(_, values)| !values.iter().all_equal());
+    let mut differences = differences
+        .map(|((_, name), values)| format!("{name} {}", values.iter().unique().join(" or ")))
+        .unique();
+    let mut named = differences.by_ref().take(NAMED_MAX).join(", ");
+    named.extend(
+        Some(differences.count())
+            .filter(|&more| more > 0)
+            .map(|more| format!(", and {more} more")),
+    );
+    (!named.is_empty()).then(|| format!("These profiles also differ in their clients: {named}."))
+}
+
+/// Returns the client, name and value of each setting whose default depends on the version. Consecutive producers with
+/// equal settings, such as clones, are listed once.
+fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
+    let time = |time: SimDuration| human::duration(time.as_nanos() as f64 / 1e6);
+    let flag = |is_on: bool| if is_on { "on" } else { "off" }.to_owned();
+    let limit = |value: u64| {
+        if value >= i32::MAX as u64 {
+            "unlimited".to_owned()
+        } else {
+            value.to_string()
+        }
+    };
+    let mut all = Vec::new();
+    for clones in spec.producers.chunk_by(|one, next| {
+        one.settings == next.settings
+            && partitioner(one.partitioner) == partitioner(next.partitioner)
+    }) {
+        let settings = &clones[0].settings;
+        let delivery = if settings.rules.delivery_timeout {
+            time(settings.delivery_timeout)
+        } else {
+            "none".to_owned()
+        };
+        let values = [
+            ("acks", settings.acks.name().into()),
+            ("idempotence", flag(settings.enable_idempotence)),
+            ("retries", limit(settings.retries.into())),
+            ("linger.ms", time(settings.linger)),
+            ("request.timeout.ms", time(settings.request_timeout)),
+            ("delivery.timeout.ms", delivery),
+            (
+                "reconnect.backoff.max.ms",
+                time(settings.reconnect_backoff_max),
+            ),
+            (
+                "exponential backoff",
+                flag(settings.rules.exponential_backoff),
+            ),
+            ("leader discovery", flag(settings.rules.leader_discovery)),
+            (
+                "connection setup timeout",
+                time(settings.connection_setup_timeout),
+            ),
+            ("rebootstrap", flag(settings.rules.rebootstrap)),
+            ("partitioner", partitioner(clones[0].partitioner).into()),
+        ];
+        all.extend(values.map(|(name, value)| (clones[0].name.as_str(), name, value)));
+    }
+    for consumer in &spec.consumers {
+        let settings = &consumer.client.consumer;
+        let values = [
+            (
+                "consumer request.timeout.ms",
+                time(settings.request_timeout),
+            ),
+            ("fetch.max.bytes", limit(settings.fetch_max_bytes)),
+            (
+                "consumer truncation detection",
+                flag(settings.checks_epochs),
+            ),
+        ];
+        all.extend(values.map(|(name, value)| (consumer.name.as_str(), name, value)));
+    }
+    all
+}
+
+fn partitioner(partitioner: Partitioner) -> &'static str {
+    match partitioner {
+        Partitioner::Partition(_) => "none",
+        Partitioner::RoundRobin => "round-robin",
+        Partitioner::Sticky(Stickiness::Batch) => "sticky (KIP-480)",
+        Partitioner::Sticky(Stickiness::Bytes) => "sticky (KIP-794)",
+        Partitioner::Sticky(Stickiness::Time) => "sticky (librdkafka)",
+    }
+}

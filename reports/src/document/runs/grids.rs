@@ -1,0 +1,288 @@
+//! The grids of a sweep: which cells pass, and the metrics over the varied keys.
+//!
+//! The last key runs across, and the others down.
+
+use std::collections::BTreeMap;
+
+use isrlab_runner::{CellResult, HEADLINES, Outcome, Results};
+use itertools::Itertools;
+
+use crate::document::{Block, Section, TableBuilder};
+use crate::grid::{Estimate, Grid, Quantity};
+use crate::group::grouped;
+use crate::human::{counted, listed};
+use crate::wording;
+
+const ROWS_MAX: usize = 40;
+const COLUMNS_MAX: usize = 12;
+/// A grid with more columns has no room for intervals.
+const INTERVAL_COLUMNS_MAX: usize = 5;
+/// The maximum number of passing cells that a sentence names.
+const NAMED_MAX: usize = 4;
+
+pub fn sections(grid: &Grid<'_>) -> Vec<Section> {
+    let (across, down) = grid.keys.split_last().expect("a key is varied");
+    let all_pass = grid
+        .results
+        .cells
+        .iter()
+        .all(|it| it.outcome <= Outcome::Tolerated);
+    let seeds = grid.results.plan.seeds.count;
+    let has_seeds = seeds > 1 && !(all_pass && grid.is_large());
+    let is_wide = across.values.len() > INTERVAL_COLUMNS_MAX;
+    let outcome = |cell: &CellResult| {
+        let text = match cell.outcome {
+            Outcome::Failed | Outcome::Bug if has_seeds => {
+                &format!("✗ {}/{}", cell.runs_failed, cell.runs)
+            }
+            Outcome::Failed | Outcome::Bug => "✗",
+            Outcome::Incomplete | Outcome::NothingRan => "?",
+            Outcome::Skipped => "untested",
+            _ => "pass",
+        };
+        if has_seeds {
+            format!("{text} #{}", cell.worst_seed)
+        } else {
+            text.to_owned()
+        }
+    };
+    let title = if has_seeds {
+        "Which settings pass (✗ failed runs/all runs, # worst seed)"
+    } else {
+        "Which settings pass"
+    };
+    let mut blocks = tables(grid, title, outcome);
+    for metric in grid.metrics() {
+        let intervals = grid
+            .results
+            .cells
+            .iter()
+            .filter_map(|cell| Estimate::of(cell, metric).interval);
+        let widest = intervals.max_by(|a, b| (a.high - a.low).total_cmp(&(b.high - b.low)));
+        let interval = if widest.is_some() && !is_wide {
+            " with its 95 % interval"
+        } else {
+            ""
+        };
+        let estimate = |cell: &CellResult| {
+            let mut estimate = Estimate::of(cell, metric);
+            estimate.interval.take_if(|_| is_wide);
+            estimate.text(metric)
+        };
+        let name = if wording::label(metric) == metric {
+            String::new()
+        } else {
+            format!(" ({metric})")
+        };
+        blocks.push(Block::Gap);
+        blocks.extend(tables(
+            grid,
+            &format!("{}{interval}{name}", grid.title(metric)),
+            |cell| match (estimate(cell), cell.metric(metric).count()) {
+                (text, runs) if runs == 0 || runs == seeds => text,
+                (text, runs) => format!("{text} in {runs} of {seeds} runs"),
+            },
+        ));
+        blocks.extend(widest.filter(|it| is_wide && it.low < it.high).map(|it| {
+            let [low, high] = [it.low, it.high].map(|end| wording::value(metric, end));
+            Block::Note(format!(
+                "The widest 95 % interval is {low} to {high}. cells.csv has all of them."
+            ))
+        }));
+        if (grid.results.cells.iter()).any(|cell| cell.metric(metric).count() < cell.runs) {
+            blocks.push(Block::Note(format!(
+                "Some runs have no value (–). {}",
+                wording::doc(metric)
+            )));
+        }
+    }
+    let down = (!down.is_empty())
+        .then(|| format!(" Down: {}.", down.iter().map(|key| &key.title).join(", ")));
+    blocks.insert(
+        0,
+        Block::Note(format!(
+            "Across: {}.{}",
+            across.title,
+            down.unwrap_or_default()
+        )),
+    );
+    vec![Section {
+        has_title_in_text: false,
+        ..Section::new("grids", "Cells", blocks)
+    }]
+}
+
+/// Returns a table for each group of profiles with equal texts, or a sentence if all its cells are equal.
+fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) -> Vec<Block> {
+    let (across, down) = grid.keys.split_last().expect("a key is varied");
+    let profiles = grid.by_profile().into_iter().map(|(profile, cells)| {
+        (
+            BTreeMap::from_iter(cells.iter().map(|cell| (grid.point(cell), text(cell)))),
+            profile,
+        )
+    });
+    let mut blocks = vec![Block::Note(format!("{title}:"))];
+    for (texts, profiles) in grouped(profiles) {
+        let profiles = listed(profiles);
+        if let Ok(text) = texts.values().all_equal_value()
+            && grid.results.is_complete()
+        {
+            blocks.push(Block::Text(format!("{profiles}: {text} in every cell")));
+            continue;
+        }
+        let mut table = TableBuilder::new(
+            title,
+            down.iter()
+                .map(Quantity::ascending)
+                .multi_cartesian_product()
+                .take(ROWS_MAX),
+        );
+        table.text(&profiles, |row| {
+            down.iter()
+                .zip(row)
+                .map(|(key, &value)| &key.values[value])
+                .join(", ")
+        });
+        for column in across.ascending().into_iter().take(COLUMNS_MAX) {
+            table.number(&across.values[column], |row| {
+                texts
+                    .get(&[&row[..], &[column]].concat())
+                    .map_or("?", String::as_str)
+                    .into()
+            });
+        }
+        let more =
+            grid.results.plan.points() - table.table.row_count() * (table.table.columns.len() - 1);
+        blocks.push(table.build());
+        blocks.extend((more > 0).then(|| {
+            Block::Note(format!(
+                "The CSV files have {}.",
+                counted(more, "more cell")
+            ))
+        }));
+    }
+    blocks
+}
+
+/// Counts the cells to which an expectation or an invariant applies.
+pub fn checked_cells(results: &Results) -> usize {
+    let own = results
+        .checks
+        .iter()
+        .filter(|it| super::checks::is_users(&it.check));
+    own.filter_map(|total| total.cell).dedup().count()
+}
+
+/// Names the passing cells if others fail, and the keys that made no difference.
+pub fn findings(grid: &Grid<'_>) -> Vec<String> {
+    let (results, mut findings) = (grid.results, Vec::new());
+    let passing = results
+        .cells
+        .iter()
+        .filter(|cell| cell.outcome <= Outcome::Tolerated)
+        .collect_vec();
+    match passing.len() {
+        _ if !results.is_complete() => return findings,
+        all if all == results.cells.len() => {}
+        ..=NAMED_MAX => findings.extend(passing.iter().map(|cell| {
+            let under = if results.plan.profiles.len() > 1 {
+                &format!(" under {}", cell.profile)
+            } else {
+                ""
+            };
+            format!(
+                "Passes: {}{under}",
+                results.plan.settings(cell.cell).join(", ")
+            )
+        })),
+        _ => findings.extend(
+            only_with(grid, &passing)
+                .strip_prefix(", ")
+                .map(|condition| format!("Cells pass {condition}.")),
+        ),
+    }
+    let checked = checked_cells(results);
+    if (1..results.cells.len()).contains(&checked) {
+        let others = counted(results.cells.len() - checked, "cell");
+        findings.push(format!(
+            "No expectation applies to {others}. Only Kafka's guarantees were checked there."
+        ));
+    }
+    let metrics = HEADLINES
+        .iter()
+        .map(|row| row.metric)
+        .chain(results.plan.asked_metrics())
+        .collect_vec();
+    let shown = grid.metrics();
+    for (position, key) in grid
+        .keys
+        .iter()
+        .enumerate()
+        .filter(|(_, key)| key.values.len() > 1)
+    {
+        let lines = results.cells.iter().into_group_map_by(|cell| {
+            let mut point = grid.point(cell);
+            point.remove(position);
+            (cell.profile, point)
+        });
+        let is_equal_in = |metrics: &[&str]| {
+            let values = |cell: &&CellResult| {
+                (
+                    cell.runs_failed,
+                    cell.outcome,
+                    metrics.iter().map(|name| cell.metric(name)).collect_vec(),
+                )
+            };
+            lines
+                .values()
+                .all(|cells| cells.iter().map(values).all_equal())
+        };
+        if is_equal_in(&shown) {
+            let scope = if is_equal_in(&metrics) {
+                ""
+            } else {
+                " to the results below"
+            };
+            findings.push(format!("{} made no difference{scope}.", key.title));
+        }
+    }
+    findings
+}
+
+/// Describes the key values that all `cells` have in common: `, only with KEY ≥ 5`.
+/// Returns an empty string if no key has such a short condition.
+pub fn only_with(grid: &Grid<'_>, cells: &[&CellResult]) -> String {
+    let points = cells.iter().map(|cell| grid.point(cell)).collect_vec();
+    let mut conditions = grid.keys.iter().enumerate().filter_map(|(position, key)| {
+        let is_used = |value: &usize| points.iter().any(|point| point[position] == *value);
+        let used = key
+            .ascending()
+            .into_iter()
+            .enumerate()
+            .filter(|(_, value)| is_used(value));
+        let (ranks, values): (Vec<_>, Vec<_>) =
+            used.map(|(rank, value)| (rank, &key.values[value])).unzip();
+        let (first, last, lowest, highest) = (
+            *ranks.first()?,
+            *ranks.last()?,
+            values.first()?,
+            values.last()?,
+        );
+        let is_range = key.numbers.is_some() && ranks.len() > 1 && last - first + 1 == ranks.len();
+        let condition = match ranks.len() {
+            all if all == key.values.len() => return None,
+            _ if is_range && first == 0 => format!("≤ {highest}"),
+            _ if is_range && last + 1 == key.values.len() => format!("≥ {lowest}"),
+            _ if is_range => format!("from {lowest} to {highest}"),
+            ..=3 => format!("= {}", values.iter().join(", ")),
+            _ => return None,
+        };
+        Some(format!("{} {condition}", key.title))
+    });
+    let conditions = conditions.join(" and ");
+    if conditions.is_empty() || !grid.results.is_complete() {
+        String::new()
+    } else {
+        format!(", only with {conditions}")
+    }
+}

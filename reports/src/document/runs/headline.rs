@@ -1,0 +1,330 @@
+//! The headline: the worst check, and then the most serious harms with the values of the profiles.
+
+use std::fmt::Display;
+
+use isrlab_runner::{CellResult, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, Results};
+use isrlab_sim::properties::Property;
+use itertools::Itertools;
+
+use super::{checks, grids};
+use crate::document::Verdict;
+use crate::grid::Grid;
+use crate::group::grouped;
+use crate::human::{self, count, counted, listed};
+use crate::wording;
+
+/// The number of clauses about checks and harms.
+const CLAUSES_MAX: usize = 2;
+/// More profiles than this are counted, not named.
+const NAMED_MAX: usize = 3;
+
+/// Results that are no harm: the metric, another that must be above 0, and the clause.
+#[rustfmt::skip]
+const FACTS: [(&str, &str, &str); 6] = [
+    ("recovery_ms", "utilisation_percent_max", "all replicas were in sync after {}"),
+    ("recovery_ms", "throttled_max_ms", "all replicas were in sync after {}"),
+    ("mirror_backlog_max", "mirror_backlog_max", "the mirror backlog peaked at {}"),
+    ("share_backlog_max", "share_backlog_max", "the share backlog peaked at {}"),
+    ("timestamp_records_overwritten", "timestamp_records_accepted", "the leader overwrote timestamps: {}"),
+    ("consumer_caught_up_ms", "records_stored", "consumers caught up after {}"),
+];
+
+const LOSS: &str = "records_lost";
+
+/// A headline with the first harm leaves out the second, which usually has the same reason.
+const IMPLIED: [(&str, &str); 7] = [
+    ("mirror_backlog_last", "records_pending"),
+    ("produce_wait_ms_max", "unavailable_ms_max"),
+    ("produce_wait_ms_max", "consumer_gap_ms_max"),
+    ("timestamp_records_rejected", "records_failed"),
+    ("mirror_records_duplicated", "records_duplicated"),
+    ("isr_flaps", "isr_left_at_end"),
+    ("isr_stayed_out", "isr_left_at_end"),
+];
+
+/// Metrics that are part of a whole, with the metric of that whole.
+const WHOLES: [(&str, &str); 2] = [
+    (LOSS, "records_acked"),
+    ("records_pending", "records_offered"),
+];
+
+pub fn verdict(grid: &Grid<'_>) -> Verdict {
+    let (results, outcome) = (grid.results, grid.results.outcome());
+    let (plan, mut harms) = (&results.plan, harms(results));
+    let has_loss = harms.first().is_some_and(|(name, _)| *name == LOSS);
+    let mut clauses = Vec::from_iter(worst_check(results, !harms.is_empty(), has_loss));
+    let mut findings = Vec::new();
+    if results.search.is_some() {
+        findings.extend(
+            clauses
+                .drain(..)
+                .filter(|_| outcome < Outcome::Failed && outcome > Outcome::Tolerated)
+                .map(|it| human::capitalized(&it) + "."),
+        );
+        clauses.push(super::search::headline(results));
+    } else if !results.cells.is_empty() && outcome != Outcome::NothingRan {
+        // The last clause is one in which the profiles differ, if there is any.
+        let room = CLAUSES_MAX - clauses.len();
+        if let Some(index) = harms
+            .iter()
+            .position(|(_, cells)| cells.len() < results.cells.len())
+            .filter(|&index| index >= room && room > 1)
+        {
+            harms.swap(room - 1, index);
+        }
+        clauses.extend(harms.iter().take(room).map(|(name, cells)| match *name {
+            LOSS => harm_clause(grid, name, cells) + &loss_causes(results),
+            _ => harm_clause(grid, name, cells),
+        }));
+        // A loss matters more than a check that does not fail the command.
+        if has_loss && outcome <= Outcome::Skipped {
+            clauses.rotate_left(CLAUSES_MAX - room);
+        }
+        if grid.keys.is_empty() {
+            clauses.extend(fact(results, clauses.is_empty()));
+        }
+        if harms.is_empty() && outcome == Outcome::Passed {
+            clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
+        }
+    }
+    if !grid.keys.is_empty() {
+        let passing = results
+            .cells
+            .iter()
+            .filter(|cell| cell.outcome <= Outcome::Skipped)
+            .count();
+        if passing < plan.cells() || grids::checked_cells(results) == plan.cells() {
+            clauses.insert(
+                0,
+                format!(
+                    "{} of {} pass",
+                    count(passing),
+                    counted(plan.cells(), "cell")
+                ),
+            );
+        }
+        findings = grids::findings(grid);
+    } else if has_true_summary(results) {
+        findings = plan.scenario.summary().lines().map(String::from).collect();
+    }
+    let headline = match outcome {
+        Outcome::Bug => {
+            "This is a bug in isrlab: a self-check failed. Do not trust these results".to_owned()
+        }
+        _ => human::capitalized(&clauses.join("; ")),
+    };
+    Verdict {
+        status: outcome.into(),
+        headline,
+        findings,
+    }
+}
+
+/// Whether the scenario has a summary that describes these runs. Only the expectations of the unchanged scenario show that.
+pub fn has_true_summary(results: &Results) -> bool {
+    let plan = &results.plan;
+    results.outcome() <= Outcome::Tolerated
+        && results.search.is_none()
+        && plan.axes.is_empty()
+        && plan.overrides().is_empty()
+        && !plan.scenario.expectations().is_empty()
+        && !plan.scenario.summary().is_empty()
+}
+
+/// Describes the check that decides the outcome. Harm says more than an allowed loss or a skipped expectation.
+fn worst_check(results: &Results, has_harm: bool, has_loss: bool) -> Option<String> {
+    let groups = checks::problems(results);
+    let first = groups.first()?;
+    let CheckTotal {
+        outcome,
+        check,
+        cell,
+        ..
+    } = first[0];
+    let is_minor = check.kind == CheckKind::AllowedLoss
+        || (check.kind == CheckKind::Expectation && cell.is_none());
+    if *outcome <= Outcome::Skipped && is_minor && has_harm {
+        return None;
+    }
+    let others = groups
+        .iter()
+        .skip(1)
+        .filter(|group| group[0].outcome == *outcome)
+        .count();
+    let remarks = [
+        // The clause about a loss has its own causes.
+        (!check.cause.is_empty() && !has_loss).then(|| format!("cause: {}", check.cause)),
+        (others > 0).then(|| format!("and {}", counted(others, "more check"))),
+    ];
+    let others = in_brackets("", remarks.into_iter().flatten());
+    let cells = cells_of(results, first);
+    Some(format!(
+        "{}{}{others}",
+        wording::clause(check),
+        under(results, &cells)
+    ))
+}
+
+/// Returns ` (PREFIXa, b)`, or an empty string without any part.
+fn in_brackets(prefix: &str, mut parts: impl Iterator<Item = impl Display>) -> String {
+    match parts.join(", ") {
+        text if text.is_empty() => text,
+        text => format!(" ({prefix}{text})"),
+    }
+}
+
+fn loss_causes(results: &Results) -> String {
+    let checks = results.checks.iter().map(|total| &total.check);
+    let losses = checks
+        .filter(|it| it.name == Property::AcknowledgedIsKept.name() && it.violation.is_some());
+    in_brackets("cause: ", losses.map(|it| &it.cause).unique())
+}
+
+fn cells_of<'a>(results: &'a Results, totals: &[&CheckTotal]) -> Vec<&'a CellResult> {
+    let index = |total: &&CheckTotal| {
+        results
+            .cells
+            .binary_search_by_key(&total.cell?, |cell| cell.cell)
+            .ok()
+    };
+    totals
+        .iter()
+        .filter_map(index)
+        .dedup()
+        .map(|index| &results.cells[index])
+        .collect()
+}
+
+/// Returns each harm with its cells, the most serious first.
+fn harms(results: &Results) -> Vec<(&str, Vec<&CellResult>)> {
+    let all = results
+        .checks
+        .iter()
+        .filter(|total| total.check.kind == CheckKind::Harm);
+    let mut harms = grouped(all.map(|total| (total.check.name.as_str(), total)));
+    let rank = |name: &str| HEADLINES.iter().position(|row| row.metric == name);
+    harms.sort_by_key(|(name, _)| rank(name).or(rank("catch_up_bytes_last")));
+    let names = harms.iter().map(|(name, _)| *name).collect_vec();
+    harms.retain(|(name, _)| {
+        !IMPLIED
+            .iter()
+            .any(|(first, second)| second == name && names.contains(first))
+    });
+    harms
+        .into_iter()
+        .map(|(name, totals)| (name, cells_of(results, &totals)))
+        .collect()
+}
+
+fn harm_clause(grid: &Grid<'_>, name: &str, cells: &[&CellResult]) -> String {
+    let clause = Headline::find(name)
+        .and_then(|row| row.harm.as_ref())
+        .map_or(name, |harm| harm.clause);
+    if !grid.keys.is_empty() {
+        let most = cells
+            .iter()
+            .filter_map(|cell| cell.metric(name).max())
+            .fold(0.0, f64::max);
+        let clause = fill(clause, &wording::value(name, most), true);
+        if cells.len() == grid.results.plan.cells() {
+            return clause;
+        }
+        format!(
+            "{clause} in {}{}{}",
+            counted(cells.len(), "cell"),
+            under(grid.results, cells),
+            grids::only_with(grid, cells)
+        )
+    } else if clause.contains("{}") {
+        fill(
+            clause,
+            &comparison(grid.results, name),
+            grid.results.plan.seeds.count > 1,
+        )
+    } else {
+        clause.to_owned() + &under(grid.results, cells)
+    }
+}
+
+/// `is_maximum` is whether the value is the largest of several runs.
+fn fill(clause: &str, value: &str, is_maximum: bool) -> String {
+    let prefix = if is_maximum && !clause.contains("up to") {
+        "up to "
+    } else {
+        ""
+    };
+    clause.replace("{}", &format!("{prefix}{value}"))
+}
+
+/// Returns the first of [`FACTS`] that applies. If there is no other clause, a metric of an expectation in which the profiles differ will do.
+fn fact(results: &Results, is_alone: bool) -> Option<String> {
+    let (cells, is_maximum) = (&results.cells, results.plan.seeds.count > 1);
+    let is_set = |metric| {
+        cells
+            .iter()
+            .any(|cell| cell.metric(metric).max() > Some(0.0))
+    };
+    let in_every_run = |metric| {
+        cells
+            .iter()
+            .all(|cell| cell.metric(metric).count() == cell.runs)
+    };
+    if let Some((metric, _, clause)) = FACTS
+        .iter()
+        .find(|(metric, other, _)| is_set(metric) && is_set(other) && in_every_run(metric))
+    {
+        return Some(fill(clause, &comparison(results, metric), is_maximum));
+    }
+    let differs = |metric: &&str| {
+        is_alone
+            && !cells
+                .iter()
+                .map(|cell| cell.metric(metric).max())
+                .all_equal()
+    };
+    let metric = results.plan.asked_metrics().into_iter().find(differs)?;
+    Some(fill(
+        &format!("the metric {metric} is {{}}"),
+        &comparison(results, metric),
+        is_maximum,
+    ))
+}
+
+/// Returns `7 s under kafka-2.4, 17.6 s under kafka-2.5`. Of many values it has the lowest and the highest.
+fn comparison(results: &Results, metric: &str) -> String {
+    let max = |cell: &CellResult| cell.metric(metric).max();
+    let whole = WHOLES.iter().find(|(part, _)| *part == metric);
+    let text = |cell: &CellResult| match (
+        max(cell),
+        whole.and_then(|(_, whole)| cell.metric(whole).max()),
+    ) {
+        (None, _) => "none".to_owned(),
+        (Some(value), Some(whole)) if value > 0.0 && cell.runs == 1 => {
+            format!("{} of {}", count(value), count(whole))
+        }
+        (Some(value), _) => wording::value(metric, value),
+    };
+    let groups = grouped(results.cells.iter().map(|cell| (text(cell), cell)));
+    let describe =
+        |(text, cells): &(String, Vec<&CellResult>)| text.clone() + &under(results, cells);
+    match groups
+        .iter()
+        .minmax_by_key(|(_, cells)| max(cells[0]))
+        .into_option()
+    {
+        Some((low, high)) if groups.len() > NAMED_MAX => {
+            format!("{}, down to {}", describe(high), describe(low))
+        }
+        _ => groups.iter().map(describe).join(", "),
+    }
+}
+
+/// Returns a suffix such as ` under kafka-4.1`. It is empty for no profile and for all.
+fn under(results: &Results, cells: &[&CellResult]) -> String {
+    let profiles = cells.iter().map(|cell| cell.profile).unique().collect_vec();
+    match profiles.len() {
+        number if number == 0 || number == results.plan.profiles.len() => String::new(),
+        ..=NAMED_MAX => format!(" under {}", listed(profiles)),
+        number => format!(" under {} and {} more", profiles[0], number - 1),
+    }
+}

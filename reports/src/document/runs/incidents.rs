@@ -1,0 +1,185 @@
+//! The table of incidents: when clients were affected, in which partitions, and why.
+//!
+//! An incident consists of *episodes*: uninterrupted periods of trouble in one partition.
+
+use itertools::Itertools;
+
+use crate::document::{Block, Cell};
+use crate::group::grouped;
+use crate::human::{self, ms};
+use crate::observer::Details;
+use crate::recording::{DURING_FAULT, Episode, Impact, Incident};
+
+/// The maximum number of partitions that a row names.
+const NAMES_MAX: usize = 2;
+/// Episodes are grouped until the table has at most this many rows.
+const ROWS_MAX: usize = 8;
+/// The maximum number of brokers whose events the terminal lists, over all incidents.
+const BROKERS_MAX: usize = 4;
+
+pub fn blocks(details: &Details) -> Vec<Block> {
+    let titles = [
+        "time",
+        "partitions",
+        "leader",
+        "records lost",
+        "written twice",
+        "longest wait",
+        "not writable",
+        "reason",
+    ];
+    let mut blocks = details.table(titles, |run| {
+        rows(&run.incidents, details.runs.len() > 1)
+            .iter()
+            .map(|episodes| row(episodes))
+            .collect()
+    });
+    blocks.extend(details.notes(|run| {
+        let mut clauses = broker_events(&run.incidents);
+        if clauses.len() > BROKERS_MAX {
+            clauses.clear();
+        }
+        let halted = run
+            .broker_events
+            .iter()
+            .filter(|(.., change)| *change == "halted");
+        clauses.extend(halted.map(|(at, broker, _)| {
+            let at = human::moment(ms(*at));
+            format!("broker {broker} halted at {at} and stayed down (KAFKA-3410)")
+        }));
+        let errors =
+            Impact::of(run.incidents.iter().flat_map(|incident| &incident.episodes)).errors;
+        clauses.extend(
+            errors
+                .iter()
+                .map(|(name, count)| format!("{} {name}", human::count(*count))),
+        );
+        let unhealthy = Some(run.summary.history.health.unhealthy_at_end)
+            .filter(|&count| count > 0 && !run.incidents.is_empty());
+        clauses.extend(unhealthy.map(|count| {
+            format!(
+                "{} not healthy at the end",
+                human::counted(count, "partition")
+            )
+        }));
+        Vec::from_iter((!clauses.is_empty()).then(|| clauses.join("; ")))
+    }));
+    blocks
+}
+
+/// Returns a line for each broker in each incident: `broker 1 stopped at 20.000 s, fenced at 29.512 s`.
+fn broker_events(incidents: &[Incident]) -> Vec<String> {
+    let by_broker = incidents.iter().flat_map(|incident| {
+        grouped(incident.events.iter().map(|(at, broker, change)| {
+            (
+                *broker,
+                format!("{} at {}", change.replace('-', " "), human::moment(ms(*at))),
+            )
+        }))
+    });
+    by_broker
+        .map(|(broker, events)| format!("broker {broker} {}", events.join(", ")))
+        .collect()
+}
+
+/// Groups episodes into at most [`ROWS_MAX`] rows. It first groups by leaders, incident and
+/// reasons. While there are too many rows, it drops these keys in that order. `is_brief` drops the first.
+fn rows(incidents: &[Incident], is_brief: bool) -> Vec<Vec<&Episode>> {
+    let mut groupings = (usize::from(is_brief)..4).map(|level| {
+        let keyed = incidents.iter().enumerate().flat_map(|(index, incident)| {
+            incident.episodes.iter().map(move |episode| {
+                let key = (
+                    (level < 1).then_some(&episode.leaders),
+                    (level < 2).then_some(index),
+                    (level < 3).then_some(&episode.impact.reasons),
+                    episode.impact.wait_ns > 0,
+                    // A row with a loss must not name partitions that lost nothing.
+                    episode.impact.lost.is_empty(),
+                );
+                (key, episode)
+            })
+        });
+        grouped(keyed)
+            .into_iter()
+            .map(|(_, episodes)| episodes)
+            .collect_vec()
+    });
+    groupings
+        .find(|groups| groups.len() <= ROWS_MAX)
+        .expect("the last level has four groups")
+}
+
+fn row(episodes: &[&Episode]) -> [Cell; 8] {
+    let impact = Impact::of(episodes.iter().copied());
+    let number = |value: f64, format: human::Format| {
+        if value > 0.0 {
+            Cell::number(Some(value), format)
+        } else {
+            "".into()
+        }
+    };
+    let seconds = [impact.time.start, impact.time.end].map(|ns| human::trimmed(ns as f64 / 1e9, 1));
+    let has_only_errors = impact.reasons.is_empty() && !impact.errors.is_empty();
+    [
+        format!("{} s", seconds.iter().dedup().join("–")).into(),
+        partitions(episodes.iter().map(|episode| &episode.partition)).into(),
+        leaders(episodes).into(),
+        number(impact.lost.values().sum::<u64>() as f64, human::count),
+        number(impact.duplicated as f64, human::count),
+        number(ms(impact.wait_ns), human::duration),
+        number(ms(impact.unavailable_ns), human::duration),
+        if has_only_errors {
+            "produce errors".into()
+        } else {
+            reasons(&impact.reasons).into()
+        },
+    ]
+}
+
+/// Joins the reasons, and consecutive faults as `during fault a, b`.
+fn reasons(reasons: &[String]) -> String {
+    let merged =
+        reasons
+            .iter()
+            .cloned()
+            .coalesce(|text, next| match next.strip_prefix(DURING_FAULT) {
+                Some(name) if text.starts_with(DURING_FAULT) => Ok(format!("{text}, {name}")),
+                _ => Err((text, next)),
+            });
+    merged.collect_vec().join(", ")
+}
+
+/// Returns `orders-0, orders-3`, or `orders-0 and 166 more`.
+pub fn partitions<'a>(names: impl Iterator<Item = &'a String>) -> String {
+    let names = names
+        .map(String::as_str)
+        .sorted_by_key(|name| (name.len(), *name))
+        .dedup()
+        .collect_vec();
+    match names.len() {
+        0..=NAMES_MAX => names.join(", "),
+        count => format!("{} and {} more", names[0], human::count(count - 1)),
+    }
+}
+
+/// Returns `1 → none → 2` if all episodes have the same leaders; otherwise whether they changed.
+fn leaders(episodes: &[&Episode]) -> String {
+    let leaders = &episodes[0].leaders;
+    if episodes.iter().any(|episode| episode.leaders != *leaders) {
+        return match episodes
+            .iter()
+            .map(|episode| episode.leaders.len() > 1)
+            .all_equal_value()
+        {
+            Ok(true) => "changed",
+            Ok(false) => "same",
+            Err(_) => "various",
+        }
+        .to_owned();
+    }
+    let name = |leader: &Option<i32>| leader.map_or("none".into(), |broker| broker.to_string());
+    match leaders.as_slice() {
+        [first, _, _, .., last] => format!("{} → … → {}", name(first), name(last)),
+        leaders => leaders.iter().map(name).join(" → "),
+    }
+}

@@ -1,0 +1,407 @@
+//! The document of a replay, a sweep or a search.
+//!
+//! No sentence repeats a number of a table, except the headline. The table of [`HEADLINES`] chooses the metrics.
+
+mod capacity;
+mod checks;
+mod clients;
+mod grids;
+mod headline;
+mod incidents;
+mod lag;
+mod search;
+mod timestamps;
+
+use isrlab_runner::folder::{Folder, FolderKind};
+use isrlab_runner::{CellResult, CheckKind, HEADLINES, Headline, Plan, Results, VERSION};
+use isrlab_sim::cluster::METRICS;
+use itertools::Itertools;
+
+use super::{Block, Cell, Document, Section, TableBuilder, non_empty, sections};
+use crate::figure::Figure;
+use crate::grid::{Estimate, Grid};
+use crate::group::grouped;
+use crate::human::{self, counted, ms};
+use crate::observer::{Details, RunDetails};
+use crate::wording;
+
+/// The metrics that the table of results has besides those of harms and expectations, unless they are 0.
+const ALWAYS_SHOWN: [&str; 9] = [
+    "records_lost",
+    "records_failed",
+    "under_min_isr_clock_ms",
+    "under_replicated_clock_ms",
+    "isr_shrinks",
+    "isr_expands",
+    "isr_shrink_first_ms",
+    "produce_latency_p99_ms",
+    "records_appended",
+];
+const UNLABELLED_MAX: usize = 2;
+/// The maximum number of rows in a table of details.
+const ROWS_MAX: usize = 20;
+
+/// Builds the document. `details` are those of a complete replay. Its `data` is empty, because JSON is the serialised `results`.
+pub fn runs(
+    results: &Results,
+    details: &Details,
+    mut figures: Vec<Figure>,
+    folder: Option<&Folder>,
+) -> Document {
+    let (plan, grid) = (&results.plan, Grid::new(results));
+    let mut sections = match plan.kind {
+        FolderKind::Fuzz => search::sections(results, folder),
+        _ if plan.axes.is_empty() => vec![Section::new("results", "Results", metrics(&grid))],
+        _ => grids::sections(&grid),
+    };
+    let is_about_one_isr = details.runs.iter().any(|run| {
+        let value = |metric| run.record.value(metric).unwrap_or(0.0);
+        run.layout.partitions.len() == 1
+            && !run.spec.has_limits()
+            && value("isr_shrinks") > 0.0
+            && value("leader_changes") == 0.0
+    });
+    figures.sort_by_key(|figure| match figure.name.as_str() {
+        "timeline" if !is_about_one_isr => 2,
+        "overview" => 1,
+        _ => 0,
+    });
+    let figures = figures.into_iter().flat_map(|figure| match plan.kind {
+        FolderKind::Replay => vec![
+            Block::Rendered(String::new(), maud::html! { h3 { (figure.title) } }),
+            Block::note(&figure.caption),
+            Block::Figure(figure.into()),
+        ],
+        _ => vec![Block::Image(figure.into())],
+    });
+    sections.push(Section::new("figures", "Figures", figures).html_only());
+    let of_worst_seed = non_empty([
+        Section::new("backlog", "Backlog", lag::backlogs(details)),
+        Section::new("lag", "Reported lag", lag::accuracy(details)),
+        Section::new("timestamps", "Timestamps", timestamps::blocks(details)),
+        Section::new(
+            "bottlenecks",
+            "Capacity and operations",
+            capacity::blocks(details),
+        ),
+        Section::new("incidents", "Incidents", incidents::blocks(details)),
+    ]);
+    if plan.seeds.count > 1 && !of_worst_seed.is_empty() {
+        let note = format!(
+            "The details below are those of the worst seed, {}.",
+            details.recording.seed
+        );
+        sections[0].blocks.push(Block::Note(note));
+    }
+    sections.extend(of_worst_seed);
+    sections.extend([
+        Section {
+            has_title_in_text: results.search.is_some() || !checks::problems(results).is_empty(),
+            ..Section::new(
+                "checks",
+                "Checks",
+                checks::blocks(results)
+                    .into_iter()
+                    .chain(caveats(plan).map(Block::Note)),
+            )
+        },
+        Section::new("metrics", "All metrics", all_metrics(&grid)).html_only(),
+        Section::new("reproduce", "Reproduce", reproduce(plan)).html_only(),
+    ]);
+    sections.extend(folder.map(|folder| {
+        let (path, files) = (folder.path().display(), folder.manifest.files.join(", "));
+        Section::new(
+            "files",
+            "",
+            [Block::Note(format!("Files in {path}: {files}"))],
+        )
+        .text_only()
+    }));
+    Document {
+        kind: plan.kind.name(),
+        name: plan.scenario.name().to_owned(),
+        title: plan.scenario.title().trim_end_matches('.').into(),
+        scope: scope(&grid),
+        verdict: headline::verdict(&grid),
+        sections: non_empty(sections),
+        data: serde_json::Value::Null,
+    }
+}
+
+fn scope(grid: &Grid<'_>) -> String {
+    let Results {
+        plan,
+        runs_finished,
+        ..
+    } = grid.results;
+    let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
+    let profiles = match &plan.profiles[..] {
+        [only] => only.name.to_owned(),
+        all => counted(all.len(), "profile"),
+    };
+    let keys = grid
+        .keys
+        .iter()
+        .map(|key| format!("{} of {}", counted(key.values.len(), "value"), key.title));
+    match plan.kind {
+        FolderKind::Fuzz if plan.budget.is_some() => {
+            format!("{} under {profiles}", counted(*runs_finished, "run"))
+        }
+        FolderKind::Fuzz => format!(
+            "{} under {profiles}, {seeds}",
+            counted(*runs_finished, "run")
+        ),
+        _ if plan.axes.is_empty() => format!(
+            "{} of virtual time, {seeds}",
+            human::duration(ms(plan.scenario.duration().as_nanos()))
+        ),
+        _ => format!(
+            "{} = {}",
+            keys.chain([profiles, counted(plan.seeds.count, "seed")])
+                .join(" × "),
+            counted(plan.runs(), "run")
+        ),
+    }
+}
+
+/// Tabulates the metrics of a plan without varied keys.
+fn metrics(grid: &Grid<'_>) -> Vec<Block> {
+    let Results {
+        plan,
+        cells,
+        checks,
+        ..
+    } = grid.results;
+    // Many metrics without a label would swamp the table. checks.csv and the page have their values.
+    let (mut asked, unlabelled): (Vec<_>, Vec<_>) = (plan.asked_metrics().into_iter().unique())
+        .partition(|metric| Headline::find(metric).is_some());
+    if unlabelled.len() <= UNLABELLED_MAX || plan.kind == FolderKind::Sweep {
+        asked.extend(unlabelled);
+    }
+    let shown = HEADLINES.iter().filter(|row| {
+        let is_harm = checks
+            .iter()
+            .any(|it| it.check.kind == CheckKind::Harm && it.check.name == row.metric);
+        ALWAYS_SHOWN.contains(&row.metric)
+            || (is_harm
+                && row
+                    .harm
+                    .as_ref()
+                    .is_some_and(|harm| harm.clause.contains("{}")))
+    });
+    let flapped = (plan.seeds.count > 1).then_some("flapped");
+    let all = shown
+        .map(|row| row.metric)
+        .chain(flapped)
+        .chain(asked)
+        .unique();
+    let extremes = |metric| {
+        cells
+            .iter()
+            .flat_map(move |cell| [cell.metric(metric).min(), cell.metric(metric).max()])
+            .flatten()
+    };
+    let (zeros, metrics): (Vec<_>, Vec<_>) = all
+        .filter(|metric| extremes(metric).count() > 0)
+        .partition(|metric| extremes(metric).all(|value| value == 0.0));
+    let number = |metric: &str, value| Cell::number(value, |value| wording::value(metric, value));
+    let table = if plan.seeds.count == 1 {
+        let mut table = TableBuilder::new("Results", cells);
+        table.text("profile", |cell| cell.profile);
+        for metric in metrics {
+            table
+                .number(wording::label(metric), |cell| {
+                    number(metric, cell.metric(metric).max())
+                })
+                .help(&wording::doc(metric));
+        }
+        table.build()
+    } else {
+        let extreme = |metric: &str, value: Option<f64>| {
+            number(metric, value.filter(|_| wording::unit(metric) != "share"))
+        };
+        TableBuilder::new("Results", metrics.into_iter().cartesian_product(cells))
+            .text("metric", |(metric, _)| wording::label(metric))
+            .text("profile", |(_, cell)| cell.profile)
+            .number("runs", |(metric, cell)| {
+                Cell::count(cell.metric(metric).count())
+            })
+            .help("Runs in which the metric has a value")
+            .number(
+                "mean (95 % interval)",
+                |(metric, cell)| match wording::is_maximum(metric) {
+                    true => "–".into(),
+                    false => Estimate::of(cell, metric).text(metric).into(),
+                },
+            )
+            .number("min", |(metric, cell)| {
+                extreme(metric, cell.metric(metric).min())
+            })
+            .number("max", |(metric, cell)| {
+                extreme(metric, cell.metric(metric).max())
+            })
+            .build()
+    };
+    // Without a network between producers and brokers there is no latency to measure.
+    let zeros = zeros
+        .into_iter()
+        .filter(|metric| !metric.contains("latency"));
+    vec![
+        table,
+        Block::Note(sections::always_zero(
+            &zeros
+                .map(|metric| wording::label(metric).to_owned())
+                .collect_vec(),
+        )),
+    ]
+}
+
+/// Tabulates every metric that is not 0, unless keys are varied.
+fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
+    let cells = &grid.results.cells;
+    let is_set = |cell: &CellResult, name| {
+        Estimate::of(cell, name)
+            .value
+            .is_some_and(|value| value != 0.0)
+    };
+    grid.keys.is_empty().then(|| {
+        let mut table = TableBuilder::new(
+            "All metrics",
+            METRICS
+                .iter()
+                .map(|it| it.name)
+                .filter(|name| cells.iter().any(|cell| is_set(cell, name))),
+        );
+        table.text("metric", |name| Cell {
+            subtext: format!("{name}: {}", wording::doc(name)),
+            ..grid.title(name).into()
+        });
+        for cell in cells {
+            table.number(cell.profile, |name| {
+                Estimate::of(cell, name).text(name).into()
+            });
+        }
+        Block::collapsed("Every metric that is not 0", [table.build()])
+    })
+}
+
+/// Returns the sentences about the load and the clients without which the results could mislead.
+fn caveats(plan: &Plan) -> impl Iterator<Item = String> {
+    let cells = if plan.kind == FolderKind::Fuzz {
+        Vec::new()
+    } else {
+        plan.corner_cells()
+    };
+    let scale = cells
+        .iter()
+        .flat_map(|cell| &cell.spec.producers)
+        .map(|producer| producer.scale)
+        .max();
+    let coarse = scale.filter(|&factor| factor > 1).map(|factor| {
+        format!(
+            "The load is coarse: up to {factor} arrivals of a producer were merged into one. Bytes per second and \
+             recovery times are close to those of an exact run. Latencies, numbers of requests, counts of lost \
+             and failed records, and whether producers keep up are not exact. \
+             For an exact run, add --set load.scale=1."
+        )
+    });
+    let rates = cells
+        .iter()
+        .flat_map(|cell| cell.scenario.clone_rates())
+        .unique()
+        .collect_vec();
+    rates.into_iter().chain(coarse).chain(clients::differences(
+        cells
+            .iter()
+            .take(plan.profiles.len())
+            .map(|cell| &cell.spec),
+    ))
+}
+
+fn reproduce(plan: &Plan) -> impl Iterator<Item = Block> {
+    plan.scenario.about().split("\n\n").map(str::trim).map(Block::text).chain([
+        Block::Command { label: "All runs:", command: plan.command() },
+        Block::Note(format!("Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads.")),
+        Block::collapsed("Scenario file", [Block::Preformatted(plan.scenario.source_text().to_owned())]),
+    ])
+}
+
+impl Details {
+    /// Returns the values of all runs. Equal values are merged, and have the names of their profiles; none if all have them.
+    fn merged<'a, T: PartialEq>(
+        &'a self,
+        of_run: impl Fn(&'a RunDetails) -> Vec<T>,
+    ) -> Vec<(T, String)> {
+        let all = self.runs.iter().flat_map(|run| {
+            of_run(run)
+                .into_iter()
+                .map(|value| (value, run.spec.profile.name))
+        });
+        let names = |names: Vec<&str>| {
+            if names.len() == self.runs.len() {
+                String::new()
+            } else {
+                names.join(", ")
+            }
+        };
+        grouped(all)
+            .into_iter()
+            .map(|(value, profiles)| (value, names(profiles)))
+            .collect()
+    }
+
+    /// Tabulates the first rows of each run. A column whose cells are all empty is left out.
+    fn table<const N: usize>(
+        &self,
+        titles: [&str; N],
+        rows: impl Fn(&RunDetails) -> Vec<[Cell; N]>,
+    ) -> Vec<Block> {
+        let merged = self.merged(|run| rows(run).into_iter().take(ROWS_MAX).collect());
+        let mut table = TableBuilder::new(titles[0], &merged);
+        if merged.iter().any(|(_, profiles)| !profiles.is_empty()) {
+            table.text("profile", |(_, profiles)| {
+                if profiles.is_empty() {
+                    "all".to_owned()
+                } else {
+                    profiles.clone()
+                }
+            });
+        }
+        for (index, title) in titles.into_iter().enumerate() {
+            if merged.iter().any(|(cells, _)| cells[index].value.is_some()) {
+                table.number(title, |(cells, _)| cells[index].clone());
+            } else if merged
+                .iter()
+                .any(|(cells, _)| !cells[index].text.is_empty())
+            {
+                table.text(title, |(cells, _)| cells[index].clone());
+            }
+        }
+        let most = self
+            .runs
+            .iter()
+            .map(|run| rows(run).len())
+            .max()
+            .filter(|&rows| rows > ROWS_MAX);
+        [table.build()]
+            .into_iter()
+            .chain(
+                most.map(|rows| {
+                    Block::Note(format!("These are the worst {ROWS_MAX} of {rows} rows."))
+                }),
+            )
+            .collect()
+    }
+
+    /// Returns a note for each clause, with the profiles that have it.
+    fn notes(&self, clauses: impl Fn(&RunDetails) -> Vec<String>) -> Vec<Block> {
+        let notes =
+            self.merged(clauses)
+                .into_iter()
+                .map(|(clause, profiles)| match profiles.as_str() {
+                    "" => human::capitalized(&clause) + ".",
+                    _ => format!("{profiles}: {clause}."),
+                });
+        notes.map(Block::Note).collect()
+    }
+}

@@ -1,0 +1,261 @@
+//! The findings and the coverage of `isrlab fuzz`.
+
+use isrlab_runner::folder::Folder;
+use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
+use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
+use itertools::Itertools;
+
+use super::checks::problems;
+use crate::document::{self, Block, Cell, Section, TableBuilder, play_command};
+use crate::group::grouped;
+use crate::human::{count, counted};
+
+/// Returns each finding with its checks under all profiles, the most serious first.
+fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
+    grouped(
+        problems(results)
+            .into_iter()
+            .flatten()
+            .filter_map(|total| Some((Finding::of(&total.check)?, total))),
+    )
+}
+
+pub fn headline(results: &Results) -> String {
+    let (findings, runs) = (findings(results), counted(results.runs_finished, "run"));
+    let new = if findings
+        .iter()
+        .any(|(_, totals)| totals[0].check.status == Status::Allowed)
+    {
+        "new "
+    } else {
+        ""
+    };
+    match findings
+        .iter()
+        .filter(|(_, totals)| totals[0].outcome >= Outcome::Failed)
+        .count()
+    {
+        0 if results.outcome() > Outcome::Tolerated => {
+            format!("no {new}failure in {runs}, but not everything was tested")
+        }
+        0 => format!("no {new}failure in {runs}"),
+        failures => format!("{} in {runs}", counted(failures, &format!("{new}finding"))),
+    }
+}
+
+pub fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
+    let (plan, findings) = (&results.plan, findings(results));
+    let examples = || {
+        results
+            .search
+            .iter()
+            .flat_map(|search| &search.examples)
+            .filter(|it| !it.files.is_empty())
+    };
+    let example = |finding: &Finding| examples().find(|it| it.finding == *finding);
+    let mut table = TableBuilder::new("Findings", &findings);
+    table
+        .text("property", |(finding, totals)| {
+            format!(
+                "{} {}",
+                document::Status::from(totals[0].outcome).symbol(),
+                finding.property
+            )
+        })
+        .text("cause", |(finding, _)| finding.cause.clone())
+        .number("runs", |(_, totals)| {
+            Cell::count(totals.iter().map(|it| it.runs).sum::<u64>())
+        })
+        .number("first seed", |(_, totals)| {
+            totals
+                .iter()
+                .flat_map(|it| it.seed)
+                .min()
+                .unwrap_or(0)
+                .to_string()
+                .into()
+        });
+    if examples().next().is_some() {
+        table.text("example", |(finding, _)| {
+            example(finding).map_or("", |it| &it.files[0])
+        });
+    }
+    let mut notes = Vec::new();
+    if findings
+        .iter()
+        .any(|(_, totals)| totals[0].outcome < Outcome::Failed)
+    {
+        notes.push("! is allowed by name, or is a loss that the settings allow. --strict fails on such a loss.".to_owned());
+    }
+    for example in examples() {
+        let file = &example.files[0];
+        if example.fails_without_faults {
+            notes.push(format!("{file} also fails without faults."));
+        } else if let Some(seeds) = example.other_seeds.filter(|seeds| seeds.needs_luck()) {
+            notes.push(format!(
+                "{file} needs lucky timing: it fails with {} of {} other seeds.",
+                seeds.failed, seeds.tried
+            ));
+        }
+    }
+    let unused = plan
+        .allowed_names()
+        .filter(|name| !findings.iter().any(|(it, _)| it.is_named(name)))
+        .unique()
+        .join(", ");
+    notes.extend((!unused.is_empty()).then(|| format!("Allowed, but never found: {unused}.")));
+
+    let mut commands = Vec::new();
+    if let Some((example, folder)) = findings
+        .iter()
+        .find_map(|(finding, _)| example(finding))
+        .zip(folder)
+    {
+        let strict = if example.finding.kind == CheckKind::AllowedLoss && plan.strict {
+            " --strict"
+        } else {
+            ""
+        };
+        let replay = |file: &String| {
+            format!(
+                "isrlab replay {}{strict}",
+                quoted(&folder.file(file).to_string_lossy())
+            )
+        };
+        let labels = [
+            "Replay an example:",
+            "Shrinking also changes the cluster. Replay the example in the original one:",
+        ];
+        commands.extend(labels.into_iter().zip(example.files.iter().map(replay)));
+        commands.push((
+            "Watch it in the browser:",
+            play_command(&folder.file(&example.files[0])),
+        ));
+    }
+    commands.extend(
+        results
+            .is_complete()
+            .then(|| ("Repeat this search:", plan.command())),
+    );
+    let failures = findings
+        .iter()
+        .filter(|(_, totals)| totals[0].outcome == Outcome::Failed);
+    let options = failures
+        .map(|(finding, _)| format!("--allow {}", quoted(&allow_name(finding))))
+        .unique()
+        .join(" ");
+    commands.extend(
+        (!options.is_empty()).then_some(("To fail only on new findings, as in CI, add:", options)),
+    );
+    vec![
+        Section::new(
+            "findings",
+            "Findings",
+            [table.build()]
+                .into_iter()
+                .chain(notes.into_iter().map(Block::Note)),
+        ),
+        Section::new("coverage", "Coverage", coverage(results)),
+        Section::new(
+            "commands",
+            "Commands",
+            commands
+                .into_iter()
+                .map(|(label, command)| Block::Command { label, command }),
+        )
+        .text_only(),
+        // The page must not depend on the name of its folder.
+        Section::new(
+            "examples",
+            "Examples",
+            examples().map(|example| Block::Command {
+                label: "Watch it, from this folder:",
+                command: play_command(example.files[0].as_ref()),
+            }),
+        )
+        .html_only(),
+    ]
+}
+
+fn coverage(results: &Results) -> Vec<Block> {
+    let (search, file) = (
+        results.search.clone().unwrap_or_default(),
+        results.plan.scenario.file(),
+    );
+    let runs_with = |name: &str| -> u64 {
+        results
+            .checks
+            .iter()
+            .filter(|it| it.check.name == name && it.check.status > Status::NotTested)
+            .map(|it| it.runs)
+            .sum()
+    };
+    let kinds = results
+        .checks
+        .iter()
+        .filter(|it| it.check.kind == CheckKind::Probe)
+        .map(|it| it.check.name.as_str());
+    let or_none = |names: Vec<&str>| {
+        if names.is_empty() {
+            "none".to_owned()
+        } else {
+            names.join(", ")
+        }
+    };
+    let mut pairs = vec![
+        ("combinations of conditions reached", count(search.states)),
+        (
+            "conditions never reached",
+            or_none(search.conditions_never_reached),
+        ),
+        (
+            "faults that never had an effect",
+            or_none(kinds.unique().filter(|kind| runs_with(kind) == 0).collect()),
+        ),
+    ];
+    let recovers = Property::Recovers.name();
+    if findings(results)
+        .iter()
+        .all(|(finding, _)| finding.property != recovers)
+    {
+        pairs.push(("runs that tested recovery", count(runs_with(recovers))));
+    }
+    let mut blocks = vec![Block::definitions(pairs)];
+    if file
+        .fuzz
+        .as_ref()
+        .is_none_or(|limits| limits.safe != Some(false))
+    {
+        let is_random = file
+            .fuzz
+            .as_ref()
+            .is_some_and(|it| it.random_cluster == Some(true));
+        let floor = if results.plan.strict && !is_random {
+            " (at least 2)"
+        } else {
+            ""
+        };
+        blocks.push(Block::Text(format!(
+            "Not tried: unclean elections, and lost data in a run in which min.insync.replicas{floor} \
+             brokers stop uncleanly or a reassignment is cancelled. Kafka can lose records then. \
+             --set fuzz.safe=false includes them."
+        )));
+    }
+    let replaced = Some(file.faults.len()).filter(|&faults| faults > 0);
+    blocks.extend(replaced.map(|faults| {
+        Block::Text(format!(
+            "Random faults replaced the scenario's {}.",
+            counted(faults, "fault")
+        ))
+    }));
+    blocks
+}
+
+/// Returns the name that allows a finding. The cause `unknown` alone would allow too much.
+fn allow_name(finding: &Finding) -> String {
+    match ["", Cause::Unknown.name()].contains(&finding.cause.as_str()) {
+        true => finding.to_string(),
+        false => finding.cause.clone(),
+    }
+}

@@ -1,0 +1,130 @@
+//! The timestamps that each producer sent, and what its topic did with them.
+
+use std::cmp::Reverse;
+
+use isrlab_sim::cluster::TimestampStats;
+use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
+use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
+use itertools::Itertools;
+
+use crate::document::{Block, Cell};
+use crate::human;
+use crate::observer::Details;
+
+/// The units that a producer may use by mistake. Each factor converts milliseconds to that unit.
+const UNITS: [(&str, f64); 3] = [
+    ("seconds", 1e-3),
+    ("microseconds", 1e3),
+    ("nanoseconds", 1e6),
+];
+
+pub fn blocks(details: &Details) -> Vec<Block> {
+    let titles = [
+        "topic",
+        "producer",
+        "accepted",
+        "rejected",
+        "overwritten",
+        "out of order",
+        "skew",
+    ];
+    let mut blocks = details.table(titles, |run| {
+        let all = run
+            .spec
+            .producers
+            .iter()
+            .zip(&run.summary.producer_timestamps);
+        let all = all.filter(|(_, stats)| stats.records_accepted + stats.records_rejected > 0);
+        let rows = all
+            .sorted_by_key(|(_, stats)| Reverse(stats.records_rejected))
+            .map(|(producer, stats)| {
+                let [accepted, rejected, overwritten, back] = [
+                    stats.records_accepted,
+                    stats.records_rejected,
+                    stats.records_overwritten,
+                    stats.records_back,
+                ]
+                .map(Cell::count);
+                let topic = &run.spec.topics[producer.topic].name;
+                [
+                    topic.into(),
+                    (&producer.name).into(),
+                    accepted,
+                    rejected,
+                    overwritten,
+                    back,
+                    describe_sent(stats).into(),
+                ]
+            });
+        rows.collect()
+    });
+    if !blocks[0].is_empty() {
+        blocks.extend(details.notes(|run| {
+            let policies = run
+                .spec
+                .topics
+                .iter()
+                .filter_map(|topic| Some((describe_policy(&topic.timestamps?), &topic.name)));
+            let groups = crate::group::grouped(policies).into_iter();
+            groups
+                .map(|(policy, topics)| {
+                    format!("the policy of {} is {policy}", human::listed(topics))
+                })
+                .collect()
+        }));
+        blocks.push(Block::note(
+            "Skew is the largest distance of a sent timestamp from the leader's clock.",
+        ));
+    }
+    blocks
+}
+
+fn describe_policy(policy: &TimestampPolicy) -> String {
+    let limits = [
+        (policy.limits.after_max, "ahead"),
+        (policy.limits.before_max, "behind"),
+    ];
+    let limits = (limits.into_iter())
+        .filter(|(ms, _)| *ms < i64::MAX)
+        .map(|(ms, direction)| format!("{} {direction}", human::duration(ms as f64)))
+        .join(" and ");
+    match policy.timestamp_type {
+        TimestampType::LogAppendTime => "LogAppendTime".to_owned(),
+        TimestampType::CreateTime if limits.is_empty() => "CreateTime, no limit".to_owned(),
+        TimestampType::CreateTime => format!("CreateTime, at most {limits}"),
+    }
+}
+
+/// Describes how far the timestamps of a producer were from the leader's clock.
+fn describe_sent(stats: &TimestampStats) -> String {
+    let (ahead, behind) = (stats.sent_ahead_max_ms, stats.sent_behind_max_ms);
+    match likely_unit(ahead, behind) {
+        Some(unit) => format!("{} ({unit}?)", distances(ahead, behind)),
+        None if (ahead, behind) == (0, 0) => "–".to_owned(),
+        None => distances(ahead, behind),
+    }
+}
+
+/// Guesses the wrong unit from the largest distances ahead of and behind the clock. A unit matches
+/// if it predicts one of these timestamps within a factor of 2.
+fn likely_unit(ahead_ms: i64, behind_ms: i64) -> Option<&'static str> {
+    let now = CLOCK_AT_START_MS as f64;
+    let factors = [now + ahead_ms as f64, now - behind_ms as f64].map(|timestamp| timestamp / now);
+    let fits = |factor: f64| {
+        factors
+            .iter()
+            .any(|found| (0.5..2.0).contains(&(found / factor)))
+    };
+    UNITS
+        .into_iter()
+        .find(|(_, factor)| fits(*factor))
+        .map(|(unit, _)| unit)
+}
+
+/// Describes distances such as `2 h ahead` or `1 ms ahead, 3 s behind`; empty if both are 0.
+fn distances(ahead_ms: i64, behind_ms: i64) -> String {
+    let both = [(ahead_ms, "ahead"), (behind_ms, "behind")].into_iter();
+    both.filter(|(ms, _)| *ms > 0)
+        .map(|(ms, direction)| format!("{} {direction}", human::duration(ms as f64)))
+        .join(", ")
+}

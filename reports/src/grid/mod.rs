@@ -1,0 +1,161 @@
+//! The cells of a sweep by their varied keys, for grids and figures.
+//!
+//! An *index* is a position in [`Results::cells`].
+
+mod quantity;
+
+use isrlab_runner::stats::Interval;
+use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results};
+use itertools::Itertools;
+pub use quantity::Quantity;
+
+use crate::wording;
+
+/// Without `--plot`, metrics that differ between cells are added up to this number, or one less in a large grid.
+const METRICS_MAX: usize = 3;
+
+pub struct Grid<'a> {
+    pub results: &'a Results,
+    /// In the order of the plan's axes.
+    pub keys: Vec<Quantity>,
+}
+
+/// The value of a metric in one cell: the maximum of a maximum, and otherwise the mean with its 95 % interval.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub struct Estimate {
+    pub value: Option<f64>,
+    pub interval: Option<Interval>,
+}
+
+impl Estimate {
+    pub fn of(cell: &CellResult, metric: &str) -> Self {
+        let values = cell.metric(metric);
+        let (value, interval) = if wording::is_maximum(metric) || cell.runs == 1 {
+            (values.max(), None)
+        } else {
+            (values.mean(), values.interval(metric))
+        };
+        // The interval of a rare count can reach below 0.
+        let floor = if values.min() >= Some(0.0) {
+            0.0
+        } else {
+            f64::MIN
+        };
+        Estimate {
+            value,
+            interval: interval.map(|it| Interval {
+                low: it.low.max(floor),
+                ..it
+            }),
+        }
+    }
+
+    /// Formats it as `6.2 ± 1.2`, as `0.4 (0 to 1.1)` if the interval is not symmetric, or as a dash without a value.
+    pub fn text(self, metric: &str) -> String {
+        let format = |value| wording::value(metric, value);
+        let interval = self.interval.filter(|it| it.low < it.high);
+        let interval = interval.map_or(String::new(), |it| {
+            if it.low == 0.0 || wording::unit(metric) == "share" {
+                format!(" ({} to {})", format(it.low), format(it.high))
+            } else {
+                format!(" ± {}", format((it.high - it.low) / 2.0))
+            }
+        });
+        self.value.map_or("–".into(), format) + &interval
+    }
+}
+
+impl<'a> Grid<'a> {
+    pub fn new(results: &'a Results) -> Self {
+        Grid {
+            results,
+            keys: results.plan.axes.iter().map(Quantity::new).collect(),
+        }
+    }
+
+    /// Returns a cell's coordinates: for each varied key, the index of its value.
+    pub fn point(&self, cell: &CellResult) -> Vec<usize> {
+        self.results
+            .plan
+            .point(cell.cell)
+            .into_iter()
+            .map(|(_, value)| value)
+            .collect()
+    }
+
+    /// Returns each profile with its cells.
+    pub fn by_profile(&self) -> Vec<(&'static str, Vec<&'a CellResult>)> {
+        crate::group::grouped(self.results.cells.iter().map(|cell| (cell.profile, cell)))
+    }
+
+    /// Whether one grid takes much of a screen.
+    pub fn is_large(&self) -> bool {
+        self.results.plan.points() > 50
+    }
+
+    pub fn differs(&self, metric: &str) -> bool {
+        !self
+            .results
+            .cells
+            .iter()
+            .map(|cell| Estimate::of(cell, metric).value)
+            .all_equal()
+    }
+
+    /// Returns the metrics of `--plot` and of the expectations, and then the most serious ones that differ between cells.
+    pub fn metrics(&self) -> Vec<&'static str> {
+        let Results { plan, checks, .. } = self.results;
+        let is_checked = |kind, name: &str| {
+            checks
+                .iter()
+                .any(|it| it.cell.is_some() && it.check.kind == kind && it.check.name == name)
+        };
+        let expected = plan
+            .scenario
+            .expectations()
+            .iter()
+            .filter(|it| is_checked(CheckKind::Expectation, it.that()));
+        let mut metrics = plan
+            .plots
+            .iter()
+            .copied()
+            .chain(expected.filter_map(|it| Some(it.metric()?.name)))
+            .unique()
+            .collect_vec();
+        let is_set = |name| (self.results.cells.iter()).any(|it| it.metric(name).max() > Some(0.0));
+        let has_limits = is_set("utilisation_percent_max") || is_set("throttled_max_ms");
+        let serious = HEADLINES
+            .iter()
+            .filter(|it| it.harm.is_none() || is_checked(CheckKind::Harm, it.metric));
+        for metric in has_limits
+            .then_some("recovery_ms")
+            .into_iter()
+            .chain(serious.map(|it| it.metric))
+        {
+            if plan.plots.is_empty()
+                && metrics.len() < METRICS_MAX - usize::from(self.is_large())
+                && !metrics.contains(&metric)
+                && self.differs(metric)
+            {
+                metrics.push(metric);
+            }
+        }
+        metrics
+    }
+
+    /// Returns the label of a metric, and its statistic over the seeds.
+    pub fn title(&self, metric: &str) -> String {
+        let (label, seeds) = (wording::label(metric), self.results.plan.seeds.count);
+        let up_to = if self.results.is_complete() {
+            ""
+        } else {
+            "up to "
+        };
+        match wording::unit(metric) {
+            _ if seeds == 1 => label.to_owned(),
+            _ if wording::is_maximum(metric) => format!("{label}, maximum of {up_to}{seeds} seeds"),
+            "share" => format!("{label}, share of {up_to}{seeds} seeds"),
+            _ => format!("{label}, mean of {up_to}{seeds} seeds"),
+        }
+    }
+}

@@ -1,0 +1,270 @@
+//! Observes one run of a replay for its tables and its recording.
+
+use std::cell::OnceCell;
+use std::path::PathBuf;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use isrlab_runner::layout::Layout;
+use isrlab_runner::{Cell, Plan, Run, RunError, RunRecord};
+use isrlab_sim::cluster::{
+    BrokerChange, ClusterSpec, IsrChange, LagSample, LeaderChange, LocalRoleChange, Observer,
+    RunSummary, Sample, Step, TimestampCheck, Truncation, Unavailable, Utilisation,
+};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::controller::kraft::ControllerError;
+
+use crate::recording::{
+    BrokerEvent, Incident, IncidentRecorder, Recording, RunRecorder, RunRecording,
+};
+use crate::table::{CsvFile, EventFiles, RunResults, RunTable, identity_fields};
+
+/// The rows of a table are written when they reach this size.
+const BYTES_MAX: usize = 32 * 1024;
+
+/// One observed run.
+pub struct RunDetails {
+    pub record: RunRecord,
+    pub summary: RunSummary,
+    pub spec: ClusterSpec,
+    pub(crate) layout: Arc<Layout>,
+    pub(crate) incidents: Vec<Incident>,
+    pub(crate) broker_events: Vec<BrokerEvent>,
+    recording: Option<RunRecording>,
+}
+
+/// The runs of one seed under each profile. A sweep and a search have none.
+#[derive(Default)]
+pub struct Details {
+    pub runs: Vec<RunDetails>,
+    pub recording: Recording,
+}
+
+impl Details {
+    /// `runs` are in the order of the profiles, and were observed with `is_drawn`.
+    pub fn new(plan: &Plan, mut runs: Vec<RunDetails>) -> Self {
+        let mut recording = Recording {
+            duration_ns: plan.scenario.duration().as_nanos(),
+            profiles: runs
+                .iter()
+                .map(|run| run.spec.profile.name.to_owned())
+                .collect(),
+            runs: runs
+                .iter_mut()
+                .filter_map(|run| run.recording.take())
+                .collect(),
+            ..Recording::default()
+        };
+        if let Some(first) = runs.first() {
+            recording.seed = first.record.seed;
+            recording.choose_partitions(&first.layout.partitions);
+        }
+        Details { runs, recording }
+    }
+}
+
+/// Passes a run's events to its tables and recorders.
+pub struct ReplayObserver<'a> {
+    cell: &'a Cell,
+    tables: Vec<Box<dyn RunTable>>,
+    /// For each table, its file once it has rows.
+    files: Vec<(PathBuf, Option<CsvFile>)>,
+    /// The error that ended the writing of rows.
+    error: Rc<OnceCell<RunError>>,
+    incidents: IncidentRecorder,
+    recorder: Option<RunRecorder>,
+}
+
+impl<'a> ReplayObserver<'a> {
+    /// Without `files` it writes no rows. With `is_drawn` it records the series of figures.
+    pub fn new(
+        plan: &Plan,
+        cell: &'a Cell,
+        seed: u64,
+        files: Option<&EventFiles>,
+        is_drawn: bool,
+    ) -> Self {
+        let Cell {
+            number,
+            spec,
+            layout,
+            ..
+        } = cell;
+        let identity = identity_fields(plan, Some(*number), Some(seed));
+        let tables = files.into_iter().flat_map(|files| {
+            (files.tables.iter()).map(|table| {
+                (
+                    (table.start)(&identity, layout),
+                    (files.path(table, *number, seed), None),
+                )
+            })
+        });
+        let (tables, files) = tables.unzip();
+        let recorder = is_drawn.then(|| RunRecorder::new(spec, layout, plan.profiles.len()));
+        ReplayObserver {
+            cell,
+            tables,
+            files,
+            error: Rc::default(),
+            incidents: IncidentRecorder::new(spec, layout),
+            recorder,
+        }
+    }
+
+    /// Returns a test of whether rows could not be written. The run should stop then.
+    pub fn has_failed(&self) -> impl Fn() -> bool + use<> {
+        let error = Rc::downgrade(&self.error);
+        move || error.upgrade().is_some_and(|error| error.get().is_some())
+    }
+
+    /// # Errors
+    /// If the rows could not be written.
+    pub fn written(&mut self) -> Result<(), RunError> {
+        let error = Rc::into_inner(std::mem::take(&mut self.error));
+        error.and_then(OnceCell::into_inner).map_or(Ok(()), Err)
+    }
+
+    /// # Errors
+    /// If the rows could not be written.
+    pub fn finish(
+        mut self,
+        Run {
+            mut record,
+            summary,
+        }: Run,
+    ) -> Result<RunDetails, RunError> {
+        self.written()?;
+        self.incidents.set_resources(&summary.resources);
+        let incidents = self.incidents.finish(&self.cell.layout, &summary.history);
+        let results = RunResults {
+            summary: &summary,
+            incidents: &incidents.incidents,
+        };
+        self.tables
+            .iter_mut()
+            .for_each(|table| table.at_end(&results));
+        write_rows(&mut self.tables, &mut self.files, 1)?;
+        for (path, file) in self.files {
+            if let Some((name, file)) = path.file_name().zip(file) {
+                record
+                    .files
+                    .push((name.to_string_lossy().into(), file.bytes));
+                file.commit()?;
+            }
+        }
+        Ok(RunDetails {
+            spec: self.cell.spec.clone(),
+            layout: self.cell.layout.clone(),
+            incidents: incidents.incidents.clone(),
+            broker_events: incidents.broker_events.clone(),
+            recording: self
+                .recorder
+                .map(|recorder| recorder.finish(&summary, incidents)),
+            record,
+            summary,
+        })
+    }
+}
+
+/// Writes the rows of each table that has at least `bytes_min`.
+fn write_rows(
+    tables: &mut [Box<dyn RunTable>],
+    files: &mut [(PathBuf, Option<CsvFile>)],
+    bytes_min: usize,
+) -> Result<(), RunError> {
+    for (table, (path, file)) in tables.iter_mut().zip(files) {
+        if table.rows().buffered_bytes() >= bytes_min {
+            let rows = table.rows().take();
+            let open = file
+                .take()
+                .map_or_else(|| CsvFile::create(path.clone()), Ok)?;
+            file.insert(open).append(&rows[..])?;
+        }
+    }
+    Ok(())
+}
+
+/// Forwards a callback to all observers of the run.
+macro_rules! forward {
+    ($observer:ident.$method:ident($($argument:expr),*)) => {{
+        $observer.incidents.$method($($argument),*);
+        if let Some(recorder) = &mut $observer.recorder {
+            recorder.$method($($argument),*);
+        }
+        $observer.tables.iter_mut().for_each(|table| table.$method($($argument),*));
+        if let Err(error) = write_rows(&mut $observer.tables, &mut $observer.files, BYTES_MAX) {
+            $observer.error.get_or_init(|| error);
+            $observer.tables.clear();
+        }
+    }};
+}
+
+impl Observer for ReplayObserver<'_> {
+    fn isr_changed(&mut self, change: &IsrChange) {
+        forward!(self.isr_changed(change));
+    }
+
+    fn leader_changed(&mut self, change: &LeaderChange) {
+        forward!(self.leader_changed(change));
+    }
+
+    fn role_changed(&mut self, change: &LocalRoleChange) {
+        forward!(self.role_changed(change));
+    }
+
+    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
+        forward!(self.isr_refused(at, partition, leader, error));
+    }
+
+    fn unavailable(&mut self, time: &Unavailable) {
+        forward!(self.unavailable(time));
+    }
+
+    fn broker_changed(&mut self, change: &BrokerChange) {
+        forward!(self.broker_changed(change));
+    }
+
+    fn truncated(&mut self, truncation: &Truncation) {
+        forward!(self.truncated(truncation));
+    }
+
+    fn sampled(&mut self, sample: &Sample<'_>) {
+        forward!(self.sampled(sample));
+    }
+
+    fn utilised(&mut self, utilisation: &Utilisation<'_>) {
+        forward!(self.utilised(utilisation));
+    }
+
+    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
+        forward!(self.lag_sampled(sample));
+    }
+
+    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
+        forward!(self.timestamps_checked(batch));
+    }
+
+    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
+        forward!(self.fault(at, fault, started));
+    }
+
+    fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {
+        forward!(self.produce_error(at, partition, kind, age_ns));
+    }
+
+    fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
+        forward!(self.produce_failed(at, partition, latency_ns));
+    }
+
+    fn wants_idle_steps(&self) -> bool {
+        self.recorder
+            .as_ref()
+            .is_some_and(RunRecorder::wants_idle_steps)
+    }
+
+    fn stepped(&mut self, step: &Step<'_>) {
+        if let Some(recorder) = &mut self.recorder {
+            recorder.stepped(step);
+        }
+    }
+}

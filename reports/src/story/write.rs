@@ -1,0 +1,73 @@
+//! Writes a shrunk scenario and its story.
+
+use std::path::{Component, Path};
+
+use isrlab_runner::RunError;
+use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::shrink::Shrunk;
+use isrlab_scenarios::Scenario;
+
+use super::{ShrunkFiles, Story};
+
+/// Writes the scenario to `path`, which should end in `.toml`, and its page beside it. With
+/// `expects_violations` the scenario expects them, so that its replay exits with 0.
+///
+/// # Errors
+/// If the folder cannot be created, or a file cannot be written.
+pub fn write_shrunk(
+    shrunk: &Shrunk,
+    story: Story,
+    path: &Path,
+    expects_violations: bool,
+) -> Result<ShrunkFiles, RunError> {
+    let mut file = match expects_violations {
+        true => shrunk.file_expecting_violations(),
+        false => shrunk.scenario.file().clone(),
+    };
+    let page = format!(
+        "# {}\n\n{}\n```mermaid\n{}```\n\n```toml\n{}```\n",
+        story.headline,
+        story.text(),
+        story.diagram,
+        file.to_toml()
+    );
+    file.about = Some(story.text());
+    let files = ShrunkFiles {
+        scenario: path.to_owned(),
+        page: ShrunkFiles::page_of(path),
+        story,
+        toml: file.to_toml(),
+    };
+    write(&files.scenario, &files.toml)?;
+    write(&files.page, &page)?;
+    copy_recordings(&shrunk.scenario, path)?;
+    Ok(files)
+}
+
+/// Puts the recorded files that the scenario still reads beside it. It never replaces a file, and
+/// never writes outside the folder.
+fn copy_recordings(scenario: &Scenario, path: &Path) -> Result<(), RunError> {
+    let arrivals = (scenario.file().producers.iter()).flat_map(|producer| &producer.arrivals);
+    let names: Vec<&String> = arrivals.flat_map(|arrivals| &arrivals.file).collect();
+    for input in scenario.inputs() {
+        let mut components = Path::new(&input.name).components();
+        let is_inside =
+            components.all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        let target = path.with_file_name(&input.name);
+        let mut parts = Path::new(&input.name)
+            .ancestors()
+            .filter(|part| part.file_name().is_some());
+        let has_link = parts.any(|part| path.with_file_name(part).is_symlink());
+        if names.contains(&&input.name) && is_inside && !has_link && !target.exists() {
+            write(&target, &input.text)?;
+        }
+    }
+    Ok(())
+}
+
+fn write(path: &Path, text: &str) -> Result<(), RunError> {
+    let folder = path.parent().unwrap_or(path);
+    std::fs::create_dir_all(folder)
+        .map_err(|source| RunError::results("create folder", folder, source))?;
+    AtomicFile::write(path, text.as_bytes())
+}

@@ -1,0 +1,120 @@
+//! The words for metrics and checks. Text, figures and JUnit share them, so that one label has one meaning.
+
+use isrlab_runner::{Check, CheckKind, Headline, SHARES, Status, Violation};
+use isrlab_sim::cluster::Metric;
+use isrlab_sim::history::Cause;
+
+use crate::human;
+
+/// Returns the label of a metric, or else its name.
+pub fn label(metric: &str) -> &str {
+    Headline::find(metric).map_or(metric, |headline| headline.label)
+}
+
+/// Returns `count`, `ms`, `1/s`, or `share` for a share of runs.
+pub fn unit(metric: &str) -> &'static str {
+    Metric::find(metric).map_or("share", |metric| metric.unit.name())
+}
+
+/// Describes a metric or a share of runs, in whole sentences.
+pub fn doc(metric: &str) -> String {
+    let share = SHARES
+        .iter()
+        .find(|share| share.name == metric)
+        .map(|share| format!("Share of runs in which {}", share.doc));
+    share
+        .or(Metric::find(metric).map(|it| it.doc.to_owned()))
+        .unwrap_or_default()
+        .replace('`', "")
+}
+
+/// Whether a metric is the maximum within a run. Over several seeds it is then a maximum too, and otherwise a mean.
+pub fn is_maximum(metric: &str) -> bool {
+    metric.split('_').any(|part| part == "max")
+}
+
+/// Formats a value of a metric.
+pub fn value(metric: &str, value: f64) -> String {
+    match unit(metric) {
+        "ms" if metric.ends_with("_first_ms") => human::moment(value),
+        "ms" => human::duration(value),
+        "share" => human::share(value),
+        _ if metric.starts_with("catch_up_bytes") => human::bytes(value),
+        _ => human::count(value),
+    }
+}
+
+/// Names a check, whatever its status.
+pub fn subject(check: &Check) -> String {
+    let name = &check.name;
+    match check.kind {
+        CheckKind::Expectation => format!("the expectation \"{name}\""),
+        CheckKind::Invariant => format!("the invariant {name}"),
+        CheckKind::Guarantee | CheckKind::AllowedLoss => format!("the property {name}"),
+        CheckKind::SelfCheck => format!("the self-check {name}"),
+        CheckKind::Fault => format!("the fault \"{name}\""),
+        CheckKind::Setting => format!("the setting {name}"),
+        _ => name.clone(),
+    }
+}
+
+/// States the result of a check as a clause.
+pub fn clause(check: &Check) -> String {
+    let verb = match (check.kind, check.status) {
+        (CheckKind::Start | CheckKind::Completion | CheckKind::Premise | CheckKind::Harm, _) => "",
+        (CheckKind::Fault, Status::Held) => " happened",
+        (CheckKind::Fault, _) => " never happened",
+        (CheckKind::Setting, _) => " is not used",
+        (_, Status::Held) => " held",
+        (_, Status::NotTested) => " was not tested",
+        (_, Status::Undecided) => " is undecided",
+        (_, Status::Allowed) => " is violated as expected",
+        (CheckKind::Expectation | CheckKind::SelfCheck, _) => " failed",
+        _ => " is violated",
+    };
+    subject(check) + verb
+}
+
+/// Returns the values or the reason behind a check, such as `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
+pub fn evidence(check: &Check) -> String {
+    let Some(Violation {
+        allowed_by,
+        at_ns,
+        partition,
+        partitions,
+        records,
+        invariant,
+    }) = check.violation.as_deref()
+    else {
+        return check.evidence.clone();
+    };
+    let others = match partitions.saturating_sub(1) {
+        0 => String::new(),
+        others => format!(" and {}", human::counted(others, "other partition")),
+    };
+    let at = human::time(human::ms(*at_ns));
+    if let Some(invariant) = invariant {
+        let follower = (invariant.follower).map_or(String::new(), |id| format!(" (follower {id})"));
+        return format!(
+            "in {partition}{follower}{others}, first at {at}: {}; {}",
+            invariant.event, invariant.state
+        );
+    }
+    let records = if *records == 0 {
+        String::new()
+    } else {
+        human::counted(*records, "record") + " "
+    };
+    let colon = if check.cause == Cause::Unknown.name() {
+        ""
+    } else {
+        ":"
+    };
+    let allowed = allowed_by
+        .as_ref()
+        .map_or(String::new(), |setting| format!("; allowed by {setting}"));
+    format!(
+        "{records}in {partition}{others}, first at {at}; cause{colon} {}{allowed}",
+        check.cause
+    )
+}

@@ -1,0 +1,263 @@
+//! Everything that can pass or fail is a [`Check`]. The mark, the exit code and JUnit follow from its [`Outcome`].
+//!
+//! docs/reference/verdicts.md has the same table for users.
+
+use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
+use serde::{Deserialize, Serialize};
+
+use crate::ExitCode;
+
+/// The subject of a check, the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CheckKind {
+    /// isrlab does not contradict itself.
+    SelfCheck,
+    /// A built-in property of a run or a model.
+    Guarantee,
+    /// An `[[invariant]]` table.
+    Invariant,
+    /// An `[[expect]]` table.
+    Expectation,
+    /// A violated property that Kafka does not promise with these settings.
+    AllowedLoss,
+    /// Anything ran at all.
+    Start,
+    /// All runs or searches reached their end, and could have failed.
+    Completion,
+    /// A fault of the scenario happened.
+    Fault,
+    /// A setting of the user took effect.
+    Setting,
+    /// Another condition without which a pass means less.
+    Premise,
+    /// Harm to clients or to redundancy that violates no promise.
+    Harm,
+    /// A question. No answer fails.
+    Probe,
+}
+
+/// The result of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Status {
+    /// Its premise never held.
+    NotTested,
+    Held,
+    /// The run ended before it held or was violated.
+    Undecided,
+    /// It is violated, and that was expected or allowed.
+    Allowed,
+    Violated,
+}
+
+/// The effect of a check on a command. The greatest of all checks decides.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    /// A built-in property had nothing to test.
+    NotApplicable,
+    #[default]
+    Passed,
+    /// An expected or allowed violation, or harm to clients.
+    Tolerated,
+    /// It would be `Incomplete` with `--strict`.
+    Skipped,
+    Incomplete,
+    NothingRan,
+    Failed,
+    Bug,
+}
+
+impl Outcome {
+    /// Returns the outcome of a command. Without any check, nothing ran.
+    pub fn of<'a>(checks: impl IntoIterator<Item = &'a CheckTotal>) -> Outcome {
+        let worst = checks.into_iter().map(|total| total.outcome).max();
+        worst.map_or(Outcome::NothingRan, |worst| worst.max(Outcome::Passed))
+    }
+
+    pub fn exit_code(self) -> ExitCode {
+        match self {
+            Outcome::NotApplicable | Outcome::Passed | Outcome::Tolerated | Outcome::Skipped => {
+                ExitCode::Held
+            }
+            Outcome::Incomplete => ExitCode::Inconclusive,
+            Outcome::NothingRan => ExitCode::NothingRan,
+            Outcome::Failed => ExitCode::Violated,
+            Outcome::Bug => ExitCode::Bug,
+        }
+    }
+}
+
+/// One statement about one run, one model, or a whole command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Check {
+    pub kind: CheckKind,
+    /// The name of a property, invariant, fault, setting or metric, or else a sentence.
+    pub name: String,
+    pub status: Status,
+    /// The name of a [`Cause`], if a built-in property is violated; otherwise empty.
+    pub cause: String,
+    /// The values or the reason behind the status; may be empty. The first line is a summary.
+    pub evidence: String,
+    /// Where the user wrote it, as `file:line`; may be empty.
+    pub place: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub violation: Option<Box<Violation>>,
+}
+
+/// The violations of one property in one run that have the same cause, over all partitions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Violation {
+    /// The setting that allows it, such as `acks=1`.
+    pub allowed_by: Option<String>,
+    /// The virtual time and the partition of the first occurrence.
+    pub at_ns: u64,
+    pub partition: String,
+    /// The number of affected partitions.
+    pub partitions: u64,
+    /// The number of affected records; 0 if the property is not about records.
+    pub records: u64,
+    pub invariant: Option<InvariantFacts>,
+}
+
+/// The details of an [`InvariantViolation`](isrlab_sim::cluster::InvariantViolation).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InvariantFacts {
+    pub text: String,
+    pub follower: Option<i32>,
+    pub event: String,
+    pub state: String,
+}
+
+impl Check {
+    pub fn new(
+        kind: CheckKind,
+        name: impl Into<String>,
+        status: Status,
+        evidence: impl Into<String>,
+    ) -> Self {
+        Check {
+            kind,
+            name: name.into(),
+            status,
+            cause: String::new(),
+            evidence: evidence.into(),
+            place: String::new(),
+            violation: None,
+        }
+    }
+
+    /// `strict` is the option `--strict`.
+    pub fn outcome(&self, strict: bool) -> Outcome {
+        use {CheckKind::*, Status::*};
+        match (self.kind, self.status) {
+            (_, Held) | (Probe, Allowed | Violated) => Outcome::Passed,
+            (SelfCheck, Allowed | Violated) => Outcome::Bug,
+            (Start, _) => Outcome::NothingRan,
+            (Completion, _) => Outcome::Incomplete,
+            (AllowedLoss, Violated) if !strict => Outcome::Tolerated,
+            (_, Allowed) => Outcome::Tolerated,
+            (_, Violated) => Outcome::Failed,
+            (SelfCheck | Guarantee | Probe, NotTested) => Outcome::NotApplicable,
+            (_, NotTested | Undecided) if strict => Outcome::Incomplete,
+            (_, NotTested | Undecided) => Outcome::Skipped,
+        }
+    }
+
+    /// Identifies the same check in other runs.
+    pub fn key(&self) -> (CheckKind, &str, &str, &str, Option<&str>) {
+        let allowed_by = self
+            .violation
+            .as_ref()
+            .and_then(|it| it.allowed_by.as_deref());
+        (self.kind, &self.name, &self.cause, &self.place, allowed_by)
+    }
+
+    /// Returns the statement of a built-in property or of a violated invariant; otherwise it is empty.
+    pub fn sentence(&self) -> &str {
+        let invariant = self.violation.as_ref().and_then(|it| it.invariant.as_ref());
+        let property = Property::ALL
+            .iter()
+            .find(|property| property.name() == self.name);
+        invariant
+            .map(|it| it.text.as_str())
+            .or(property.map(|it| it.sentence()))
+            .unwrap_or("")
+    }
+
+    /// Returns the explanation of the cause, in complete sentences; it is empty without a cause.
+    pub fn explanation(&self) -> &'static str {
+        let cause = Cause::all().find(|cause| cause.name() == self.cause);
+        cause.map_or("", |cause| cause.describe().1)
+    }
+}
+
+/// One check over all runs of a cell, or a check of the whole command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckTotal {
+    /// The number of the cell; `None` for a check of the whole command or of a model.
+    pub cell: Option<usize>,
+    /// The profile or rule; may be empty.
+    pub profile: String,
+    /// The varied values of the cell, or the name of the model; may be empty.
+    pub settings: String,
+    pub outcome: Outcome,
+    /// The check in the first run with the worst result.
+    pub check: Check,
+    /// The seed of that run.
+    pub seed: Option<u64>,
+    /// The number of runs with that status.
+    pub runs: u64,
+    /// The command that shows a violation; otherwise empty.
+    pub command: String,
+}
+
+impl CheckTotal {
+    /// Creates the total of a check that belongs to no run.
+    pub fn new(check: Check, strict: bool) -> Self {
+        CheckTotal {
+            cell: None,
+            profile: String::new(),
+            settings: String::new(),
+            outcome: check.outcome(strict),
+            check,
+            seed: None,
+            runs: 0,
+            command: String::new(),
+        }
+    }
+
+    pub(crate) fn of_run(check: Check, seed: u64, strict: bool) -> Self {
+        CheckTotal {
+            seed: Some(seed),
+            runs: 1,
+            ..CheckTotal::new(check, strict)
+        }
+    }
+
+    /// Adds later runs of a search to the totals of their cell. One random run that tests a check is enough.
+    pub(crate) fn add_to(self, totals: &mut Vec<CheckTotal>) {
+        self.add_ranked(totals, |total| total.check.status);
+    }
+
+    /// Adds a later seed to the totals of its cell. More seeds never give a better outcome.
+    pub(crate) fn add_seed_to(self, totals: &mut Vec<CheckTotal>) {
+        self.add_ranked(totals, |total| (total.outcome, total.check.status));
+    }
+
+    fn add_ranked<R: Ord>(self, totals: &mut Vec<CheckTotal>, rank: fn(&CheckTotal) -> R) {
+        match totals
+            .iter_mut()
+            .find(|total| total.check.key() == self.check.key())
+        {
+            None => totals.push(self),
+            Some(total) if total.check.status == self.check.status => total.runs += self.runs,
+            Some(total) if rank(total) < rank(&self) => *total = self,
+            Some(_) => {}
+        }
+    }
+}

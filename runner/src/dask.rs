@@ -1,0 +1,169 @@
+//! Runs parts on Dask. Dask has only a Python client, so `dask_client.py` runs as a child process.
+
+use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::parts::Part;
+use crate::{Control, Parts, RunError};
+
+/// The number of parts that Dask has at the same time. It bounds the memory.
+const SUBMITTED_MAX: usize = 4_096;
+
+/// A line that the client prints.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Message {
+    /// The client has reached its scheduler.
+    Connected(()),
+    /// A worker has continued this part.
+    Part(Box<Part>),
+    /// The request is invalid, so a retry would fail again.
+    Refused(String),
+    /// The work ended early. A retry may succeed.
+    Failed(String),
+}
+
+/// Does the missing runs on Dask, until an interrupt. The plan must have no budget.
+///
+/// `scheduler` is an address such as `tcp://head:8786`. Without one, it starts a worker for each thread of the plan.
+///
+/// # Errors
+/// If Dask cannot be reached, or a part keeps failing. The finished runs are saved.
+pub fn run(parts: &Parts<'_>, scheduler: Option<&str>) -> Result<(), RunError> {
+    let mut client = Client::start(scheduler, parts.plan.threads)?;
+    if client.receive(parts.control)?.is_none() {
+        // While it connects, it does not notice that its input closes.
+        drop(client.child.kill());
+        return Ok(());
+    }
+    client.send(&parts.plan.to_json());
+    let (mut numbers, mut submitted) = (0..parts.count(), 0);
+    loop {
+        let part = if submitted < SUBMITTED_MAX
+            && let Some(number) = numbers.next()
+        {
+            parts.load(number)?
+        } else if submitted > 0
+            && let Some(Message::Part(part)) = client.receive(parts.control)?
+        {
+            let runs = part
+                .runs_done()
+                .saturating_sub(parts.load(part.number)?.runs_done());
+            parts.save(&part)?;
+            parts.report(runs, parts.plan.virtual_ns(runs));
+            submitted -= 1;
+            *part
+        } else {
+            return Ok(());
+        };
+        if !parts.is_done(&part) {
+            client.send(&json!(part).to_string());
+            submitted += 1;
+        }
+    }
+}
+
+/// The client cancels its tasks and ends when its standard input closes, even if this process is killed.
+struct Client {
+    child: Child,
+    messages: Receiver<Message>,
+}
+
+impl Client {
+    fn start(scheduler: Option<&str>, workers: usize) -> Result<Self, RunError> {
+        let program = this_program()?;
+        let python = python(&program);
+        let settings = json!({ "scheduler": scheduler, "workers": workers, "program": program.to_string_lossy() });
+        let mut command = isolated_command(&python);
+        command.args(["-c", include_str!("dask_client.py"), &settings.to_string()]);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(|error| {
+            RunError::refused(format!(
+                "--on dask: cannot start {}: {error}; set ISRLAB_PYTHON to a Python that has Dask",
+                python.display()
+            ))
+        })?;
+        let lines = BufReader::new(child.stdout.take().expect("it is piped"))
+            .lines()
+            .map_while(Result::ok);
+        let (sender, messages) = channel();
+        std::thread::spawn(move || {
+            lines
+                .filter(|line| line.starts_with('{'))
+                .map(|line| {
+                    serde_json::from_str(&line).unwrap_or_else(|error| {
+                        Message::Failed(format!("a worker returned an invalid part: {error}"))
+                    })
+                })
+                .try_for_each(|message| sender.send(message))
+        });
+        Ok(Client { child, messages })
+    }
+
+    fn send(&mut self, line: &str) {
+        // If the client has ended, `receive` reports it.
+        let _ = writeln!(self.child.stdin.as_mut().expect("it is piped"), "{line}");
+    }
+
+    /// Returns `None` after an interrupt.
+    fn receive(&self, control: Control<'_>) -> Result<Option<Message>, RunError> {
+        let failed = |reason: &str| {
+            Err(RunError::Incomplete(format!(
+                "{reason}; the same command continues the runs"
+            )))
+        };
+        while !control.is_stopped() {
+            match self.messages.recv_timeout(Duration::from_millis(100)) {
+                Ok(Message::Refused(reason)) => return Err(RunError::refused(reason)),
+                Ok(Message::Failed(reason)) => return failed(&reason),
+                Ok(message) => return Ok(Some(message)),
+                Err(RecvTimeoutError::Disconnected) => {
+                    return failed("the Dask client ended unexpectedly");
+                }
+                Err(RecvTimeoutError::Timeout) => {}
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        // `wait` closes the client's standard input, which makes it exit.
+        let _ = self.child.wait();
+    }
+}
+
+/// Prefers the Python of the environment in which this program is installed.
+fn python(program: &Path) -> PathBuf {
+    let name = if cfg!(windows) {
+        "python.exe"
+    } else {
+        "python3"
+    };
+    let sibling = Some(program.with_file_name(name)).filter(|python| python.exists());
+    std::env::var_os("ISRLAB_PYTHON")
+        .map(PathBuf::from)
+        .or(sibling)
+        .unwrap_or_else(|| name.into())
+}
+
+fn this_program() -> Result<PathBuf, RunError> {
+    std::env::current_exe().map_err(|source| RunError::io("find", Path::new("isrlab"), source))
+}
+
+/// A command in its own process group. It does not get the terminal's Ctrl-C, so this process can stop it cleanly.
+fn isolated_command(program: impl AsRef<std::ffi::OsStr>) -> std::process::Command {
+    let mut command = std::process::Command::new(program);
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    // The flag is CREATE_NEW_PROCESS_GROUP.
+    #[cfg(windows)]
+    std::os::windows::process::CommandExt::creation_flags(&mut command, 0x200);
+    command
+}

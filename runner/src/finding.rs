@@ -1,0 +1,63 @@
+//! The identity of a failure, for the fuzzer and the shrinker.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Check, CheckKind, Status};
+
+/// The `property` of a failed `[[expect]]` table.
+pub const EXPECTATION: &str = "expectation";
+
+/// A way to fail. Two runs fail in the same way if they have an equal finding.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Finding {
+    pub kind: CheckKind,
+    /// The name of a property or an invariant, or [`EXPECTATION`].
+    pub property: String,
+    /// The name of a cause, or the sentence of the expectation; empty for an invariant.
+    pub cause: String,
+}
+
+impl Finding {
+    /// Returns `None` unless the check is a violated property, invariant or expectation. It may be expected or allowed.
+    pub fn of(check: &Check) -> Option<Finding> {
+        let (property, cause) = match check.kind {
+            CheckKind::Expectation => (EXPECTATION, &check.name),
+            _ => (check.name.as_str(), &check.cause),
+        };
+        (check.status >= Status::Allowed && check.kind <= CheckKind::AllowedLoss).then(|| Finding {
+            kind: check.kind,
+            property: property.to_owned(),
+            cause: cause.clone(),
+        })
+    }
+
+    /// Returns the findings of a run, the most serious first.
+    pub fn all_in(checks: &[Check]) -> Vec<Finding> {
+        let mut findings: Vec<Finding> = checks.iter().filter_map(Finding::of).collect();
+        findings.sort();
+        findings.dedup();
+        findings
+    }
+
+    /// Whether it is an expectation or an invariant. These are about the user's own cluster.
+    pub fn is_users(&self) -> bool {
+        matches!(self.kind, CheckKind::Expectation | CheckKind::Invariant)
+    }
+
+    /// Whether `name` is its cause, its property, or `PROPERTY:CAUSE`.
+    pub fn is_named(&self, name: &str) -> bool {
+        name == self.cause || name == self.property || name == self.to_string()
+    }
+}
+
+/// `PROPERTY:CAUSE`, or the name of an invariant.
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.kind {
+            CheckKind::Invariant => f.write_str(&self.property),
+            _ => write!(f, "{}:{}", self.property, self.cause),
+        }
+    }
+}

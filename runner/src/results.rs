@@ -1,0 +1,294 @@
+//! The results of a replay, a sweep or a search.
+
+use std::collections::BTreeMap;
+
+use serde::{Serialize, Serializer};
+use serde_json::json;
+
+use crate::folder::FolderKind;
+use crate::fuzz::Search;
+use crate::stats::Moments;
+use crate::{
+    Check, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, Plan, RunRecord, SHARES, Status,
+};
+
+/// A larger sweep keeps only the metrics that summaries show, and no built-in property that passed. The CSV files have all metrics.
+const FULL_CELLS_MAX: usize = 1_000;
+
+const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and about \
+                                 the scenario's own faults, violations and sweeps";
+
+/// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
+#[derive(Clone, Debug, Serialize)]
+pub struct Results {
+    #[serde(skip)]
+    pub plan: Plan,
+    pub runs_finished: u64,
+    /// The cells with a finished run, in order.
+    pub cells: Vec<CellResult>,
+    /// The checks of each cell, and then those of the whole command. They alone decide the [`outcome`](Self::outcome).
+    pub checks: Vec<CheckTotal>,
+    /// `None` unless the scenarios were random.
+    pub search: Option<Search>,
+}
+
+/// All runs with the same profile and the same varied values.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct CellResult {
+    pub cell: usize,
+    pub profile: &'static str,
+    /// The value of each varied key.
+    pub settings: BTreeMap<String, String>,
+    /// The outcome of its checks. It is at least `Incomplete` if runs are missing.
+    pub outcome: Outcome,
+    pub runs: u64,
+    pub runs_failed: u64,
+    /// The seed with the worst outcome, then the most failed checks, and then the most serious harm.
+    pub worst_seed: u64,
+    /// Each metric that has a value in some run, and each of [`SHARES`]. A search has none.
+    #[serde(serialize_with = "serialize_metrics")]
+    pub metrics: BTreeMap<&'static str, Moments>,
+    #[serde(skip)]
+    pub(crate) worst: Option<(Outcome, usize, Vec<f64>)>,
+}
+
+fn serialize_metrics<S: Serializer>(
+    metrics: &BTreeMap<&str, Moments>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(metrics.iter().map(|(name, values)| {
+        let statistics = json!({
+            "runs": values.count(),
+            "mean": values.mean(),
+            "interval_95": values.interval(name),
+            "min": values.min(),
+            "max": values.max(),
+        });
+        (name, statistics)
+    }))
+}
+
+impl CellResult {
+    /// Returns the statistics of a metric. They are empty if no run has a value.
+    pub fn metric(&self, name: &str) -> Moments {
+        self.metrics.get(name).copied().unwrap_or_default()
+    }
+
+    fn add(&mut self, record: &RunRecord, strict: bool) {
+        let outcome = record.outcome(strict);
+        (self.cell, self.runs) = (record.cell, self.runs + 1);
+        self.runs_failed += u64::from(outcome >= Outcome::Failed);
+        for (name, value) in record.values() {
+            self.metrics.entry(name).or_default().add(value);
+        }
+        let sizes = HEADLINES.iter().map(|headline| {
+            let counts = headline.harm.is_none()
+                || record
+                    .checks
+                    .iter()
+                    .any(|check| check.name == headline.metric);
+            counts
+                .then(|| record.value(headline.metric))
+                .flatten()
+                .unwrap_or(0.0)
+        });
+        // A run in which a fault did not happen is not worse than one in which it did.
+        let is_undecided = record
+            .checks
+            .iter()
+            .any(|check| check.status == Status::Undecided);
+        let rank = if outcome >= Outcome::Failed || is_undecided {
+            outcome
+        } else {
+            Outcome::Passed
+        };
+        let failed = record
+            .checks
+            .iter()
+            .filter(|it| it.outcome(strict) >= Outcome::Failed);
+        let severity = Some((rank, failed.count(), sizes.collect()));
+        if severity > self.worst {
+            (self.worst, self.worst_seed) = (severity, record.seed);
+        }
+    }
+}
+
+impl Results {
+    /// Adds up the runs of a replay or sweep. They must be in the order of the plan; missing ones make it incomplete.
+    ///
+    /// # Errors
+    /// The first error among `records`.
+    pub fn of<E>(
+        plan: &Plan,
+        records: impl IntoIterator<Item = Result<RunRecord, E>>,
+    ) -> Result<Self, E> {
+        let mut results = Results::new(plan);
+        let (mut cell, mut totals) = (CellResult::default(), Vec::new());
+        for record in records {
+            let record = record?;
+            if record.cell != cell.cell {
+                results.add_cell(std::mem::take(&mut cell), std::mem::take(&mut totals));
+            }
+            cell.add(&record, plan.strict);
+            for check in record.checks {
+                CheckTotal::of_run(check, record.seed, plan.strict).add_seed_to(&mut totals);
+            }
+        }
+        results.add_cell(cell, totals);
+        Ok(results.finish())
+    }
+
+    pub(crate) fn new(plan: &Plan) -> Self {
+        Results {
+            plan: plan.clone(),
+            runs_finished: 0,
+            cells: Vec::new(),
+            checks: Vec::new(),
+            search: None,
+        }
+    }
+
+    pub(crate) fn add_cell(&mut self, mut cell: CellResult, mut totals: Vec<CheckTotal>) {
+        if cell.runs == 0 {
+            return;
+        }
+        let (plan, number) = (&self.plan, cell.cell);
+        cell.profile = plan.profile(number).name;
+        let point = plan.point(number).into_iter();
+        cell.settings = point
+            .map(|(axis, value)| {
+                (
+                    axis.key().to_owned(),
+                    axis.values()[value].text().to_owned(),
+                )
+            })
+            .collect();
+        cell.outcome = Outcome::of(&totals);
+        if cell.runs < plan.seeds.count {
+            cell.outcome = cell.outcome.max(Outcome::Incomplete);
+        }
+        let is_large = plan.cells() > FULL_CELLS_MAX;
+        if is_large {
+            let asked = plan.asked_metrics();
+            let is_shown = |name| {
+                asked.contains(&name)
+                    || Headline::find(name).is_some()
+                    || SHARES.iter().any(|it| it.name == name)
+            };
+            cell.metrics.retain(|name, _| is_shown(name));
+        }
+        // A property that one run violates has not held.
+        let violated = totals
+            .iter()
+            .filter(|total| total.check.violation.is_some());
+        let violated = Vec::from_iter(violated.map(|total| total.check.name.clone()));
+        totals.retain(|CheckTotal { check, outcome, .. }| {
+            check.kind > CheckKind::Guarantee
+                || *outcome > Outcome::Passed
+                || !(is_large || violated.contains(&check.name))
+        });
+        totals.sort_by_key(|total| total.check.kind);
+        self.checks
+            .extend(totals.into_iter().map(|total| CheckTotal {
+                cell: Some(number),
+                profile: cell.profile.to_owned(),
+                settings: plan.settings(number).join(", "),
+                command: match total.seed {
+                    Some(seed) if total.check.status == Status::Violated => {
+                        plan.violation_command(number, seed, &total.check)
+                    }
+                    _ => String::new(),
+                },
+                ..total
+            }));
+        self.runs_finished += cell.runs;
+        self.cells.push(cell);
+    }
+
+    /// Adds the checks of the whole command.
+    pub(crate) fn finish(mut self) -> Self {
+        let (plan, is_complete) = (&self.plan, self.is_complete());
+        let (name, status) = if is_complete {
+            ("all runs finished", Status::Held)
+        } else {
+            ("the runs were interrupted", Status::Undecided)
+        };
+        let planned = if plan.budget.is_some() {
+            String::new()
+        } else {
+            format!(" of {}", plan.runs())
+        };
+        let mut checks = vec![Check::new(
+            CheckKind::Completion,
+            name,
+            status,
+            format!("{}{planned} runs finished", self.runs_finished),
+        )];
+        for expectation in plan.scenario.expectations().iter().filter(|_| is_complete) {
+            let (name, place) = (expectation.that(), plan.scenario.location_of(expectation));
+            let is_checked = self
+                .checks
+                .iter()
+                .any(|it| it.check.name == name && it.check.place == place);
+            let reason = match plan.kind {
+                _ if is_checked => continue,
+                // These belong to the scenario's own sweep.
+                FolderKind::Replay
+                    if expectation.is_only_for_sweeps()
+                        && plan.scenario.sweep().is_some()
+                        && self
+                            .checks
+                            .iter()
+                            .any(|it| it.check.kind == CheckKind::Expectation) =>
+                {
+                    continue;
+                }
+                FolderKind::Replay if expectation.is_only_for_sweeps() => {
+                    "conditions in `cells` apply only to sweeps".to_owned()
+                }
+                FolderKind::Fuzz => DROPPED_BY_SEARCH.to_owned(),
+                _ => expectation.skip_reason(&plan.profiles),
+            };
+            checks.push(Check {
+                place,
+                ..Check::new(CheckKind::Expectation, name, Status::NotTested, reason)
+            });
+        }
+        for unused in plan.scenario.unused_settings(&plan.axes) {
+            checks.push(Check {
+                place: unused.place,
+                ..Check::new(
+                    CheckKind::Setting,
+                    unused.name,
+                    Status::NotTested,
+                    unused.reason,
+                )
+            });
+        }
+        self.checks.extend(
+            checks
+                .into_iter()
+                .map(|check| CheckTotal::new(check, plan.strict)),
+        );
+        self
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.runs_finished == self.plan.runs() as u64
+    }
+
+    pub fn outcome(&self) -> Outcome {
+        Outcome::of(&self.checks)
+    }
+
+    /// Returns the first of the cells with the worst run.
+    pub fn worst_cell(&self) -> Option<&CellResult> {
+        self.cells.iter().reduce(|worst, cell| {
+            if cell.worst > worst.worst {
+                cell
+            } else {
+                worst
+            }
+        })
+    }
+}
