@@ -5,9 +5,9 @@
 //! differences from the specification.
 
 use isrlab_sim::protocol::controller::kraft::{
-    BrokerHeartbeat, BrokerList, BrokerRegistration, BrokerState, Controller, ControllerRules,
-    ControllerSettings, IsrChange, IsrMember, LastKnownLeader, LeaderRecovery, MetadataChange,
-    PartitionState, TopicSetting,
+    BrokerHeartbeat, BrokerList, BrokerRegistration, BrokerState, ControllerRules,
+    ControllerSettings, IsrChange, IsrMember, KraftController, LastKnownLeader, LeaderRecovery,
+    MetadataChange, PartitionState, TopicSetting,
 };
 use isrlab_sim::protocol::controller::{self, BrokerId, PartitionIndex, TopicIndex};
 use isrlab_sim::protocol::log::NO_EPOCH;
@@ -78,7 +78,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
     }
 
     /// Restores the controller. The session of broker `silent` is the first to expire.
-    fn restore_controller(&self, state: &State<PROCESSED>, silent: Id) -> Controller {
+    fn restore_controller(&self, state: &State<PROCESSED>, silent: Id) -> KraftController {
         let settings = ControllerSettings {
             session_timeout_ms: SESSION_TIMEOUT_MS,
             ..ControllerSettings::default()
@@ -98,7 +98,7 @@ impl<const PROCESSED: usize> Released<PROCESSED> {
         let partition = to_protocol(state.partition(), state.partition_epoch());
         let next_epoch = Offset::from(state.last_broker_epoch) + 1;
         let min_isr = state.min_isr_after(state.min_isr_changes, self.limits.min_isr);
-        Controller::restored(
+        KraftController::restored(
             self.controller,
             settings,
             next_epoch,
@@ -192,7 +192,7 @@ fn from_protocol(partition: &PartitionState) -> Partition {
 /// Copies the controller's registrations and new metadata records into the state.
 fn store_controller<const PROCESSED: usize>(
     state: &mut State<PROCESSED>,
-    mut controller: Controller,
+    mut controller: KraftController,
 ) {
     for id in state.ids() {
         let registration = controller

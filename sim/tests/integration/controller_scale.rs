@@ -7,7 +7,7 @@ use isrlab_sim::protocol::controller::kraft::*;
 const BROKERS: u16 = 100;
 const PARTITIONS: u16 = 10_000;
 
-fn heartbeat(controller: &mut Controller, now_ms: i64, broker: u16) -> HeartbeatResponse {
+fn heartbeat(controller: &mut KraftController, now_ms: i64, broker: u16) -> HeartbeatResponse {
     let broker = BrokerId(broker);
     let heartbeat = BrokerHeartbeat {
         broker,
@@ -22,7 +22,7 @@ fn heartbeat(controller: &mut Controller, now_ms: i64, broker: u16) -> Heartbeat
 #[test]
 fn allocations_depend_only_on_the_changes() {
     let rules = ControllerRules::of(4, 4).unwrap();
-    let mut controller = Controller::new(rules, ControllerSettings::default());
+    let mut controller = KraftController::new(rules, ControllerSettings::default());
     for broker in 0..BROKERS {
         let registration = BrokerRegistration {
             broker: BrokerId(broker),

@@ -157,7 +157,7 @@ fn recorded_rules(sequence: &Sequence) -> ControllerRules {
 
 /// The controller, and the names that the recordings use.
 struct Harness {
-    controller: Controller,
+    controller: KraftController,
     topics: Vec<String>,
 }
 
@@ -171,7 +171,7 @@ impl Harness {
             ..Default::default()
         };
         Harness {
-            controller: Controller::new(recorded_rules(sequence), settings),
+            controller: KraftController::new(recorded_rules(sequence), settings),
             topics: Vec::new(),
         }
     }

@@ -5,9 +5,10 @@ pub mod zookeeper;
 
 use kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, ControllerSettings,
-    HeartbeatResponse, IsrChange, ManualElection, MetadataRecord, PartitionState, TopicSetting,
-    TopicSettings,
+    HeartbeatResponse, IsrChange, KraftController, ManualElection, MetadataRecord, PartitionState,
+    TopicSetting, TopicSettings,
 };
+use zookeeper::ZooKeeperController;
 
 use super::{Offset, TimeMs};
 use crate::property::Property;
@@ -67,11 +68,11 @@ impl ControllerRules {
 }
 
 /// The controller of a cluster. Both kinds write [`MetadataRecord`]s. The methods delegate to
-/// [`kraft::Controller`] or [`zookeeper::Controller`], which document the rules and errors.
+/// [`KraftController`] or [`ZooKeeperController`], which document the rules and errors.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Controller {
-    Kraft(kraft::Controller),
-    ZooKeeper(zookeeper::Controller),
+    Kraft(KraftController),
+    ZooKeeper(ZooKeeperController),
 }
 
 /// Delegates a call to either kind of controller.
@@ -88,10 +89,10 @@ impl Controller {
     pub fn new(rules: ControllerRules, settings: ControllerSettings) -> Self {
         match rules {
             ControllerRules::Kraft(rules) => {
-                Controller::Kraft(kraft::Controller::new(rules, settings))
+                Controller::Kraft(KraftController::new(rules, settings))
             }
             ControllerRules::ZooKeeper(rules) => {
-                Controller::ZooKeeper(zookeeper::Controller::new(rules, settings))
+                Controller::ZooKeeper(ZooKeeperController::new(rules, settings))
             }
         }
     }

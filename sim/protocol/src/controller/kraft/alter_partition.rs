@@ -1,7 +1,7 @@
 //! AlterPartition requests (`ReplicationControlManager.alterPartition`).
 
 use super::partition::{BrokerList, LeaderRecovery, PartitionState};
-use super::{BrokerEpoch, BrokerTransition, Controller, ControllerError};
+use super::{BrokerEpoch, BrokerTransition, ControllerError, KraftController};
 use crate::controller::{BrokerId, PartitionIndex};
 
 /// One partition of an AlterPartition request (KIP-497).
@@ -28,7 +28,7 @@ pub struct IsrMember {
     pub epoch: Option<BrokerEpoch>,
 }
 
-impl Controller {
+impl KraftController {
     /// Applies a leader's ISR change, and returns the new state.
     ///
     /// # Errors

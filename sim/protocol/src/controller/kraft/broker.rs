@@ -1,7 +1,7 @@
 //! Broker registration, heartbeats and fencing (`ClusterControlManager`, `BrokerHeartbeatManager`).
 
 use super::rules::{RestartRule, SessionRule};
-use super::{BrokerTransition, Controller, ControllerError, MetadataChange, PartitionState};
+use super::{BrokerTransition, ControllerError, KraftController, MetadataChange, PartitionState};
 use crate::controller::BrokerId;
 use crate::{Offset, TimeMs, UNKNOWN_OFFSET};
 
@@ -95,7 +95,7 @@ impl BrokerState {
     }
 }
 
-impl Controller {
+impl KraftController {
     /// Registers a broker process, which starts fenced. Returns its epoch.
     ///
     /// # Errors
@@ -283,7 +283,7 @@ impl Controller {
     /// KAFKA-13173: fences all brokers whose sessions have expired. Each decision uses the state
     /// from before any of them was fenced. If two decisions change a partition, the later one wins.
     pub(super) fn fence_by_old_state(&mut self, now_ms: TimeMs) {
-        let before = Controller {
+        let before = KraftController {
             records: Vec::new(),
             ..self.clone()
         };

@@ -1,7 +1,7 @@
 //! Manual and periodic leader elections (`ReplicationControlManager`).
 
 use super::partition::Election;
-use super::{BrokerTransition, Controller, ControllerError};
+use super::{BrokerTransition, ControllerError, KraftController};
 use crate::controller::{PartitionIndex, TopicIndex};
 
 /// The maximum number of elections in one run of a periodic task.
@@ -16,7 +16,7 @@ pub enum ManualElection {
     Unclean,
 }
 
-impl Controller {
+impl KraftController {
     /// Runs an operator's election (ElectLeaders).
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! Kafka's KRaft controller, 3.3 and later (`QuorumController`).
 //!
-//! [`Controller`] has one method per request. Its decisions become [`MetadataRecord`]s, which the
+//! [`KraftController`] has one method per request. Its decisions become [`MetadataRecord`]s, which the
 //! caller drains and delivers to the brokers.
 //!
 //! A broker is *active* if it is registered, unfenced and not in a controlled shutdown. The ELR is
@@ -45,7 +45,7 @@ use crate::property::Property;
 
 /// The active controller and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Controller {
+pub struct KraftController {
     rules: ControllerRules,
     settings: ControllerSettings,
     /// Indexed by [`BrokerId`]; `None` if the broker is not registered.
@@ -58,7 +58,7 @@ pub struct Controller {
     index: Index,
     tasks: Tasks,
     next_offset: Offset,
-    /// Records that [`Controller::take_records`] has not drained yet.
+    /// Records that [`KraftController::take_records`] has not drained yet.
     records: Vec<MetadataRecord>,
 }
 
@@ -88,9 +88,9 @@ impl BrokerTransition {
     }
 }
 
-impl Controller {
-    pub fn new(rules: ControllerRules, settings: ControllerSettings) -> Controller {
-        Controller {
+impl KraftController {
+    pub fn new(rules: ControllerRules, settings: ControllerSettings) -> KraftController {
+        KraftController {
             rules,
             settings,
             brokers: Vec::new(),
@@ -117,10 +117,10 @@ impl Controller {
         brokers: impl IntoIterator<Item = (BrokerId, BrokerState)>,
         min_insync_replicas: u32,
         partition: PartitionState,
-    ) -> Controller {
-        let mut controller = Controller {
+    ) -> KraftController {
+        let mut controller = KraftController {
             next_offset,
-            ..Controller::new(rules, settings)
+            ..KraftController::new(rules, settings)
         };
         for (broker, state) in brokers {
             let count = controller.brokers.len().max(broker.index() + 1);
@@ -293,7 +293,7 @@ impl Controller {
         }
     }
 
-    /// Like [`Controller::leave_isrs`], but also visits the partitions that had the broker in their
+    /// Like [`KraftController::leave_isrs`], but also visits the partitions that had the broker in their
     /// ELR before.
     fn leave_isrs_and_elrs(&mut self, broker: BrokerId, transition: BrokerTransition) {
         let in_elr = self.index.of(broker).in_elr.clone();

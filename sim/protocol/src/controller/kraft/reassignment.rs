@@ -1,10 +1,10 @@
 //! Partition reassignment (KIP-455).
 
 use super::partition::{BrokerList, Election, without};
-use super::{BrokerTransition, Controller, ControllerError};
+use super::{BrokerTransition, ControllerError, KraftController};
 use crate::controller::{BrokerId, PartitionIndex};
 
-impl Controller {
+impl KraftController {
     /// Starts to move a partition to other replicas. It keeps the old ones until the new ones have
     /// joined the ISR.
     ///

@@ -1,6 +1,6 @@
 //! The periodic tasks of the controller.
 
-use super::Controller;
+use super::KraftController;
 use super::rules::SessionRule;
 use crate::TimeMs;
 
@@ -37,7 +37,7 @@ pub(super) struct Tasks {
     unclean_ms: Option<TimeMs>,
 }
 
-impl Controller {
+impl KraftController {
     /// Runs the periodic tasks that are due: fencing, leader balancing and unclean elections.
     /// Returns when to call again. Call it after each request, too, because a request can schedule a
     /// task.

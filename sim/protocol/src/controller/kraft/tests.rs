@@ -82,7 +82,7 @@ fn released_rules() -> impl Strategy<Value = ControllerRules> {
 }
 
 struct Cluster {
-    controller: Controller,
+    controller: KraftController,
     now_ms: i64,
     incarnation: u32,
     /// Cancelling a reassignment uncleanly puts the first replica into the ISR, even a fenced one.
@@ -91,7 +91,7 @@ struct Cluster {
 
 impl Cluster {
     fn new(rules: ControllerRules) -> Cluster {
-        let controller = Controller::new(rules, ControllerSettings::default());
+        let controller = KraftController::new(rules, ControllerSettings::default());
         let mut cluster = Cluster {
             controller,
             now_ms: 0,
@@ -464,7 +464,12 @@ fn the_last_known_leader_is_kept_while_there_is_none() {
 }
 
 /// One partition on brokers 0 to 2, of which 2 is fenced.
-fn restored(rules: ControllerRules, leader: Option<u16>, isr: &[u16], elr: &[u16]) -> Controller {
+fn restored(
+    rules: ControllerRules,
+    leader: Option<u16>,
+    isr: &[u16],
+    elr: &[u16],
+) -> KraftController {
     let [replicas, isr, elr] =
         [&[0, 1, 2], isr, elr].map(|ids| ids.iter().copied().map(BrokerId).collect());
     let state = PartitionState {
@@ -475,7 +480,7 @@ fn restored(rules: ControllerRules, leader: Option<u16>, isr: &[u16], elr: &[u16
         ..Default::default()
     };
     let brokers = (0..3).map(|id| (BrokerId(id), BrokerState::registered(id.into(), 0, id == 2)));
-    Controller::restored(rules, ControllerSettings::default(), 10, brokers, 2, state)
+    KraftController::restored(rules, ControllerSettings::default(), 10, brokers, 2, state)
 }
 
 #[test]

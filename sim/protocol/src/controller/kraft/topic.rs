@@ -1,6 +1,6 @@
 //! Topics and their settings (`ReplicationControlManager`, `ConfigurationControlManager`).
 
-use super::{Controller, ControllerError, MetadataChange, Partition, PartitionState};
+use super::{ControllerError, KraftController, MetadataChange, Partition, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex, TopicIndex};
 
 /// The topic settings that the controller uses. `None` selects the cluster default.
@@ -38,7 +38,7 @@ pub(super) struct Topic {
     pub settings: TopicSettings,
 }
 
-impl Controller {
+impl KraftController {
     /// Creates a topic with one partition per assignment.
     ///
     /// # Errors

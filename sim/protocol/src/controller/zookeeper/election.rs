@@ -2,7 +2,7 @@
 
 use smallvec::smallvec;
 
-use super::{Controller, Partition};
+use super::{Partition, ZooKeeperController};
 use crate::controller::kraft::{
     BrokerList, ControllerError, LeaderRecovery, ManualElection, MetadataChange,
 };
@@ -11,7 +11,7 @@ use crate::controller::{BrokerId, PartitionIndex};
 /// `leader.imbalance.per.broker.percentage`.
 const IMBALANCE_PERCENT: usize = 10;
 
-impl Controller {
+impl ZooKeeperController {
     pub(super) fn partition_indexes(&self) -> impl Iterator<Item = PartitionIndex> + use<> {
         (0..self.partitions.len() as u32).map(PartitionIndex)
     }

@@ -1,7 +1,7 @@
 //! The ZooKeeper controller up to Kafka 3.9 (`KafkaController`), and the state in ZooKeeper.
 //!
 //! Brokers open sessions, and leaders up to 2.6 write their ISRs, even while there is no
-//! controller. The controller reacts in [`Controller::run_tasks`].
+//! controller. The controller reacts in [`ZooKeeperController::run_tasks`].
 //!
 //! A broker is *live* if the controller has seen its session. It is *active* if it is live and not
 //! in a controlled shutdown. Changes use KRaft's record types: `BrokerUnfenced` means that a broker
@@ -38,7 +38,7 @@ const SHUTDOWN_BACKOFF_MS: TimeMs = 5_000;
 const FIRST_BALANCE_MS: TimeMs = 5_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Controller {
+pub struct ZooKeeperController {
     rules: ControllerRules,
     settings: ControllerSettings,
     brokers: Vec<Broker>,
@@ -56,7 +56,7 @@ pub struct Controller {
     /// The number of the latest session of any broker. Session numbers serve as broker epochs.
     last_session: BrokerEpoch,
     next_offset: Offset,
-    /// Changes that [`Controller::take_records`] has not drained yet.
+    /// Changes that [`ZooKeeperController::take_records`] has not drained yet.
     records: Vec<MetadataRecord>,
 }
 
@@ -93,9 +93,9 @@ struct Partition {
     added: BrokerList,
 }
 
-impl Controller {
-    pub fn new(rules: ControllerRules, settings: ControllerSettings) -> Controller {
-        Controller {
+impl ZooKeeperController {
+    pub fn new(rules: ControllerRules, settings: ControllerSettings) -> ZooKeeperController {
+        ZooKeeperController {
             rules,
             settings,
             brokers: Vec::new(),

@@ -3,7 +3,7 @@
 //! Elections, ISR removals and reassignments read ZooKeeper again. Only the automatic preferred election of 2.6
 //! checks the controller's cache first.
 
-use super::Controller;
+use super::ZooKeeperController;
 use crate::TimeMs;
 use crate::controller::kraft::BrokerList;
 use crate::controller::{BrokerId, PartitionIndex};
@@ -41,7 +41,7 @@ impl Notifier {
     }
 }
 
-impl Controller {
+impl ZooKeeperController {
     /// Records that a leader has replaced the ISR `old` in ZooKeeper.
     pub(crate) fn record_isr_write(
         &mut self,

@@ -1,6 +1,6 @@
 //! Partition reassignment (`KafkaController.onPartitionReassignment`).
 
-use super::{Controller, Partition};
+use super::{Partition, ZooKeeperController};
 use crate::TimeMs;
 use crate::controller::kraft::{ControllerError, contains_all, without};
 use crate::controller::{BrokerId, PartitionIndex};
@@ -9,7 +9,7 @@ use crate::controller::{BrokerId, PartitionIndex};
 /// two writes to ZooKeeper.
 const REMOVAL_MS: TimeMs = 5;
 
-impl Controller {
+impl ZooKeeperController {
     pub(crate) fn is_reassigning(&self) -> bool {
         !self.reassigning.is_empty()
     }

@@ -12,12 +12,13 @@ fn ids(brokers: &[u16]) -> BrokerList {
 }
 
 /// A controller of this version with three brokers and a partition on all of them. Ticks begin at 0.
-fn controller(version: (u8, u8), allows_unclean: bool) -> Controller {
+fn controller(version: (u8, u8), allows_unclean: bool) -> ZooKeeperController {
     let settings = ControllerSettings {
         session_timeout_ms: 6_000,
         ..ControllerSettings::default()
     };
-    let mut controller = Controller::new(ControllerRules::of(version.0, version.1), settings);
+    let mut controller =
+        ZooKeeperController::new(ControllerRules::of(version.0, version.1), settings);
     for broker in 0..3 {
         register(&mut controller, 0, broker, 0).unwrap();
     }
@@ -27,7 +28,7 @@ fn controller(version: (u8, u8), allows_unclean: bool) -> Controller {
 }
 
 fn register(
-    controller: &mut Controller,
+    controller: &mut ZooKeeperController,
     now_ms: TimeMs,
     broker: u16,
     incarnation: u32,
@@ -41,7 +42,7 @@ fn register(
 }
 
 fn ping(
-    controller: &mut Controller,
+    controller: &mut ZooKeeperController,
     now_ms: TimeMs,
     broker: u16,
     want_shut_down: bool,
@@ -58,7 +59,7 @@ fn ping(
 }
 
 /// Lets time pass in which only these brokers send pings.
-fn pass(controller: &mut Controller, (from_ms, to_ms): (TimeMs, TimeMs), alive: &[u16]) {
+fn pass(controller: &mut ZooKeeperController, (from_ms, to_ms): (TimeMs, TimeMs), alive: &[u16]) {
     for now_ms in (from_ms..=to_ms).step_by(1_000) {
         for &broker in alive {
             ping(controller, now_ms, broker, false).unwrap();
@@ -68,7 +69,7 @@ fn pass(controller: &mut Controller, (from_ms, to_ms): (TimeMs, TimeMs), alive: 
 }
 
 fn alter(
-    controller: &mut Controller,
+    controller: &mut ZooKeeperController,
     leader: u16,
     (leader_epoch, partition_epoch): (i32, i32),
     isr: &[u16],
@@ -96,7 +97,7 @@ fn alter(
 }
 
 /// Leader, ISR and both epochs.
-fn state(controller: &Controller) -> (Option<u16>, Vec<u16>, i32, i32) {
+fn state(controller: &ZooKeeperController) -> (Option<u16>, Vec<u16>, i32, i32) {
     let state = controller.partition(FIRST).unwrap();
     let isr = state.isr.iter().map(|broker| broker.0).collect();
     (
