@@ -63,7 +63,7 @@ impl ConnectionId {
 pub struct ReplicaIndex(pub u32);
 
 /// The index of a fetcher among those of its broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FetcherIndex(pub u16);
 
 /// Counts the connections on a link, or the processes of a broker. Messages of earlier generations
@@ -84,6 +84,15 @@ index_types!(ConnectionId, ReplicaIndex, FetcherIndex);
 struct Socket {
     connection: ConnectionId,
     generation: Generation,
+}
+
+impl Socket {
+    fn message(self, body: Body) -> Message {
+        Message {
+            generation: self.generation,
+            body,
+        }
+    }
 }
 
 /// A timer of any node. It fires at the node that set it.
@@ -222,33 +231,16 @@ impl Context<'_> {
     }
 
     fn request(&mut self, socket: Socket, body: Body) {
-        self.effects.request(
-            socket.connection,
-            Message {
-                generation: socket.generation,
-                body,
-            },
-        );
+        self.effects
+            .request(socket.connection, socket.message(body));
     }
 
     fn respond(&mut self, socket: Socket, body: Body) {
-        self.effects.respond(
-            socket.connection,
-            Message {
-                generation: socket.generation,
-                body,
-            },
-            self.now,
-        );
+        self.effects
+            .respond(socket.connection, socket.message(body), self.now);
     }
 
     fn notify(&mut self, socket: Socket, body: Body) {
-        self.effects.notify(
-            socket.connection,
-            Message {
-                generation: socket.generation,
-                body,
-            },
-        );
+        self.effects.notify(socket.connection, socket.message(body));
     }
 }

@@ -34,7 +34,9 @@ impl Broker {
             for span in (cx.arena.records.history).spans(replica.term, expired.clone()) {
                 cx.emit(Event::Expired(replica.partition, span));
             }
-            self.activate_readers(index, cx);
+            self.process
+                .sessions
+                .activate_readers(index, &mut self.replicas, cx);
             self.replicas[index].expired_below = expired.end;
         }
         self.schedule_cleanup(cx.now + cx.config.settings.log_retention_check_interval, cx);

@@ -8,14 +8,14 @@
 
 use std::ops::Range;
 
-use super::session::Stage;
-use super::{Broker, BrokerTimer, Replica};
+use super::session::{Session, Sessions, Stage};
+use super::{Broker, BrokerTimer, Replica, Replicas};
 use crate::node::message::PARTITION_BYTES;
 use crate::node::replica::Reader;
 use crate::node::{
     Body, Config, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition,
-    FetchRequest, FetchResponse, FetchResult, KnownCause, Message, OffsetQuery, OffsetResult,
-    ReplicaIndex, Socket,
+    FetchRequest, FetchResponse, FetchResult, KnownCause, OffsetQuery, OffsetResult, ReplicaIndex,
+    Socket,
 };
 use crate::partition::{FetchError, check_leader, check_position};
 use crate::profile::{Defect, FetchSizeRule};
@@ -39,6 +39,9 @@ struct Budget {
     min_bytes: u64,
     max_wait: SimDuration,
     rule: FetchSizeRule,
+    /// The response cannot wait: it has an error, a divergence, or a new high watermark that the
+    /// follower must get.
+    is_urgent: bool,
 }
 
 impl Budget {
@@ -48,6 +51,7 @@ impl Budget {
             FetchClient::Follower(..) => Budget {
                 bytes: 0,
                 uncached: 0,
+                is_urgent: false,
                 left: settings.replica_fetch_response_max_bytes,
                 partition_max: settings.replica_fetch_max_bytes,
                 min_bytes: settings.replica_fetch_min_bytes,
@@ -57,6 +61,7 @@ impl Budget {
             FetchClient::Consumer(settings) => Budget {
                 bytes: 0,
                 uncached: 0,
+                is_urgent: false,
                 left: settings.fetch_max_bytes,
                 partition_max: settings.max_partition_fetch_bytes,
                 min_bytes: settings.fetch_min_bytes,
@@ -166,55 +171,6 @@ impl Replica {
         }
     }
 
-    /// Validates and reads. A follower reads up to the log end, a consumer up to the high watermark.
-    /// A follower that `is_throttled` gets no records.
-    fn read(
-        &self,
-        reader: &Reader,
-        client: FetchClient,
-        is_throttled: bool,
-        budget: &mut Budget,
-        cx: &Context<'_>,
-    ) -> FetchResult {
-        let position = reader.position;
-        let (diverging, end) = match client {
-            FetchClient::Consumer(settings) => (
-                self.validate_consumer(position, settings.checks_epochs, cx),
-                self.state.high_watermark(),
-            ),
-            FetchClient::Follower(..) => (
-                self.validate_follower(reader.slot, position, cx),
-                self.state.log_end_offset(),
-            ),
-        };
-        let bytes_before = budget.bytes;
-        let outcome = match diverging {
-            Ok(None) if is_throttled => FetchOutcome::Records(0),
-            Ok(None) => FetchOutcome::Records(budget.take(self, position.offset, end, cx)),
-            Ok(Some(epoch_end)) => FetchOutcome::Diverged(epoch_end),
-            Err(error) => FetchOutcome::Error(error),
-        };
-        let FollowerLog {
-            log_end_offset,
-            high_watermark,
-        } = self.log();
-        let FetchPosition {
-            partition,
-            leader_epoch,
-            ..
-        } = position;
-        FetchResult {
-            partition,
-            leader_epoch,
-            outcome,
-            bytes: u32::try_from(budget.bytes - bytes_before).unwrap_or(u32::MAX),
-            term: self.term,
-            log_start_offset: self.log_start_offset(),
-            log_end_offset,
-            high_watermark,
-        }
-    }
-
     /// Whether a reader with this result is fully caught up, so that further fetches only change
     /// the follower's last fetch time and last caught-up time.
     fn is_idle_for(&self, reader: &Reader, result: &FetchResult, config: &Config) -> bool {
@@ -234,6 +190,59 @@ impl Replica {
     }
 }
 
+impl Replicas {
+    /// Validates and reads. A follower reads up to the log end, a consumer up to the high watermark.
+    /// A follower that is throttled gets no records.
+    fn read(
+        &mut self,
+        index: ReplicaIndex,
+        reader: &Reader,
+        client: FetchClient,
+        budget: &mut Budget,
+        cx: &Context<'_>,
+    ) -> FetchResult {
+        let is_throttled = self.should_leader_throttle(index, reader, cx);
+        let (replica, position) = (&self[index], reader.position);
+        let (diverging, end) = match client {
+            FetchClient::Consumer(settings) => (
+                replica.validate_consumer(position, settings.checks_epochs, cx),
+                replica.state.high_watermark(),
+            ),
+            FetchClient::Follower(..) => (
+                replica.validate_follower(reader.slot, position, cx),
+                replica.state.log_end_offset(),
+            ),
+        };
+        let bytes_before = budget.bytes;
+        let outcome = match diverging {
+            Ok(None) if is_throttled => FetchOutcome::Records(0),
+            Ok(None) => FetchOutcome::Records(budget.take(replica, position.offset, end, cx)),
+            Ok(Some(epoch_end)) => FetchOutcome::Diverged(epoch_end),
+            Err(error) => FetchOutcome::Error(error),
+        };
+        budget.is_urgent |= diverging != Ok(None);
+        let FollowerLog {
+            log_end_offset,
+            high_watermark,
+        } = replica.log();
+        let FetchPosition {
+            partition,
+            leader_epoch,
+            ..
+        } = position;
+        FetchResult {
+            partition,
+            leader_epoch,
+            outcome,
+            bytes: u32::try_from(budget.bytes - bytes_before).unwrap_or(u32::MAX),
+            term: replica.term,
+            log_start_offset: replica.log_start_offset(),
+            log_end_offset,
+            high_watermark,
+        }
+    }
+}
+
 impl Broker {
     pub(super) fn on_fetch(&mut self, socket: Socket, request: FetchRequest, cx: &mut Context<'_>) {
         let is_follower = matches!(request.client, FetchClient::Follower(..));
@@ -244,7 +253,9 @@ impl Broker {
             }
             return;
         }
-        self.update_session(socket, request, cx);
+        self.process
+            .sessions
+            .update(socket, request, &mut self.replicas, cx);
         match cx.effects.occupy_handler() {
             Some(done) => self.set_timer(
                 done,
@@ -258,30 +269,30 @@ impl Broker {
     /// Does the first read of a fetch, then responds or waits for data. Only this read updates
     /// the follower's state.
     pub(super) fn serve_fetch(&mut self, socket: Socket, cx: &mut Context<'_>) {
-        let Socket {
-            connection,
-            generation,
-        } = socket;
-        let session = self.session(connection);
-        let is_current = (session.generation, session.stage) == (generation, Stage::Handling);
+        let connection = socket.connection;
+        let session = self.process.sessions.entry(connection);
+        let is_current = (session.socket, session.stage) == (socket, Stage::Handling);
         let Some(client) = session.client.filter(|_| is_current) else {
             return;
         };
         let is_follower = matches!(client, FetchClient::Follower(..));
         if is_follower {
             cx.emit(Event::FetchServed);
+            if cx.effects.emits_unchanged() {
+                self.process
+                    .sessions
+                    .emit_unchanged(connection, &self.replicas, cx);
+            }
         }
-        if is_follower && cx.effects.emits_unchanged() {
-            self.emit_unchanged(connection, cx);
-        }
-        let session = self.session(connection);
+        let session = self.process.sessions.entry(connection);
         (session.fetches, session.fetched_at) = (session.fetches + 1, cx.clock());
-        let (budget, must_respond) = self.read_session(connection, client, is_follower, cx);
-        if must_respond || budget.bytes >= budget.min_bytes || budget.max_wait.is_zero() {
-            return self.complete_fetch(connection, &budget, cx);
+        let budget = self.read_and_update(connection, client, cx);
+        let session = self.process.sessions.entry(connection);
+        if budget.is_urgent || budget.bytes >= budget.min_bytes || budget.max_wait.is_zero() {
+            return session.complete_fetch(&budget, &mut self.replicas, cx);
         }
         let deadline = cx.now + budget.max_wait;
-        self.session(connection).stage = Stage::Waiting(deadline);
+        session.stage = Stage::Waiting(deadline);
         self.set_expiry(connection, cx);
         if is_follower {
             cx.emit(Event::FetchWaits {
@@ -289,44 +300,39 @@ impl Broker {
                 deadline,
             });
             if budget.min_bytes > 1 {
-                self.complete_if_enough(connection, cx);
+                let session = self.process.sessions.entry(connection);
+                session.complete_if_enough(&mut self.replicas, cx);
             }
         }
     }
 
-    /// Reads the active partitions. Also returns whether the broker must respond immediately:
-    /// after an error, a divergence, or a new high watermark that the follower must get.
-    fn read_session(
+    /// Like [`Session::read`], but updates a follower's state after each partition.
+    fn read_and_update(
         &mut self,
         connection: ConnectionId,
         client: FetchClient,
-        updates_state: bool,
         cx: &mut Context<'_>,
-    ) -> (Budget, bool) {
-        let (mut budget, mut must_respond) = (Budget::of(client, cx.config), false);
-        let session = self.session(connection);
-        session.results.clear();
-        if session.active.is_empty() {
-            return (budget, must_respond);
-        }
+    ) -> Budget {
+        let session = self.process.sessions.entry(connection);
+        let (FetchClient::Follower(_, epoch), false) = (client, session.active.is_empty()) else {
+            return session.read(client, &mut self.replicas, cx);
+        };
+        let mut budget = Budget::of(client, cx.config);
         let (mut active, mut results) = (
             std::mem::take(&mut session.active),
             std::mem::take(&mut session.results),
         );
+        results.clear();
         active.sort_unstable();
         for &(_, index) in &active {
-            let reader = *self.reader(index, connection);
-            let is_throttled = self.should_leader_throttle(index, &reader, cx);
-            let result = self.replicas[index].read(&reader, client, is_throttled, &mut budget, cx);
-            must_respond |= !matches!(result.outcome, FetchOutcome::Records(_));
-            if let (FetchClient::Follower(_, epoch), true) = (client, updates_state) {
-                must_respond |= self.update_follower(index, &reader, epoch, &result, cx);
-            }
+            let reader = self.replicas[index].reader(connection);
+            let result = self.replicas.read(index, &reader, client, &mut budget, cx);
+            budget.is_urgent |= self.update_follower(index, &reader, epoch, &result, cx);
             results.push(result);
         }
-        let session = self.session(connection);
+        let session = self.process.sessions.entry(connection);
         (session.active, session.results) = (active, results);
-        (budget, must_respond)
+        budget
     }
 
     /// Updates a follower's state after a read. Returns whether it must get a new high watermark
@@ -349,7 +355,9 @@ impl Broker {
             return false;
         };
         let offset = position.offset;
-        self.record_unchanged_fetches(index, cx);
+        self.process
+            .sessions
+            .record_unchanged_fetches(&mut self.replicas[index], cx);
         let replica = &mut self.replicas[index];
         let (log, mut has_new_high_watermark) = (replica.log(), false);
         match result.outcome {
@@ -428,16 +436,69 @@ impl Broker {
         has_new_high_watermark && cx.config.profile.responds_on_new_high_watermark
     }
 
+    /// Sets a timer for the deadline of a waiting fetch, unless the session has a timer already.
+    fn set_expiry(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
+        let session = self.process.sessions.entry(connection);
+        if let (Stage::Waiting(deadline), false) = (session.stage, session.has_timer) {
+            session.has_timer = true;
+            let timer = BrokerTimer::FetchExpires(connection, session.socket.generation);
+            self.set_timer(deadline, timer, cx);
+        }
+    }
+
+    pub(super) fn on_fetch_expires(&mut self, socket: Socket, cx: &mut Context<'_>) {
+        let connection = socket.connection;
+        let session = self.process.sessions.entry(connection);
+        if session.socket == socket {
+            session.has_timer = false;
+            match session.stage {
+                Stage::Waiting(deadline) if deadline <= cx.now => {
+                    session.complete_waiting_fetch(&mut self.replicas, cx)
+                }
+                _ => self.set_expiry(connection, cx),
+            }
+        }
+    }
+
+    /// Handles a follower's OffsetForLeaderEpoch or ListOffsets request.
+    pub(super) fn on_offsets(
+        &mut self,
+        socket: Socket,
+        queries: Vec<OffsetQuery>,
+        cx: &mut Context<'_>,
+    ) {
+        let look_up = |query: OffsetQuery| {
+            let replica = &self.replicas[self.replicas.index_of(query.partition, cx)];
+            let result = replica
+                .check_leader(query.leader_epoch, cx.config.fences_followers())
+                .map(|()| OffsetResult {
+                    end_of_epoch: query
+                        .epoch
+                        .and_then(|epoch| replica.end_of_epoch(epoch, cx)),
+                    term: replica.term,
+                    log_start_offset: replica.log_start_offset(),
+                    log_end_offset: replica.state.log_end_offset(),
+                });
+            (query, result)
+        };
+        let body = if self.is_serving() {
+            Body::OffsetsResponse(queries.into_iter().map(look_up).collect())
+        } else {
+            Body::Closed
+        };
+        cx.respond(socket, body);
+    }
+}
+
+impl Sessions {
     /// Emits a `FetchRead` event for each inactive partition, which the current fetch skips.
-    fn emit_unchanged(&self, connection: ConnectionId, cx: &mut Context<'_>) {
+    fn emit_unchanged(&self, connection: ConnectionId, replicas: &Replicas, cx: &mut Context<'_>) {
         for &index in self
-            .process
-            .sessions
             .get(connection)
             .into_iter()
             .flat_map(|session| &session.members)
         {
-            let replica = &self.replicas[index];
+            let replica = &replicas[index];
             let reader = replica
                 .readers
                 .iter()
@@ -447,7 +508,7 @@ impl Broker {
             };
             let (partition, log, mut state) = (replica.partition, replica.log(), replica.state);
             for other in state.follower_slots() {
-                state.set_follower(other, self.follower(index, other, cx.config));
+                state.set_follower(other, self.follower(replica, other, cx.config));
             }
             let before = *state.follower(slot);
             state.set_follower(
@@ -468,147 +529,139 @@ impl Broker {
         }
     }
 
-    /// Sets a timer for the deadline of a waiting fetch, unless the session has a timer already.
-    fn set_expiry(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
-        let session = self.session(connection);
-        if let (Stage::Waiting(deadline), false) = (session.stage, session.has_timer) {
-            session.has_timer = true;
-            let timer = BrokerTimer::FetchExpires(connection, session.generation);
-            self.set_timer(deadline, timer, cx);
-        }
-    }
-
-    pub(super) fn on_fetch_expires(&mut self, socket: Socket, cx: &mut Context<'_>) {
-        let Socket {
-            connection,
-            generation,
-        } = socket;
-        let session = self.session(connection);
-        if session.generation == generation {
-            session.has_timer = false;
-            match session.stage {
-                Stage::Waiting(deadline) if deadline <= cx.now => {
-                    self.complete_waiting_fetch(connection, cx)
-                }
-                _ => self.set_expiry(connection, cx),
-            }
-        }
-    }
-
     /// Completes the waiting fetches of followers that have enough data after an append.
-    pub(super) fn wake_followers(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
-        for reader in 0..self.replicas[index].readers.len() {
+    pub fn wake_followers(
+        &mut self,
+        index: ReplicaIndex,
+        replicas: &mut Replicas,
+        cx: &mut Context<'_>,
+    ) {
+        for reader in 0..replicas[index].readers.len() {
             let Reader {
                 connection,
                 slot: Some(_),
                 ..
-            } = self.replicas[index].readers[reader]
+            } = replicas[index].readers[reader]
             else {
                 break;
             };
-            if matches!(self.session(connection).stage, Stage::Waiting(_)) {
-                self.complete_if_enough(connection, cx);
+            let session = self.entry(connection);
+            if matches!(session.stage, Stage::Waiting(_)) {
+                session.complete_if_enough(replicas, cx);
             }
-        }
-    }
-
-    /// Completes a follower's waiting fetch if `replica.fetch.min.bytes` are available. Each
-    /// partition counts for at most `replica.fetch.max.bytes` (`DelayedFetch.tryComplete`).
-    fn complete_if_enough(&mut self, connection: ConnectionId, cx: &mut Context<'_>) {
-        let (settings, mut bytes) = (&cx.config.settings, 0);
-        for member in 0..self.session(connection).active.len() {
-            let (_, index) = self.session(connection).active[member];
-            let reader = *self.reader(index, connection);
-            let offsets = reader.position.offset..self.replicas[index].state.log_end_offset();
-            if !offsets.is_empty() && !self.should_leader_throttle(index, &reader, cx) {
-                let (max, all) = (
-                    settings.replica_fetch_max_bytes,
-                    offsets.end - offsets.start,
-                );
-                let (count, size) = self.replicas[index].fit(offsets, max, &cx.arena.records);
-                bytes += if count == all { size } else { max };
-            }
-        }
-        if bytes >= settings.replica_fetch_min_bytes {
-            self.complete_waiting_fetch(connection, cx);
         }
     }
 
     /// Retries the waiting fetches of consumers after the high watermark moved or the leader
     /// resigned.
-    pub(super) fn wake_consumers(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
-        for reader in (0..self.replicas[index].readers.len()).rev() {
+    pub fn wake_consumers(
+        &mut self,
+        index: ReplicaIndex,
+        replicas: &mut Replicas,
+        cx: &mut Context<'_>,
+    ) {
+        for reader in (0..replicas[index].readers.len()).rev() {
             let Reader {
                 connection,
                 slot: None,
                 ..
-            } = self.replicas[index].readers[reader]
+            } = replicas[index].readers[reader]
             else {
                 break;
             };
-            let session = self.session(connection);
+            let session = self.entry(connection);
             let (Stage::Waiting(_), Some(client)) = (session.stage, session.client) else {
                 continue;
             };
-            let (budget, must_respond) = self.read_session(connection, client, false, cx);
-            if must_respond || budget.bytes >= budget.min_bytes {
-                self.complete_fetch(connection, &budget, cx);
+            let budget = session.read(client, replicas, cx);
+            if budget.is_urgent || budget.bytes >= budget.min_bytes {
+                session.complete_fetch(&budget, replicas, cx);
             }
+        }
+    }
+}
+
+impl Session {
+    /// Reads the active partitions.
+    #[inline]
+    fn read(&mut self, client: FetchClient, replicas: &mut Replicas, cx: &Context<'_>) -> Budget {
+        let mut budget = Budget::of(client, cx.config);
+        self.results.clear();
+        self.active.sort_unstable();
+        for &(_, index) in &self.active {
+            let reader = replicas[index].reader(self.socket.connection);
+            let result = replicas.read(index, &reader, client, &mut budget, cx);
+            self.results.push(result);
+        }
+        budget
+    }
+
+    /// Completes a follower's waiting fetch if `replica.fetch.min.bytes` are available. Each
+    /// partition counts for at most `replica.fetch.max.bytes` (`DelayedFetch.tryComplete`).
+    fn complete_if_enough(&mut self, replicas: &mut Replicas, cx: &mut Context<'_>) {
+        let (settings, mut bytes) = (&cx.config.settings, 0);
+        for &(_, index) in &self.active {
+            let reader = replicas[index].reader(self.socket.connection);
+            let offsets = reader.position.offset..replicas[index].state.log_end_offset();
+            if !offsets.is_empty() && !replicas.should_leader_throttle(index, &reader, cx) {
+                let (max, all) = (
+                    settings.replica_fetch_max_bytes,
+                    offsets.end - offsets.start,
+                );
+                let (count, size) = replicas[index].fit(offsets, max, &cx.arena.records);
+                bytes += if count == all { size } else { max };
+            }
+        }
+        if bytes >= settings.replica_fetch_min_bytes {
+            self.complete_waiting_fetch(replicas, cx);
         }
     }
 
     /// Responds to a waiting fetch with the data that is available now.
-    pub(super) fn complete_waiting_fetch(
-        &mut self,
-        connection: ConnectionId,
-        cx: &mut Context<'_>,
-    ) {
-        let Some(client) = self.session(connection).client else {
+    pub fn complete_waiting_fetch(&mut self, replicas: &mut Replicas, cx: &mut Context<'_>) {
+        let Some(client) = self.client else {
             return;
         };
-        let (budget, _) = self.read_session(connection, client, false, cx);
-        self.complete_fetch(connection, &budget, cx);
+        let budget = self.read(client, replicas, cx);
+        self.complete_fetch(&budget, replicas, cx);
     }
 
     /// Responds with the results of the latest read. Caught-up partitions become inactive.
-    fn complete_fetch(&mut self, connection: ConnectionId, budget: &Budget, cx: &mut Context<'_>) {
-        if self.has_throttled_replicas(ThrottleSide::Leader) {
-            self.record_response(connection, cx);
+    fn complete_fetch(&mut self, budget: &Budget, replicas: &mut Replicas, cx: &mut Context<'_>) {
+        self.stage = Stage::Idle;
+        let is_follower = matches!(self.client, Some(FetchClient::Follower(..)));
+        if is_follower && replicas.has_throttled(ThrottleSide::Leader) {
+            self.record_response(replicas, cx);
         }
-        let session = self.process.sessions.entry(connection);
-        session.stage = Stage::Idle;
-        let is_follower = matches!(session.client, Some(FetchClient::Follower(..)));
         let rotates =
             !is_follower || cx.config.profile.fetch_size_rule > FetchSizeRule::PartitionLimit;
-        let results = std::mem::replace(&mut session.results, cx.arena.results.take());
+        let results = std::mem::replace(&mut self.results, cx.arena.results.take());
         let (mut unvisited_results, mut changed) = (results.iter(), 0);
-        session.active.retain_mut(|(order, index)| {
+        self.active.retain_mut(|(order, index)| {
             let (replica, result) = (
-                &mut self.replicas[*index],
+                &mut replicas[*index],
                 unvisited_results
                     .next()
                     .expect("each active partition was read"),
             );
             let at = replica
-                .readers
-                .iter()
-                .position(|reader| reader.connection == connection)
+                .reader_index(self.socket.connection)
                 .expect("a member has a reader");
             let is_idle = replica.is_idle_for(&replica.readers[at], result, cx.config);
             changed += usize::from(replica.readers[at].is_changed_by(result));
             replica.readers[at].sent_high_watermark = result.high_watermark;
             // Partitions that returned records are read last next time (KIP-74).
             if rotates && result.records() > 0 {
-                session.next_order += 1;
-                *order = session.next_order;
+                self.next_order += 1;
+                *order = self.next_order;
             }
             (replica.readers[at].order, replica.readers[at].recorded) =
-                (*order, is_idle.then_some(session.fetches));
+                (*order, is_idle.then_some(self.fetches));
             !is_idle
         });
         let partitions = match cx.config.profile.has_fetch_sessions {
             true => changed,
-            false => session.members.len(),
+            false => self.members.len(),
         };
         let response = FetchResponse {
             results,
@@ -616,64 +669,22 @@ impl Broker {
             uncached_bytes: budget.uncached,
             partitions: is_follower.then_some(partitions),
         };
-        let message = Message {
-            generation: session.generation,
-            body: Body::FetchResponse(response),
-        };
+        let message = self.socket.message(Body::FetchResponse(response));
         // A later response stands for the work of the whole round, and needs no event of its own.
-        let visited = if is_follower {
-            session.members.len()
-        } else {
-            0
-        };
+        let visited = if is_follower { self.members.len() } else { 0 };
         let at = cx.now + cx.config.settings.fetch_cost(visited);
-        cx.effects.respond(connection, message, at);
+        cx.effects.respond(self.socket.connection, message, at);
     }
 
     /// Counts the throttled partitions of a response to a follower (`KafkaApis.sizeOfThrottledPartitions`).
     /// Kafka does so for every response, which keeps the windows of the quota moving.
-    fn record_response(&mut self, connection: ConnectionId, cx: &Context<'_>) {
-        let session = self.process.sessions.get(connection);
-        let Some(session) =
-            session.filter(|it| matches!(it.client, Some(FetchClient::Follower(..))))
-        else {
-            return;
-        };
-        let bytes = (session.active.iter().zip(&session.results))
+    fn record_response(&self, replicas: &mut Replicas, cx: &Context<'_>) {
+        let bytes = (self.active.iter().zip(&self.results))
             .filter(|&(&(_, index), result)| {
-                result.bytes > 0 && self.is_throttled(ThrottleSide::Leader, index)
+                result.bytes > 0 && replicas.is_throttled(ThrottleSide::Leader, index)
             })
             .map(|(_, result)| u64::from(result.bytes) + PARTITION_BYTES)
             .sum();
-        self.record_throttled(ThrottleSide::Leader, bytes, cx);
-    }
-
-    /// Handles a follower's OffsetForLeaderEpoch or ListOffsets request.
-    pub(super) fn on_offsets(
-        &mut self,
-        socket: Socket,
-        queries: Vec<OffsetQuery>,
-        cx: &mut Context<'_>,
-    ) {
-        let look_up = |query: OffsetQuery| {
-            let replica = &self.replicas[self.index_of(query.partition, cx)];
-            let result = replica
-                .check_leader(query.leader_epoch, cx.config.fences_followers())
-                .map(|()| OffsetResult {
-                    end_of_epoch: query
-                        .epoch
-                        .and_then(|epoch| replica.end_of_epoch(epoch, cx)),
-                    term: replica.term,
-                    log_start_offset: replica.log_start_offset(),
-                    log_end_offset: replica.state.log_end_offset(),
-                });
-            (query, result)
-        };
-        let body = if self.is_serving() {
-            Body::OffsetsResponse(queries.into_iter().map(look_up).collect())
-        } else {
-            Body::Closed
-        };
-        cx.respond(socket, body);
+        replicas.record_throttled(ThrottleSide::Leader, bytes, cx);
     }
 }

@@ -5,15 +5,16 @@
 //!
 //! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 
-use super::{Broker, BrokerTimer, Replica};
+use super::{Broker, BrokerTimer, Replica, Replicas};
 use crate::client::Deadline;
+use crate::controller::kraft::BrokerEpoch;
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::NO_EPOCH;
 use crate::node::replica::{FetchStage, Following, OffsetRequest};
 use crate::node::{
     Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
     FetchResult, FetcherIndex, Generation, Message, OffsetQuery, OffsetResult, Removal,
-    ReplicaIndex, Socket,
+    ReplicaIndex, Socket, Timer,
 };
 use crate::partition::FetchError;
 use crate::profile::Defect;
@@ -22,9 +23,18 @@ use crate::time::SimTime;
 use crate::truncation::{EndOfEpoch, TruncationStep, truncation_step};
 use crate::{FollowerLog, FollowerTruncation, Offset, TermId};
 
+/// The fetchers of one process (`ReplicaFetcherManager`).
+#[derive(Clone, Debug, Default)]
+pub(super) struct Fetchers(Vec<Fetcher>);
+
 /// One thread that fetches from one leader. It has at most one request in flight.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fetcher {
+    id: FetcherIndex,
+    /// The process that it belongs to.
+    incarnation: Generation,
+    /// The broker epoch that its fetches carry (KIP-903).
+    broker_epoch: Option<BrokerEpoch>,
     leader: BrokerId,
     /// Which of the `num.replica.fetchers` threads for this leader it is, from 0.
     number: u32,
@@ -135,6 +145,22 @@ impl Replica {
         }
     }
 
+    pub(super) fn truncate(&mut self, to: Offset, reason: Removal, cx: &mut Context<'_>) {
+        let (before, mut log) = (self.log(), self.log());
+        log.truncate_to(to);
+        self.state.set_log(log);
+        self.term = cx.arena.records.history.at(self.term, log.log_end_offset);
+        self.local_start_offset = self.local_start_offset.min(to);
+        self.expired_below = self.expired_below.min(to);
+        if log != before {
+            cx.emit(Event::Truncated {
+                replica: self,
+                before,
+                reason,
+            });
+        }
+    }
+
     fn truncation_for(&self, epoch_end: Option<EndOfEpoch>, cx: &Context<'_>) -> TruncationStep {
         let rule = cx.config.profile.follower_truncation;
         truncation_step(
@@ -155,7 +181,7 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> FetcherIndex {
         let number = cx.config.partitions[self.replicas[index].partition].fetcher;
-        let fetchers = &mut self.process.fetchers;
+        let fetchers = &mut self.process.fetchers.0;
         let existing = fetchers
             .iter()
             .position(|fetcher| (fetcher.leader, fetcher.number) == (leader, number));
@@ -167,6 +193,9 @@ impl Broker {
                 generation,
             };
             fetchers.push(Fetcher {
+                id: fetcher,
+                incarnation: self.incarnation,
+                broker_epoch: self.process.lifecycle.epoch,
                 leader,
                 number,
                 socket,
@@ -185,27 +214,18 @@ impl Broker {
     }
 
     pub fn start_fetcher(&self, fetcher: FetcherIndex, at: SimTime, cx: &mut Context<'_>) {
-        self.set_timer(
-            at,
-            BrokerTimer::Fetch(fetcher, self.process.fetchers[fetcher].timer_generation),
-            cx,
-        );
+        self.process.fetchers.0[fetcher].start(at, cx);
     }
 
     /// Returns a fetcher's connection; `None` if the current process has no such fetcher.
     pub fn fetcher_connection(&self, fetcher: FetcherIndex) -> Option<ConnectionId> {
-        Some(
-            self.process
-                .fetchers
-                .get(fetcher.index())?
-                .socket
-                .connection,
-        )
+        let fetcher = self.process.fetchers.0.get(fetcher.index())?;
+        Some(fetcher.socket.connection)
     }
 
     /// Returns the partitions that its fetchers leave out because of the throttle.
     pub fn throttled_partitions(&self) -> impl Iterator<Item = PartitionIndex> {
-        let replicas = self.process.fetchers.iter().flat_map(|it| &it.throttled);
+        let replicas = self.process.fetchers.0.iter().flat_map(|it| &it.throttled);
         replicas.map(|&index| self.replicas[index].partition)
     }
 
@@ -214,10 +234,13 @@ impl Broker {
     pub fn stall_replica(&mut self, index: ReplicaIndex, fault: u32, cx: &mut Context<'_>) -> bool {
         let (following, is_fetching) = (
             self.replicas[index].following,
-            self.fetches_from(index).is_some(),
+            self.process
+                .fetchers
+                .leader_of(&self.replicas[index])
+                .is_some(),
         );
         if is_fetching {
-            self.stop_fetching(index, cx);
+            self.process.fetchers.remove(index, &mut self.replicas, cx);
             let stage = FetchStage::Stalled(fault);
             self.replicas[index].following = following.map(|it| Following { stage, ..it });
             cx.emit(Event::RoleChanged(self.replicas[index].partition));
@@ -237,18 +260,10 @@ impl Broker {
         if let Some(following) = following.filter(|it| it.stage == FetchStage::Stalled(fault)) {
             following.stage = FetchStage::Joining;
             let id = following.fetcher;
-            self.process.fetchers[id].joining.push(index);
+            self.process.fetchers.0[id].joining.push(index);
             self.start_fetcher(id, cx.now, cx);
             cx.emit(Event::RoleChanged(self.replicas[index].partition));
         }
-    }
-
-    /// Returns the leader that a replica follows; `None` if it follows none or has failed.
-    pub(super) fn fetches_from(&self, index: ReplicaIndex) -> Option<BrokerId> {
-        let following = self.replicas[index].following.filter(|following| {
-            !matches!(following.stage, FetchStage::Failed | FetchStage::Stalled(_))
-        })?;
-        Some(self.process.fetchers[following.fetcher].leader)
     }
 
     /// Follows a leader in a new epoch.
@@ -256,7 +271,7 @@ impl Broker {
         let rule = cx.config.profile.follower_truncation;
         if rule == FollowerTruncation::ToHighWatermark {
             let to = self.replicas[index].state.high_watermark();
-            self.truncate(index, to, Removal::Truncation(Some(Defect::Kafka1211)), cx);
+            self.replicas[index].truncate(to, Removal::Truncation(Some(Defect::Kafka1211)), cx);
             cx.emit(Event::Reconciled {
                 replica: &self.replicas[index],
                 leader,
@@ -270,21 +285,72 @@ impl Broker {
             FetchStage::Joining,
             queries_epoch.then_some(OffsetRequest::OffsetForLeaderEpoch),
         );
-        if !self.process.fetchers[fetcher].is_busy {
+        if !self.process.fetchers.0[fetcher].is_busy {
             self.start_fetcher(fetcher, cx.now, cx);
         }
         cx.emit(Event::RoleChanged(self.replicas[index].partition));
     }
 
-    pub(super) fn stop_fetching(&mut self, index: ReplicaIndex, cx: &mut Context<'_>) {
-        let replica = &mut self.replicas[index];
+    /// Returns the next fetch of each idle fetcher whose leader passes `is_responsive`. For scripted
+    /// faults.
+    pub fn take_fetches(
+        &mut self,
+        is_responsive: impl Fn(BrokerId) -> bool,
+        cx: &mut Context<'_>,
+    ) -> Vec<(ConnectionId, Message)> {
+        self.process
+            .fetchers
+            .0
+            .iter_mut()
+            .filter(|it| !it.is_busy && !it.members.is_empty() && is_responsive(it.leader))
+            .map(|it| it.next_fetch(&self.replicas, cx))
+            .collect()
+    }
+}
+
+impl Fetchers {
+    pub fn get_mut(&mut self, id: FetcherIndex) -> &mut Fetcher {
+        &mut self.0[id]
+    }
+
+    /// Returns the fetcher of a connection, unless that is closed.
+    pub fn on_socket(&mut self, socket: Socket) -> Option<&mut Fetcher> {
+        self.0.iter_mut().find(|fetcher| fetcher.socket == socket)
+    }
+
+    /// Returns the fetcher of a response; `None` if the request has timed out, as after a long pause.
+    pub fn for_response(
+        &mut self,
+        socket: Socket,
+        replicas: &mut Replicas,
+        cx: &mut Context<'_>,
+    ) -> Option<&mut Fetcher> {
+        let fetcher = self.on_socket(socket)?;
+        let is_overdue = fetcher.disconnect_if_overdue(replicas, cx);
+        fetcher.timeout_at = None;
+        (!is_overdue).then_some(fetcher)
+    }
+
+    pub fn set_broker_epoch(&mut self, epoch: BrokerEpoch) {
+        for fetcher in &mut self.0 {
+            fetcher.broker_epoch = Some(epoch);
+        }
+    }
+
+    /// Returns the leader that a replica follows; `None` if it follows none or has failed.
+    pub fn leader_of(&self, replica: &Replica) -> Option<BrokerId> {
+        let following = replica.following.filter(|following| {
+            !matches!(following.stage, FetchStage::Failed | FetchStage::Stalled(_))
+        })?;
+        Some(self.0[following.fetcher].leader)
+    }
+
+    pub fn remove(&mut self, index: ReplicaIndex, replicas: &mut Replicas, cx: &mut Context<'_>) {
+        let replica = &mut replicas[index];
         let Some(following) = replica.following.take() else {
             return;
         };
-        let (fetcher, partition) = (
-            &mut self.process.fetchers[following.fetcher],
-            replica.partition,
-        );
+        let (fetcher, partition) = (&mut self.0[following.fetcher], replica.partition);
         for list in [
             &mut fetcher.changed,
             &mut fetcher.joining,
@@ -303,104 +369,69 @@ impl Broker {
             },
         );
     }
+}
 
-    pub(super) fn truncate(
-        &mut self,
-        index: ReplicaIndex,
-        to: Offset,
-        reason: Removal,
-        cx: &mut Context<'_>,
-    ) {
-        let replica = &mut self.replicas[index];
-        let (before, mut log) = (replica.log(), replica.log());
-        log.truncate_to(to);
-        replica.state.set_log(log);
-        replica.term = cx
-            .arena
-            .records
-            .history
-            .at(replica.term, log.log_end_offset);
-        replica.local_start_offset = replica.local_start_offset.min(to);
-        replica.expired_below = replica.expired_below.min(to);
-        if log != before {
-            cx.emit(Event::Truncated {
-                replica,
-                before,
-                reason,
-            });
-        }
+impl Fetcher {
+    fn set_timer(&self, at: SimTime, timer: BrokerTimer, cx: &mut Context<'_>) {
+        cx.effects
+            .set_timer(at, Timer::Broker(self.incarnation, timer));
     }
 
-    /// Returns the fetcher of a connection, unless that is closed.
-    fn fetcher_on(&self, socket: Socket) -> Option<FetcherIndex> {
-        let index = self
-            .process
-            .fetchers
-            .iter()
-            .position(|fetcher| fetcher.socket == socket)?;
-        Some(FetcherIndex(index as u16))
+    fn start(&self, at: SimTime, cx: &mut Context<'_>) {
+        self.set_timer(at, BrokerTimer::Fetch(self.id, self.timer_generation), cx);
     }
 
-    pub(super) fn on_fetch_timer(
+    pub fn on_timer(
         &mut self,
-        id: FetcherIndex,
         generation: Generation,
+        replicas: &mut Replicas,
         cx: &mut Context<'_>,
     ) {
-        if self.process.fetchers[id].timer_generation == generation {
-            self.resume_fetcher(id, cx);
+        if self.timer_generation == generation {
+            self.resume(replicas, cx);
         }
     }
 
     /// Adds back the replicas whose error backoff has ended, and sends a request unless busy.
-    fn resume_fetcher(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
-        let Fetcher {
-            delayed,
-            joining,
-            is_busy,
-            ..
-        } = &mut self.process.fetchers[id];
-        let first_resumed = joining.len();
-        joining.extend(
-            delayed
-                .extract_if(.., |&mut (until, _)| until <= cx.now)
-                .map(|(_, index)| index),
-        );
-        joining[first_resumed..].reverse();
-        if !*is_busy {
-            self.send_next(id, cx);
+    fn resume(&mut self, replicas: &mut Replicas, cx: &mut Context<'_>) {
+        let first_resumed = self.joining.len();
+        let resumed = self
+            .delayed
+            .extract_if(.., |&mut (until, _)| until <= cx.now);
+        self.joining.extend(resumed.map(|(_, index)| index));
+        self.joining[first_resumed..].reverse();
+        if !self.is_busy {
+            self.send_next(replicas, cx);
         }
     }
 
     /// Sends offset queries if a replica needs them, or else a fetch. A replica that needs another
     /// query waits until after the next fetch, or for a backoff if there is nothing to fetch.
-    fn send_next(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
-        let fetcher = &mut self.process.fetchers[id];
-        let has_queried = !fetcher.joining.is_empty() && std::mem::take(&mut fetcher.has_queried);
-        fetcher.joining.retain(|&index| {
-            let replica = &mut self.replicas[index];
+    fn send_next(&mut self, replicas: &mut Replicas, cx: &mut Context<'_>) {
+        let has_queried = !self.joining.is_empty() && std::mem::take(&mut self.has_queried);
+        self.joining.retain(|&index| {
+            let replica = &mut replicas[index];
             match replica.query() {
                 None => {
                     replica.set_stage(FetchStage::Fetching, None);
-                    fetcher.members.push(replica.partition);
-                    fetcher.changed.push(index);
-                    fetcher.may_lag = true;
+                    self.members.push(replica.partition);
+                    self.changed.push(index);
+                    self.may_lag = true;
                 }
                 Some(_) if has_queried => return true,
                 query => {
                     replica.set_stage(FetchStage::Querying, query);
-                    fetcher.querying.push(index);
+                    self.querying.push(index);
                 }
             }
             false
         });
-        if self.has_throttled_replicas(ThrottleSide::Follower) {
-            self.apply_throttle(id, cx);
+        if replicas.has_throttled(ThrottleSide::Follower) {
+            self.apply_throttle(replicas, cx);
         }
-        let fetcher = &mut self.process.fetchers[id];
-        if !fetcher.querying.is_empty() {
-            let queries = fetcher.querying.iter().map(|&index| {
-                let replica = &self.replicas[index];
+        if !self.querying.is_empty() {
+            let queries = self.querying.iter().map(|&index| {
+                let replica = &replicas[index];
                 let epoch = (replica.query() == Some(OffsetRequest::OffsetForLeaderEpoch))
                     .then(|| cx.arena.records.history.epoch(replica.term));
                 OffsetQuery {
@@ -409,78 +440,78 @@ impl Broker {
                     epoch,
                 }
             });
-            fetcher.is_busy = true;
-            cx.request(fetcher.socket, Body::Offsets(queries.collect()));
-            self.await_response(id, cx.now, cx);
-        } else if !fetcher.members.is_empty() {
-            if let Some(at) = cx.effects.fetch_time(fetcher.socket.connection) {
-                let (connection, message) = self.next_fetch(id, cx);
+            self.is_busy = true;
+            cx.request(self.socket, Body::Offsets(queries.collect()));
+            self.await_response(cx.now, cx);
+        } else if !self.members.is_empty() {
+            if let Some(at) = cx.effects.fetch_time(self.socket.connection) {
+                let (connection, message) = self.next_fetch(replicas, cx);
                 cx.effects.request(connection, message);
-                self.await_response(id, at, cx);
+                self.await_response(at, cx);
             }
         } else if has_queried {
-            self.start_fetcher(id, cx.now + cx.config.settings.replica_fetch_backoff, cx);
-        } else if !fetcher.throttled.is_empty() && fetcher.throttled_until <= cx.now {
+            self.start(cx.now + cx.config.settings.replica_fetch_backoff, cx);
+        } else if !self.throttled.is_empty() && self.throttled_until <= cx.now {
             let until = cx.now + cx.config.settings.replica_fetch_backoff;
-            fetcher.throttled_until = until;
-            self.start_fetcher(id, until, cx);
+            self.throttled_until = until;
+            self.start(until, cx);
         }
     }
 
     /// Leaves out the throttled replicas that lag while the quota is exceeded, and adds them back
     /// afterwards (`RemoteLeaderEndPoint.shouldFollowerThrottle`).
-    fn apply_throttle(&mut self, id: FetcherIndex, cx: &Context<'_>) {
-        let fetcher = &self.process.fetchers[id];
-        let candidates = if fetcher.may_lag {
-            &fetcher.members[..]
-        } else {
-            &[]
-        };
-        let mut lagging = Vec::from_iter(candidates.iter().map(|&it| self.index_of(it, cx)));
+    fn apply_throttle(&mut self, replicas: &mut Replicas, cx: &Context<'_>) {
+        let candidates = if self.may_lag { &self.members[..] } else { &[] };
+        let mut lagging = Vec::from_iter(candidates.iter().map(|&it| replicas.index_of(it, cx)));
         lagging.retain(|&index| {
-            self.is_throttled(ThrottleSide::Follower, index) && self.replicas[index].may_lag()
+            replicas.is_throttled(ThrottleSide::Follower, index) && replicas[index].may_lag()
         });
-        let has_lagging = !lagging.is_empty() || !fetcher.throttled.is_empty();
-        let is_exceeded = has_lagging && self.is_quota_exceeded(ThrottleSide::Follower, cx);
-        let (fetcher, replicas) = (&mut self.process.fetchers[id], &mut self.replicas);
-        fetcher.may_lag = has_lagging && !is_exceeded;
+        let has_lagging = !lagging.is_empty() || !self.throttled.is_empty();
+        let is_exceeded = has_lagging && replicas.is_quota_exceeded(ThrottleSide::Follower, cx);
+        self.may_lag = has_lagging && !is_exceeded;
         if !is_exceeded {
             // The fetcher keeps the order in which partitions take turns (`PartitionStates`).
             let served_by =
                 |&index: &ReplicaIndex| replicas[index].following.map(|it| it.served_by);
-            fetcher.throttled.sort_by_key(served_by);
-            for index in fetcher.throttled.drain(..) {
+            self.throttled.sort_by_key(served_by);
+            for index in self.throttled.drain(..) {
                 replicas[index].set_stage(FetchStage::Fetching, None);
-                fetcher.members.push(replicas[index].partition);
-                fetcher.changed.push(index);
+                self.members.push(replicas[index].partition);
+                self.changed.push(index);
             }
         } else if !lagging.is_empty() {
             for &index in &lagging {
                 replicas[index].set_stage(FetchStage::Joining, None);
-                fetcher.forgotten.push(replicas[index].partition);
+                self.forgotten.push(replicas[index].partition);
             }
-            fetcher.throttled.append(&mut lagging);
-            let is_member = |index: ReplicaIndex| replicas[index].is_at(id, FetchStage::Fetching);
-            fetcher.changed.retain(|&index| is_member(index));
-            fetcher.members.retain(|&partition| {
-                (cx.config.partitions[partition].replica_on(self.id)).is_some_and(is_member)
+            self.throttled.append(&mut lagging);
+            let is_member =
+                |index: ReplicaIndex| replicas[index].is_at(self.id, FetchStage::Fetching);
+            self.changed.retain(|&index| is_member(index));
+            self.members.retain(|&partition| {
+                (cx.config.partitions[partition].replica_on(replicas.broker)).is_some_and(is_member)
             });
         }
     }
 
     /// Counts the bytes of a throttled replica after it has appended them, and updates its lag
     /// (`ReplicaFetcherThread.processPartitionData`).
-    fn record_result(&mut self, index: ReplicaIndex, result: &FetchResult, cx: &Context<'_>) {
-        self.record_throttled(ThrottleSide::Follower, result.bytes.into(), cx);
-        let replica = &mut self.replicas[index];
+    fn record_result(
+        &mut self,
+        index: ReplicaIndex,
+        result: &FetchResult,
+        replicas: &mut Replicas,
+        cx: &Context<'_>,
+    ) {
+        replicas.record_throttled(ThrottleSide::Follower, result.bytes.into(), cx);
+        let replica = &mut replicas[index];
         let has_lag = replica.state.log_end_offset() < result.high_watermark;
         let (Some(following), Some(rules)) = (&mut replica.following, cx.config.profile.throttle)
         else {
             return;
         };
-        let fetcher = &mut self.process.fetchers[following.fetcher];
         if result.records() > 0 {
-            following.served_by = fetcher.fetches;
+            following.served_by = self.fetches;
         }
         following.has_lag = match rules.lag_without_records {
             _ if result.records() > 0 => Some(has_lag),
@@ -488,66 +519,48 @@ impl Broker {
             LagWithoutRecords::Kept => following.has_lag,
             LagWithoutRecords::UpdatedIfUnknown => following.has_lag.or(Some(has_lag)),
         };
-        fetcher.may_lag |= has_lag;
+        self.may_lag |= has_lag;
     }
 
-    fn await_response(&mut self, id: FetcherIndex, sent_at: SimTime, cx: &mut Context<'_>) {
-        self.process.fetchers[id].timeout_at = Some(sent_at + cx.config.settings.fetch_timeout());
-        self.set_timeout(id, cx);
+    fn await_response(&mut self, sent_at: SimTime, cx: &mut Context<'_>) {
+        self.timeout_at = Some(sent_at + cx.config.settings.fetch_timeout());
+        self.set_timeout(cx);
     }
 
-    fn set_timeout(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
-        let fetcher = &mut self.process.fetchers[id];
-        if let Some(at) = fetcher.timeout_at.filter(|&at| fetcher.timeout.arm(at)) {
-            self.set_timer(at, BrokerTimer::FetchTimeout(id), cx);
+    fn set_timeout(&mut self, cx: &mut Context<'_>) {
+        if let Some(at) = self.timeout_at.filter(|&at| self.timeout.arm(at)) {
+            self.set_timer(at, BrokerTimer::FetchTimeout(self.id), cx);
         }
     }
 
-    pub(super) fn on_fetch_timeout(&mut self, id: FetcherIndex, cx: &mut Context<'_>) {
-        if self.process.fetchers[id].timeout.fire(cx.now) && !self.disconnect_if_overdue(id, cx) {
-            self.set_timeout(id, cx);
+    pub fn on_timeout(&mut self, replicas: &mut Replicas, cx: &mut Context<'_>) {
+        if self.timeout.fire(cx.now) && !self.disconnect_if_overdue(replicas, cx) {
+            self.set_timeout(cx);
         }
     }
 
     /// Closes the fetcher's connection if a response is overdue (`BrokerBlockingSender`). Returns
     /// whether it was overdue.
-    fn disconnect_if_overdue(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> bool {
-        let Fetcher {
-            socket, timeout_at, ..
-        } = self.process.fetchers[id];
-        let is_overdue = timeout_at.is_some_and(|at| at <= cx.now);
+    fn disconnect_if_overdue(&mut self, replicas: &mut Replicas, cx: &mut Context<'_>) -> bool {
+        let is_overdue = self.timeout_at.is_some_and(|at| at <= cx.now);
         if is_overdue {
-            cx.notify(socket, Body::Closed);
-            self.on_fetcher_disconnected(socket, cx);
+            cx.notify(self.socket, Body::Closed);
+            self.on_disconnected(replicas, cx);
         }
         is_overdue
     }
 
-    /// Returns the fetcher of a response; `None` if the request has timed out, as after a long pause.
-    fn fetcher_for_response(
-        &mut self,
-        socket: Socket,
-        cx: &mut Context<'_>,
-    ) -> Option<FetcherIndex> {
-        let id = self
-            .fetcher_on(socket)
-            .filter(|&id| !self.disconnect_if_overdue(id, cx))?;
-        self.process.fetchers[id].timeout_at = None;
-        Some(id)
-    }
-
-    fn next_fetch(&mut self, id: FetcherIndex, cx: &mut Context<'_>) -> (ConnectionId, Message) {
-        let fetcher = &mut self.process.fetchers[id];
-        (fetcher.is_busy, fetcher.fetches) = (true, fetcher.fetches + 1);
+    fn next_fetch(&mut self, replicas: &Replicas, cx: &mut Context<'_>) -> (ConnectionId, Message) {
+        (self.is_busy, self.fetches) = (true, self.fetches + 1);
         let mut changed = cx.arena.positions.take();
-        changed.extend(fetcher.changed.drain(..).map(|index| {
+        changed.extend(self.changed.drain(..).map(|index| {
             let Replica {
                 partition,
                 leader_epoch,
                 term,
                 ref state,
                 ..
-            } = self.replicas[index];
+            } = replicas[index];
             FetchPosition {
                 partition,
                 leader_epoch,
@@ -556,109 +569,75 @@ impl Broker {
             }
         }));
         let request = FetchRequest {
-            client: FetchClient::Follower(self.id, self.process.lifecycle.epoch),
-            number: fetcher.fetches,
+            client: FetchClient::Follower(replicas.broker, self.broker_epoch),
+            number: self.fetches,
             partitions: match cx.config.profile.has_fetch_sessions {
-                true => changed.len() + fetcher.forgotten.len(),
-                false => fetcher.members.len(),
+                true => changed.len() + self.forgotten.len(),
+                false => self.members.len(),
             },
-            forgotten: std::mem::take(&mut fetcher.forgotten),
+            forgotten: std::mem::take(&mut self.forgotten),
             changed,
         };
-        let Socket {
-            connection,
-            generation,
-        } = fetcher.socket;
+        let connection = self.socket.connection;
         cx.emit(Event::Fetching {
             connection,
-            partitions: &fetcher.members,
+            partitions: &self.members,
         });
-        (
-            connection,
-            Message {
-                generation,
-                body: Body::Fetch(request),
-            },
-        )
+        (connection, self.socket.message(Body::Fetch(request)))
     }
 
-    /// Returns the next fetch of each idle fetcher whose leader passes `is_responsive`. For scripted
-    /// faults.
-    pub fn take_fetches(
+    pub fn on_fetch_response(
         &mut self,
-        is_responsive: impl Fn(BrokerId) -> bool,
-        cx: &mut Context<'_>,
-    ) -> Vec<(ConnectionId, Message)> {
-        let is_ready = |fetcher: &Fetcher| {
-            !fetcher.is_busy && !fetcher.members.is_empty() && is_responsive(fetcher.leader)
-        };
-        let all = (0..self.process.fetchers.len() as u16).map(FetcherIndex);
-        let ready: Vec<_> = all
-            .filter(|&id| is_ready(&self.process.fetchers[id]))
-            .collect();
-        ready
-            .into_iter()
-            .map(|id| self.next_fetch(id, cx))
-            .collect()
-    }
-
-    pub(super) fn on_fetch_response(
-        &mut self,
-        socket: Socket,
         results: Vec<FetchResult>,
+        replicas: &mut Replicas,
         cx: &mut Context<'_>,
     ) {
-        let Some(id) = self.fetcher_for_response(socket, cx) else {
-            return;
-        };
         // The append precedes the next fetch (`AbstractFetcherThread.processFetchRequest`).
         let written_at = results
             .iter()
             .any(|result| result.records() > 0)
             .then(|| cx.effects.write_to_disk())
             .flatten();
-        self.process.fetchers[id].writing = results;
+        self.writing = results;
         match written_at {
-            Some(at) => self.set_timer(at, BrokerTimer::FetchWritten(id, socket.generation), cx),
-            None => self.on_fetch_written(id, socket.generation, cx),
+            Some(at) => self.set_timer(
+                at,
+                BrokerTimer::FetchWritten(self.id, self.socket.generation),
+                cx,
+            ),
+            None => self.on_written(self.socket.generation, replicas, cx),
         }
     }
 
-    pub(super) fn on_fetch_written(
+    pub fn on_written(
         &mut self,
-        id: FetcherIndex,
         generation: Generation,
+        replicas: &mut Replicas,
         cx: &mut Context<'_>,
     ) {
-        if self.process.fetchers[id].socket.generation != generation {
+        if self.socket.generation != generation {
             return;
         }
-        let results = std::mem::take(&mut self.process.fetchers[id].writing);
+        let results = std::mem::take(&mut self.writing);
         for result in results
             .iter()
             .filter(|result| matches!(result.outcome, FetchOutcome::Records(_)))
         {
-            let index = self.index_of(result.partition, cx);
-            if self.replicas[index].is_at(id, FetchStage::Fetching) {
-                if self.replicas[index].skips_truncation(result, cx) {
+            let index = replicas.index_of(result.partition, cx);
+            let replica = &mut replicas[index];
+            if replica.is_at(self.id, FetchStage::Fetching) {
+                if replica.skips_truncation(result, cx) {
                     cx.emit(Event::Reconciled {
-                        replica: &self.replicas[index],
-                        leader: self.process.fetchers[id].leader,
+                        replica,
+                        leader: self.leader,
                         rule: Defect::Kafka7395,
                     });
                 }
-                self.replicas[index].replicate(
-                    result.term,
-                    result.records(),
-                    result.high_watermark,
-                    cx,
-                );
-                self.replicas[index].follow_log_start(result.log_start_offset, cx);
-                self.process.fetchers[id]
-                    .changed
-                    .extend((result.records() > 0).then_some(index));
-                if self.is_throttled(ThrottleSide::Follower, index) {
-                    self.record_result(index, result, cx);
+                replica.replicate(result.term, result.records(), result.high_watermark, cx);
+                replica.follow_log_start(result.log_start_offset, cx);
+                self.changed.extend((result.records() > 0).then_some(index));
+                if replicas.is_throttled(ThrottleSide::Follower, index) {
+                    self.record_result(index, result, replicas, cx);
                 }
             }
         }
@@ -667,24 +646,23 @@ impl Broker {
             .rev()
             .filter(|result| !matches!(result.outcome, FetchOutcome::Records(_)))
         {
-            let index = self.index_of(result.partition, cx);
-            if self.replicas[index].is_at(id, FetchStage::Fetching) {
-                self.on_fetch_refused(id, index, result, cx);
+            let index = replicas.index_of(result.partition, cx);
+            if replicas[index].is_at(self.id, FetchStage::Fetching) {
+                self.on_fetch_refused(index, result, &mut replicas[index], cx);
             }
         }
         cx.arena.results.put(results);
-        self.process.fetchers[id].is_busy = false;
-        self.send_next(id, cx);
+        self.is_busy = false;
+        self.send_next(replicas, cx);
     }
 
     fn on_fetch_refused(
         &mut self,
-        id: FetcherIndex,
         index: ReplicaIndex,
         result: &FetchResult,
+        replica: &mut Replica,
         cx: &mut Context<'_>,
     ) {
-        let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
         match result.outcome {
             FetchOutcome::Records(_) => {}
             FetchOutcome::Diverged(epoch_end) => {
@@ -698,16 +676,14 @@ impl Broker {
                         cx.emit(Event::FollowerLog { replica, before });
                     }
                 }
-                fetcher.changed.push(index);
+                self.changed.push(index);
                 let defect = (!cx.config.fences_followers()).then_some(Defect::Kip320FirstTry);
-                self.truncate(index, to, Removal::Truncation(defect), cx);
+                replica.truncate(to, Removal::Truncation(defect), cx);
             }
             FetchOutcome::Error(error) => {
-                fetcher
-                    .members
-                    .retain(|&member| member != replica.partition);
-                fetcher.forgotten.push(replica.partition);
-                self.on_error(id, index, error, result.leader_epoch, cx);
+                self.members.retain(|&member| member != replica.partition);
+                self.forgotten.push(replica.partition);
+                self.on_error(index, error, result.leader_epoch, replica, cx);
             }
         }
     }
@@ -715,17 +691,16 @@ impl Broker {
     /// Handles the error of a request that had `leader_epoch`.
     fn on_error(
         &mut self,
-        id: FetcherIndex,
         index: ReplicaIndex,
         error: FetchError,
         leader_epoch: i32,
+        replica: &mut Replica,
         cx: &mut Context<'_>,
     ) {
-        let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
         match error {
             FetchError::OffsetOutOfRange => {
                 replica.set_stage(FetchStage::Joining, Some(OffsetRequest::ListOffsets));
-                fetcher.joining.push(index);
+                self.joining.push(index);
             }
             FetchError::FencedLeaderEpoch if replica.leader_epoch == leader_epoch => {
                 replica.set_stage(FetchStage::Failed, None)
@@ -738,45 +713,43 @@ impl Broker {
             _ => {
                 let until = cx.now + cx.config.settings.replica_fetch_backoff;
                 replica.set_stage(FetchStage::Joining, replica.query());
-                fetcher.delayed.push((until, index));
-                self.start_fetcher(id, until, cx);
+                self.delayed.push((until, index));
+                self.start(until, cx);
             }
         }
     }
 
-    pub(super) fn on_offsets_response(
+    /// Returns `false` if the broker must halt.
+    pub fn on_offsets_response(
         &mut self,
-        socket: Socket,
         results: Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>,
+        replicas: &mut Replicas,
         cx: &mut Context<'_>,
-    ) {
-        let Some(id) = self.fetcher_for_response(socket, cx) else {
-            return;
-        };
-        self.process.fetchers[id].querying.clear();
+    ) -> bool {
+        self.querying.clear();
         for (query, result) in results {
-            let index = self.index_of(query.partition, cx);
+            let index = replicas.index_of(query.partition, cx);
+            let replica = &mut replicas[index];
             match result {
-                _ if !self.replicas[index].is_at(id, FetchStage::Querying) => {}
-                Err(error) => self.on_error(id, index, error, query.leader_epoch, cx),
-                Ok(result) if self.reconcile(id, index, &result, cx) => {}
-                Ok(_) => return self.halt(cx),
+                _ if !replica.is_at(self.id, FetchStage::Querying) => {}
+                Err(error) => self.on_error(index, error, query.leader_epoch, replica, cx),
+                Ok(result) if self.reconcile(index, &result, replica, cx) => {}
+                Ok(_) => return false,
             }
         }
-        let fetcher = &mut self.process.fetchers[id];
-        (fetcher.is_busy, fetcher.has_queried) = (false, !fetcher.joining.is_empty());
-        self.resume_fetcher(id, cx);
+        (self.is_busy, self.has_queried) = (false, !self.joining.is_empty());
+        self.resume(replicas, cx);
+        true
     }
 
     /// Truncates according to the leader's response. Returns `false` if the broker must halt.
     fn reconcile(
         &mut self,
-        id: FetcherIndex,
         index: ReplicaIndex,
         result: &OffsetResult,
+        replica: &mut Replica,
         cx: &mut Context<'_>,
     ) -> bool {
-        let replica = &self.replicas[index];
         let is_epoch_query = replica.query() == Some(OffsetRequest::OffsetForLeaderEpoch);
         let done = |to| TruncationStep {
             to,
@@ -803,20 +776,19 @@ impl Broker {
             FollowerTruncation::EpochEnd if is_epoch_query => Some(Defect::Kafka6361),
             _ => Some(Defect::Kafka7395),
         };
-        self.truncate(index, to, Removal::Truncation(defect), cx);
-        let (replica, fetcher) = (&mut self.replicas[index], &mut self.process.fetchers[id]);
+        replica.truncate(to, Removal::Truncation(defect), cx);
         let queries_again = next_epoch.is_some_and(|epoch| epoch != NO_EPOCH);
         replica.set_stage(
             FetchStage::Joining,
             queries_again.then_some(OffsetRequest::OffsetForLeaderEpoch),
         );
-        fetcher.joining.push(index);
+        self.joining.push(index);
         if !queries_again {
             replica.skip_deleted(result, cx);
             if let Some(rule) = defect {
                 cx.emit(Event::Reconciled {
                     replica,
-                    leader: fetcher.leader,
+                    leader: self.leader,
                     rule,
                 });
             }
@@ -828,31 +800,23 @@ impl Broker {
     ///
     /// The fetcher waits for two backoffs: one for its partitions, and one because it then has
     /// nothing to fetch. A new partition wakes it earlier.
-    pub(super) fn on_fetcher_disconnected(&mut self, socket: Socket, cx: &mut Context<'_>) {
-        let Some(id) = self.fetcher_on(socket) else {
-            return;
-        };
-        let members = self.process.fetchers[id]
+    pub fn on_disconnected(&mut self, replicas: &mut Replicas, cx: &mut Context<'_>) {
+        self.changed = self
             .members
             .iter()
-            .map(|&partition| self.index_of(partition, cx))
+            .map(|&partition| replicas.index_of(partition, cx))
             .collect();
-        let fetcher = &mut self.process.fetchers[id];
-        fetcher.querying.iter().for_each(|&index| {
-            let replica = &mut self.replicas[index];
+        self.querying.iter().for_each(|&index| {
+            let replica = &mut replicas[index];
             replica.set_stage(FetchStage::Joining, replica.query());
         });
-        fetcher.joining.append(&mut fetcher.querying);
-        fetcher.forgotten.clear();
-        fetcher.socket.generation = cx.effects.connect(fetcher.leader, fetcher.number).1;
-        (fetcher.changed, fetcher.has_queried, fetcher.timeout_at) = (members, false, None);
-        if std::mem::take(&mut fetcher.is_busy) {
-            fetcher.timer_generation.advance();
-            self.start_fetcher(
-                id,
-                cx.now + cx.config.settings.replica_fetch_backoff * 2,
-                cx,
-            );
+        self.joining.append(&mut self.querying);
+        self.forgotten.clear();
+        self.socket.generation = cx.effects.connect(self.leader, self.number).1;
+        (self.has_queried, self.timeout_at) = (false, None);
+        if std::mem::take(&mut self.is_busy) {
+            self.timer_generation.advance();
+            self.start(cx.now + cx.config.settings.replica_fetch_backoff * 2, cx);
         }
     }
 }

@@ -117,7 +117,9 @@ impl Broker {
             if cx.has(Defect::Kafka9672) && !state.isr().is_subset_of(state.replicas()) {
                 break;
             }
-            self.record_unchanged_fetches(index, cx);
+            self.process
+                .sessions
+                .record_unchanged_fetches(&mut self.replicas[index], cx);
             let late = self.late_members(index, cx);
             cx.emit(Event::IsrChecking {
                 replica: &self.replicas[index],
@@ -137,7 +139,7 @@ impl Broker {
         let replica = &self.replicas[index];
         let has_caught_up_pending_fetch = |&slot: &ReplicaSlot| {
             let leader_end = replica.state.follower(slot).last_fetch_leader_leo;
-            let offset = self.pending_fetch_offset(index, slot);
+            let offset = self.process.sessions.pending_fetch_offset(replica, slot);
             !cx.has(Defect::Kafka8733)
                 && leader_end != UNKNOWN_OFFSET
                 && offset.is_some_and(|offset| offset >= leader_end)
@@ -145,7 +147,7 @@ impl Broker {
         replica
             .state
             .out_of_sync_with(&replica.settings(cx.config), cx.clock(), |slot| {
-                self.pending_fetch_offset(index, slot)
+                self.process.sessions.pending_fetch_offset(replica, slot)
             })
             .iter()
             .filter(|slot| !has_caught_up_pending_fetch(slot))
@@ -153,7 +155,9 @@ impl Broker {
     }
 
     fn shrink_isr(&mut self, index: ReplicaIndex, late: ReplicaSet, cx: &mut Context<'_>) {
-        self.activate_readers(index, cx);
+        self.process
+            .sessions
+            .activate_readers(index, &mut self.replicas, cx);
         let replica = &mut self.replicas[index];
         let (settings, from) = (&replica.settings(cx.config), replica.state.high_watermark());
         let applies_now = if settings.uses_alter_partition {
@@ -213,7 +217,9 @@ impl Broker {
         isr: ReplicaSet,
         cx: &mut Context<'_>,
     ) {
-        self.activate_readers(index, cx);
+        self.process
+            .sessions
+            .activate_readers(index, &mut self.replicas, cx);
         let replica = &mut self.replicas[index];
         let from = replica.state.high_watermark();
         if replica
@@ -287,7 +293,7 @@ impl Broker {
         self.process.proposals.is_in_flight = false;
         let mut backs_off = false;
         for (proposal, result) in results {
-            let index = self.index_of(proposal.partition, cx);
+            let index = self.replicas.index_of(proposal.partition, cx);
             let replica = &mut self.replicas[index];
             // Newer metadata may have replaced the proposal.
             let key = |proposal: Proposal| {

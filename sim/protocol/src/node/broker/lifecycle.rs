@@ -7,7 +7,7 @@ use crate::controller::ControllerRules;
 use crate::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerError, HeartbeatResponse,
 };
-use crate::node::{Body, BrokerChangeKind, Context, Delay, Event, Message, Removal};
+use crate::node::{Body, BrokerChangeKind, Context, Delay, Event, Removal};
 use crate::profile::Defect;
 use crate::time::{SimDuration, SimTime};
 use crate::{FollowerLog, Offset};
@@ -181,6 +181,7 @@ impl Broker {
             return self.set_timer(cx.now + wait, BrokerTimer::Register, cx);
         };
         (lifecycle.epoch, lifecycle.failures, lifecycle.responded_at) = (Some(epoch), 0, cx.now);
+        self.process.fetchers.set_broker_epoch(epoch);
         if cx.has_zookeeper() {
             // The controller sends all roles again.
             self.process.metadata.needs_snapshot = true;
@@ -346,7 +347,7 @@ impl Broker {
             // to the ISR again.
             if cx.has_zookeeper() {
                 self.indices()
-                    .for_each(|index| self.stop_fetching(index, cx));
+                    .for_each(|index| self.process.fetchers.remove(index, &mut self.replicas, cx));
             }
         }
         let lifecycle = &self.process.lifecycle;
@@ -356,8 +357,7 @@ impl Broker {
     pub(super) fn hand_over(&mut self, cx: &mut Context<'_>) {
         let socket = self.controller_socket();
         for body in std::mem::take(&mut self.process.lifecycle.deferred) {
-            let generation = socket.generation;
-            self.on_message(socket.connection, Message { generation, body }, cx);
+            self.on_message(socket.connection, socket.message(body), cx);
         }
     }
 
@@ -381,7 +381,7 @@ impl Broker {
         self.clean_epoch = None;
         for index in self.indices() {
             self.replicas[index].checkpoint = 0;
-            self.truncate(index, 0, Removal::DiskLoss, cx);
+            self.replicas[index].truncate(0, Removal::DiskLoss, cx);
             self.replicas[index].reload(cx);
         }
     }
@@ -399,6 +399,7 @@ impl Broker {
     /// after a crash.
     fn stop(&mut self, clean_epoch: Option<BrokerEpoch>, disk: Disk<'_>, cx: &mut Context<'_>) {
         let process: Process = std::mem::take(&mut self.process);
+        self.replicas.reset_quotas();
         self.clean_epoch = clean_epoch;
         self.incarnation.advance();
         cx.notify(self.controller_socket(), Body::Closed);
@@ -421,7 +422,7 @@ impl Broker {
                     (0, Removal::DiskLoss)
                 }
             };
-            self.truncate(index, kept, reason, cx);
+            self.replicas[index].truncate(kept, reason, cx);
             self.replicas[index].reload(cx);
         }
         if let Some(wait) = process.lifecycle.restart_after {

@@ -118,7 +118,9 @@ impl Broker {
     /// Stores a new `min.insync.replicas`. As in Kafka, that alone does not move the high watermark.
     fn set_min_isr(&mut self, partition: PartitionIndex, value: u32, cx: &mut Context<'_>) {
         if let Some(index) = cx.config.partitions[partition].replica_on(self.id) {
-            self.activate_readers(index, cx);
+            self.process
+                .sessions
+                .activate_readers(index, &mut self.replicas, cx);
             self.replicas[index].min_insync_replicas = value;
             cx.emit(Event::RoleChanged(partition));
         }
@@ -147,7 +149,7 @@ impl Broker {
         state: &PartitionState,
         cx: &mut Context<'_>,
     ) {
-        let index = self.index_of(partition, cx);
+        let index = self.replicas.index_of(partition, cx);
         let replica = &self.replicas[index];
         let old = Epochs {
             leader: replica.leader_epoch,
@@ -180,9 +182,12 @@ impl Broker {
             RoleChange::Delete => return self.delete_replica(index, Removal::Reassignment, cx),
             RoleChange::BecomeLeader | RoleChange::UpdateLeader if fails => {
                 cx.emit(Event::Stalled(partition, Defect::Kafka16452));
-                return self.stop_fetching(index, cx);
+                return self.process.fetchers.remove(index, &mut self.replicas, cx);
             }
-            _ => self.activate_readers(index, cx),
+            _ => self
+                .process
+                .sessions
+                .activate_readers(index, &mut self.replicas, cx),
         }
         let replica = &mut self.replicas[index];
         (replica.leader_epoch, replica.partition_epoch) = (new.leader, new.partition);
@@ -193,7 +198,7 @@ impl Broker {
                 if replica.state.is_leading() && old.leader + 1 < new.leader {
                     self.on_missed_epoch(index, cx);
                 }
-                self.stop_fetching(index, cx);
+                self.process.fetchers.remove(index, &mut self.replicas, cx);
                 self.lead(index, isr, replicas, cx);
             }
             RoleChange::UpdateLeader => {
@@ -226,13 +231,13 @@ impl Broker {
                     && !state.isr.contains(&self.id) =>
             {
                 self.resign(index, cx);
-                self.stop_fetching(index, cx);
+                self.process.fetchers.remove(index, &mut self.replicas, cx);
             }
             RoleChange::BecomeFollower
                 if !self.keeps_following(index, state.leader, old.leader, cx) =>
             {
                 self.resign(index, cx);
-                self.stop_fetching(index, cx);
+                self.process.fetchers.remove(index, &mut self.replicas, cx);
                 // With KRaft it also follows a fenced leader (`applyLocalFollowersDelta`).
                 if let Some(leader) = state.leader.filter(|&leader| {
                     !cx.has_zookeeper() || self.process.metadata.active[leader].is_some()
@@ -257,7 +262,8 @@ impl Broker {
         let has_missed_epoch = old_epoch + 1 < replica.leader_epoch;
         let must_truncate =
             cx.config.fences_followers() || (has_missed_epoch && !cx.has(Defect::Kafka7164));
-        let same_leader = leader.filter(|&leader| self.fetches_from(index) == Some(leader));
+        let same_leader =
+            leader.filter(|&leader| self.process.fetchers.leader_of(replica) == Some(leader));
         let kept = same_leader.filter(|_| !must_truncate);
         if let Some(leader) = kept.filter(|_| has_missed_epoch) {
             cx.emit(Event::Reconciled {
@@ -330,7 +336,9 @@ impl Broker {
         if !self.replicas[index].state.is_leading() {
             return;
         }
-        self.activate_readers(index, cx);
+        self.process
+            .sessions
+            .activate_readers(index, &mut self.replicas, cx);
         let replica = &mut self.replicas[index];
         replica.state.become_follower();
         replica.term = cx
@@ -339,7 +347,9 @@ impl Broker {
             .history
             .at(replica.term, replica.state.log_end_offset());
         cx.emit(Event::Resigned(replica));
-        self.wake_consumers(index, cx);
+        self.process
+            .sessions
+            .wake_consumers(index, &mut self.replicas, cx);
         while let Some(waiter) = self.replicas[index].waiters.pop_front() {
             self.complete_batch(waiter.batch, Some(ProduceError::NotLeaderOrFollower), cx);
         }
@@ -348,7 +358,7 @@ impl Broker {
     /// Deletes a replica that a reassignment has removed.
     fn delete_replica(&mut self, index: ReplicaIndex, reason: Removal, cx: &mut Context<'_>) {
         self.resign(index, cx);
-        self.stop_fetching(index, cx);
+        self.process.fetchers.remove(index, &mut self.replicas, cx);
         let replica = &mut self.replicas[index];
         let (readers, deleted_below) =
             (std::mem::take(&mut replica.readers), replica.deleted_below);

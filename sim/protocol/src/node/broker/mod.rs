@@ -4,6 +4,9 @@
 //! (roles), `isr`, `produce`, `session` and `fetch` (the leader's side of a fetch), `fetcher` (the
 //! follower's side), `cleanup` (retention), `throttle` (replication quotas), and `script` (operator commands).
 //!
+//! `Sessions` and `Fetchers` own their state. They get the `Replicas` as an argument, and cannot
+//! reach the rest of the broker.
+//!
 //! A *link* is the path between two nodes that a `ConnectionId` names. Each new connection on a
 //! link has a new `Generation`.
 
@@ -18,30 +21,63 @@ mod script;
 mod session;
 mod throttle;
 
+use std::ops::{Deref, DerefMut};
+
 pub use lifecycle::Disk;
 
 pub use super::Replica;
 use super::replica::BatchId;
 use super::{
-    Body, ConnectionId, Context, FetcherIndex, Generation, Message, ReplicaIndex, Socket, Timer,
+    Body, Config, ConnectionId, Context, FetcherIndex, Generation, Message, ReplicaIndex, Socket,
+    Timer,
 };
-use crate::controller::BrokerId;
 use crate::controller::kraft::BrokerEpoch;
-use crate::quota::RateMeter;
+use crate::controller::{BrokerId, PartitionIndex};
 use crate::time::SimTime;
+use crate::{FollowerState, ReplicaSlot};
 
 #[derive(Clone, Debug)]
 pub struct Broker {
     id: BrokerId,
-    /// Every replica that it hosts at some time, in partition order.
-    replicas: Vec<Replica>,
+    replicas: Replicas,
     /// The broker epoch of its last process; `None` unless that had a controlled shutdown.
     clean_epoch: Option<BrokerEpoch>,
     /// Identifies the current process. Advances whenever a process ends.
     incarnation: Generation,
+    process: Process,
+}
+
+/// Every replica that a broker hosts at some time, in partition order, and their throttles.
+#[derive(Clone, Debug)]
+struct Replicas {
+    broker: BrokerId,
+    list: Vec<Replica>,
     /// Indexed by [`ThrottleSide`](crate::quota::ThrottleSide).
     throttles: [throttle::Throttle; 2],
-    process: Process,
+}
+
+impl Deref for Replicas {
+    type Target = Vec<Replica>;
+
+    fn deref(&self) -> &Vec<Replica> {
+        &self.list
+    }
+}
+
+impl DerefMut for Replicas {
+    fn deref_mut(&mut self) -> &mut Vec<Replica> {
+        &mut self.list
+    }
+}
+
+impl Replicas {
+    /// Returns the replica of a partition. Messages only name partitions that the broker hosts at
+    /// some time.
+    fn index_of(&self, partition: PartitionIndex, cx: &Context<'_>) -> ReplicaIndex {
+        cx.config.partitions[partition]
+            .replica_on(self.broker)
+            .expect("the broker hosts the partition")
+    }
 }
 
 /// The state that a crash loses.
@@ -53,10 +89,8 @@ struct Process {
     /// The partition lock that is held while an ISR write to ZooKeeper blocks.
     lock: Option<isr::Lock>,
     producers: produce::Connections,
-    sessions: ByConnection<session::Session>,
-    fetchers: Vec<fetcher::Fetcher>,
-    /// Indexed by [`ThrottleSide`](crate::quota::ThrottleSide).
-    quotas: [RateMeter; 2],
+    sessions: session::Sessions,
+    fetchers: fetcher::Fetchers,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,10 +187,13 @@ impl Broker {
         };
         Broker {
             id,
-            replicas,
+            replicas: Replicas {
+                broker: id,
+                list: replicas,
+                throttles: Default::default(),
+            },
             clean_epoch: None,
             incarnation: Generation::default(),
-            throttles: Default::default(),
             process,
         }
     }
@@ -167,6 +204,19 @@ impl Broker {
 
     pub fn replica(&self, index: ReplicaIndex) -> &Replica {
         &self.replicas[index]
+    }
+
+    /// Returns a leader's current state of a follower, including the fetches that skipped the
+    /// partition.
+    pub fn follower(
+        &self,
+        index: ReplicaIndex,
+        slot: ReplicaSlot,
+        config: &Config,
+    ) -> FollowerState {
+        self.process
+            .sessions
+            .follower(&self.replicas[index], slot, config)
     }
 
     pub fn incarnation(&self) -> Generation {
@@ -184,24 +234,40 @@ impl Broker {
             connection,
             generation,
         };
+        let is_serving = self.is_serving();
+        let (process, replicas) = (&mut self.process, &mut self.replicas);
         match body {
             Body::Produce(request) => self.on_produce(socket, request, cx),
             Body::Fetch(request) => self.on_fetch(socket, request, cx),
-            Body::FetchResponse(response) => self.on_fetch_response(socket, response.results, cx),
-            Body::Withdraw { partition, fetch } => self.on_withdraw(socket, partition, fetch, cx),
+            Body::FetchResponse(response) => {
+                if let Some(fetcher) = process.fetchers.for_response(socket, replicas, cx) {
+                    fetcher.on_fetch_response(response.results, replicas, cx);
+                }
+            }
+            Body::Withdraw { partition, fetch } => process
+                .sessions
+                .on_withdraw(socket, partition, fetch, replicas, cx),
             Body::Offsets(queries) => self.on_offsets(socket, queries, cx),
-            Body::OffsetsResponse(results) => self.on_offsets_response(socket, results, cx),
-            Body::Connect if self.is_serving() => {
-                self.process.producers.open(socket);
+            Body::OffsetsResponse(results) => {
+                if let Some(fetcher) = process.fetchers.for_response(socket, replicas, cx)
+                    && !fetcher.on_offsets_response(results, replicas, cx)
+                {
+                    self.halt(cx);
+                }
+            }
+            Body::Connect if is_serving => {
+                process.producers.open(socket);
                 cx.respond(socket, Body::Connected);
             }
             Body::Connect => cx.respond(socket, Body::Closed),
             Body::Closed => {
-                self.process.producers.close(socket);
-                self.close_session(connection, cx);
-                self.on_fetcher_disconnected(socket, cx);
+                process.producers.close(socket);
+                process.sessions.close(connection, replicas, cx);
+                if let Some(fetcher) = process.fetchers.on_socket(socket) {
+                    fetcher.on_disconnected(replicas, cx);
+                }
             }
-            Body::Metadata if self.is_serving() => {
+            Body::Metadata if is_serving => {
                 cx.respond(socket, Body::MetadataResponse(self.metadata_version()));
             }
             // The rest comes from the controller.
@@ -225,6 +291,7 @@ impl Broker {
 
     /// `incarnation` is the process that set the timer.
     pub fn on_timer(&mut self, incarnation: Generation, timer: BrokerTimer, cx: &mut Context<'_>) {
+        let (fetchers, replicas) = (&mut self.process.fetchers, &mut self.replicas);
         match timer {
             _ if incarnation != self.incarnation => {}
             BrokerTimer::Start => self.start(cx),
@@ -241,9 +308,9 @@ impl Broker {
             BrokerTimer::Cleanup => self.clean_up_logs(cx),
             BrokerTimer::AlterPartition => self.send_proposals(cx),
             BrokerTimer::Unlock => self.unlock(cx),
-            BrokerTimer::FetchTimeout(fetcher) => self.on_fetch_timeout(fetcher, cx),
-            BrokerTimer::FetchWritten(fetcher, generation) => {
-                self.on_fetch_written(fetcher, generation, cx)
+            BrokerTimer::FetchTimeout(id) => fetchers.get_mut(id).on_timeout(replicas, cx),
+            BrokerTimer::FetchWritten(id, generation) => {
+                fetchers.get_mut(id).on_written(generation, replicas, cx)
             }
             BrokerTimer::ProduceHandled(connection, generation) => self.on_produce_handled(
                 Socket {
@@ -266,7 +333,9 @@ impl Broker {
                 },
                 cx,
             ),
-            BrokerTimer::Fetch(fetcher, generation) => self.on_fetch_timer(fetcher, generation, cx),
+            BrokerTimer::Fetch(id, generation) => {
+                fetchers.get_mut(id).on_timer(generation, replicas, cx)
+            }
         }
         self.take_next_requests(cx);
     }
@@ -289,17 +358,5 @@ impl Broker {
 
     fn indices(&self) -> impl Iterator<Item = ReplicaIndex> + use<> {
         (0..self.replicas.len() as u32).map(ReplicaIndex)
-    }
-
-    /// Returns its replica of a partition. Messages only name partitions that it hosts at some
-    /// time.
-    fn index_of(
-        &self,
-        partition: crate::controller::PartitionIndex,
-        cx: &Context<'_>,
-    ) -> ReplicaIndex {
-        cx.config.partitions[partition]
-            .replica_on(self.id)
-            .expect("the broker hosts the partition")
     }
 }

@@ -247,7 +247,7 @@ impl Broker {
     /// Handles a batch, or queues it while a blocked ISR write holds its partition's lock.
     pub(super) fn dispatch_batch(&mut self, id: BatchId, cx: &mut Context<'_>) {
         let batch = self.request(id.socket).batches[id.index];
-        let index = self.index_of(batch.partition, cx);
+        let index = self.replicas.index_of(batch.partition, cx);
         if let Some(lock) = self
             .process
             .lock
@@ -266,7 +266,7 @@ impl Broker {
         batch: &ProduceBatch,
         cx: &mut Context<'_>,
     ) -> Result<(), ProduceError> {
-        let index = self.index_of(batch.partition, cx);
+        let index = self.replicas.index_of(batch.partition, cx);
         let replica = &self.replicas[index];
         replica
             .state
@@ -348,7 +348,9 @@ impl Broker {
             record_bytes: batch.bytes / batch.records,
             records: batch.records,
         };
-        self.activate_readers(index, cx);
+        self.process
+            .sessions
+            .activate_readers(index, &mut self.replicas, cx);
         let replica = &mut self.replicas[index];
         let (before, records) = (replica.log(), Offset::from(size.records));
         let has_risen = replica.state.append(
@@ -393,7 +395,9 @@ impl Broker {
         if has_risen {
             self.on_high_watermark(index, before.high_watermark, cx);
         }
-        self.wake_followers(index, cx);
+        self.process
+            .sessions
+            .wake_followers(index, &mut self.replicas, cx);
     }
 
     /// Completes waiting requests after the high watermark rose or the replica became leader.
@@ -404,7 +408,9 @@ impl Broker {
         from: Offset,
         cx: &mut Context<'_>,
     ) {
-        self.wake_consumers(index, cx);
+        self.process
+            .sessions
+            .wake_consumers(index, &mut self.replicas, cx);
         cx.emit(Event::HighWatermark {
             replica: &self.replicas[index],
             from,

@@ -15,7 +15,9 @@ impl Broker {
         before_offset: Offset,
         cx: &mut Context<'_>,
     ) {
-        self.activate_readers(index, cx);
+        self.process
+            .sessions
+            .activate_readers(index, &mut self.replicas, cx);
         self.replicas[index].deleted_below = before_offset;
     }
 
@@ -34,7 +36,7 @@ impl Broker {
     /// Deletes the high watermark checkpoints.
     pub fn delete_checkpoints(&mut self) -> bool {
         let had_any = self.replicas.iter().any(|replica| replica.checkpoint > 0);
-        for replica in &mut self.replicas {
+        for replica in self.replicas.iter_mut() {
             replica.checkpoint = 0;
             // A process reads the checkpoint when the replica gets its first role.
             if !replica.has_role() {
@@ -67,7 +69,9 @@ impl Broker {
             connection,
             generation: message.generation,
         };
-        self.update_session(socket, request, cx);
+        self.process
+            .sessions
+            .update(socket, request, &mut self.replicas, cx);
         self.serve_fetch(socket, cx);
         self.take_next_requests(cx);
     }
@@ -86,9 +90,11 @@ impl Broker {
             .then_some((index, slot))
         });
         let followed: Vec<_> = followed.collect();
-        followed
-            .iter()
-            .for_each(|&(index, _)| self.activate_readers(index, cx));
+        followed.iter().for_each(|&(index, _)| {
+            self.process
+                .sessions
+                .activate_readers(index, &mut self.replicas, cx)
+        });
         followed
     }
 

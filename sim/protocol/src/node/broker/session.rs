@@ -8,12 +8,12 @@
 //! A *reader* is a follower or consumer that has the partition in its session.
 //! A *slot* is the index of a replica among the replicas of its partition.
 
-use super::Broker;
+use super::{ByConnection, Replica, Replicas};
 use crate::controller::PartitionIndex;
 use crate::node::replica::Reader;
 use crate::node::{
     Config, ConnectionId, Context, FetchClient, FetchPosition, FetchRequest, FetchResult,
-    Generation, ReplicaIndex, Socket,
+    ReplicaIndex, Socket,
 };
 use crate::time::SimTime;
 use crate::{FollowerState, Offset, ReplicaSlot, TimeMs};
@@ -31,7 +31,7 @@ pub(super) enum Stage {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Session {
-    pub generation: Generation,
+    pub socket: Socket,
     pub client: Option<FetchClient>,
     pub stage: Stage,
     /// All partitions in the session, active or not.
@@ -54,129 +54,120 @@ pub(super) struct Session {
     pub results: Vec<FetchResult>,
 }
 
-impl Broker {
-    #[inline]
-    pub(super) fn session(&mut self, connection: ConnectionId) -> &mut Session {
-        self.process.sessions.entry(connection)
+/// The fetch sessions of one process (`FetchSessionCache`).
+pub(super) type Sessions = ByConnection<Session>;
+
+impl Replica {
+    /// Returns the index in `readers` of the reader with this link.
+    pub(super) fn reader_index(&self, connection: ConnectionId) -> Option<usize> {
+        self.readers
+            .iter()
+            .position(|reader| reader.connection == connection)
     }
 
-    pub(super) fn reader(&mut self, index: ReplicaIndex, connection: ConnectionId) -> &mut Reader {
-        let readers = &mut self.replicas[index].readers;
-        readers
-            .iter_mut()
-            .find(|reader| reader.connection == connection)
-            .expect("a member has a reader")
+    pub(super) fn reader(&self, connection: ConnectionId) -> Reader {
+        self.readers[self
+            .reader_index(connection)
+            .expect("a member has a reader")]
     }
+}
 
+impl Sessions {
     /// Returns the session of a socket. Closes that of an earlier connection on the same link.
-    fn session_of(
-        &mut self,
-        Socket {
-            connection,
-            generation,
-        }: Socket,
-        cx: &Context<'_>,
-    ) -> &mut Session {
-        if self.session(connection).generation != generation {
-            self.close_session(connection, cx);
+    fn open(&mut self, socket: Socket, replicas: &mut Replicas, cx: &Context<'_>) -> &mut Session {
+        if self.entry(socket.connection).socket != socket {
+            self.close(socket.connection, replicas, cx);
         }
-        let session = self.session(connection);
-        session.generation = generation;
+        let session = self.entry(socket.connection);
+        session.socket = socket;
         session
     }
 
-    pub(super) fn close_session(&mut self, connection: ConnectionId, cx: &Context<'_>) {
-        let Some(session) = self.process.sessions.get_mut(connection) else {
+    pub fn close(&mut self, connection: ConnectionId, replicas: &mut Replicas, cx: &Context<'_>) {
+        let Some(session) = self.get_mut(connection) else {
             return;
         };
         for index in std::mem::take(&mut session.members) {
-            self.remove_reader(index, connection, cx);
+            self.remove_reader(&mut replicas[index], connection, cx);
         }
-        let session = self.session(connection);
+        let session = self.entry(connection);
         *session = Session {
-            generation: session.generation,
+            socket: session.socket,
             ..Session::default()
         };
     }
 
-    fn remove_reader(&mut self, index: ReplicaIndex, connection: ConnectionId, cx: &Context<'_>) {
-        self.record_unchanged_fetches(index, cx);
-        self.replicas[index]
-            .readers
-            .retain(|reader| reader.connection != connection);
-    }
-
-    fn forget(&mut self, connection: ConnectionId, partition: PartitionIndex, cx: &Context<'_>) {
-        let Some(index) = cx.config.partitions[partition].replica_on(self.id) else {
+    fn forget(
+        &mut self,
+        connection: ConnectionId,
+        partition: PartitionIndex,
+        replicas: &mut Replicas,
+        cx: &Context<'_>,
+    ) {
+        let Some(index) = cx.config.partitions[partition].replica_on(replicas.broker) else {
             return;
         };
-        self.remove_reader(index, connection, cx);
-        let session = self.session(connection);
+        self.remove_reader(&mut replicas[index], connection, cx);
+        let session = self.entry(connection);
         session.members.retain(|&member| member != index);
         session.active.retain(|&(_, member)| member != index);
     }
 
     /// Removes a partition that the follower has stopped fetching. Requests with a sequence number
     /// up to `fetch` may still arrive, and must not add it again.
-    pub(super) fn on_withdraw(
+    pub fn on_withdraw(
         &mut self,
         socket: Socket,
         partition: PartitionIndex,
         fetch: u64,
+        replicas: &mut Replicas,
         cx: &mut Context<'_>,
     ) {
         let connection = socket.connection;
-        self.session_of(socket, cx)
+        self.open(socket, replicas, cx)
             .withdrawn
             .push((partition, fetch));
-        self.forget(connection, partition, cx);
-        let session = self.session(connection);
+        self.forget(connection, partition, replicas, cx);
+        let session = self.entry(connection);
         if matches!(session.stage, Stage::Waiting(_)) && session.members.is_empty() {
-            self.complete_waiting_fetch(connection, cx);
+            session.complete_waiting_fetch(replicas, cx);
         }
     }
 
     /// Applies the changes in a request to its session, which is then ready to be served.
-    pub(super) fn update_session(
+    pub fn update(
         &mut self,
         socket: Socket,
         request: FetchRequest,
+        replicas: &mut Replicas,
         cx: &mut Context<'_>,
     ) {
-        let (connection, session) = (socket.connection, self.session_of(socket, cx));
+        let (connection, session) = (socket.connection, self.open(socket, replicas, cx));
         session.stage = Stage::Handling;
         let mut withdrawn = std::mem::take(&mut session.withdrawn);
         withdrawn.retain(|&(_, fetch)| request.number <= fetch);
         withdrawn.sort_unstable();
-        let registration = |client| {
-            if let FetchClient::Follower(_, epoch) = client {
-                epoch
-            } else {
-                None
-            }
-        };
-        if session
-            .client
-            .replace(request.client)
-            .and_then(registration)
-            != registration(request.client)
+        // A follower has registered again.
+        if let (Some(FetchClient::Follower(_, old)), FetchClient::Follower(_, new)) =
+            (session.client.replace(request.client), request.client)
+            && old != new
         {
             session
                 .members
                 .clone()
                 .into_iter()
-                .for_each(|index| self.activate_readers(index, cx));
+                .for_each(|index| self.activate_readers(index, replicas, cx));
         }
         request
             .forgotten
             .iter()
-            .for_each(|&partition| self.forget(connection, partition, cx));
+            .for_each(|&partition| self.forget(connection, partition, replicas, cx));
         for &position in &request.changed {
             if withdrawn
                 .binary_search_by_key(&position.partition, |&(partition, _)| partition)
                 .is_err()
             {
-                self.set_position(connection, request.client, position, cx);
+                self.set_position(connection, request.client, position, replicas, cx);
             }
         }
         cx.arena.positions.put(request.changed);
@@ -187,19 +178,16 @@ impl Broker {
         connection: ConnectionId,
         client: FetchClient,
         position: FetchPosition,
+        replicas: &mut Replicas,
         cx: &Context<'_>,
     ) {
-        let index = self.index_of(position.partition, cx);
-        let readers = &mut self.replicas[index].readers;
-        if let Some(existing) = readers
-            .iter()
-            .position(|reader| reader.connection == connection)
-        {
-            self.activate(index, existing, cx);
-            self.replicas[index].readers[existing].position = position;
+        let index = replicas.index_of(position.partition, cx);
+        if let Some(existing) = replicas[index].reader_index(connection) {
+            self.activate(index, existing, replicas, cx);
+            replicas[index].readers[existing].position = position;
             return;
         }
-        let session = self.process.sessions.entry(connection);
+        let session = self.entry(connection);
         session.next_order += 1;
         let order = session.next_order;
         let slot = match client {
@@ -209,6 +197,7 @@ impl Broker {
             FetchClient::Consumer(_) => None,
         };
         let rank = |slot: Option<ReplicaSlot>| slot.unwrap_or(ReplicaSlot::MAX);
+        let readers = &mut replicas[index].readers;
         let at = readers.partition_point(|other| rank(other.slot) <= rank(slot));
         readers.insert(
             at,
@@ -227,34 +216,51 @@ impl Broker {
 
     /// Makes a partition active in all its sessions. Call this before any change of the replica
     /// that affects a fetch.
-    pub(super) fn activate_readers(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
-        (0..self.replicas[index].readers.len()).for_each(|reader| self.activate(index, reader, cx));
+    pub fn activate_readers(
+        &mut self,
+        index: ReplicaIndex,
+        replicas: &mut Replicas,
+        cx: &Context<'_>,
+    ) {
+        (0..replicas[index].readers.len())
+            .for_each(|reader| self.activate(index, reader, replicas, cx));
     }
 
-    fn activate(&mut self, index: ReplicaIndex, reader: usize, cx: &Context<'_>) {
-        if self.replicas[index].readers[reader].recorded.is_some() {
-            self.record_unchanged_fetch(index, reader, cx.config);
-            let reader = &mut self.replicas[index].readers[reader];
+    fn activate(
+        &mut self,
+        index: ReplicaIndex,
+        reader: usize,
+        replicas: &mut Replicas,
+        cx: &Context<'_>,
+    ) {
+        if replicas[index].readers[reader].recorded.is_some() {
+            self.record_unchanged_fetch(&mut replicas[index], reader, cx.config);
+            let reader = &mut replicas[index].readers[reader];
             reader.recorded = None;
-            self.process
-                .sessions
-                .entry(reader.connection)
+            self.entry(reader.connection)
                 .active
                 .push((reader.order, index));
         }
     }
 
-    /// Updates the followers' fetch and caught-up times for the fetches that skipped the partition.
-    pub(super) fn record_unchanged_fetches(&mut self, index: ReplicaIndex, cx: &Context<'_>) {
-        (0..self.replicas[index].readers.len())
-            .for_each(|reader| self.record_unchanged_fetch(index, reader, cx.config));
+    fn remove_reader(&self, replica: &mut Replica, connection: ConnectionId, cx: &Context<'_>) {
+        self.record_unchanged_fetches(replica, cx);
+        replica
+            .readers
+            .retain(|reader| reader.connection != connection);
     }
 
-    fn record_unchanged_fetch(&mut self, index: ReplicaIndex, reader: usize, config: &Config) {
-        let entry = self.replicas[index].readers[reader];
-        if let Some((slot, served, state)) = self.after_unchanged_fetches(index, &entry, config) {
-            self.replicas[index].state.set_follower(slot, state);
-            self.replicas[index].readers[reader].recorded = Some(served);
+    /// Updates the followers' fetch and caught-up times for the fetches that skipped the partition.
+    pub fn record_unchanged_fetches(&self, replica: &mut Replica, cx: &Context<'_>) {
+        (0..replica.readers.len())
+            .for_each(|reader| self.record_unchanged_fetch(replica, reader, cx.config));
+    }
+
+    fn record_unchanged_fetch(&self, replica: &mut Replica, reader: usize, config: &Config) {
+        let entry = replica.readers[reader];
+        if let Some((slot, served, state)) = self.after_unchanged_fetches(replica, &entry, config) {
+            replica.state.set_follower(slot, state);
+            replica.readers[reader].recorded = Some(served);
         }
     }
 
@@ -262,16 +268,16 @@ impl Broker {
     /// fetches that skipped its partition. `None` if there were no such fetches.
     fn after_unchanged_fetches(
         &self,
-        index: ReplicaIndex,
+        replica: &Replica,
         reader: &Reader,
         config: &Config,
     ) -> Option<(ReplicaSlot, u64, FollowerState)> {
-        let (replica, slot, recorded) = (&self.replicas[index], reader.slot?, reader.recorded?);
+        let (slot, recorded) = (reader.slot?, reader.recorded?);
         let Session {
             fetches: served,
             fetched_at: now,
             ..
-        } = *self.process.sessions.get(reader.connection)?;
+        } = *self.get(reader.connection)?;
         let state = &replica.state;
         (served > recorded).then(|| {
             (
@@ -284,32 +290,22 @@ impl Broker {
 
     /// Returns a leader's current state of a follower, including the fetches that skipped the
     /// partition.
-    pub fn follower(
-        &self,
-        index: ReplicaIndex,
-        slot: ReplicaSlot,
-        config: &Config,
-    ) -> FollowerState {
-        let replica = &self.replicas[index];
+    pub fn follower(&self, replica: &Replica, slot: ReplicaSlot, config: &Config) -> FollowerState {
         let mut readers = replica
             .readers
             .iter()
             .filter(|reader| reader.slot == Some(slot));
-        let later = readers.find_map(|reader| self.after_unchanged_fetches(index, reader, config));
+        let later =
+            readers.find_map(|reader| self.after_unchanged_fetches(replica, reader, config));
         later.map_or(*replica.state.follower(slot), |(.., state)| state)
     }
 
     /// Returns the offset of a follower's fetch that has no response yet.
-    pub(super) fn pending_fetch_offset(
-        &self,
-        index: ReplicaIndex,
-        slot: ReplicaSlot,
-    ) -> Option<Offset> {
-        let reader = self.replicas[index]
+    pub fn pending_fetch_offset(&self, replica: &Replica, slot: ReplicaSlot) -> Option<Offset> {
+        let reader = replica
             .readers
             .iter()
             .find(|reader| reader.slot == Some(slot))?;
-        (self.process.sessions.get(reader.connection)?.stage != Stage::Idle)
-            .then_some(reader.position.offset)
+        (self.get(reader.connection)?.stage != Stage::Idle).then_some(reader.position.offset)
     }
 }

@@ -3,10 +3,10 @@
 //! A broker has one quota as a leader and one as a follower. Each counts the bytes of all throttled
 //! replicas. While it is exceeded, the broker holds back those of them that are not in sync.
 
-use super::Broker;
+use super::{Broker, Replicas};
 use crate::node::replica::Reader;
 use crate::node::{Context, ReplicaIndex};
-use crate::quota::ThrottleSide;
+use crate::quota::{RateMeter, ThrottleSide};
 use crate::time::{SimDuration, SimTime};
 
 /// The settings and the statistics of one side. They survive a restart; the counted bytes do not.
@@ -19,51 +19,65 @@ pub(super) struct Throttle {
     /// The time of the latest check, if that found the quota exceeded.
     exceeded_at: Option<SimTime>,
     limited: SimDuration,
+    meter: RateMeter,
 }
 
 impl Broker {
     /// Sets a rate in bytes per second, or removes it. The bytes that were counted so far remain.
     pub fn set_throttle_rate(&mut self, side: ThrottleSide, rate: Option<u64>) {
-        self.throttles[side as usize].rate = rate;
+        self.replicas.throttles[side as usize].rate = rate;
     }
 
     /// Adds a replica to those that the rate of this side applies to.
     pub fn throttle_replica(&mut self, side: ThrottleSide, index: ReplicaIndex) {
-        let is_throttled = &mut self.throttles[side as usize].replicas;
-        is_throttled.resize(self.replicas.len(), false);
+        let count = self.replicas.len();
+        let is_throttled = &mut self.replicas.throttles[side as usize].replicas;
+        is_throttled.resize(count, false);
         is_throttled[index] = true;
     }
 
     /// Returns for how long the throttle of this side has held back replicas.
     pub fn throttled_time(&self, side: ThrottleSide) -> SimDuration {
-        self.throttles[side as usize].limited
+        self.replicas.throttles[side as usize].limited
+    }
+}
+
+impl Replicas {
+    /// Forgets the counted bytes, which end with the process.
+    pub fn reset_quotas(&mut self) {
+        for throttle in &mut self.throttles {
+            throttle.meter = RateMeter::default();
+        }
     }
 
     #[inline]
-    pub(super) fn has_throttled_replicas(&self, side: ThrottleSide) -> bool {
+    pub fn has_throttled(&self, side: ThrottleSide) -> bool {
         !self.throttles[side as usize].replicas.is_empty()
     }
 
     #[inline]
-    pub(super) fn is_throttled(&self, side: ThrottleSide, index: ReplicaIndex) -> bool {
+    pub fn is_throttled(&self, side: ThrottleSide, index: ReplicaIndex) -> bool {
         self.throttles[side as usize].replicas.get(index.index()) == Some(&true)
     }
 
     /// Counts bytes of throttled replicas, whether these are in sync or not.
-    pub(super) fn record_throttled(&mut self, side: ThrottleSide, bytes: u64, cx: &Context<'_>) {
+    pub fn record_throttled(&mut self, side: ThrottleSide, bytes: u64, cx: &Context<'_>) {
         if let Some(rules) = cx.config.profile.throttle {
             let windows = cx.config.settings.quota_windows;
-            self.process.quotas[side as usize].record(bytes, cx.clock(), windows, rules);
+            self.throttles[side as usize]
+                .meter
+                .record(bytes, cx.clock(), windows, rules);
         }
     }
 
     /// Checks the quota for a replica that is throttled and not in sync.
-    pub(super) fn is_quota_exceeded(&mut self, side: ThrottleSide, cx: &Context<'_>) -> bool {
+    pub fn is_quota_exceeded(&mut self, side: ThrottleSide, cx: &Context<'_>) -> bool {
         let (throttle, settings) = (&mut self.throttles[side as usize], &cx.config.settings);
-        let meter = &mut self.process.quotas[side as usize];
         let is_exceeded =
             (throttle.rate.zip(cx.config.profile.throttle)).is_some_and(|(rate, rules)| {
-                meter.exceeds(rate, cx.clock(), settings.quota_windows, rules)
+                throttle
+                    .meter
+                    .exceeds(rate, cx.clock(), settings.quota_windows, rules)
             });
         if let Some(at) = throttle.exceeded_at {
             // An idle fetcher checks at least this often. A longer gap has another reason, such as
@@ -78,13 +92,13 @@ impl Broker {
     /// Whether the leader withholds the records that it has for a follower outside the ISR
     /// (`ReplicaManager.shouldLeaderThrottle`).
     #[inline]
-    pub(super) fn should_leader_throttle(
+    pub fn should_leader_throttle(
         &mut self,
         index: ReplicaIndex,
         reader: &Reader,
         cx: &Context<'_>,
     ) -> bool {
-        let state = &self.replicas[index].state;
+        let state = &self[index].state;
         self.is_throttled(ThrottleSide::Leader, index)
             && reader.slot.is_some_and(|slot| !state.isr().contains(slot))
             && state.is_leading()
