@@ -2,24 +2,24 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{IsrChange, IsrChangeKind, Observer, RunOptions};
+use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, RunOptions};
+use isrlab_sim::engine::SimTime;
 
 #[derive(Default)]
 struct IsrLog {
     kinds: Vec<IsrChangeKind>,
 }
 
-// `Observer` has a method for each kind of event. All do nothing by default.
+// Every observer gets the changes. `Observer::interest` asks for the frequent events.
 impl Observer for IsrLog {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        for replica in &change.replicas {
-            let (broker, cause) = (replica.broker, replica.cause.name());
-            println!(
-                "{}: {:?}, broker {broker}, cause {cause}",
-                change.at, change.kind
-            );
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Change(Change::Isr(change)) = event {
+            for replica in &change.replicas {
+                let (broker, cause) = (replica.broker, replica.cause.name());
+                println!("{}: {:?}, broker {broker}, cause {cause}", at, change.kind);
+            }
+            self.kinds.push(change.kind);
         }
-        self.kinds.push(change.kind);
     }
 }
 

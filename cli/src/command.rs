@@ -9,7 +9,7 @@ use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
 use crate::runs::{ReplayArgs, SweepArgs};
 use crate::shrink::ShrinkArgs;
-use crate::trace_args::TraceArgs;
+use crate::trace::TraceArgs;
 use crate::{output, paths};
 
 /// Shown below the help of every command.

@@ -22,7 +22,6 @@ mod runs;
 mod scenario;
 mod shrink;
 mod trace;
-mod trace_args;
 
 use clap::CommandFactory;
 use command::{Cli, Command};

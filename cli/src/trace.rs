@@ -1,27 +1,86 @@
 //! `isrlab trace`: prints the events in a time window of one run.
 
-use std::io::BufWriter;
-use std::path::Path;
-use std::sync::atomic::AtomicBool;
+use std::cell::Cell;
+use std::io::{BufWriter, ErrorKind, Write};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use isrlab_reports::trace::{
-    self, AnchorQuery, Filter, TraceError, TraceRequest, TraceSummary, Window,
-};
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, ValueEnum};
+use isrlab_reports::trace::{Diagram, Filter, Line, Tracer};
 use isrlab_runner::folder::AtomicFile;
+use isrlab_runner::layout::Layout;
 use isrlab_runner::{ExitCode, RunError, simulate};
-use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::engine::{SimDuration, SimTime};
 
-use crate::scenario::{ByDefault, load_for};
-use crate::trace_args::TraceArgs;
+use crate::scenario::{ByDefault, Changes, load_for};
 use crate::{interrupt, output};
+
+/// The most accepted names that an error lists.
+const NAMES_MAX: usize = 12;
+
+#[derive(Debug, Args)]
+pub struct TraceArgs {
+    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
+    #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
+    pub scenario: String,
+    /// Start of the window, such as 19.9s. Without a window or --kind, only changes are shown [default: the start of the run]
+    #[arg(long, value_name = "T", allow_hyphen_values = true)]
+    pub from: Option<SimDuration>,
+    /// End of the window (inclusive) [default: the end of the run]
+    #[arg(long, value_name = "T", allow_hyphen_values = true)]
+    pub to: Option<SimDuration>,
+    /// Centre the window on the first change of this kind, such as isr-shrink, election, fault or violation
+    #[arg(long, value_name = "EVENT", conflicts_with_all = ["from", "to"])]
+    pub around: Option<String>,
+    /// With --around: time to show before and after the event
+    #[arg(
+        long,
+        value_name = "D",
+        default_value = "50ms",
+        requires = "around",
+        allow_hyphen_values = true
+    )]
+    pub window: SimDuration,
+    /// Show only events of this partition, such as orders-0; repeatable
+    #[arg(long, value_name = "NAME")]
+    pub partition: Vec<String>,
+    /// Show only events of this broker; repeatable
+    #[arg(long, value_name = "ID", allow_negative_numbers = true)]
+    pub broker: Vec<i32>,
+    /// Show only events of this kind, such as isr-check or AlterPartition; repeatable
+    #[arg(long, value_name = "NAME")]
+    pub kind: Vec<String>,
+    /// Kafka version or ISR rule, such as kafka-3.9 or pre-4485. `isrlab list --profiles` shows all
+    /// [default: the first one of the scenario]
+    #[arg(long, value_name = "NAME")]
+    pub profile: Option<String>,
+    /// Random seed [default: the scenario's]
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    pub seed: Option<u64>,
+    #[command(flatten)]
+    pub changes: Changes,
+    /// Output format
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    pub format: TraceFormat,
+    /// Output file; - for standard output [default: -]
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+pub enum TraceFormat {
+    Text,
+    Jsonl,
+}
 
 /// Shown below the help.
 pub const EXIT_CODES: &str = "\
 Exit codes:
   0  the trace was written, even if it shows a violation
   2  invalid options or input
-  3  incomplete: interrupted, lines were omitted, or a file could not be read or written
+  3  incomplete: interrupted, or a file could not be read or written
   4  no line matches, or the event of --around never happens
   5  a self-check failed: this is a bug in isrlab";
 
@@ -41,14 +100,6 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         Ok(spec) => spec,
         Err(diagnostics) => return output::failure(diagnostics),
     };
-    let stop = interrupt::catch();
-    let request = match request(args, &scenario, spec, &stop) {
-        Ok(request) => request,
-        Err(error) => {
-            output::error(&error.to_string());
-            return error.exit_code();
-        }
-    };
     if args.profile.is_none() && args.changes.rule.is_empty() && scenario.variants().len() > 1 {
         let others: Vec<&str> = scenario
             .variants()
@@ -62,66 +113,225 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
             others.join(", ")
         ));
     }
-    match write(args, &request, &stop) {
-        Ok(summary) => {
-            for note in summary.notes(&request) {
-                output::note(&note);
+    let run = Run {
+        spec,
+        seed: args.seed.unwrap_or(scenario.seed()),
+        stop: &interrupt::catch(),
+    };
+    let written = filter(args, &run).and_then(|filter| write(args, scenario.name(), run, &filter));
+    written.err().unwrap_or(ExitCode::Held)
+}
+
+/// Prints an error, and returns its exit code.
+fn fail<T>(code: ExitCode, message: String) -> Result<T, ExitCode> {
+    output::error(&message);
+    Err(code)
+}
+
+struct Run<'a> {
+    spec: ClusterSpec,
+    seed: u64,
+    stop: &'a AtomicBool,
+}
+
+impl Run<'_> {
+    /// Passes the selected lines to `on_line` until it returns `false`. Fails if there is no line.
+    fn trace(
+        &self,
+        filter: &Filter,
+        mut on_line: impl FnMut(Line) -> bool,
+    ) -> Result<(), ExitCode> {
+        let (wants_more, mut is_empty) = (Cell::new(true), true);
+        let mut on_line = |line| {
+            is_empty = false;
+            wants_more.set(wants_more.get() && on_line(line));
+        };
+        let mut tracer = Tracer::new(&self.spec, filter, &mut on_line);
+        let mut keep_going = |_| wants_more.get() && !self.stop.load(Ordering::Relaxed);
+        let run = match simulate(&self.spec, self.seed, None, &mut tracer, &mut keep_going)
+            .map_err(output::failure)?
+        {
+            Some(run) => run,
+            None if wants_more.get() => {
+                return fail(
+                    ExitCode::Inconclusive,
+                    "interrupted: later events are missing".into(),
+                );
             }
-            summary.exit_code()
+            None => return Ok(()),
+        };
+        tracer.add_violations(&run);
+        let kinds = Vec::from_iter(tracer.kinds).join(", ");
+        if let Some(failure) = run
+            .history
+            .self_check_failure()
+            .filter(|_| wants_more.get())
+        {
+            let (name, at) = (failure.property.name(), failure.at);
+            return fail(
+                ExitCode::Bug,
+                format!("{name} is violated at {at}; this is a bug in isrlab"),
+            );
         }
-        Err(error) => output::failure(error),
+        if !is_empty {
+            return Ok(());
+        }
+        let (from, to, noun) = (
+            filter.window.start(),
+            filter.window.end(),
+            if filter.only_changes {
+                "change"
+            } else {
+                "event"
+            },
+        );
+        let hint = if kinds.is_empty() {
+            "try another window or filter".to_owned()
+        } else {
+            format!("these kinds occur: {kinds}")
+        };
+        let message = format!("no {noun} matches from {from} to {to}; {hint}");
+        // A healthy run has no changes.
+        if filter.only_changes && filter.kinds.is_empty() {
+            output::note(&format!("note: {message}"));
+            return Ok(());
+        }
+        fail(ExitCode::NothingRan, message)
     }
 }
 
-/// Builds the request. With `--around`, this runs the simulation once to find the window.
-fn request(
-    args: &TraceArgs,
-    scenario: &Scenario,
-    spec: ClusterSpec,
-    stop: &AtomicBool,
-) -> Result<TraceRequest, TraceError> {
-    let mut request = TraceRequest {
-        scenario: scenario.name().to_owned(),
-        seed: args.seed.unwrap_or(scenario.seed()),
-        filter: Filter::new(&spec, &args.partition, &args.broker, &args.kind)?,
-        window: Window::new(args.from, args.to, spec.duration)?,
-        limit: args.limit,
-        format: args.format,
-        spec,
+/// Returns the index of each `wanted` value of an option among the `accepted` ones.
+fn indexes(
+    option: &str,
+    wanted: &[impl ToString],
+    accepted: impl Iterator<Item = impl ToString>,
+) -> Result<Vec<usize>, ExitCode> {
+    let accepted = Vec::from_iter(accepted.map(|it| it.to_string()));
+    let first = accepted[..accepted.len().min(NAMES_MAX)].join(", ");
+    let more = if accepted.len() > NAMES_MAX {
+        ", …"
+    } else {
+        ""
     };
-    if let Some(kind) = args.around {
-        let at = AnchorQuery {
-            kind,
-            nth: args.nth,
+    let index = |name: String| match accepted.iter().position(|it| *it == name) {
+        Some(index) => Ok(index),
+        None => fail(
+            ExitCode::BadInput,
+            format!(
+                "--{option} {name}: the scenario has no such {option}; accepted: {first}{more}"
+            ),
+        ),
+    };
+    wanted.iter().map(ToString::to_string).map(index).collect()
+}
+
+/// Builds the filter. With `--around`, this runs the simulation once to find the window.
+fn filter(args: &TraceArgs, run: &Run<'_>) -> Result<Filter, ExitCode> {
+    let duration = run.spec.duration;
+    let (from, to) = (args.from.unwrap_or_default(), args.to.unwrap_or(duration));
+    for (option, time) in [("from", from), ("to", to)] {
+        if time > duration {
+            return fail(
+                ExitCode::BadInput,
+                format!(
+                    "--{option} {time}: is after the end of the run; accepted: up to {duration}, or a longer run with --duration"
+                ),
+            );
         }
-        .find(&request, simulate, stop)?;
-        output::note(&format!("note: {} {} is at {at}", kind.name(), args.nth));
-        request.window = Window::around(at, args.window, request.spec.duration);
     }
-    Ok(request)
+    if from > to {
+        return fail(
+            ExitCode::BadInput,
+            format!(
+                "--from {from} --to {to}: the window ends before it starts; accepted: --from no later than --to"
+            ),
+        );
+    }
+    indexes(
+        "broker",
+        &args.broker,
+        run.spec.brokers.iter().map(|it| it.id),
+    )?;
+    let mut filter = Filter {
+        window: SimTime::ZERO + from..=SimTime::ZERO + to,
+        only_changes: args.from.or(args.to).is_none()
+            && args.around.is_none()
+            && args.kind.is_empty(),
+        partitions: indexes(
+            "partition",
+            &args.partition,
+            Layout::of(&run.spec).partitions.iter(),
+        )?,
+        brokers: args.broker.clone(),
+        kinds: args.kind.clone(),
+    };
+    if let Some(kind) = &args.around {
+        let anchor = Filter {
+            only_changes: true,
+            kinds: vec![kind.clone()],
+            ..filter.clone()
+        };
+        run.trace(&anchor, |Line { at, .. }| {
+            output::note(&format!("note: the first {kind} is at {at}"));
+            filter.window = at - args.window..=(at + args.window).min(SimTime::ZERO + duration);
+            false
+        })?;
+    }
+    Ok(filter)
 }
 
 /// Writes the trace to its file, or to standard output.
 fn write(
     args: &TraceArgs,
-    request: &TraceRequest,
-    stop: &AtomicBool,
-) -> Result<TraceSummary, RunError> {
-    match args.out.as_deref().filter(|path| *path != Path::new("-")) {
-        None => {
-            let mut out = BufWriter::new(output::Stdout);
-            let failed = |source| RunError::io("write", Path::new("standard output"), source);
-            trace::trace(request, simulate, &mut out, stop).map_err(failed)
-        }
-        Some(path) => {
-            let mut file = AtomicFile::create(path)?;
-            let failed = |source| RunError::io("write", path, source);
-            let summary = trace::trace(request, simulate, &mut file, stop).map_err(failed)?;
-            if summary.lines > 0 {
-                file.commit()?;
-                output::note(&format!("{} lines in {}", summary.lines, path.display()));
+    scenario: &str,
+    mut run: Run<'_>,
+    filter: &Filter,
+) -> Result<(), ExitCode> {
+    let (from, to) = filter.window.clone().into_inner();
+    run.spec.duration = to - SimTime::ZERO;
+    let path = args.out.as_deref().filter(|path| *path != Path::new("-"));
+    let mut file = path
+        .map(AtomicFile::create)
+        .transpose()
+        .map_err(output::failure)?;
+    let out: &mut dyn Write = match &mut file {
+        Some(file) => file,
+        None => &mut BufWriter::new(output::Stdout),
+    };
+    let (diagram, profile, seed) = (
+        Diagram::new(&run.spec, filter),
+        run.spec.profile.name,
+        run.seed,
+    );
+    let mut header = format!(
+        "{scenario} under {profile}, seed {seed}: from {from} to {to}\n{}\n",
+        diagram.header()
+    );
+    let (mut written, mut lines) = (Ok(()), 0_u64);
+    let traced = run.trace(filter, |line| {
+        lines += 1;
+        written = match args.format {
+            TraceFormat::Text => {
+                writeln!(out, "{}{}", std::mem::take(&mut header), diagram.line(line))
             }
-            Ok(summary)
-        }
+            TraceFormat::Jsonl => writeln!(out, "{}", line.json()),
+        };
+        written.is_ok()
+    });
+    if let Err(error) = written.and_then(|()| out.flush())
+        && error.kind() != ErrorKind::BrokenPipe
+    {
+        return Err(output::failure(RunError::io(
+            "write",
+            path.unwrap_or(Path::new("standard output")),
+            error,
+        )));
     }
+    if let Some((file, path)) = file.zip(path)
+        && (lines > 0 || traced.is_ok())
+    {
+        file.commit().map_err(output::failure)?;
+        output::note(&format!("{lines} lines in {}", path.display()));
+    }
+    traced
 }

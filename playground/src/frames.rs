@@ -9,7 +9,7 @@ use std::ops::Range;
 use isrlab_reports::recording::PARTITIONS_KEPT;
 use isrlab_runner::{Control, simulate};
 use isrlab_sim::cluster::spec::Node;
-use isrlab_sim::cluster::{ClusterSpec, Observer, Sample, SentMessage};
+use isrlab_sim::cluster::{Change, ClusterSpec, Event, Interest, Observer, SentMessage};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::{Offset, TimeMs};
@@ -158,95 +158,98 @@ impl FrameRecorder<'_> {
 }
 
 impl Observer for FrameRecorder<'_> {
-    fn sampling_start(&self) -> SimTime {
-        SimTime::from_nanos(self.window_ns.start)
-    }
-
-    fn wants_idle_steps(&self) -> bool {
-        false
-    }
-
-    fn wants_messages(&self) -> bool {
-        self.clip.is_some()
-    }
-
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        let (
-            Frames {
-                times,
-                logs,
-                spreads,
-                ..
-            },
-            at,
-        ) = (&mut self.frames, ms(sample.at.as_nanos()));
-        if sample.partition == 0 && Self::is_due(self.spacing_ns, times, at) {
-            times.push(at);
-        }
-        let is_wanted = |clip: &Clip| clip.partitions.contains(&sample.partition);
-        if times.last() == Some(&at) && self.clip.is_none_or(is_wanted) {
-            let replicas = sample.replicas.iter().map(|it| {
-                let change = u8::from(it.is_adding) + 2 * u8::from(it.is_removing);
-                (it.leo, it.high_watermark, it.lag_ms, it.diverged, change)
-            });
-            logs.entry(sample.partition).or_default().extend(replicas);
-            let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
-            let ends = assigned.clone().map(|it| it.leo);
-            let shared = assigned.map(|it| it.diverged.map_or(it.leo, |(from, _)| from));
-            let lowest = shared.fold(sample.high_watermark, Ord::min);
-            let spread = spreads.entry(sample.partition).or_default();
-            *spread = ends.map(|end| end - lowest).fold(*spread, Ord::max);
+    fn interest(&self) -> Interest {
+        Interest {
+            messages: self.clip.is_some(),
+            samples_from: SimTime::from_nanos(self.window_ns.start),
+            ..Interest::default()
         }
     }
 
-    fn session_sampled(&mut self, at: SimTime, broker: i32, silent_ms: TimeMs) {
-        if self
-            .clip
-            .is_some_and(|clip| !clip.brokers.contains(&broker))
-        {
-            return;
-        }
-        let ((times, silences), at) = (
-            self.frames.sessions.entry(broker).or_default(),
-            ms(at.as_nanos()),
-        );
-        if Self::is_due(self.spacing_ns, times, at) {
-            times.push(at);
-            silences.push(silent_ms);
-        }
-    }
-
-    fn fault_resolved(&mut self, fault: usize, broker: i32) {
-        self.fault_brokers.entry(fault).or_default().push(broker);
-    }
-
-    fn message_sent(&mut self, at: SimTime, message: &SentMessage<'_>) {
-        // The message that had this id before was dropped.
-        self.in_flight.remove(&message.id);
-        let (at_ns, [from, to]) = (
-            at.as_nanos(),
-            [message.from, message.to].map(DrawnNode::from),
-        );
-        let is_drawn = |end| match (end, self.clip) {
-            (DrawnNode::Broker(id), Some(clip)) => clip.brokers.contains(&id),
-            _ => true,
-        };
-        if !self.window_ns.contains(&at_ns) || !is_drawn(from) || !is_drawn(to) {
-            return;
-        }
-        let kind = kind_of(message.body);
-        let next_ns = self.next_message_ns.entry((from, to, kind)).or_default();
-        if at_ns >= *next_ns {
-            *next_ns = at_ns + (self.window_ns.end - self.window_ns.start) / MESSAGES_MAX;
-            self.in_flight
-                .insert(message.id, self.frames.messages.len());
-            self.frames.messages.push((ms(at_ns), None, from, to, kind));
-        }
-    }
-
-    fn message_arrived(&mut self, at: SimTime, id: u32) {
-        if let Some(index) = self.in_flight.remove(&id) {
-            self.frames.messages[index].1 = Some(ms(at.as_nanos()));
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Sample(sample) => {
+                let (
+                    Frames {
+                        times,
+                        logs,
+                        spreads,
+                        ..
+                    },
+                    at,
+                ) = (&mut self.frames, ms(sample.at.as_nanos()));
+                if sample.partition == 0 && Self::is_due(self.spacing_ns, times, at) {
+                    times.push(at);
+                }
+                let is_wanted = |clip: &Clip| clip.partitions.contains(&sample.partition);
+                if times.last() == Some(&at) && self.clip.is_none_or(is_wanted) {
+                    let replicas = sample.replicas.iter().map(|it| {
+                        let change = u8::from(it.is_adding) + 2 * u8::from(it.is_removing);
+                        (it.leo, it.high_watermark, it.lag_ms, it.diverged, change)
+                    });
+                    logs.entry(sample.partition).or_default().extend(replicas);
+                    let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
+                    let ends = assigned.clone().map(|it| it.leo);
+                    let shared = assigned.map(|it| it.diverged.map_or(it.leo, |(from, _)| from));
+                    let lowest = shared.fold(sample.high_watermark, Ord::min);
+                    let spread = spreads.entry(sample.partition).or_default();
+                    *spread = ends.map(|end| end - lowest).fold(*spread, Ord::max);
+                }
+            }
+            &Event::Session { broker, silent_ms } => {
+                if self
+                    .clip
+                    .is_some_and(|clip| !clip.brokers.contains(&broker))
+                {
+                    return;
+                }
+                let ((times, silences), at) = (
+                    self.frames.sessions.entry(broker).or_default(),
+                    ms(at.as_nanos()),
+                );
+                if Self::is_due(self.spacing_ns, times, at) {
+                    times.push(at);
+                    silences.push(silent_ms);
+                }
+            }
+            &Event::Change(Change::FaultStarted {
+                fault,
+                broker: Some(broker),
+            }) => {
+                self.fault_brokers.entry(fault).or_default().push(broker);
+            }
+            &Event::MessageSent {
+                message,
+                departs: at,
+            } => {
+                // The message that had this id before was dropped.
+                self.in_flight.remove(&message.id);
+                let (at_ns, [from, to]) = (
+                    at.as_nanos(),
+                    [message.from, message.to].map(DrawnNode::from),
+                );
+                let is_drawn = |end| match (end, self.clip) {
+                    (DrawnNode::Broker(id), Some(clip)) => clip.brokers.contains(&id),
+                    _ => true,
+                };
+                if !self.window_ns.contains(&at_ns) || !is_drawn(from) || !is_drawn(to) {
+                    return;
+                }
+                let kind = kind_of(message.body);
+                let next_ns = self.next_message_ns.entry((from, to, kind)).or_default();
+                if at_ns >= *next_ns {
+                    *next_ns = at_ns + (self.window_ns.end - self.window_ns.start) / MESSAGES_MAX;
+                    self.in_flight
+                        .insert(message.id, self.frames.messages.len());
+                    self.frames.messages.push((ms(at_ns), None, from, to, kind));
+                }
+            }
+            Event::MessageArrived(SentMessage { id, .. }) => {
+                if let Some(index) = self.in_flight.remove(id) {
+                    self.frames.messages[index].1 = Some(ms(at.as_nanos()));
+                }
+            }
+            _ => {}
         }
     }
 }

@@ -301,10 +301,7 @@ fn record(
             FrameRecorder::new(&cell.spec),
             ReplayObserver::new(plan, &cell, seed, None, true),
         );
-        let both = &mut Tee {
-            checker: &mut frames,
-            observer: &mut observer,
-        };
+        let both = &mut Tee::new(&mut frames, &mut observer);
         let run = isrlab_runner::run(&cell, seed, true, both, &mut |now| {
             let step_ns = now
                 .as_nanos()

@@ -12,6 +12,7 @@
 //! | [`ci`] | results as JUnit XML and GitHub annotations |
 //! | [`human`] | numbers and lists formatted for people |
 //! | [`story`] | how a shrunk scenario fails, as sentences and as a sequence diagram |
+//! | [`fields`] | any event as a kind and named fields |
 //! | [`trace`] | every event in a part of one run |
 //!
 //! The same scenario, seed and version give the same bytes on every machine and with any number of
@@ -23,6 +24,7 @@
 
 pub mod ci;
 pub mod document;
+pub mod fields;
 pub mod figure;
 mod grid;
 mod group;

@@ -7,12 +7,9 @@ use std::sync::Arc;
 
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{Cell, Plan, Run, RunError, RunRecord};
-use isrlab_sim::cluster::{
-    BrokerChange, ClusterSpec, IsrChange, LagSample, LeaderChange, LocalRoleChange, Observer,
-    RunSummary, Sample, Step, TimestampCheck, Truncation, Unavailable, Utilisation,
-};
+use isrlab_sim::cluster::{ClusterSpec, Event, Interest, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::controller::kraft::ControllerError;
+use isrlab_sim::history::RecordEvent;
 
 use crate::recording::{
     BrokerEvent, Incident, IncidentRecorder, Recording, RunRecorder, RunRecording,
@@ -184,87 +181,38 @@ fn write_rows(
     Ok(())
 }
 
-/// Forwards a callback to all observers of the run.
-macro_rules! forward {
-    ($observer:ident.$method:ident($($argument:expr),*)) => {{
-        $observer.incidents.$method($($argument),*);
-        if let Some(recorder) = &mut $observer.recorder {
-            recorder.$method($($argument),*);
-        }
-        $observer.tables.iter_mut().for_each(|table| table.$method($($argument),*));
-        if let Err(error) = write_rows(&mut $observer.tables, &mut $observer.files, BYTES_MAX) {
-            $observer.error.get_or_init(|| error);
-            $observer.tables.clear();
-        }
-    }};
-}
-
 impl Observer for ReplayObserver<'_> {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        forward!(self.isr_changed(change));
-    }
-
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        forward!(self.leader_changed(change));
-    }
-
-    fn role_changed(&mut self, change: &LocalRoleChange) {
-        forward!(self.role_changed(change));
-    }
-
-    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
-        forward!(self.isr_refused(at, partition, leader, error));
-    }
-
-    fn unavailable(&mut self, time: &Unavailable) {
-        forward!(self.unavailable(time));
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        forward!(self.broker_changed(change));
-    }
-
-    fn truncated(&mut self, truncation: &Truncation) {
-        forward!(self.truncated(truncation));
-    }
-
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        forward!(self.sampled(sample));
-    }
-
-    fn utilised(&mut self, utilisation: &Utilisation<'_>) {
-        forward!(self.utilised(utilisation));
-    }
-
-    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        forward!(self.lag_sampled(sample));
-    }
-
-    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        forward!(self.timestamps_checked(batch));
-    }
-
-    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
-        forward!(self.fault(at, fault, started));
-    }
-
-    fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {
-        forward!(self.produce_error(at, partition, kind, age_ns));
-    }
-
-    fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
-        forward!(self.produce_failed(at, partition, latency_ns));
-    }
-
-    fn wants_idle_steps(&self) -> bool {
+    fn interest(&self) -> Interest {
         self.recorder
             .as_ref()
-            .is_some_and(RunRecorder::wants_idle_steps)
+            .map_or(self.incidents.interest(), RunRecorder::interest)
     }
 
-    fn stepped(&mut self, step: &Step<'_>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Record(record) = event
+            && !matches!(
+                record,
+                RecordEvent::AttemptFailed { .. } | RecordEvent::Failed { .. }
+            )
+        {
+            return;
+        }
         if let Some(recorder) = &mut self.recorder {
-            recorder.stepped(step);
+            recorder.event(at, event);
+        }
+        if matches!(
+            event,
+            Event::Step(_) | Event::Decision(_) | Event::Evidence(_)
+        ) {
+            return;
+        }
+        self.incidents.event(at, event);
+        self.tables
+            .iter_mut()
+            .for_each(|table| table.event(at, event));
+        if let Err(error) = write_rows(&mut self.tables, &mut self.files, BYTES_MAX) {
+            self.error.get_or_init(|| error);
+            self.tables.clear();
         }
     }
 }

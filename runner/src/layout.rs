@@ -1,9 +1,6 @@
 //! Maps the partition and replica indexes of a run to topic names and broker ids.
 
-use std::fmt::Write;
-
 use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::protocol::ReplicaSet;
 
 /// One partition: its topic, its number, its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,22 +12,6 @@ pub struct PartitionName {
     pub brokers: Vec<i32>,
 }
 
-impl PartitionName {
-    /// Formats the broker ids of a set of slots as `1;2;3`, in the order of the assignment.
-    pub fn brokers_of(&self, set: ReplicaSet) -> String {
-        let mut text = String::new();
-        for slot in set.iter() {
-            let separator = if text.is_empty() { "" } else { ";" };
-            match self.brokers.get(slot) {
-                Some(broker) => write!(text, "{separator}{broker}"),
-                None => write!(text, "{separator}slot {slot}"),
-            }
-            .expect("writing to a String cannot fail");
-        }
-        text
-    }
-}
-
 /// Formats the name as `orders-0`.
 impl std::fmt::Display for PartitionName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -38,7 +19,7 @@ impl std::fmt::Display for PartitionName {
     }
 }
 
-/// All partitions of a cluster, numbered as in [`isrlab_sim::cluster::Observer`].
+/// All partitions of a cluster, numbered as in [`isrlab_sim::cluster::Event`].
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Layout {
     /// The partitions of all topics, in the order of the `ClusterSpec`.

@@ -130,10 +130,7 @@ pub fn run(
         .any(|it| it.applies_to(profile) && it.needs_samples());
     let sample_every = (wants_samples || needs_samples).then(|| scenario.sample_every());
     let mut expectations = ExpectationObserver::new(scenario, profile);
-    let observer = &mut Tee {
-        checker: &mut expectations,
-        observer,
-    };
+    let observer = &mut Tee::new(&mut expectations, observer);
     let summary = simulate(&cell.spec, seed, sample_every, observer, keep_going)?;
     Ok(summary.map(|summary| Run::new(cell, seed, &expectations, summary)))
 }

@@ -53,10 +53,7 @@ impl Simulation {
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
-        let mut tee = Tee {
-            checker: &mut self.checker,
-            observer,
-        };
+        let mut tee = Tee::new(&mut self.checker, observer);
         let (end, mut summary) = self.cluster.run(options, &mut tee, keep_going);
         let mut checker = self.checker.clone();
         for (partition, at) in self.cluster.last_at_capacity(&summary).enumerate() {

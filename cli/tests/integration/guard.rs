@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{METRICS, Observer, RunOptions};
+use isrlab_sim::cluster::{Event, Interest, METRICS, Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -150,13 +150,15 @@ fn every_scenario_has_its_stored_results() {
 struct EventDigest(Sha256);
 
 impl Observer for EventDigest {
-    fn wants_trace(&self) -> bool {
-        true
+    fn interest(&self) -> Interest {
+        Interest::ALL
     }
 
-    fn event_started(&mut self, at: SimTime, number: u64) {
-        self.0
-            .update([at.as_nanos(), number].map(u64::to_le_bytes).concat());
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let &Event::Scheduled { number } = event {
+            self.0
+                .update([at.as_nanos(), number].map(u64::to_le_bytes).concat());
+        }
     }
 }
 

@@ -34,7 +34,7 @@ fn control_codes_in_the_name_of_a_scenario_are_escaped() {
     let (lab, name) = (Lab::new(), format!("a{CODES}.toml"));
     lab.write(&name, SMALL);
     assert_escaped(&lab.run(&["validate", &name]));
-    assert_escaped(&lab.run(&["trace", &name]));
+    assert_escaped(&lab.run(&["trace", &name, "--to", "10ms"]));
 }
 
 #[test]

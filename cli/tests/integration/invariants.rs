@@ -48,7 +48,7 @@ fn a_violation_shows_its_event_and_state_and_a_trace() {
     assert!(lab.read("j.xml").contains("active faults = [stall]"));
     lab.run_line(trace_command(&got))
         .code(0)
-        .out_has("full (in_isr) is violated at 25.001 s: after the ISR");
+        .out_has("name=full partition=a-0 state=after the ISR");
     lab.run_line("isrlab trace s.toml --around violation")
         .code(0);
     lab.run_line("isrlab trace s.toml --from 24s --to 25s")

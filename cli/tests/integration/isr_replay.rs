@@ -6,7 +6,7 @@ use isrlab_models::isr::{
     exact_bound, scenario, verify,
 };
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::{Observer, Sample, Step, StepKind};
+use isrlab_sim::cluster::{Event, Interest, Observer, Step, StepKind};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::IsrCriterion;
 
@@ -22,29 +22,35 @@ struct Follower<'a> {
 }
 
 impl Observer for Follower<'_> {
-    fn isr_changed(&mut self, change: &isrlab_sim::cluster::IsrChange) {
-        self.expectations.isr_changed(change);
-    }
-
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        self.expectations.sampled(sample);
-    }
-
-    fn stepped(&mut self, step: &Step<'_>) {
-        let Some(wanted) = self.schedule.events.get(self.next) else {
-            self.differences
-                .push(format!("a step too many: {:?} at {}", step.kind, step.at));
-            return;
-        };
-        let found = snapshot(&self.schedule.setting, step, &wanted.after);
-        let same_time = step.at == SimTime::from_nanos(1_000 * wanted.micros);
-        if !same_time || !is_event(step.kind, wanted) || found != wanted.after {
-            self.differences.push(format!(
-                "step {}: {step:?} gives {found:?}, not {wanted:?}",
-                self.next + 1
-            ));
+    fn interest(&self) -> Interest {
+        Interest {
+            leaders: true,
+            idle_fetches: true,
+            ..Interest::default()
         }
-        self.next += 1;
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(_) | Event::Sample(_) => self.expectations.event(at, event),
+            Event::Step(step) => {
+                let Some(wanted) = self.schedule.events.get(self.next) else {
+                    self.differences
+                        .push(format!("a step too many: {:?} at {}", step.kind, step.at));
+                    return;
+                };
+                let found = snapshot(&self.schedule.setting, step, &wanted.after);
+                let same_time = step.at == SimTime::from_nanos(1_000 * wanted.micros);
+                if !same_time || !is_event(step.kind, wanted) || found != wanted.after {
+                    self.differences.push(format!(
+                        "step {}: {step:?} gives {found:?}, not {wanted:?}",
+                        self.next + 1
+                    ));
+                }
+                self.next += 1;
+            }
+            _ => {}
+        }
     }
 }
 

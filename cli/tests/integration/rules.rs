@@ -76,10 +76,10 @@ fn a_sweep_varies_a_parameter_and_its_command_repeats_it() {
 #[test]
 fn a_trace_shows_the_run_of_the_rule() {
     Lab::new()
-        .run_line("isrlab trace kafka-4485 --duration 21s --rule pre-4485 --around isr-shrink --format jsonl")
+        .run_line("isrlab trace kafka-4485 --duration 21s --rule pre-4485 --around isr-shrink")
         .code(0)
-        .out_has("\"profile\":\"custom-pre-4485\"")
-        .out_has("\"rule\"");
+        .out_has("under custom-pre-4485")
+        .out_has("cause=rule");
 }
 
 #[test]

@@ -24,13 +24,12 @@ fn every_case_replays_and_can_be_traced() {
             .into_iter()
             .flat_map(|profile| ["--profile", profile]);
         let trace = lab.run(
-            &["trace", path, "--limit", "5000"]
+            &["trace", path, "--to", "1s"]
                 .into_iter()
                 .chain(options)
                 .collect::<Vec<_>>(),
         );
-        // It exits with 3 if it has more lines than the limit.
-        assert!([0, 3].contains(&trace.code), "{}", trace.err);
+        trace.code(0);
     }
 }
 
@@ -62,7 +61,8 @@ fn requests_without_responses_are_counted_and_told_apart() {
     );
     lab.run_line("isrlab replay s.toml --no-files --profile kafka-3.9")
         .out_has("no outcome at the end: 101 of 201");
-    let trace =
-        lab.run_line("isrlab trace s.toml --profile kafka-3.9 --from 15s --kind request-sent");
-    trace.out_has("request 151 ").out_has("request 152 ");
+    let trace = lab.run_line("isrlab trace s.toml --profile kafka-3.9 --from 15s --kind Produce");
+    trace
+        .out_has("first_record=150 ")
+        .out_has("first_record=151 ");
 }

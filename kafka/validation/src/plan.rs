@@ -10,9 +10,9 @@ use isrlab_sim::cluster::spec::{
     BrokerRef, BrokerSpec, ClusterSpec, FaultKind, MachineSpec, Node, Operation, PartitionRef,
     PartitionStart, TopicSpec,
 };
-use isrlab_sim::cluster::{Observer, RunOptions};
+use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{CheckerConfig, HistoryEvent};
+use isrlab_sim::history::{CheckerConfig, RecordEvent};
 use isrlab_sim::protocol::profile::OffsetReset;
 use isrlab_sim::protocol::timestamp::Compression;
 
@@ -67,29 +67,31 @@ struct Schedule {
 }
 
 impl Observer for Schedule {
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        if let HistoryEvent::Sent { stream, records } | HistoryEvent::Blocked { stream, records } =
-            *event
-        {
-            self.arrivals.push(Arrival {
-                at,
-                producer: stream.producer as usize,
-                partition: stream.partition as usize,
-                records,
-            });
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
         }
     }
 
-    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
-        self.faults.extend(started.then_some((fault, at)));
-    }
-
-    fn fault_resolved(&mut self, fault: usize, broker: i32) {
-        self.brokers.insert(fault, broker);
-    }
-
-    fn wants_idle_steps(&self) -> bool {
-        false
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match *event {
+            Event::Record(
+                RecordEvent::Sent { stream, records } | RecordEvent::Blocked { stream, records },
+            ) => {
+                self.arrivals.push(Arrival {
+                    at,
+                    producer: stream.producer as usize,
+                    partition: stream.partition as usize,
+                    records,
+                });
+            }
+            Event::Change(Change::FaultStarted { fault, broker }) => {
+                self.faults.push((fault, at));
+                self.brokers.extend(broker.map(|broker| (fault, broker)));
+            }
+            _ => {}
+        }
     }
 }
 

@@ -5,12 +5,12 @@ use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, FaultKind, FaultSpec, LinkSpec, LinksSpec, Node, PartitionSpec,
     PartitionStart, ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec,
 };
-use isrlab_sim::cluster::trace::{AppendSource, TraceEvent};
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, ClusterSpec, IsrChange, IsrChangeKind, LeaderChange,
-    LocalRoleChange, Observer, RunOptions,
+    BrokerChangeKind, Change, ClusterSpec, Decision, Event, Interest, IsrChangeKind, Observer,
+    RunOptions, Truncation,
 };
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
+use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::profile::Defect;
 use isrlab_sim::protocol::{FollowerTruncation, Offset, Profile};
 use stateright::Model;
@@ -32,6 +32,10 @@ struct Size {
 
 /// Observes a run, and takes each of its steps in the model.
 struct ModelObserver {
+    /// By replica: whether it acts as the leader.
+    leads: [bool; 2],
+    /// The follower that is appending a response, and its log end offset.
+    replicated: Option<(i32, Offset)>,
     model: Replication<u128>,
     state: State<u128>,
     /// The actions that the model has taken so far.
@@ -70,6 +74,8 @@ impl ModelObserver {
             path: Vec::new(),
             epochs: Vec::new(),
             truncations: 0,
+            leads: [true, false],
+            replicated: None,
             fallbacks: 0,
             unspecified: 0,
         };
@@ -158,110 +164,106 @@ impl ModelObserver {
     }
 }
 
+fn bits(brokers: &[i32]) -> u32 {
+    brokers.iter().map(|id| 1 << (id - 1)).sum()
+}
+
 impl Observer for ModelObserver {
-    fn wants_trace(&self) -> bool {
-        true
+    fn interest(&self) -> Interest {
+        Interest::ALL
     }
 
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        let leader = change.to.expect("one broker lives") as u8 - 1;
-        if self.crashed_in(1 - leader) > 0 {
-            self.take(Action::ControllerShrinkIsr {
-                replica: 1 - leader,
-            });
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        // One response can have several spans.
+        if let Event::Record(RecordEvent::Replicated { replica, span }) = event {
+            self.replicated = Some((replica.broker, span.end));
+        } else if let Some((broker, end)) = self.replicated.take() {
+            self.fetch(broker, end);
+            self.compare("log end", end, self.replica(broker).end_offset);
         }
-        self.begin_epoch(Action::ElectLeader { leader });
-    }
-
-    fn isr_changed(&mut self, change: &IsrChange) {
-        let replica = change.replicas[0].slot as u8;
-        if change.kind == IsrChangeKind::Expand {
-            self.take(Action::LeaderExpandIsr {
-                leader: 1 - replica,
-                replica,
-            });
-        } else if self.model.view(self.state).quorum_isr == change.old_isr.bits() {
-            self.begin_epoch(Action::ControllerShrinkIsr { replica });
+        if let Event::Change(Change::Role(role)) = event {
+            self.leads[role.broker as usize - 1] = role.leads;
         }
-        self.compare(
-            "ISR",
-            change.new_isr.bits().into(),
-            self.model.view(self.state).quorum_isr,
-        );
-    }
-
-    fn checkpointed(&mut self, broker: i32) {
-        // The model leaves out checkpoints that change nothing or follow the last crash.
-        let action = Action::Checkpoint {
-            replica: broker as u8 - 1,
-        };
-        if self.model.next_state(&self.state, action).is_some() {
-            self.take(action);
-        }
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        if change.kind == BrokerChangeKind::Stopped {
-            let before = self.replica(change.broker).high_watermark;
-            self.take(Action::Crash {
-                replica: change.broker as u8 - 1,
-            });
-            self.fallbacks +=
-                u32::from((1..before).contains(&self.replica(change.broker).high_watermark));
-        }
-    }
-
-    fn role_changed(&mut self, change: &LocalRoleChange) {
-        if change.leads {
-            let (replica, epoch) = (
-                change.broker as u8 - 1,
-                self.epochs[change.leader_epoch as usize],
-            );
-            self.take(Action::BecomeLeader { replica, epoch });
-        }
-    }
-
-    fn traced(&mut self, _: SimTime, event: &TraceEvent<'_>) {
-        match *event {
-            TraceEvent::Appended {
-                broker,
-                source: AppendSource::Request(_),
-                from,
-                to,
-                ..
-            } => {
-                (from..to).for_each(|_| {
-                    self.take(Action::Write {
-                        leader: broker as u8 - 1,
-                    })
+        match event {
+            Event::Change(Change::Election(change)) => {
+                let leader = change.to.expect("one broker lives") as u8 - 1;
+                if self.crashed_in(1 - leader) > 0 {
+                    self.take(Action::ControllerShrinkIsr {
+                        replica: 1 - leader,
+                    });
+                }
+                self.begin_epoch(Action::ElectLeader { leader });
+            }
+            Event::Change(Change::Isr(change)) => {
+                let replica = change.replicas[0].broker as u8 - 1;
+                if change.kind == IsrChangeKind::Expand {
+                    self.take(Action::LeaderExpandIsr {
+                        leader: 1 - replica,
+                        replica,
+                    });
+                } else if self.model.view(self.state).quorum_isr == bits(&change.old_isr) {
+                    self.begin_epoch(Action::ControllerShrinkIsr { replica });
+                }
+                self.compare(
+                    "ISR",
+                    bits(&change.new_isr).into(),
+                    self.model.view(self.state).quorum_isr,
+                );
+            }
+            &Event::Record(RecordEvent::Checkpointed { broker }) => {
+                // The model leaves out checkpoints that change nothing or follow the last crash.
+                let action = Action::Checkpoint {
+                    replica: broker as u8 - 1,
+                };
+                if self.model.next_state(&self.state, action).is_some() {
+                    self.take(action);
+                }
+            }
+            Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Stopped => {
+                let before = self.replica(change.broker).high_watermark;
+                self.take(Action::Crash {
+                    replica: change.broker as u8 - 1,
                 });
+                self.fallbacks +=
+                    u32::from((1..before).contains(&self.replica(change.broker).high_watermark));
+            }
+            Event::Change(Change::Role(change)) if change.leads => {
+                self.compare(
+                    "log end",
+                    change.leo.unwrap(),
+                    self.replica(change.broker).end_offset,
+                );
+                let (replica, epoch) = (
+                    change.broker as u8 - 1,
+                    self.epochs[change.leader_epoch as usize],
+                );
+                self.take(Action::BecomeLeader { replica, epoch });
+            }
+
+            Event::Record(RecordEvent::Appended { replica, span, .. }) => {
+                let leader = replica.broker as u8 - 1;
+                (span.start..span.end).for_each(|_| self.take(Action::Write { leader }));
             }
             // The response takes no time, and its high watermark is the one before this fetch.
-            TraceEvent::FetchRead {
-                ref fetch,
+            &Event::Decision(Decision::FetchRead {
+                broker,
+                follower: id,
                 offset,
                 records,
                 ..
-            } => {
-                let (follower, leader) = (self.replica(fetch.follower), self.replica(fetch.leader));
-                if follower.leader as i32 != fetch.leader
+            }) => {
+                let (follower, leader) = (self.replica(id), self.replica(broker));
+                if follower.leader as i32 != broker
                     || self.is_fenced() && follower.epoch != leader.epoch
                 {
-                    self.follow(fetch.follower);
+                    self.follow(id);
                 }
-                self.compare("fetch", offset, self.replica(fetch.follower).end_offset);
-                self.fetch(fetch.follower, offset + records);
+                self.compare("fetch", offset, self.replica(id).end_offset);
+                self.fetch(id, offset + records);
             }
-            TraceEvent::Appended {
-                broker,
-                source: AppendSource::Fetch,
-                to,
-                ..
-            } => {
-                self.fetch(broker, to);
-                self.compare("log end", to, self.replica(broker).end_offset);
-            }
-            TraceEvent::Truncated { broker, to, .. } => {
+            &Event::Change(Change::Truncation(Truncation {
+                broker, from, to, ..
+            })) if Some(to) < from => {
                 self.truncations += 1;
                 let is_ahead =
                     |observer: &Self| Offset::from(observer.replica(broker).end_offset) > to;
@@ -276,18 +278,24 @@ impl Observer for ModelObserver {
                     });
                 }
             }
-            TraceEvent::Elected { leader, leo, .. } => {
-                self.compare("log end", leo, self.replica(leader).end_offset)
-            }
-            TraceEvent::HighWatermark {
-                broker, leads, to, ..
-            } => {
-                while leads && Offset::from(self.replica(broker).high_watermark) < to {
+            &Event::Record(RecordEvent::HighWatermark {
+                replica,
+                from,
+                offset,
+            }) if from != Some(offset) => {
+                let broker = replica.broker;
+                while self.leads[broker as usize - 1]
+                    && Offset::from(self.replica(broker).high_watermark) < offset
+                {
                     self.take(Action::RaiseHighWatermark {
                         leader: broker as u8 - 1,
                     });
                 }
-                self.compare("high watermark", to, self.replica(broker).high_watermark);
+                self.compare(
+                    "high watermark",
+                    offset,
+                    self.replica(broker).high_watermark,
+                );
             }
             _ => {}
         }

@@ -9,7 +9,7 @@ use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec,
     PartitionSpec, PartitionStart, ProducerSpec, ReplicationSettings, TopicSpec,
 };
-use isrlab_sim::cluster::{Observer, RunOptions, Step, StepKind};
+use isrlab_sim::cluster::{Event, Interest, Observer, RunOptions, Step, StepKind};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::IsrCriterion;
 use proptest::prelude::*;
@@ -211,37 +211,47 @@ fn forgotten(setting: &Setting) -> u8 {
 }
 
 impl Observer for Conformance {
-    fn stepped(&mut self, seen: &Step<'_>) {
-        while self.tick < seen.at.as_millis() {
-            self.take(Action::Tick);
-            self.tick += 1;
+    fn interest(&self) -> Interest {
+        Interest {
+            leaders: true,
+            idle_fetches: true,
+            ..Interest::default()
         }
-        let before = self.state.isr;
-        let action = match seen.kind {
-            StepKind::Appended { records } => Action::Append(records as u8),
-            StepKind::Fetched {
-                slot,
-                offset,
-                records,
-            } => {
-                self.actual_leo[slot - 1] = offset + records;
-                Action::Fetch(slot as u8)
+    }
+
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Step(seen) = event {
+            while self.tick < seen.at.as_millis() {
+                self.take(Action::Tick);
+                self.tick += 1;
             }
-            StepKind::Checked => Action::Check,
-        };
-        self.take(action);
-        self.steps += 1;
-        self.removals += usize::from(self.state.isr & before != before);
-        let real = compress(
-            &self.setting,
-            &restored(&self.setting, seen, self.actual_leo),
-            &self.state,
-        );
-        if real != self.state && self.problem.is_none() {
-            self.problem = Some(format!(
-                "after {seen:?}: {real:?}, and the model has {:?}",
-                self.state
-            ));
+            let before = self.state.isr;
+            let action = match seen.kind {
+                StepKind::Appended { records } => Action::Append(records as u8),
+                StepKind::Fetched {
+                    slot,
+                    offset,
+                    records,
+                } => {
+                    self.actual_leo[slot - 1] = offset + records;
+                    Action::Fetch(slot as u8)
+                }
+                StepKind::Checked => Action::Check,
+            };
+            self.take(action);
+            self.steps += 1;
+            self.removals += usize::from(self.state.isr & before != before);
+            let real = compress(
+                &self.setting,
+                &restored(&self.setting, seen, self.actual_leo),
+                &self.state,
+            );
+            if real != self.state && self.problem.is_none() {
+                self.problem = Some(format!(
+                    "after {seen:?}: {real:?}, and the model has {:?}",
+                    self.state
+                ));
+            }
         }
     }
 }

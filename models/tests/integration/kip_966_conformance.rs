@@ -15,10 +15,10 @@ use isrlab_sim::cluster::spec::{
     ReplicationSettings, TopicSpec,
 };
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, IsrChange, LeaderChange, Observer, RunOptions, Step, StepKind,
-    TraceEvent, Truncation,
+    BrokerChangeKind, Change, Event, Interest, Observer, RunOptions, StepKind,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::{Acks, Profile};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -260,66 +260,70 @@ impl Recorder {
 }
 
 impl Observer for Recorder {
-    fn event_started(&mut self, at: SimTime, _: u64) {
-        self.end_event();
-        self.at = at;
-    }
-
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        (self.snapshot.leader, self.snapshot.leader_epoch) =
-            (change.to.unwrap_or(0), change.leader_epoch);
-    }
-
-    fn isr_changed(&mut self, change: &IsrChange) {
-        self.snapshot.isr = set(change.new_isr);
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        let bit = 1 << change.broker;
-        match change.kind {
-            BrokerChangeKind::Stopped => self.snapshot.running &= !bit,
-            BrokerChangeKind::Started => self.snapshot.running |= bit,
-            BrokerChangeKind::Registered => {
-                self.registered |= bit;
-                self.snapshot.registrations += 1;
-                self.snapshot.unfenced &= !bit;
-            }
-            BrokerChangeKind::Fenced => self.snapshot.unfenced &= !bit,
-            BrokerChangeKind::Unfenced => self.snapshot.unfenced |= bit,
-            _ => {}
+    fn interest(&self) -> Interest {
+        Interest {
+            scheduler: true,
+            leaders: true,
+            idle_fetches: true,
+            records: true,
+            ..Interest::default()
         }
     }
 
-    fn truncated(&mut self, truncation: &Truncation) {
-        self.snapshot.ends[truncation.broker as usize] = truncation.to;
-    }
-
-    fn stepped(&mut self, step: &Step<'_>) {
-        let leader = step.leader;
-        let known = leader
-            .follower_slots()
-            .map(|slot| (slot as u8 + 1, leader.follower(slot).log_end_offset));
-        self.view = Some(LeaderView {
-            leader: leader.slot() as u8 + 1,
-            follower: match step.kind {
-                StepKind::Fetched { slot, .. } => Some(slot as u8 + 1),
-                // A fetch can let the next request through in the same event.
-                _ => self.view.as_ref().and_then(|view| view.follower),
-            },
-            high_watermark: leader.high_watermark(),
-            isr: set(leader.isr()),
-            maximal_isr: set(leader.maximal_isr()),
-            known: known.collect(),
-        });
-    }
-
-    fn wants_trace(&self) -> bool {
-        true
-    }
-
-    fn traced(&mut self, _: SimTime, event: &TraceEvent<'_>) {
-        if let TraceEvent::Appended { broker, to, .. } = event {
-            self.snapshot.ends[*broker as usize] = *to;
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            &Event::Scheduled { number: _ } => {
+                self.end_event();
+                self.at = at;
+            }
+            Event::Change(Change::Election(change)) => {
+                (self.snapshot.leader, self.snapshot.leader_epoch) =
+                    (change.to.unwrap_or(0), change.leader_epoch.unwrap());
+            }
+            Event::Change(Change::Isr(change)) => {
+                self.snapshot.isr = change.new_isr.iter().map(|id| 1 << id).sum();
+            }
+            Event::Change(Change::Broker(change)) => {
+                let bit = 1 << change.broker;
+                match change.kind {
+                    BrokerChangeKind::Stopped => self.snapshot.running &= !bit,
+                    BrokerChangeKind::Started => self.snapshot.running |= bit,
+                    BrokerChangeKind::Registered => {
+                        self.registered |= bit;
+                        self.snapshot.registrations += 1;
+                        self.snapshot.unfenced &= !bit;
+                    }
+                    BrokerChangeKind::Fenced => self.snapshot.unfenced &= !bit,
+                    BrokerChangeKind::Unfenced => self.snapshot.unfenced |= bit,
+                    _ => {}
+                }
+            }
+            Event::Change(Change::Truncation(truncation)) => {
+                self.snapshot.ends[truncation.broker as usize] = truncation.to;
+            }
+            Event::Step(step) => {
+                let leader = step.leader;
+                let known = leader
+                    .follower_slots()
+                    .map(|slot| (slot as u8 + 1, leader.follower(slot).log_end_offset));
+                self.view = Some(LeaderView {
+                    leader: leader.slot() as u8 + 1,
+                    follower: match step.kind {
+                        StepKind::Fetched { slot, .. } => Some(slot as u8 + 1),
+                        // A fetch can let the next request through in the same event.
+                        _ => self.view.as_ref().and_then(|view| view.follower),
+                    },
+                    high_watermark: leader.high_watermark(),
+                    isr: set(leader.isr()),
+                    maximal_isr: set(leader.maximal_isr()),
+                    known: known.collect(),
+                });
+            }
+            Event::Record(
+                RecordEvent::Appended { replica, span, .. }
+                | RecordEvent::Replicated { replica, span },
+            ) => self.snapshot.ends[replica.broker as usize] = span.end,
+            _ => {}
         }
     }
 }

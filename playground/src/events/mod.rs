@@ -312,9 +312,9 @@ fn partition_events<'a>(
         group.names.push(layout.partitions[partition].to_string());
         group.first_partition.get_or_insert(partition);
     };
-    for truncation in &run.truncations {
+    for (at, truncation) in &run.truncations {
         add(
-            truncation.at.as_nanos(),
+            at.as_nanos(),
             truncation.partition,
             PartitionEvent::Truncated {
                 broker: truncation.broker,

@@ -10,11 +10,11 @@ use std::ops::Range;
 
 use isrlab_runner::layout::{Layout, PartitionName};
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, ClusterSpec, LeaderChange, Observer, Resource, ResourceUsage,
-    Unavailability, Unavailable,
+    BrokerChangeKind, Change, ClusterSpec, Event, Interest, Observer, Resource, ResourceUsage,
+    Unavailability,
 };
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{DELAY_THRESHOLD, Findings};
+use isrlab_sim::history::{DELAY_THRESHOLD, Findings, RecordEvent};
 
 /// Episodes that are closer together than this form one incident.
 const INCIDENT_GAP_NS: u64 = 10_000_000_000;
@@ -145,61 +145,76 @@ pub struct IncidentRecorder {
 }
 
 impl Observer for IncidentRecorder {
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        let at = change.at.as_nanos();
-        let leaders = &mut self.timelines[change.partition].leaders;
-        match leaders.last_mut() {
-            // The first election of a run is not a change.
-            Some(last)
-                if last.0 == at || change.from.is_none() && last.0 == 0 && last.1 == change.to =>
-            {
-                last.1 = change.to
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Election(change)) => {
+                let at = at.as_nanos();
+                let leaders = &mut self.timelines[change.partition].leaders;
+                match leaders.last_mut() {
+                    // The first election of a run is not a change.
+                    Some(last)
+                        if last.0 == at
+                            || change.from.is_none() && last.0 == 0 && last.1 == change.to =>
+                    {
+                        last.1 = change.to
+                    }
+                    _ => leaders.push((at, change.to)),
+                }
             }
-            _ => leaders.push((at, change.to)),
-        }
-    }
-
-    fn unavailable(&mut self, time: &Unavailable) {
-        self.timelines[time.partition].unwritable.push((
-            time.from.as_nanos(),
-            time.until.as_nanos(),
-            time.reason,
-        ));
-    }
-
-    fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, _: u64) {
-        let bursts = &mut self.errors[partition];
-        if bursts
-            .last()
-            .is_none_or(|last| at.as_nanos() > last.time.end + EPISODE_GAP_NS)
-        {
-            bursts.push(Impact::during(at, at));
-        }
-        let last = bursts.last_mut().expect("there is one now");
-        last.time.end = at.as_nanos();
-        *last.errors.entry(kind).or_default() += 1;
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        use BrokerChangeKind::{Fenced, Paused, ShuttingDown, Stopped};
-        let is_trouble = matches!(change.kind, Fenced | Paused | ShuttingDown | Stopped);
-        // A broker's first start is not part of an incident.
-        let is_relevant = is_trouble
-            || self
-                .events
-                .iter()
-                .any(|(_, broker, _)| *broker == change.broker);
-        if is_relevant && self.events.len() < EVENTS_MAX {
-            self.events
-                .push((change.at.as_nanos(), change.broker, change.kind.name()));
-        }
-    }
-
-    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
-        let windows = &mut self.faults[fault].1;
-        match windows.last_mut() {
-            Some(last) if !started => last.end = at.as_nanos(),
-            _ => windows.push(at.as_nanos()..u64::MAX),
+            Event::Change(Change::Unavailable(time)) => {
+                self.timelines[time.partition].unwritable.push((
+                    time.from.as_nanos(),
+                    time.until.as_nanos(),
+                    time.reason,
+                ));
+            }
+            &Event::Record(RecordEvent::AttemptFailed {
+                batch,
+                error: Some(error),
+                ..
+            }) => {
+                let (partition, kind) = (batch.stream.partition as usize, error.name());
+                let bursts = &mut self.errors[partition];
+                if bursts
+                    .last()
+                    .is_none_or(|last| at.as_nanos() > last.time.end + EPISODE_GAP_NS)
+                {
+                    bursts.push(Impact::during(at, at));
+                }
+                let last = bursts.last_mut().expect("there is one now");
+                last.time.end = at.as_nanos();
+                *last.errors.entry(kind).or_default() += 1;
+            }
+            Event::Change(Change::Broker(change)) => {
+                use BrokerChangeKind::{Fenced, Paused, ShuttingDown, Stopped};
+                let is_trouble = matches!(change.kind, Fenced | Paused | ShuttingDown | Stopped);
+                // A broker's first start is not part of an incident.
+                let is_relevant = is_trouble
+                    || self
+                        .events
+                        .iter()
+                        .any(|(_, broker, _)| *broker == change.broker);
+                if is_relevant && self.events.len() < EVENTS_MAX {
+                    self.events
+                        .push((at.as_nanos(), change.broker, change.kind.name()));
+                }
+            }
+            &Event::Change(Change::FaultStarted { fault, .. }) => {
+                self.faults[fault].1.push(at.as_nanos()..u64::MAX)
+            }
+            &Event::Change(Change::FaultEnded { fault }) => {
+                if let Some(last) = self.faults[fault].1.last_mut() {
+                    last.end = at.as_nanos();
+                }
+            }
+            _ => {}
         }
     }
 }

@@ -23,6 +23,7 @@ pub use incidents::{
 };
 use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::Truncation;
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Loss, Overview};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 pub use lag::LagSeries;
@@ -73,7 +74,7 @@ pub struct RunRecording {
     pub broker_events: Vec<BrokerEvent>,
     pub losses: Vec<Loss>,
     /// The first 500 truncations.
-    pub truncations: Vec<Truncation>,
+    pub truncations: Vec<(SimTime, Truncation)>,
     /// The first 500 rejected ISR changes: time in nanoseconds, partition, leader, error.
     pub refusals: Vec<(u64, usize, i32, ControllerError)>,
     /// Faults, then scripted events of mirrors and share groups.

@@ -6,6 +6,7 @@
 use isrlab_sim::cluster::{
     IsrChange, IsrChangeKind, LeaderChange, LocalRoleChange, ReplicaSample, Sample,
 };
+use isrlab_sim::engine::SimTime;
 
 use super::downsampler::Downsampler;
 use super::{PartitionRecording, ReplicaSeries, Samples, Steps};
@@ -55,11 +56,13 @@ impl PartitionRecorder {
         self.recording.changes()
     }
 
-    pub fn isr_changed(&mut self, change: &IsrChange) {
-        let at = change.at.as_nanos();
+    pub fn isr_changed(&mut self, at: SimTime, change: &IsrChange, brokers: &[i32]) {
+        let at = at.as_nanos();
         let joined = change.kind == IsrChangeKind::Expand;
         for replica in &change.replicas {
-            self.set_membership(replica.slot, at, Some(joined));
+            if let Some(slot) = brokers.iter().position(|&id| id == replica.broker) {
+                self.set_membership(slot, at, Some(joined));
+            }
         }
         let changed = change.replicas.len() as u64;
         if joined {
@@ -70,12 +73,12 @@ impl PartitionRecorder {
         }
     }
 
-    pub fn leader_changed(&mut self, change: &LeaderChange) {
+    pub fn leader_changed(&mut self, at: SimTime, change: &LeaderChange) {
         self.elected = change.to;
-        self.update_stale_leaders(change.at.as_nanos(), |broker| Some(broker) != change.to);
+        self.update_stale_leaders(at.as_nanos(), |broker| Some(broker) != change.to);
     }
 
-    pub fn role_changed(&mut self, change: &LocalRoleChange) {
+    pub fn role_changed(&mut self, at: SimTime, change: &LocalRoleChange) {
         let elected = self.elected;
         let still_leads = |broker| change.leads || broker != change.broker;
         if self
@@ -85,7 +88,7 @@ impl PartitionRecorder {
         {
             self.acting_leaders.push((change.broker, None));
         }
-        self.update_stale_leaders(change.at.as_nanos(), |broker| {
+        self.update_stale_leaders(at.as_nanos(), |broker| {
             still_leads(broker) && Some(broker) != elected
         });
         self.acting_leaders

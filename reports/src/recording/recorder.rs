@@ -8,12 +8,12 @@ use std::sync::Arc;
 use isrlab_runner::layout::Layout;
 use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::cluster::{
-    ClusterSpec, IsrChange, IsrChangeKind, LagSample, LeaderChange, LocalRoleChange, Observer,
-    RunSummary, Sample, Step, TimestampCheck, Truncation, Utilisation,
+    self, ClusterSpec, Event, Interest, IsrChangeKind, Observer, RunSummary,
 };
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::IsrCriterion;
-use isrlab_sim::protocol::controller::kraft::ControllerError;
+use itertools::Itertools;
 
 use super::bursts::add_error;
 use super::lag::LagRecorder;
@@ -197,113 +197,131 @@ impl RunRecorder {
 }
 
 impl Observer for RunRecorder {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        let at = change.at.as_nanos();
-        self.partitions[change.partition].isr_changed(change);
-        if let Some(steps) = self.steps.get_mut(change.partition) {
-            steps.mark(at);
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            leaders: !self.steps.is_empty(),
+            idle_fetches: !self.steps.is_empty(),
+            ..Interest::default()
         }
-        let name = &self.layout.partitions[change.partition];
-        for replica in &change.replicas {
-            if self.recording.changes.len() < CHANGES_MAX {
-                self.recording.changes.push(Change {
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(cluster::Change::Isr(change)) => {
+                self.partitions[change.partition].isr_changed(
                     at,
-                    partition: name.to_string(),
-                    joined: change.kind == IsrChangeKind::Expand,
-                    replica: replica.broker,
-                    isr: name.brokers_of(change.new_isr),
-                    cause: replica.cause.name(),
-                    leo: change.leo,
-                    hw: change.high_watermark,
-                    replica_leo: (replica.known_leo >= 0).then_some(replica.known_leo),
-                    since: replica.since_caught_up_ms,
-                });
+                    change,
+                    &self.layout.partitions[change.partition].brokers,
+                );
+                let at = at.as_nanos();
+                if let Some(steps) = self.steps.get_mut(change.partition) {
+                    steps.mark(at);
+                }
+                let name = &self.layout.partitions[change.partition];
+                for replica in &change.replicas {
+                    if self.recording.changes.len() < CHANGES_MAX {
+                        self.recording.changes.push(Change {
+                            at,
+                            partition: name.to_string(),
+                            joined: change.kind == IsrChangeKind::Expand,
+                            replica: replica.broker,
+                            isr: change.new_isr.iter().join(";"),
+                            cause: replica.cause.name(),
+                            leo: change.leo.unwrap_or(-1),
+                            hw: change.high_watermark.unwrap_or(-1),
+                            replica_leo: replica.known_leo,
+                            since: replica.since_caught_up_ms,
+                        });
+                    }
+                }
             }
-        }
-    }
-
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        self.partitions[change.partition].leader_changed(change);
-    }
-
-    fn role_changed(&mut self, change: &LocalRoleChange) {
-        self.partitions[change.partition].role_changed(change);
-    }
-
-    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
-        push_if_room(
-            &mut self.recording.refusals,
-            (at.as_nanos(), partition, leader, error),
-        );
-    }
-
-    fn truncated(&mut self, truncation: &Truncation) {
-        push_if_room(&mut self.recording.truncations, *truncation);
-    }
-
-    fn produce_failed(&mut self, at: SimTime, partition: usize, latency_ns: u64) {
-        add_error(&mut self.recording.bursts, at, partition, None, latency_ns);
-    }
-
-    fn produce_error(&mut self, at: SimTime, partition: usize, kind: &'static str, age_ns: u64) {
-        add_error(
-            &mut self.recording.bursts,
-            at,
-            partition,
-            Some(kind),
-            age_ns,
-        );
-    }
-
-    fn wants_idle_steps(&self) -> bool {
-        !self.steps.is_empty()
-    }
-
-    fn stepped(&mut self, step: &Step<'_>) {
-        if let Some(steps) = self.steps.get_mut(step.partition) {
-            steps.stepped(step);
-        }
-    }
-
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        self.partitions[sample.partition].sampled(sample);
-    }
-
-    fn utilised(&mut self, utilisation: &Utilisation<'_>) {
-        self.utilisation.add(utilisation);
-    }
-
-    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        if let Some(lag) = self
-            .lags
-            .iter_mut()
-            .find(|lag| lag.series.actor == sample.actor)
-        {
-            lag.sampled(sample);
-        }
-    }
-
-    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        if let Some(timestamps) = self
-            .timestamps
-            .iter_mut()
-            .find(|timestamps| timestamps.partition == batch.partition)
-        {
-            timestamps.timestamps_checked(batch);
-        }
-    }
-
-    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
-        let at = at.as_nanos();
-        self.steps.iter_mut().for_each(|steps| steps.mark(at));
-        let recorded = &mut self.recording.faults[fault];
-        if started {
-            recorded.count += 1;
-            self.open_faults[fault] = Some(at);
-        } else if let Some(from) = self.open_faults[fault].take()
-            && recorded.windows.len() < FAULT_WINDOWS_MAX
-        {
-            recorded.windows.push((from, at));
+            Event::Change(cluster::Change::Election(change)) => {
+                self.partitions[change.partition].leader_changed(at, change);
+            }
+            Event::Change(cluster::Change::Role(change)) => {
+                self.partitions[change.partition].role_changed(at, change);
+            }
+            &Event::Change(cluster::Change::IsrRefused {
+                partition,
+                broker: leader,
+                error,
+            }) => {
+                push_if_room(
+                    &mut self.recording.refusals,
+                    (at.as_nanos(), partition, leader, error),
+                );
+            }
+            Event::Change(cluster::Change::Truncation(truncation)) => {
+                push_if_room(&mut self.recording.truncations, (at, *truncation));
+            }
+            &Event::Record(RecordEvent::Failed { batch, age_ns, .. }) => add_error(
+                &mut self.recording.bursts,
+                at,
+                batch.stream.partition as usize,
+                None,
+                age_ns,
+            ),
+            &Event::Record(RecordEvent::AttemptFailed {
+                batch,
+                error: Some(error),
+                age_ns,
+                ..
+            }) => {
+                let (partition, kind) = (batch.stream.partition as usize, error.name());
+                add_error(
+                    &mut self.recording.bursts,
+                    at,
+                    partition,
+                    Some(kind),
+                    age_ns,
+                );
+            }
+            Event::Step(step) => {
+                if let Some(steps) = self.steps.get_mut(step.partition) {
+                    steps.stepped(step);
+                }
+            }
+            Event::Sample(sample) => {
+                self.partitions[sample.partition].sampled(sample);
+            }
+            Event::Utilisation(utilisation) => {
+                self.utilisation.add(utilisation);
+            }
+            Event::Lag(sample) => {
+                if let Some(lag) = self
+                    .lags
+                    .iter_mut()
+                    .find(|lag| lag.series.actor == sample.actor)
+                {
+                    lag.sampled(sample);
+                }
+            }
+            Event::Timestamps(batch) => {
+                if let Some(timestamps) = self
+                    .timestamps
+                    .iter_mut()
+                    .find(|timestamps| timestamps.partition == batch.partition)
+                {
+                    timestamps.timestamps_checked(batch);
+                }
+            }
+            &Event::Change(
+                cluster::Change::FaultStarted { fault, .. } | cluster::Change::FaultEnded { fault },
+            ) => {
+                let at = at.as_nanos();
+                self.steps.iter_mut().for_each(|steps| steps.mark(at));
+                let recorded = &mut self.recording.faults[fault];
+                if matches!(event, Event::Change(cluster::Change::FaultStarted { .. })) {
+                    recorded.count += 1;
+                    self.open_faults[fault] = Some(at);
+                } else if let Some(from) = self.open_faults[fault].take()
+                    && recorded.windows.len() < FAULT_WINDOWS_MAX
+                {
+                    recorded.windows.push((from, at));
+                }
+            }
+            _ => {}
         }
     }
 }

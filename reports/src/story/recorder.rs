@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use isrlab_runner::layout::{Layout, PartitionName};
 use isrlab_scenarios::file::{FaultKind, ScenarioFile};
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, ClusterSpec, IsrAuthor, IsrChange, LeaderChange, Observer,
-    Truncation,
+    BrokerChangeKind, Change, ClusterSpec, Event, Interest, IsrAuthor, Observer, Truncation,
 };
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{HistoryEvent, Removal};
-use isrlab_sim::protocol::controller::kraft::ControllerError;
+use isrlab_sim::history::{RecordEvent, Removal};
 use itertools::Itertools;
 
 use super::{Actor, SENTENCE_WINDOW, Step, StepKind, describe_fault};
@@ -28,9 +26,8 @@ pub struct Recorder<'a> {
     fenced: BTreeSet<i32>,
     /// The brokers that have accepted records since another leader replaced them.
     stale_writers: BTreeSet<i32>,
-    /// Where the fault that is beginning belongs. The simulator reports it after its effects.
+    /// The index of the step of the latest fault.
     fault_position: usize,
-    fault_broker: Option<i32>,
     /// The number of steps after the last change of a broker. Its effects are among those.
     explained: usize,
     pub steps: Vec<Step>,
@@ -54,7 +51,6 @@ impl<'a> Recorder<'a> {
             fenced: BTreeSet::new(),
             stale_writers: BTreeSet::new(),
             fault_position: 0,
-            fault_broker: None,
             explained: 0,
             steps: Vec::new(),
         }
@@ -84,35 +80,38 @@ impl<'a> Recorder<'a> {
 }
 
 impl Observer for Recorder<'_> {
-    fn fault_resolved(&mut self, _: usize, broker: i32) {
-        self.fault_broker = Some(broker);
-    }
-
-    fn fault(&mut self, at: SimTime, index: usize, started: bool) {
-        let fault = &self.file.faults[index];
-        if started {
-            let broker = self.fault_broker.take();
-            let step = Step {
-                at,
-                kind: StepKind::Fault,
-                actors: Vec::from_iter(broker.map(Actor::Broker)),
-                text: describe_fault(fault, broker, &self.name),
-            };
-            self.steps.insert(self.fault_position, step);
-        } else if fault.length.is_some() && fault.kind != FaultKind::Pause {
-            self.push(at, StepKind::Detail, &[], format!("{} ends", fault.name));
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
         }
     }
 
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        match *event {
-            HistoryEvent::FaultStarted => self.fault_position = self.steps.len(),
-            HistoryEvent::Appended { replica, .. } | HistoryEvent::Replicated { replica, .. }
-                if replica.partition as usize == self.index =>
-            {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            &Event::Change(Change::FaultStarted { fault, broker }) => {
+                self.fault_position = self.steps.len();
+                let text = describe_fault(&self.file.faults[fault], broker, &self.name);
+                self.push(
+                    at,
+                    StepKind::Fault,
+                    broker.map(Actor::Broker).as_slice(),
+                    text,
+                );
+            }
+            &Event::Change(Change::FaultEnded { fault }) => {
+                let fault = &self.file.faults[fault];
+                if fault.length.is_some() && fault.kind != FaultKind::Pause {
+                    self.push(at, StepKind::Detail, &[], format!("{} ends", fault.name));
+                }
+            }
+            Event::Record(
+                record @ (RecordEvent::Appended { replica, .. }
+                | RecordEvent::Replicated { replica, .. }),
+            ) if replica.partition as usize == self.index => {
                 let id = replica.broker;
                 self.holders.insert(id);
-                if matches!(event, HistoryEvent::Appended { .. })
+                if matches!(record, RecordEvent::Appended { .. })
                     && self.leader != Some(id)
                     && self.stale_writers.insert(id)
                 {
@@ -120,111 +119,101 @@ impl Observer for Recorder<'_> {
                     self.push(at, StepKind::Loss, &[Actor::Broker(id)], text);
                 }
             }
-            HistoryEvent::Truncated {
-                replica,
+            &Event::Change(Change::LogDeleted {
+                partition,
+                broker,
                 reason: Removal::Reassignment | Removal::LastIsrMember,
+            }) if partition == self.index && self.holders.remove(&broker) => {
+                let text = format!("broker {broker} deletes its replica");
+                self.push(at, StepKind::Other, &[Actor::Broker(broker)], text);
+            }
+            Event::Change(Change::Broker(change)) => {
+                let (id, broker) = (change.broker, Actor::Broker(change.broker));
+                let (kind, actor, verb) = match change.kind {
+                    BrokerChangeKind::Fenced if self.fenced.insert(id) => {
+                        (StepKind::Other, Actor::Controller, "is fenced")
+                    }
+                    BrokerChangeKind::Unfenced if self.fenced.remove(&id) => {
+                        (StepKind::Other, Actor::Controller, "is unfenced")
+                    }
+                    BrokerChangeKind::Halted => (StepKind::Other, broker, "halts"),
+                    BrokerChangeKind::Started => (StepKind::Detail, broker, "starts"),
+                    BrokerChangeKind::Resumed => (StepKind::Detail, broker, "continues"),
+                    _ => return,
+                };
+                if self.name.brokers.contains(&id) {
+                    // The controller reports a fencing or unfencing after the changes that it causes.
+                    let effects = self
+                        .steps
+                        .iter()
+                        .skip(self.fault_position.max(self.explained))
+                        .rev();
+                    let effects = effects.take_while(|step| {
+                        step.at == at && matches!(step.kind, StepKind::Isr | StepKind::Election)
+                    });
+                    let first = self.steps.len() - effects.count();
+                    self.push(at, kind, &[actor], format!("broker {id} {verb}"));
+                    self.steps[first..].rotate_right(1);
+                    self.explained = self.steps.len();
+                }
+            }
+            Event::Change(Change::Election(change)) => {
+                if change.partition != self.index {
+                    return;
+                }
+                self.leader = change.to;
+                self.stale_writers.retain(|&id| Some(id) != change.to);
+                let how = if change.unclean { " uncleanly" } else { "" };
+                let text = match change.to {
+                    Some(id) => format!("broker {id} is elected{how}"),
+                    None => "the partition has no leader".to_owned(),
+                };
+                let actors = [Actor::Controller].into_iter();
+                let actors = actors.chain(change.to.map(Actor::Broker)).collect_vec();
+                self.push(at, StepKind::Election, &actors, text);
+            }
+            Event::Change(Change::Isr(change)) => {
+                if change.partition != self.index {
+                    return;
+                }
+                // One change that both adds and removes members is reported twice.
+                if (self.steps.len() > self.fault_position)
+                    && self.steps.last().is_some_and(|last| {
+                        last.kind == StepKind::Isr && at - last.at < SENTENCE_WINDOW / 100
+                    })
+                {
+                    self.steps.pop();
+                }
+                let members = change.new_isr.iter();
+                let text = format!("the ISR becomes {{{}}}", members.sorted().join(","));
+                let proposer = self.leader.filter(|_| change.by == IsrAuthor::Leader);
+                let actors = proposer.map(Actor::Broker).into_iter();
+                let actors = actors.chain([Actor::Controller]).collect_vec();
+                self.push(at, StepKind::Isr, &actors, text);
+            }
+            &Event::Change(Change::IsrRefused {
+                partition,
+                broker: leader,
+                error: _,
+            }) => {
+                let text = format!("the controller rejects an ISR from broker {leader}");
+                let last = self.steps.iter().rfind(|step| step.kind != StepKind::Loss);
+                if partition == self.index && last.is_none_or(|last| last.text != text) {
+                    let actors = [Actor::Controller, Actor::Broker(leader)];
+                    self.push(at, StepKind::Other, &actors, text);
+                }
+            }
+            &Event::Change(Change::Truncation(Truncation {
+                partition,
+                broker,
+                from: Some(from),
+                to,
                 ..
-            } if replica.partition as usize == self.index
-                && self.holders.remove(&replica.broker) =>
-            {
-                let text = format!("broker {} deletes its replica", replica.broker);
-                self.push(at, StepKind::Other, &[Actor::Broker(replica.broker)], text);
+            })) if partition == self.index => {
+                let text = format!("broker {broker} truncates its log from offset {from} to {to}");
+                self.push(at, StepKind::Loss, &[Actor::Broker(broker)], text);
             }
             _ => {}
         }
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        let (id, broker) = (change.broker, Actor::Broker(change.broker));
-        let (kind, actor, verb) = match change.kind {
-            BrokerChangeKind::Fenced if self.fenced.insert(id) => {
-                (StepKind::Other, Actor::Controller, "is fenced")
-            }
-            BrokerChangeKind::Unfenced if self.fenced.remove(&id) => {
-                (StepKind::Other, Actor::Controller, "is unfenced")
-            }
-            BrokerChangeKind::Halted => (StepKind::Other, broker, "halts"),
-            BrokerChangeKind::Started => (StepKind::Detail, broker, "starts"),
-            BrokerChangeKind::Resumed => (StepKind::Detail, broker, "continues"),
-            _ => return,
-        };
-        if self.name.brokers.contains(&id) {
-            // The controller reports a fencing or unfencing after the changes that it causes.
-            let effects = self
-                .steps
-                .iter()
-                .skip(self.fault_position.max(self.explained))
-                .rev();
-            let effects = effects.take_while(|step| {
-                step.at == change.at && matches!(step.kind, StepKind::Isr | StepKind::Election)
-            });
-            let first = self.steps.len() - effects.count();
-            self.push(change.at, kind, &[actor], format!("broker {id} {verb}"));
-            self.steps[first..].rotate_right(1);
-            self.explained = self.steps.len();
-        }
-    }
-
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        if change.partition != self.index {
-            return;
-        }
-        self.leader = change.to;
-        self.stale_writers.retain(|&id| Some(id) != change.to);
-        let how = if change.unclean { " uncleanly" } else { "" };
-        let text = match change.to {
-            Some(id) => format!("broker {id} is elected{how}"),
-            None => "the partition has no leader".to_owned(),
-        };
-        let actors = [Actor::Controller].into_iter();
-        let actors = actors.chain(change.to.map(Actor::Broker)).collect_vec();
-        self.push(change.at, StepKind::Election, &actors, text);
-    }
-
-    fn isr_changed(&mut self, change: &IsrChange) {
-        if change.partition != self.index {
-            return;
-        }
-        // One change that both adds and removes members is reported twice.
-        if (self.steps.len() > self.fault_position)
-            && self.steps.last().is_some_and(|last| {
-                last.kind == StepKind::Isr && change.at - last.at < SENTENCE_WINDOW / 100
-            })
-        {
-            self.steps.pop();
-        }
-        let members = change.new_isr.iter().map(|slot| self.name.brokers[slot]);
-        let text = format!("the ISR becomes {{{}}}", members.sorted().join(","));
-        let proposer = self.leader.filter(|_| change.by == IsrAuthor::Leader);
-        let actors = proposer.map(Actor::Broker).into_iter();
-        let actors = actors.chain([Actor::Controller]).collect_vec();
-        self.push(change.at, StepKind::Isr, &actors, text);
-    }
-
-    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, _: ControllerError) {
-        let text = format!("the controller rejects an ISR from broker {leader}");
-        let last = self.steps.iter().rfind(|step| step.kind != StepKind::Loss);
-        if partition == self.index && last.is_none_or(|last| last.text != text) {
-            let actors = [Actor::Controller, Actor::Broker(leader)];
-            self.push(at, StepKind::Other, &actors, text);
-        }
-    }
-
-    fn truncated(&mut self, truncation: &Truncation) {
-        let Truncation {
-            at,
-            partition,
-            broker,
-            from,
-            to,
-        } = *truncation;
-        if partition == self.index {
-            let text = format!("broker {broker} truncates its log from offset {from} to {to}");
-            self.push(at, StepKind::Loss, &[Actor::Broker(broker)], text);
-        }
-    }
-
-    fn wants_idle_steps(&self) -> bool {
-        false
     }
 }

@@ -3,7 +3,8 @@
 //! An *episode* is a period in which one partition affected clients or changed its leader. An
 //! *incident* is a group of episodes that are close in time.
 
-use isrlab_sim::cluster::Observer;
+use isrlab_sim::cluster::{Event, Observer};
+use isrlab_sim::engine::SimTime;
 use itertools::Itertools;
 
 use super::{Columns, Millis, RunResults, Table, Writer};
@@ -118,4 +119,6 @@ impl Table for Incidents {
     }
 }
 
-impl Observer for Writer<Incidents> {}
+impl Observer for Writer<Incidents> {
+    fn event(&mut self, _: SimTime, _: &Event<'_>) {}
+}

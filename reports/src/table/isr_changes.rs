@@ -1,13 +1,16 @@
 //! `isr_changes.csv`: each replica that left or joined an ISR, with the time and cause.
 
 use isrlab_runner::layout::PartitionName;
-use isrlab_sim::cluster::{IsrChange, IsrChangeReplica, Observer};
+use isrlab_sim::cluster::{Change, Event, IsrChange, IsrChangeReplica, Observer};
+use isrlab_sim::engine::SimTime;
+use itertools::Itertools;
 
-use super::{Columns, Table, Writer, author, known_offset};
+use super::{Columns, Table, Writer};
 
 pub struct IsrChanges;
 
 pub struct Row<'a> {
+    at: SimTime,
     name: &'a PartitionName,
     change: &'a IsrChange,
     replica: &'a IsrChangeReplica,
@@ -22,7 +25,7 @@ impl Table for IsrChanges {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-                .time("Virtual time of the change.", |row| row.change.at)
+                .time("Virtual time of the change.", |row| row.at)
                 .partition(|row| row.name)
             .text("change", "shrink, expand", "`shrink`: the replica left. `expand`: it joined.", |row| {
                 row.change.kind.name()
@@ -32,10 +35,10 @@ impl Table for IsrChanges {
                 "old_isr",
                 "broker ids",
                 "The ISR before the change, such as `1;2;3`, in the order of the assignment.",
-                |row| row.name.brokers_of(row.change.old_isr),
+                |row| row.change.old_isr.iter().join(";"),
             )
             .value("new_isr", "broker ids", "The ISR after the change.", |row| {
-                row.name.brokers_of(row.change.new_isr)
+                row.change.new_isr.iter().join(";")
             })
             .text(
                 "cause",
@@ -44,15 +47,15 @@ impl Table for IsrChanges {
                  `replica.lag.max.messages` behind. `rule`: a custom ISR rule removed it. `fetch`: a fetch showed that it may join. `controller`: the controller decided it.",
                 |row| row.replica.cause.name(),
             )
-            .value("leo", "offset", "The leader's log end offset.", |row| known_offset(row.change.leo))
+            .value("leo", "offset", "The leader's log end offset.", |row| row.change.leo)
             .value("hw", "offset", "The high watermark after the change.", |row| {
-                known_offset(row.change.high_watermark)
+                row.change.high_watermark
             })
             .value(
                 "replica_leo",
                 "offset",
                 "The replica's log end offset as the leader knows it. Empty if the leader does not know it.",
-                |row| known_offset(row.replica.known_leo),
+                |row| row.replica.known_leo,
             )
             .value(
                 "since_caught_up_ms",
@@ -65,7 +68,7 @@ impl Table for IsrChanges {
                 "by",
                 "leader, fence, unfence, register, shutdown, reassign",
                 "`leader` if the leader changed the ISR; otherwise the controller's operation.",
-                |row| author(row.change.by),
+                |row| row.change.by.name(),
             )
             .text(
                 "status",
@@ -77,14 +80,17 @@ impl Table for IsrChanges {
 }
 
 impl Observer for Writer<IsrChanges> {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        let layout = self.layout.clone();
-        for replica in &change.replicas {
-            self.push(&Row {
-                name: &layout.partitions[change.partition],
-                change,
-                replica,
-            });
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Change(Change::Isr(change)) = event {
+            let layout = self.layout.clone();
+            for replica in &change.replicas {
+                self.push(&Row {
+                    at,
+                    name: &layout.partitions[change.partition],
+                    change,
+                    replica,
+                });
+            }
         }
     }
 }

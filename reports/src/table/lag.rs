@@ -4,7 +4,8 @@
 //! group.
 
 use isrlab_runner::layout::PartitionName;
-use isrlab_sim::cluster::{ClusterSpec, LagParts, LagSample, Observer};
+use isrlab_sim::cluster::{ClusterSpec, Event, LagParts, LagSample, Observer};
+use isrlab_sim::engine::SimTime;
 
 use super::{Columns, Table, Writer};
 
@@ -68,11 +69,13 @@ impl Table for Lag {
 }
 
 impl Observer for Writer<Lag> {
-    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        let layout = self.layout.clone();
-        self.push(&Row {
-            name: &layout.partitions[sample.partition],
-            sample,
-        });
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Lag(sample) = event {
+            let layout = self.layout.clone();
+            self.push(&Row {
+                name: &layout.partitions[sample.partition],
+                sample,
+            });
+        }
     }
 }

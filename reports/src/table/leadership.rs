@@ -1,13 +1,15 @@
 //! `leadership.csv`: each leader change that the controller decided.
 
 use isrlab_runner::layout::PartitionName;
-use isrlab_sim::cluster::{ClusterSpec, LeaderChange, Observer};
+use isrlab_sim::cluster::{Change, ClusterSpec, Event, LeaderChange, Observer};
+use isrlab_sim::engine::SimTime;
 
-use super::{Columns, Table, Writer, author, has_faults};
+use super::{Columns, Table, Writer, has_faults};
 
 pub struct Leadership;
 
 pub struct Row<'a> {
+    at: SimTime,
     name: &'a PartitionName,
     change: &'a LeaderChange,
 }
@@ -21,9 +23,7 @@ impl Table for Leadership {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .time("Virtual time of the controller's decision.", |row| {
-                row.change.at
-            })
+            .time("Virtual time of the controller's decision.", |row| row.at)
             .partition(|row| row.name)
             .value(
                 "old_leader",
@@ -56,17 +56,20 @@ impl Table for Leadership {
                 "by",
                 "fence, unfence, register, shutdown, reassign",
                 "The controller's operation that caused the change.",
-                |row| author(row.change.by),
+                |row| row.change.by.map_or("", |by| by.name()),
             )
     }
 }
 
 impl Observer for Writer<Leadership> {
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        let layout = self.layout.clone();
-        self.push(&Row {
-            name: &layout.partitions[change.partition],
-            change,
-        });
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Change(Change::Election(change)) = event {
+            let layout = self.layout.clone();
+            self.push(&Row {
+                at,
+                name: &layout.partitions[change.partition],
+                change,
+            });
+        }
     }
 }

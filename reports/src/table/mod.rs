@@ -33,7 +33,7 @@ pub(crate) use files::CsvFile;
 pub use files::{EventFiles, RunTables, write_checks};
 use isrlab_runner::layout::{Layout, PartitionName};
 use isrlab_scenarios::Axis;
-use isrlab_sim::cluster::{ClusterSpec, IsrAuthor, Observer, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
 pub(crate) use observed::observed;
 pub(crate) use plan::{identity_fields, omitted_columns};
@@ -321,14 +321,6 @@ fn has_faults(spec: &ClusterSpec) -> bool {
 /// Converts Kafka's −1 for an unknown offset to `None`.
 fn known_offset(offset: i64) -> Option<i64> {
     (offset >= 0).then_some(offset)
-}
-
-/// Returns `leader`, or the name of the controller's operation.
-pub(crate) fn author(by: IsrAuthor) -> &'static str {
-    match by {
-        IsrAuthor::Leader => "leader",
-        IsrAuthor::Controller(operation) => operation,
-    }
 }
 
 /// Returns the name under which a unit variant is serialised.

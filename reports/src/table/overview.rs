@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use isrlab_sim::cluster::Observer;
+use isrlab_sim::cluster::{Event, Observer};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Interval;
 
 use super::{Columns, Millis, RunResults, Table, Writer};
@@ -76,4 +77,6 @@ impl Table for Overview {
     }
 }
 
-impl Observer for Writer<Overview> {}
+impl Observer for Writer<Overview> {
+    fn event(&mut self, _: SimTime, _: &Event<'_>) {}
+}

@@ -1,6 +1,7 @@
 //! `produce_latency.csv`: how long producers waited.
 
-use isrlab_sim::cluster::Observer;
+use isrlab_sim::cluster::{Event, Observer};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::LatencyQuantiles;
 use isrlab_sim::protocol::Acks;
 
@@ -67,4 +68,6 @@ impl Table for ProduceLatency {
     }
 }
 
-impl Observer for Writer<ProduceLatency> {}
+impl Observer for Writer<ProduceLatency> {
+    fn event(&mut self, _: SimTime, _: &Event<'_>) {}
+}

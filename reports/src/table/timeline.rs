@@ -1,7 +1,8 @@
 //! `timeline.csv`: the state of every replica at each sampling time.
 
 use isrlab_runner::layout::PartitionName;
-use isrlab_sim::cluster::{Observer, ReplicaSample, Sample};
+use isrlab_sim::cluster::{Event, Observer, ReplicaSample, Sample};
+use isrlab_sim::engine::SimTime;
 
 use super::{Columns, Table, Writer, known_offset};
 
@@ -53,14 +54,16 @@ impl Table for Timeline {
 }
 
 impl Observer for Writer<Timeline> {
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        let layout = self.layout.clone();
-        for replica in sample.replicas.iter().filter(|replica| replica.is_assigned) {
-            self.push(&Row {
-                name: &layout.partitions[sample.partition],
-                sample,
-                replica,
-            });
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Sample(sample) = event {
+            let layout = self.layout.clone();
+            for replica in sample.replicas.iter().filter(|replica| replica.is_assigned) {
+                self.push(&Row {
+                    name: &layout.partitions[sample.partition],
+                    sample,
+                    replica,
+                });
+            }
         }
     }
 }

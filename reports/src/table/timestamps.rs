@@ -2,7 +2,8 @@
 
 use isrlab_runner::layout::PartitionName;
 use isrlab_sim::cluster::clock::ClockSpec;
-use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, TimestampCheck};
+use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Event, Observer, TimestampCheck};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimestampError};
 
 use super::{Columns, Table, Writer};
@@ -119,16 +120,18 @@ impl Table for Timestamps {
 }
 
 impl Observer for Writer<Timestamps> {
-    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        let (layout, policy) = (self.layout.clone(), batch.policy.to_string());
-        let name = &layout.partitions[batch.partition];
-        for index in 0..batch.batch.records.len() {
-            self.push(&Row {
-                name,
-                batch,
-                policy: &policy,
-                index,
-            });
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Timestamps(batch) = event {
+            let (layout, policy) = (self.layout.clone(), batch.policy.to_string());
+            let name = &layout.partitions[batch.partition];
+            for index in 0..batch.batch.records.len() {
+                self.push(&Row {
+                    name,
+                    batch,
+                    policy: &policy,
+                    index,
+                });
+            }
         }
     }
 }

@@ -1,13 +1,15 @@
 //! `truncations.csv`: records that followers removed from their logs.
 
 use isrlab_runner::layout::PartitionName;
-use isrlab_sim::cluster::{ClusterSpec, Observer, Truncation};
+use isrlab_sim::cluster::{Change, ClusterSpec, Event, Observer, Truncation};
+use isrlab_sim::engine::SimTime;
 
 use super::{Columns, Table, Writer, has_faults};
 
 pub struct Truncations;
 
 pub struct Row<'a> {
+    at: SimTime,
     name: &'a PartitionName,
     truncation: &'a Truncation,
 }
@@ -22,7 +24,7 @@ impl Table for Truncations {
 
     fn columns() -> Columns<Self> {
         Columns::<Self>::new()
-            .time("Virtual time of the truncation.", |row| row.truncation.at)
+            .time("Virtual time of the truncation.", |row| row.at)
             .partition(|row| row.name)
             .value("broker", "broker id", "The follower.", |row| {
                 row.truncation.broker
@@ -40,17 +42,20 @@ impl Table for Truncations {
                 |row| row.truncation.to,
             )
             .value("records", "records", "Records removed.", |row| {
-                row.truncation.from - row.truncation.to
+                row.truncation.from.map(|from| from - row.truncation.to)
             })
     }
 }
 
 impl Observer for Writer<Truncations> {
-    fn truncated(&mut self, truncation: &Truncation) {
-        let layout = self.layout.clone();
-        self.push(&Row {
-            name: &layout.partitions[truncation.partition],
-            truncation,
-        });
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Change(Change::Truncation(truncation)) = event {
+            let layout = self.layout.clone();
+            self.push(&Row {
+                at,
+                name: &layout.partitions[truncation.partition],
+                truncation,
+            });
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! `utilisation.csv`: how much of each limited resource was used.
 
-use isrlab_sim::cluster::{ClusterSpec, Observer, Utilisation};
+use isrlab_sim::cluster::{ClusterSpec, Event, Observer, Utilisation};
+use isrlab_sim::engine::SimTime;
 
 use super::{Columns, Digits, Table, Writer};
 
@@ -46,7 +47,9 @@ impl Table for Utilisations {
 }
 
 impl Observer for Writer<Utilisations> {
-    fn utilised(&mut self, utilisation: &Utilisation<'_>) {
-        self.push(&utilisation);
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Utilisation(utilisation) = event {
+            self.push(&utilisation);
+        }
     }
 }

@@ -14,13 +14,13 @@ use isrlab_runner::{
 };
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::cluster::{
-    ClusterSpec, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica,
-    NoObserver, Observer, ReplicaSample, RunSummary, Sample,
+    Change, ClusterSpec, Event, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
+    IsrChangeReplica, NoObserver, Observer, ReplicaSample, RunSummary, Sample,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Cause, Findings, LatencyQuantiles, Violation};
 use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::{Acks, ReplicaSet};
+use isrlab_sim::protocol::Acks;
 
 /// A cluster of three brokers with one topic.
 pub const DEMO: &str = r#"
@@ -194,30 +194,28 @@ pub fn assert_has(text: &str, parts: &[&str]) {
 }
 
 /// Broker 2 leaves the ISR of the partition, or joins it.
-pub fn change(at: SimTime, kind: IsrChangeKind) -> IsrChange {
-    let (all, without) = (ReplicaSet::first(3), ReplicaSet::from_bits(0b101));
+pub fn change(kind: IsrChangeKind) -> Event<'static> {
+    let (all, without) = (|| vec![1, 2, 3], || vec![1, 3]);
     let is_shrink = kind == IsrChangeKind::Shrink;
-    IsrChange {
-        at,
+    Event::Change(Change::Isr(IsrChange {
         partition: 0,
         kind,
         replicas: vec![IsrChangeReplica {
-            slot: 1,
             broker: 2,
             cause: if is_shrink {
                 IsrCause::LagTime
             } else {
                 IsrCause::Fetch
             },
-            known_leo: if is_shrink { 1_998 } else { -1 },
+            known_leo: is_shrink.then_some(1_998),
             since_caught_up_ms: is_shrink.then_some(20_000),
         }],
-        old_isr: if is_shrink { all } else { without },
-        new_isr: if is_shrink { without } else { all },
-        leo: 2_000,
-        high_watermark: 1_999,
+        old_isr: if is_shrink { all() } else { without() },
+        new_isr: if is_shrink { without() } else { all() },
+        leo: Some(2_000),
+        high_watermark: Some(1_999),
         by: IsrAuthor::Leader,
-    }
+    }))
 }
 
 /// A sample in which broker 2 is behind and broker 3 has never fetched.
@@ -235,30 +233,33 @@ pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
         is_adding: false,
         is_removing: false,
     };
-    observer.sampled(&Sample {
+    observer.event(
         at,
-        partition: 0,
-        leader: 1,
-        leo: 2_000,
-        high_watermark: 1_999,
-        isr_size: 2,
-        replicas: &[
-            replica(1, 2_000, 2_000, Some(0), true),
-            replica(2, 1_999, 1_998, Some(20_000), false),
-            replica(3, 0, -1, None, true),
-        ],
-    });
+        &Event::Sample(Sample {
+            at,
+            partition: 0,
+            leader: 1,
+            leo: 2_000,
+            high_watermark: 1_999,
+            isr_size: 2,
+            replicas: &[
+                replica(1, 2_000, 2_000, Some(0), true),
+                replica(2, 1_999, 1_998, Some(20_000), false),
+                replica(3, 0, -1, None, true),
+            ],
+        }),
+    );
 }
 
 /// A run of few events, the same for every seed.
 pub fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
     sample(SimTime::ZERO, observer);
-    observer.isr_changed(&change(
+    observer.event(
         SimTime::from_nanos(20_000_000_001),
-        IsrChangeKind::Shrink,
-    ));
+        &change(IsrChangeKind::Shrink),
+    );
     sample(SimTime::from_millis(20_015), observer);
-    observer.isr_changed(&change(SimTime::from_millis(20_030), IsrChangeKind::Expand));
+    observer.event(SimTime::from_millis(20_030), &change(IsrChangeKind::Expand));
     summary()
 }
 
@@ -311,7 +312,6 @@ pub fn summary() -> RunSummary {
             ..Findings::default()
         },
         exercised: Exercised {
-            events: vec![("fetch", 5_000), ("produce", 4_000)],
             faults: vec![("broker 3 paused".to_owned(), 0)],
             isr_checks: 3,
             join_attempts: 1,

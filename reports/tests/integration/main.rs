@@ -12,4 +12,3 @@ mod logs;
 mod parts;
 mod results;
 mod sweep;
-mod trace;

@@ -11,8 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use isrlab_scenarios::file::ScenarioFile;
-use isrlab_sim::cluster::{AbstractState, Observer};
+use isrlab_sim::cluster::{AbstractState, Event, Interest, Observer};
 use isrlab_sim::engine::{SimTime, Stream};
+use isrlab_sim::history::Evidence;
 use serde::{Deserialize, Serialize};
 
 /// [`Corpus::choose`] draws from at least this many entries.
@@ -48,27 +49,33 @@ pub struct Coverage {
 }
 
 impl Observer for Coverage {
-    fn wants_idle_steps(&self) -> bool {
-        false
+    fn interest(&self) -> Interest {
+        Interest {
+            states: true,
+            ..Interest::default()
+        }
     }
 
-    fn wants_states(&self) -> bool {
-        true
-    }
-
-    fn fault(&mut self, _: SimTime, fault: usize, _: bool) {
-        self.faults = self.faults.max(fault as u32 + 1);
-    }
-
-    fn states_changed(&mut self, at: SimTime, partition: usize, replicas: &[AbstractState]) {
-        for (slot, &state) in replicas.iter().enumerate() {
-            self.visits.entry(state).or_insert(Visit {
-                state: state.0,
-                faults: self.faults,
-                at_ns: at.as_nanos(),
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match *event {
+            Event::Evidence(Evidence::FaultApplied { fault, .. }) => {
+                self.faults = self.faults.max(fault as u32 + 1);
+            }
+            Event::States {
                 partition,
-                slot,
-            });
+                replicas,
+            } => {
+                for (slot, &state) in replicas.iter().enumerate() {
+                    self.visits.entry(state).or_insert(Visit {
+                        state: state.0,
+                        faults: self.faults,
+                        at_ns: at.as_nanos(),
+                        partition,
+                        slot,
+                    });
+                }
+            }
+            _ => {}
         }
     }
 }

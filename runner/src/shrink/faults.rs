@@ -1,7 +1,7 @@
 //! Passes that remove faults, or replace them with plainer ones.
 
 use isrlab_scenarios::file::{BrokerRef, Fault, FaultKind, Node};
-use isrlab_sim::cluster::Observer;
+use isrlab_sim::cluster::{Change, Event, Observer};
 use isrlab_sim::engine::{SimDuration, SimTime};
 
 use super::{Margin, Search};
@@ -67,22 +67,15 @@ fn merged(first: &Fault, second: &Fault) -> Option<Fault> {
 /// Records when each fault began, and the broker that it affected.
 struct Occurrences {
     by_fault: Vec<Vec<(SimDuration, Option<i32>)>>,
-    broker: Option<i32>,
 }
 
 impl Observer for Occurrences {
-    fn fault_resolved(&mut self, _: usize, broker: i32) {
-        self.broker = Some(broker);
-    }
-
-    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
-        if started && self.by_fault[fault].len() <= OCCURRENCES_MAX {
-            self.by_fault[fault].push((at - SimTime::ZERO, self.broker.take()));
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let &Event::Change(Change::FaultStarted { fault, broker }) = event
+            && self.by_fault[fault].len() <= OCCURRENCES_MAX
+        {
+            self.by_fault[fault].push((at - SimTime::ZERO, broker));
         }
-    }
-
-    fn wants_idle_steps(&self) -> bool {
-        false
     }
 }
 
@@ -96,7 +89,6 @@ pub fn pin(search: &mut Search<'_>) {
         }
         let mut observer = Occurrences {
             by_fault: vec![Vec::new(); search.file().faults.len()],
-            broker: None,
         };
         if search.observe(&mut observer).is_none() {
             return;

@@ -7,10 +7,11 @@ use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::*;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    ClusterSpec, IsrChange, Observer, ReplicaSample, RunEnd, RunOptions, RunSummary, Sample,
+    Change, ClusterSpec, Event, Interest, IsrChange, Observer, ReplicaSample, RunEnd, RunOptions,
+    RunSummary,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::{Cause, HistoryEvent};
+use isrlab_sim::history::{Cause, Evidence, RecordEvent};
 use isrlab_sim::protocol::{IsrCriterion, Offset, Profile};
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -263,7 +264,7 @@ pub fn assert_explained(summary: &RunSummary) {
 pub struct Recording {
     pub changes: Vec<IsrChange>,
     pub samples: Vec<Snapshot>,
-    pub history: Vec<(SimTime, HistoryEvent)>,
+    pub history: Vec<(SimTime, Fact)>,
 }
 
 /// One partition at a sampling time.
@@ -277,24 +278,44 @@ pub struct Snapshot {
     pub replicas: Vec<ReplicaSample>,
 }
 
+/// An event that the history checker consumes.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Fact {
+    Change(Change),
+    Record(RecordEvent),
+    Evidence(Evidence),
+}
+
 impl Observer for Recording {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        self.changes.push(change.clone());
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
     }
 
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        self.samples.push(Snapshot {
-            at: sample.at,
-            leader: sample.leader,
-            leo: sample.leo,
-            high_watermark: sample.high_watermark,
-            isr_size: sample.isr_size,
-            replicas: sample.replicas.to_vec(),
-        });
-    }
-
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        self.history.push((at, event.clone()));
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(change) => {
+                if let Change::Isr(change) = change {
+                    self.changes.push(change.clone());
+                }
+                self.history.push((at, Fact::Change(change.clone())));
+            }
+            Event::Sample(sample) => {
+                self.samples.push(Snapshot {
+                    at: sample.at,
+                    leader: sample.leader,
+                    leo: sample.leo,
+                    high_watermark: sample.high_watermark,
+                    isr_size: sample.isr_size,
+                    replicas: sample.replicas.to_vec(),
+                });
+            }
+            Event::Record(event) => self.history.push((at, Fact::Record(*event))),
+            Event::Evidence(event) => self.history.push((at, Fact::Evidence(*event))),
+            _ => {}
+        }
     }
 }
 

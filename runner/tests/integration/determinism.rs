@@ -2,7 +2,7 @@
 
 use isrlab_runner::fuzz::Coverage;
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{NoObserver, Observer, Step, Tee};
+use isrlab_sim::cluster::{Event, Interest, NoObserver, Observer, Tee};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use proptest::prelude::*;
 
@@ -17,20 +17,28 @@ struct Tracer {
 }
 
 impl Observer for Tracer {
-    fn wants_idle_steps(&self) -> bool {
-        self.is_traced
+    fn interest(&self) -> Interest {
+        if self.is_traced {
+            Interest::ALL
+        } else {
+            Interest {
+                leaders: true,
+                scheduler: true,
+                ..Interest::default()
+            }
+        }
     }
 
-    fn wants_trace(&self) -> bool {
-        self.is_traced
-    }
-
-    fn event_started(&mut self, at: SimTime, _: u64) {
-        self.event_times.push(at);
-    }
-
-    fn stepped(&mut self, _: &Step<'_>) {
-        self.steps += 1;
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            &Event::Scheduled { number: _ } => {
+                self.event_times.push(at);
+            }
+            Event::Step(_) => {
+                self.steps += 1;
+            }
+            _ => {}
+        }
     }
 }
 
@@ -42,10 +50,7 @@ fn compare_with_trace(case: &Case) -> (u64, u64) {
             is_traced,
             ..Tracer::default()
         };
-        let mut both = Tee {
-            checker: &mut recording,
-            observer: &mut tracer,
-        };
+        let mut both = Tee::new(&mut recording, &mut tracer);
         let summary = case.run(&mut both, Some(SimDuration::from_millis(3_333)));
         (recording, summary, tracer)
     });

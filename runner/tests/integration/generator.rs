@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use isrlab_runner::fuzz::{Corpus, Coverage, Generator, random_cluster};
 use isrlab_scenarios::file::{FaultKind, ScenarioFile};
 use isrlab_scenarios::{Scenario, library};
-use isrlab_sim::cluster::{NoObserver, Observer};
+use isrlab_sim::cluster::{Change, Event, NoObserver, Observer};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::Recovery;
 use isrlab_sim::protocol::{Acks, Profile};
@@ -96,8 +96,14 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
 struct Victims(Vec<(usize, i32)>);
 
 impl Observer for Victims {
-    fn fault_resolved(&mut self, fault: usize, broker: i32) {
-        self.0.push((fault, broker));
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let &Event::Change(Change::FaultStarted {
+            fault,
+            broker: Some(broker),
+        }) = event
+        {
+            self.0.push((fault, broker));
+        }
     }
 }
 

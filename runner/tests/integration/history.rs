@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use isrlab_scenarios::file::{Bytes, FaultKind, Millis, Named};
-use isrlab_sim::cluster::{NoObserver, Observer};
+use isrlab_sim::cluster::{Change, Event, Interest, LeaderChange, NoObserver, Observer};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::*;
 use isrlab_sim::properties::Property;
@@ -53,7 +53,21 @@ fn positions(partition: u32, span: Span) -> impl Iterator<Item = Position> {
     (span.start..span.end).map(move |offset| (partition, span.term, offset))
 }
 
+fn replica(partition: usize, broker: i32) -> Replica {
+    Replica {
+        partition: partition as u32,
+        broker,
+    }
+}
+
 impl NaiveChecker {
+    fn lead(&mut self, replica: Replica, epoch: i32) {
+        let latest = &mut self.latest[replica.partition as usize];
+        if epoch >= latest.1 {
+            *latest = (replica.broker, epoch, None);
+        }
+    }
+
     fn log(&mut self, replica: Replica) -> &mut Vec<Position> {
         self.logs
             .entry((replica.partition, replica.broker))
@@ -93,82 +107,104 @@ impl NaiveChecker {
 }
 
 impl Observer for NaiveChecker {
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        let key = |stream: Stream| (stream.producer, stream.partition);
-        match *event {
-            HistoryEvent::Sent { stream, records } => self
-                .offered
-                .entry(key(stream))
-                .or_default()
-                .extend(vec![at; records as usize]),
-            HistoryEvent::Blocked { stream, records } => self
-                .blocked
-                .entry(key(stream))
-                .or_default()
-                .extend(vec![at; records as usize]),
-            HistoryEvent::Unblocked { stream, records } => {
-                let times = self.unblock(stream, records);
-                self.offered.entry(key(stream)).or_default().extend(times);
-            }
-            HistoryEvent::Refused { stream, records } => {
-                let times = self.unblock(stream, records);
-                self.waits
-                    .extend(times.into_iter().map(|since| (stream.producer, at - since)));
-                self.refused += u64::from(records);
-            }
-            HistoryEvent::Acknowledged { batch } => {
-                self.complete(at, batch);
-                self.acknowledged.extend(ids(batch));
-            }
-            HistoryEvent::Failed { batch, .. } => {
-                self.complete(at, batch);
-                self.failed.extend(ids(batch));
-            }
-            HistoryEvent::Discarded { batch } => self.discarded.extend(ids(batch)),
-            HistoryEvent::Appended {
-                replica,
-                span,
-                batch,
-            } => {
-                for (position, id) in positions(replica.partition, span).zip(ids(batch)) {
-                    let log = self.logs.entry((replica.partition, replica.broker));
-                    let (log, copies) = (log.or_default(), self.copies.entry(id).or_default());
-                    let is_in_log = |copy: &Position| log.get(copy.2 as usize) == Some(copy);
-                    self.duplicated += u64::from(copies.iter().any(is_in_log));
-                    copies.push(position);
-                    log.push(position);
-                    self.content.insert(position, id);
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Record(event) => {
+                let key = |stream: Stream| (stream.producer, stream.partition);
+                match *event {
+                    RecordEvent::Sent { stream, records } => self
+                        .offered
+                        .entry(key(stream))
+                        .or_default()
+                        .extend(vec![at; records as usize]),
+                    RecordEvent::Blocked { stream, records } => self
+                        .blocked
+                        .entry(key(stream))
+                        .or_default()
+                        .extend(vec![at; records as usize]),
+                    RecordEvent::Unblocked { stream, records } => {
+                        let times = self.unblock(stream, records);
+                        self.offered.entry(key(stream)).or_default().extend(times);
+                    }
+                    RecordEvent::Refused { stream, records } => {
+                        let times = self.unblock(stream, records);
+                        self.waits
+                            .extend(times.into_iter().map(|since| (stream.producer, at - since)));
+                        self.refused += u64::from(records);
+                    }
+                    RecordEvent::Acknowledged { batch, .. } => {
+                        self.complete(at, batch);
+                        self.acknowledged.extend(ids(batch));
+                    }
+                    RecordEvent::Failed { batch, .. } => {
+                        self.complete(at, batch);
+                        self.failed.extend(ids(batch));
+                    }
+                    RecordEvent::Discarded { batch } => self.discarded.extend(ids(batch)),
+                    RecordEvent::Appended {
+                        replica,
+                        span,
+                        batch,
+                    } => {
+                        for (position, id) in positions(replica.partition, span).zip(ids(batch)) {
+                            let log = self.logs.entry((replica.partition, replica.broker));
+                            let (log, copies) =
+                                (log.or_default(), self.copies.entry(id).or_default());
+                            let is_in_log =
+                                |copy: &Position| log.get(copy.2 as usize) == Some(copy);
+                            self.duplicated += u64::from(copies.iter().any(is_in_log));
+                            copies.push(position);
+                            log.push(position);
+                            self.content.insert(position, id);
+                        }
+                    }
+                    RecordEvent::Expired { partition, span } => {
+                        self.expired.extend(positions(partition, span))
+                    }
+                    RecordEvent::Replicated { replica, span } => {
+                        self.log(replica).extend(positions(replica.partition, span))
+                    }
+                    RecordEvent::Read {
+                        consumer,
+                        partition,
+                        span,
+                    } => {
+                        for position in positions(partition, span) {
+                            self.read_again += u64::from(!self.read.insert((consumer, position)));
+                        }
+                    }
+                    _ => {}
                 }
             }
-            HistoryEvent::Expired { partition, span } => {
-                self.expired.extend(positions(partition, span))
-            }
-            HistoryEvent::Replicated { replica, span } => {
-                self.log(replica).extend(positions(replica.partition, span))
-            }
-            HistoryEvent::Truncated { replica, to, .. } => self.log(replica).truncate(to as usize),
-            HistoryEvent::Read {
-                consumer,
+            Event::Change(Change::Truncation(it)) => self
+                .log(replica(it.partition, it.broker))
+                .truncate(it.to as usize),
+            &Event::Change(Change::LogDeleted {
+                partition, broker, ..
+            }) => self.log(replica(partition, broker)).clear(),
+            &Event::Change(Change::Election(LeaderChange {
                 partition,
-                span,
-            } => {
-                for position in positions(partition, span) {
-                    self.read_again += u64::from(!self.read.insert((consumer, position)));
-                }
+                to: Some(broker),
+                ..
+            })) => self.elected[partition] = broker,
+            Event::Change(Change::Role(it)) if it.leads && !it.is_starting => {
+                self.lead(replica(it.partition, it.broker), it.leader_epoch)
             }
-            HistoryEvent::Elected { replica, .. } => {
-                self.elected[replica.partition as usize] = replica.broker
+            &Event::Evidence(Evidence::LeaderServes { replica, epoch }) => {
+                self.lead(replica, epoch)
             }
-            HistoryEvent::BecameLeader { replica, epoch }
-                if epoch >= self.latest[replica.partition as usize].1 =>
+            Event::Change(Change::Role(it))
+                if !it.leads && self.latest[it.partition].0 == it.broker =>
             {
-                self.latest[replica.partition as usize] = (replica.broker, epoch, None);
-            }
-            HistoryEvent::Resigned { replica }
-                if self.latest[replica.partition as usize].0 == replica.broker =>
-            {
-                let log = self.log(replica).clone();
-                self.latest[replica.partition as usize].2.get_or_insert(log);
+                let log = self.log(replica(it.partition, it.broker)).clone();
+                self.latest[it.partition].2.get_or_insert(log);
             }
             _ => {}
         }

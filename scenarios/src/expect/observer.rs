@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::cluster::{IsrChange, IsrChangeKind, LagSample, LeaderChange, Observer, Sample};
+use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::Profile;
 
@@ -97,54 +97,58 @@ impl ExpectationObserver {
 }
 
 impl Observer for ExpectationObserver {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        for history in self
-            .isr_histories
-            .values_mut()
-            .filter(|history| history.partition == change.partition)
-        {
-            let times = match change.kind {
-                IsrChangeKind::Shrink => &mut history.shrinks,
-                IsrChangeKind::Expand => &mut history.expands,
-            };
-            for replica in &change.replicas {
-                if history.broker.is_none_or(|broker| broker == replica.broker) {
-                    times.record(change.at);
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Isr(change)) => {
+                for history in self
+                    .isr_histories
+                    .values_mut()
+                    .filter(|history| history.partition == change.partition)
+                {
+                    let times = match change.kind {
+                        IsrChangeKind::Shrink => &mut history.shrinks,
+                        IsrChangeKind::Expand => &mut history.expands,
+                    };
+                    for replica in &change.replicas {
+                        if history.broker.is_none_or(|broker| broker == replica.broker) {
+                            times.record(at);
+                        }
+                    }
                 }
             }
-        }
-    }
-
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        for history in self
-            .leader_histories
-            .values_mut()
-            .filter(|history| history.partition == change.partition)
-        {
-            history.changes.record(change.at);
-            if history.changes.omitted == 0 {
-                history.leaders.push(change.to);
+            Event::Change(Change::Election(change)) => {
+                for history in self
+                    .leader_histories
+                    .values_mut()
+                    .filter(|history| history.partition == change.partition)
+                {
+                    history.changes.record(at);
+                    if history.changes.omitted == 0 {
+                        history.leaders.push(change.to);
+                    }
+                }
             }
-        }
-    }
-
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        for (index, subject) in self.probes.get(&sample.at).into_iter().flatten() {
-            if matches!(subject, Subject::Partition(partition) if partition.index == sample.partition)
-            {
-                self.states.insert(*index, state::of_partition(sample));
+            Event::Sample(sample) => {
+                for (index, subject) in self.probes.get(&sample.at).into_iter().flatten() {
+                    if matches!(subject, Subject::Partition(partition) if partition.index == sample.partition)
+                    {
+                        self.states.insert(*index, state::of_partition(sample));
+                    }
+                }
             }
-        }
-    }
-
-    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        for (index, subject) in self.probes.get(&sample.at).into_iter().flatten() {
-            let Subject::Lag { actor, rule } = subject else {
-                continue;
-            };
-            if *actor == sample.actor && rule.as_ref().is_none_or(|rule| *rule == sample.rule) {
-                self.states.insert(*index, state::of_lag(sample));
+            Event::Lag(sample) => {
+                for (index, subject) in self.probes.get(&sample.at).into_iter().flatten() {
+                    let Subject::Lag { actor, rule } = subject else {
+                        continue;
+                    };
+                    if *actor == sample.actor
+                        && rule.as_ref().is_none_or(|rule| *rule == sample.rule)
+                    {
+                        self.states.insert(*index, state::of_lag(sample));
+                    }
+                }
             }
+            _ => {}
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{IsrChange, Observer, RunOptions, RunSummary, Utilisation};
-use isrlab_sim::engine::SimDuration;
+use isrlab_sim::cluster::{Change, Event, Observer, RunOptions, RunSummary};
+use isrlab_sim::engine::{SimDuration, SimTime};
 
 /// The share of a card that is left after the headers.
 const PAYLOAD: f64 = 1_448.0 / 1_514.0;
@@ -17,13 +17,17 @@ struct Run {
 }
 
 impl Observer for Run {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        self.last_isr_change_s = change.at.as_nanos() as f64 / 1e9;
-    }
-
-    fn utilised(&mut self, sample: &Utilisation<'_>) {
-        self.samples
-            .push((sample.resource.to_string(), sample.share));
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Isr(_)) => {
+                self.last_isr_change_s = at.as_nanos() as f64 / 1e9;
+            }
+            Event::Utilisation(sample) => {
+                self.samples
+                    .push((sample.resource.to_string(), sample.share));
+            }
+            _ => {}
+        }
     }
 }
 

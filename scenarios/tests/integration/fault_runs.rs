@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{LeaderChange, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{Change, Event, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
 
 /// Three of four brokers have a replica. Its producer sends with `acks=all`.
@@ -24,22 +24,21 @@ pub struct Run {
 }
 
 impl Observer for Run {
-    fn fault(&mut self, at: SimTime, fault: usize, started: bool) {
-        if started {
-            assert_eq!(
-                self.starts[fault].replace(at),
-                None,
-                "fault {fault} began twice"
-            );
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            &Event::Change(Change::FaultStarted { fault, broker }) => {
+                assert_eq!(
+                    self.starts[fault].replace(at),
+                    None,
+                    "fault {fault} began twice"
+                );
+                self.brokers[fault] = broker;
+            }
+            Event::Change(Change::Election(change)) => {
+                self.leaders.push(change.to);
+            }
+            _ => {}
         }
-    }
-
-    fn fault_resolved(&mut self, fault: usize, broker: i32) {
-        self.brokers[fault] = Some(broker);
-    }
-
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        self.leaders.push(change.to);
     }
 }
 

@@ -6,7 +6,8 @@
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    InvariantResult, InvariantViolation, NoObserver, Observer, RunOptions, RunSummary, Sample,
+    Event, InvariantResult, InvariantViolation, NoObserver, Observer, RunOptions, RunSummary,
+    Sample,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 
@@ -166,8 +167,10 @@ fn unknown_offsets_decide_nothing() {
 struct FirstFailure(fn(&Sample<'_>) -> bool, Option<SimTime>);
 
 impl Observer for FirstFailure {
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        self.1 = self.1.or((!self.0(sample)).then_some(sample.at));
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Sample(sample) = event {
+            self.1 = self.1.or((!self.0(sample)).then_some(sample.at));
+        }
     }
 }
 

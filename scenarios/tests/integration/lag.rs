@@ -2,7 +2,8 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{LagSample, NoObserver, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{Event, NoObserver, Observer, RunOptions, RunSummary};
+use isrlab_sim::engine::SimTime;
 
 fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
     let spec = scenario
@@ -63,8 +64,10 @@ fn a_mirror_is_sampled_once_for_each_rule() {
     #[derive(Default)]
     struct Samples(Vec<(String, Option<i64>, i64, Option<i64>)>);
     impl Observer for Samples {
-        fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-            if sample.at.as_millis() == 1_050 {
+        fn event(&mut self, _: SimTime, event: &Event<'_>) {
+            if let Event::Lag(sample) = event
+                && sample.at.as_millis() == 1_050
+            {
                 self.0.push((
                     sample.rule.to_owned(),
                     sample.reported,

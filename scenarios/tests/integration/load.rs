@@ -2,18 +2,26 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{ClusterSpec, Metric, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, Event, Interest, Metric, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::HistoryEvent;
+use isrlab_sim::history::RecordEvent;
 
 /// The time, the partition and the number of the records that the application sent.
 #[derive(Default)]
 struct Sent(Vec<(SimTime, u32, u32)>);
 
 impl Observer for Sent {
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        if let HistoryEvent::Sent { stream, records } | HistoryEvent::Blocked { stream, records } =
-            *event
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let &Event::Record(
+            RecordEvent::Sent { stream, records } | RecordEvent::Blocked { stream, records },
+        ) = event
         {
             self.0.push((at, stream.partition, records));
         }

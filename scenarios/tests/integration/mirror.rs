@@ -2,7 +2,8 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{LagSample, Observer, RunOptions};
+use isrlab_sim::cluster::{Event, Observer, RunOptions};
+use isrlab_sim::engine::SimTime;
 use proptest::prelude::*;
 use proptest::sample::select;
 
@@ -24,8 +25,10 @@ const FAULTS: [&str; 7] = [
 struct LastSample(i64, u64);
 
 impl Observer for LastSample {
-    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        *self = LastSample(sample.truth, sample.processed);
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Lag(sample) = event {
+            *self = LastSample(sample.truth, sample.processed);
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, Forecast, Observer, RunOptions, RunSummary,
+    BrokerChangeKind, Change, Event, Forecast, Observer, RunOptions, RunSummary,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Recovery;
@@ -43,17 +43,21 @@ struct Timeline {
 }
 
 impl Observer for Timeline {
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        let entry = (change.broker, change.at.as_millis());
-        match change.kind {
-            BrokerChangeKind::Stopped => self.stops.push(entry),
-            BrokerChangeKind::Started => self.starts.push(entry),
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Broker(change)) => {
+                let entry = (change.broker, at.as_millis());
+                match change.kind {
+                    BrokerChangeKind::Stopped => self.stops.push(entry),
+                    BrokerChangeKind::Started => self.starts.push(entry),
+                    _ => {}
+                }
+            }
+            Event::Change(Change::FaultStarted { .. } | Change::FaultEnded { .. }) => {
+                self.faults.push(at.as_millis());
+            }
             _ => {}
         }
-    }
-
-    fn fault(&mut self, at: SimTime, _: usize, _: bool) {
-        self.faults.push(at.as_millis());
     }
 }
 

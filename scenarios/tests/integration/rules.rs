@@ -2,7 +2,8 @@
 
 use isrlab_scenarios::{RuleFile, Scenario, rule_library};
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{IsrChange, IsrChangeKind, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, RunOptions, RunSummary};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::criterion::Clause;
 use isrlab_sim::protocol::expression::{Expression, Unit};
@@ -40,10 +41,12 @@ struct Changes {
 }
 
 impl Observer for Changes {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        match change.kind {
-            IsrChangeKind::Shrink => self.shrinks.push(change.at.as_millis()),
-            IsrChangeKind::Expand => self.expands.push(change.at.as_millis()),
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Change(Change::Isr(change)) = event {
+            match change.kind {
+                IsrChangeKind::Shrink => self.shrinks.push(at.as_millis()),
+                IsrChangeKind::Expand => self.expands.push(at.as_millis()),
+            }
         }
     }
 }

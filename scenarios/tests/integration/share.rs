@@ -2,7 +2,8 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{LagParts, LagSample, Observer, RunOptions};
+use isrlab_sim::cluster::{Event, LagParts, Observer, RunOptions};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::share::{RecordState, ShareSettings};
 
 /// One batch of this many records at 100 ms.
@@ -38,19 +39,23 @@ struct Samples {
 }
 
 impl Observer for Samples {
-    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        let LagParts::Share { leader, .. } = sample.parts else {
-            return;
-        };
-        let acquired: Vec<(i64, u16)> = leader
-            .runs()
-            .filter(|(_, record)| record.state == RecordState::Acquired)
-            .flat_map(|(run, record)| (run.first..=run.last).map(|at| (at, record.delivery_count)))
-            .collect();
-        self.acquired
-            .extend((!acquired.is_empty()).then_some(acquired));
-        self.reported.push(sample.reported);
-        self.truth.push(sample.truth);
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Lag(sample) = event {
+            let LagParts::Share { leader, .. } = sample.parts else {
+                return;
+            };
+            let acquired: Vec<(i64, u16)> = leader
+                .runs()
+                .filter(|(_, record)| record.state == RecordState::Acquired)
+                .flat_map(|(run, record)| {
+                    (run.first..=run.last).map(|at| (at, record.delivery_count))
+                })
+                .collect();
+            self.acquired
+                .extend((!acquired.is_empty()).then_some(acquired));
+            self.reported.push(sample.reported);
+            self.truth.push(sample.truth);
+        }
     }
 }
 

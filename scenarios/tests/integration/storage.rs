@@ -2,9 +2,11 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{IsrChange, IsrChangeKind, Observer, RunOptions, RunSummary};
+use isrlab_sim::cluster::{
+    Change, Event, Interest, IsrChangeKind, Observer, RunOptions, RunSummary,
+};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::{Allowance, Cause, HistoryEvent, Recovery, Span};
+use isrlab_sim::history::{Allowance, Cause, RecordEvent, Recovery, Span};
 use isrlab_sim::protocol::Profile;
 
 const IDLE: &str = "arrivals.rate = '1/s', arrivals.until = '1ms'";
@@ -23,26 +25,35 @@ struct Run {
 }
 
 impl Observer for Run {
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        let second = at.as_millis() / 1_000;
-        match *event {
-            HistoryEvent::Expired { span, .. } => {
-                self.log_starts.pop_if(|last| last.0 == second);
-                self.log_starts.push((second, span.end));
-            }
-            HistoryEvent::Read {
-                partition, span, ..
-            } => {
-                self.first_read.get_or_insert(at);
-                self.reads.push((partition, span));
-            }
-            _ => {}
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
         }
     }
 
-    fn isr_changed(&mut self, change: &IsrChange) {
-        if change.kind == IsrChangeKind::Expand {
-            self.joined = Some(change.at.as_millis() / 1_000);
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Record(event) => {
+                let second = at.as_millis() / 1_000;
+                match *event {
+                    RecordEvent::Expired { span, .. } => {
+                        self.log_starts.pop_if(|last| last.0 == second);
+                        self.log_starts.push((second, span.end));
+                    }
+                    RecordEvent::Read {
+                        partition, span, ..
+                    } => {
+                        self.first_read.get_or_insert(at);
+                        self.reads.push((partition, span));
+                    }
+                    _ => {}
+                }
+            }
+            Event::Change(Change::Isr(change)) if change.kind == IsrChangeKind::Expand => {
+                self.joined = Some(at.as_millis() / 1_000);
+            }
+            _ => {}
         }
     }
 }

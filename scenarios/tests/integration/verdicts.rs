@@ -2,10 +2,10 @@
 
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
 use isrlab_sim::cluster::{
-    IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer, RunSummary,
+    Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
+    RunSummary,
 };
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::ReplicaSet;
 
 fn scenario(expect: &str) -> Scenario {
     let text = format!(
@@ -17,35 +17,36 @@ fn scenario(expect: &str) -> Scenario {
     Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"))
 }
 
+type Timed = (SimTime, Event<'static>);
+
 /// A change of the ISR of a partition, numbered through all topics.
-fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -> IsrChange {
+fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -> Timed {
     let replica = |&broker: &i32| IsrChangeReplica {
-        slot: 1,
         broker,
         cause: IsrCause::LagTime,
-        known_leo: 0,
+        known_leo: None,
         since_caught_up_ms: None,
     };
-    IsrChange {
-        at: SimTime::from_millis(millis),
+    let change = IsrChange {
         partition,
         kind,
         replicas: brokers.iter().map(replica).collect(),
-        old_isr: ReplicaSet::first(3),
-        new_isr: ReplicaSet::first(1),
-        leo: 0,
-        high_watermark: 0,
+        old_isr: vec![1, 2, 3],
+        new_isr: vec![1],
+        leo: None,
+        high_watermark: None,
         by: IsrAuthor::Leader,
-    }
+    };
+    (SimTime::from_millis(millis), Change::Isr(change).into())
 }
 
-fn evaluate(expect: &str, changes: &[IsrChange], summary: &RunSummary) -> Verdict {
+fn evaluate(expect: &str, changes: &[Timed], summary: &RunSummary) -> Verdict {
     let scenario = scenario(expect);
     let profile = scenario.variants()[0];
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     changes
         .iter()
-        .for_each(|change| observer.isr_changed(change));
+        .for_each(|(at, event)| observer.event(*at, event));
     let mut verdicts = scenario.evaluate(&profile, &observer, summary);
     assert_eq!(verdicts.len(), 1);
     verdicts.remove(0)
@@ -102,7 +103,7 @@ fn times_are_of_one_replica_of_one_partition() {
 
 #[test]
 fn many_times_are_counted_and_not_all_kept() {
-    let changes: Vec<IsrChange> = (0..1_000).map(|at| change(Shrink, at, 2, &[2])).collect();
+    let changes: Vec<Timed> = (0..1_000).map(|at| change(Shrink, at, 2, &[2])).collect();
     let verdict = evaluate("topic = \"b\"\nshrinks = []", &changes, &checked());
     assert!(
         !verdict.held && verdict.got.ends_with("0.007 s and 992 more times"),
@@ -187,7 +188,7 @@ fn expectations_apply_only_under_their_profiles() {
 fn evaluate_with_duration(
     duration: &str,
     expect: &str,
-    changes: &[IsrChange],
+    changes: &[Timed],
     summary: &RunSummary,
 ) -> Verdict {
     let overrides = [("duration".to_owned(), duration.to_owned())];
@@ -198,7 +199,7 @@ fn evaluate_with_duration(
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     changes
         .iter()
-        .for_each(|change| observer.isr_changed(change));
+        .for_each(|(at, event)| observer.event(*at, event));
     scenario.evaluate(&profile, &observer, summary).remove(0)
 }
 
@@ -232,7 +233,7 @@ fn a_longer_run_may_have_more_events_after_the_written_end() {
         change(Shrink, 20_000, 2, &[2]),
         change(Shrink, 70_000, 2, &[2]),
     ];
-    let verdict_of = |times: &str, changes: &[IsrChange]| {
+    let verdict_of = |times: &str, changes: &[Timed]| {
         evaluate_with_duration(
             "90s",
             &format!("topic = \"b\"\nbroker = 2\n{times}"),

@@ -32,6 +32,7 @@ mod property;
 pub mod quota;
 pub mod records;
 mod replica_set;
+mod serialize;
 pub mod share;
 pub mod time;
 pub mod timestamp;

@@ -6,6 +6,8 @@
 //!
 //! A parameter `log: TermId` is the last term of a log, and `end` is its log end offset.
 
+use serde::Serialize;
+
 use super::types::Offset;
 
 /// The index of a term in its [`History`].
@@ -23,9 +25,10 @@ impl TermId {
 }
 
 /// A leader epoch of a log, and the offset after its last record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct EndOfEpoch {
     pub epoch: i32,
+    #[serde(rename = "epoch_end_offset")]
     pub end: Offset,
 }
 
@@ -58,8 +61,9 @@ pub struct Run {
 /// The records from `start` up to `end` that the leader of `term` wrote.
 ///
 /// Two records are the same if their term and their offset are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Span {
+    #[serde(skip)]
     pub term: TermId,
     pub start: Offset,
     pub end: Offset,

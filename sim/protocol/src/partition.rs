@@ -9,13 +9,16 @@
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
 
+use serde::Serialize;
+
 use crate::controller::kraft::{BrokerEpoch, ControllerError};
 use crate::profile::Defect;
 use crate::truncation::{EndOfEpoch, EpochLog, divergence};
 use crate::{FollowerTruncation, Offset, Profile};
 
 /// Why a broker refuses a fetch or an offset query.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum FetchError {
     NotLeaderOrFollower,
     /// The request's leader epoch is older than the broker's.

@@ -2,6 +2,8 @@
 //!
 //! A *slot* is the index of a replica among the replicas of its partition.
 
+use serde::{Serialize, Serializer};
+
 use super::types::ReplicaSlot;
 
 /// A set of replica slots, stored as a bit mask.
@@ -103,6 +105,27 @@ impl ReplicaSet {
             Some(slot)
         })
     }
+}
+
+/// A slot is tagged, so that a report can replace it with a broker id.
+#[derive(Serialize)]
+struct Tagged {
+    slot: ReplicaSlot,
+}
+
+impl Serialize for ReplicaSet {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.iter().map(|slot| Tagged { slot }))
+    }
+}
+
+/// Serialises pairs of a slot and its value, for the slots that have one.
+pub(crate) fn serialize_by_slot<S: Serializer>(
+    values: &[Option<i64>],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let slots = values.iter().enumerate();
+    serializer.collect_seq(slots.filter_map(|(slot, &value)| Some((Tagged { slot }, value?))))
 }
 
 impl FromIterator<ReplicaSlot> for ReplicaSet {

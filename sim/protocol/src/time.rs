@@ -9,11 +9,13 @@ const NANOS_PER_MICRO: u64 = 1_000;
 const NANOS_PER_MILLI: u64 = 1_000_000;
 const NANOS_PER_SEC: u64 = 1_000_000_000;
 
+use serde::Serialize;
+
 /// A point of virtual time, in nanoseconds since the start of the run.
 ///
 /// Arithmetic saturates: a time past the end is [`SimTime::MAX`], some 584 years
 /// after the start.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct SimTime(u64);
 
 /// A length of virtual time, in nanoseconds; never negative.

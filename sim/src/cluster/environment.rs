@@ -8,7 +8,7 @@ use super::event::{Event, NodeId};
 use super::machine::Machine;
 use super::monitor::{Monitor, Reporter};
 use super::network::{Envelope, Network, Peer};
-use super::observer::Observer;
+use super::observer::{self, Observer};
 use super::timestamps::Timestamps;
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
 use crate::protocol::controller::BrokerId;
@@ -38,11 +38,14 @@ pub(super) struct Environment {
 impl Environment {
     pub fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
         let arrives = self.network.arrival(&envelope, at);
-        self.monitor
-            .on_sent(&envelope, &self.network, at, arrives, observer);
+        self.monitor.on_sent(&envelope, &self.network, at, arrives);
         let id = self.network.store(envelope);
-        if self.monitor.wants_messages {
-            observer.message_sent(at, &self.network.describe(id));
+        if self.monitor.interest.messages {
+            let (message, departs) = (self.network.describe(id), at);
+            observer.emit(
+                self.scheduler.now(),
+                observer::Event::MessageSent { message, departs },
+            );
         }
         match arrives {
             Some(at) => self.scheduler.schedule(at, Event::Deliver(id)),
@@ -153,7 +156,6 @@ impl NodeEffects<'_> {
             Environment {
                 monitor,
                 timestamps,
-                network,
                 ..
             },
         ) = (self.now(), &mut *self.environment);
@@ -165,7 +167,6 @@ impl NodeEffects<'_> {
         monitor.on_event(
             event,
             broker,
-            network,
             &mut Reporter {
                 config: self.config,
                 now,
@@ -251,7 +252,7 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn emits_unchanged(&self) -> bool {
-        self.environment.monitor.wants_unchanged
+        self.environment.monitor.interest.idle_fetches
     }
 
     fn connect(&mut self, leader: BrokerId, number: u32) -> (ConnectionId, Generation) {

@@ -5,7 +5,6 @@
 use super::network::{MessageId, Network, Peer};
 use crate::protocol::client;
 use crate::protocol::controller::BrokerId;
-use crate::protocol::node::broker::BrokerTimer;
 use crate::protocol::node::{Body, Timer};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,58 +40,6 @@ pub(crate) enum NodeId {
     Controller,
 }
 
-macro_rules! event_kinds {
-    ($($variant:ident $name:literal,)*) => {
-        /// The kind of an event, for traces and statistics.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub(crate) enum EventKind {
-            $($variant,)*
-        }
-
-        impl EventKind {
-            pub const NAMES: &[&str] = &[$($name),*];
-        }
-    };
-}
-
-event_kinds! {
-    Arrival "request-arises",
-    ProduceArrives "produce-arrives",
-    ProduceServed "produce-served",
-    ProduceResponseArrives "produce-answered",
-    RequestTimeoutCheck "request-timeout-check",
-    FetcherStarts "fetcher-starts",
-    FetchArrives "fetch-arrives",
-    FetchServed "fetch-served",
-    FetchWaitCheck "fetch-wait-check",
-    FetchResponseArrives "fetch-answered",
-    IsrCheck "isr-check",
-    FaultStarts "fault-starts",
-    FaultEnds "fault-ends",
-    MirrorStep "mirror-step",
-    ShareStep "share-step",
-    FetcherDisconnected "fetcher-disconnected",
-    ControllerReceives "controller-receives",
-    BrokerReceives "broker-receives",
-    ControllerTasks "controller-tasks",
-    BrokerTimer "broker-timer",
-    DisksFlushed "disks-flushed",
-    ProducerTimer "producer-timer",
-    ConnectionStep "connection-step",
-    ConsumerStep "consumer-step",
-    OffsetRequestArrives "question-arrives",
-    OffsetResponseArrives "question-answered",
-    AwaitMessage "hold-waits",
-    Transfer "transfer-step",
-    OperatorStep "operator-step",
-}
-
-impl EventKind {
-    /// Traces show the first `TRACED` kinds of the list above. Of the other kinds, they show only
-    /// the effects.
-    pub const TRACED: usize = EventKind::ShareStep as usize + 1;
-}
-
 impl Event {
     /// Returns the broker whose process handles this event, if any. `Body::Connect` needs no
     /// process, because the operating system accepts connections.
@@ -114,60 +61,6 @@ impl Event {
                 }
             }
             _ => None,
-        }
-    }
-}
-
-impl EventKind {
-    #[inline(always)]
-    pub(super) fn of(event: Event, network: &Network) -> Self {
-        let is_consumer = |connection| matches!(network.link(connection).peer, Peer::Consumer(_));
-        match event {
-            Event::Deliver(id) => {
-                let envelope = network.peek(id);
-                match (
-                    network.link(envelope.connection).peer,
-                    &envelope.message.body,
-                ) {
-                    (Peer::Consumer(_), _) => Self::ConsumerStep,
-                    (Peer::Controller, _) if envelope.is_request => Self::ControllerReceives,
-                    (Peer::Controller, _) => Self::BrokerReceives,
-                    (_, Body::Produce(_)) => Self::ProduceArrives,
-                    (_, Body::ProduceResponse(_)) => Self::ProduceResponseArrives,
-                    (Peer::Producer(_), _) => Self::ConnectionStep,
-                    (_, Body::Fetch(_)) => Self::FetchArrives,
-                    (_, Body::FetchResponse(_)) => Self::FetchResponseArrives,
-                    (_, Body::Offsets(_)) => Self::OffsetRequestArrives,
-                    (_, Body::OffsetsResponse(_)) => Self::OffsetResponseArrives,
-                    _ => Self::FetcherDisconnected,
-                }
-            }
-            Event::Timer(_, Timer::Broker(_, timer)) => match timer {
-                BrokerTimer::FetchHandled(link, _) | BrokerTimer::FetchExpires(link, _)
-                    if is_consumer(link) =>
-                {
-                    Self::ConsumerStep
-                }
-                BrokerTimer::ProduceHandled(..) => Self::ProduceServed,
-                BrokerTimer::FetchHandled(..) => Self::FetchServed,
-                BrokerTimer::FetchExpires(..) => Self::FetchWaitCheck,
-                BrokerTimer::Fetch(..) => Self::FetcherStarts,
-                _ => Self::BrokerTimer,
-            },
-            Event::Timer(_, Timer::Consumer(..)) => Self::ConsumerStep,
-            Event::Timer(_, Timer::Controller) => Self::ControllerTasks,
-            Event::Transfer => Self::Transfer,
-            Event::Arrival(_) => Self::Arrival,
-            Event::ProducerTimer(.., client::Timer::Connection) => Self::RequestTimeoutCheck,
-            Event::ProducerTimer(..) => Self::ProducerTimer,
-            Event::IsrCheck(_) => Self::IsrCheck,
-            Event::FaultStarts(_) => Self::FaultStarts,
-            Event::FaultEnds(_) => Self::FaultEnds,
-            Event::OperatorStep(_) => Self::OperatorStep,
-            Event::AwaitMessage(_) => Self::AwaitMessage,
-            Event::Flush(_) => Self::DisksFlushed,
-            Event::MirrorStep(_) => Self::MirrorStep,
-            Event::ShareStep(_) => Self::ShareStep,
         }
     }
 }

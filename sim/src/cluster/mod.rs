@@ -30,7 +30,6 @@ pub mod spec;
 mod state;
 mod summary;
 mod timestamps;
-pub mod trace;
 mod world;
 
 pub use metric::{METRICS, Metric, MetricValue};
@@ -40,6 +39,5 @@ pub use resource::{FULL, Resource, ResourceUsage, Utilisation};
 pub use spec::{ClusterSpec, SpecError};
 pub use state::{AbstractState, Condition};
 pub use summary::*;
-pub use trace::{EVENT_KINDS, TraceEvent};
 pub(crate) use world::Cluster;
 pub use world::{Overload, OverloadedNode, RunEnd, RunOptions};

@@ -10,11 +10,10 @@ use super::event::Event;
 use super::network::Envelope;
 use super::observer::Observer;
 use super::spec::{ClusterSpec, Partitioner};
-use super::trace::{ArrivalView, RequestView, TraceEvent};
 use crate::engine::{self, SimTime, Streams};
-use crate::history::{Batch, HistoryEvent, Stream};
+use crate::history::{Batch, Evidence, RecordEvent, Stream};
 use crate::protocol::client::{
-    self, Leader, NONE, ProducerBatch, ProducerEffects, RequestKind, StickyPartitioner, Timer,
+    self, Leader, ProducerBatch, ProducerEffects, RequestKind, StickyPartitioner, Timer,
     VersionedLeaders,
 };
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -141,36 +140,8 @@ impl Producer {
         self.client.backlog()
     }
 
-    /// Whether this is its current connection to a broker. It ignores messages on all others.
-    pub fn is_connected(&self, broker: BrokerId, generation: Generation) -> bool {
-        self.sockets.generations[broker] == generation
-    }
-
     pub fn set_metadata(&mut self, version: u32) {
         self.client.set_metadata(version);
-    }
-
-    /// Describes the arrival that is due `now`, with the partition of its first record.
-    pub fn next_arrival(&self, now: SimTime, leaders: &VersionedLeaders) -> ArrivalView {
-        let partition = self
-            .sticky
-            .clone()
-            .map_or(self.next_partition, |mut sticky| {
-                sticky
-                    .assign(&self.client, (1, self.record_bytes), now, leaders)
-                    .0
-            });
-        let (producer, partition, records) = (
-            self.sockets.producer as usize,
-            partition as usize,
-            self.next_records,
-        );
-        ArrivalView {
-            producer,
-            partition,
-            records,
-            bytes: u64::from(records) * u64::from(self.record_bytes),
-        }
     }
 
     fn schedule_arrival(&mut self, cx: &mut ProducerContext<'_>) {
@@ -283,7 +254,7 @@ impl Producer {
         now: SimTime,
         cx: &mut ProducerContext<'_>,
     ) {
-        if !self.is_connected(broker, message.generation) {
+        if self.sockets.generations[broker] != message.generation {
             return;
         }
         let (broker, effects) = (
@@ -363,30 +334,6 @@ impl ClientEffects<'_, '_> {
         }
     }
 
-    /// Traces an event of a batch. If the batch has no broker yet, the event names the leader.
-    fn trace(
-        &mut self,
-        batch: &ProducerBatch,
-        event: impl FnOnce(RequestView) -> TraceEvent<'static>,
-    ) {
-        let (monitor, metadata) = (&self.cx.environment.monitor, &self.cx.arena.metadata);
-        if monitor.is_traced {
-            let leader = || {
-                metadata
-                    .leader(metadata.newest(), batch.partition)
-                    .map(|leader| leader.broker)
-            };
-            let broker = Some(batch.broker)
-                .filter(|&broker| broker != NONE)
-                .or_else(leader);
-            let view = monitor.request_view(
-                &self.batch(batch),
-                broker.map(|broker| BrokerId(broker as u16)),
-            );
-            self.cx.observer.traced(self.now, &event(view));
-        }
-    }
-
     fn call_back(&mut self, batch: &ProducerBatch, error: Option<ProduceError>) {
         if let Some(callbacks) = &mut self.sockets.callbacks {
             let records = batch.first_record..batch.first_record + u64::from(batch.records);
@@ -437,10 +384,6 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         );
     }
 
-    fn abandoned(&mut self, batch: &ProducerBatch) {
-        self.trace(batch, |request| TraceEvent::RequestTimedOut { request });
-    }
-
     fn close(&mut self, broker: usize) {
         let closed = self.envelope(broker, Body::Closed);
         self.cx.environment.notifications.push_back(closed);
@@ -460,24 +403,24 @@ impl ProducerEffects for ClientEffects<'_, '_> {
 
     fn leader_epoch_fell(&mut self, partition: u32) {
         let stream = self.stream(partition);
-        let event = HistoryEvent::LeaderEpochFell { stream };
-        self.cx.observer.history(self.now, &event);
+        let event = Evidence::LeaderEpochFell { stream };
+        self.cx.observer.emit(self.now, event);
     }
 
     fn accepted(&mut self, partition: u32, records: u32, was_blocked: bool) {
         let stream = self.stream(partition);
         let event = if was_blocked {
-            HistoryEvent::Unblocked { stream, records }
+            RecordEvent::Unblocked { stream, records }
         } else {
-            HistoryEvent::Sent { stream, records }
+            RecordEvent::Sent { stream, records }
         };
-        self.cx.observer.history(self.now, &event);
+        self.cx.observer.emit(self.now, event);
     }
 
     fn blocked(&mut self, partition: u32, records: u32) {
-        self.cx.observer.history(
+        self.cx.observer.emit(
             self.now,
-            &HistoryEvent::Blocked {
+            RecordEvent::Blocked {
                 stream: self.stream(partition),
                 records,
             },
@@ -488,17 +431,14 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         self.stats().requests += 1;
     }
 
-    fn waits(&mut self, batch: &ProducerBatch) {
-        self.trace(batch, TraceEvent::RequestWaits);
-    }
-
     fn acknowledged(&mut self, batch: &ProducerBatch) {
         self.call_back(batch, None);
         self.stats().requests_acked += 1;
         self.stats().records_acked += u64::from(batch.records);
-        self.cx.observer.history(
+        self.cx.observer.emit(
             self.now,
-            &HistoryEvent::Acknowledged {
+            RecordEvent::Acknowledged {
+                retries: batch.attempts,
                 batch: self.records(batch),
             },
         );
@@ -515,71 +455,51 @@ impl ProducerEffects for ClientEffects<'_, '_> {
             error,
             NotEnoughReplicas | NotEnoughReplicasAfterAppend
         ));
-        self.cx.observer.produce_error(
-            self.now,
-            batch.partition as usize,
-            error.name(),
-            (self.now - batch.created).as_nanos(),
-        );
         let is_uncertain = matches!(error, RequestTimedOut | NetworkException);
-        self.cx.observer.history(
+        self.cx.observer.emit(
             self.now,
-            &HistoryEvent::AttemptFailed {
+            RecordEvent::AttemptFailed {
                 batch: self.records(batch),
                 is_uncertain,
+                error: Some(error),
+                age_ns: (self.now - batch.created).as_nanos(),
             },
         );
     }
 
-    fn retries(&mut self, batch: &ProducerBatch, due: SimTime) {
+    fn retries(&mut self, _: &ProducerBatch, _: SimTime) {
         self.stats().request_retries += 1;
-        self.trace(batch, |request| TraceEvent::RequestRetries { request, due });
     }
 
     fn renumbered(&mut self, batch: &ProducerBatch) {
         let batch = self.records(batch);
-        let event = HistoryEvent::Renumbered { batch };
-        self.cx.observer.history(self.now, &event);
+        let event = Evidence::Renumbered { batch };
+        self.cx.observer.emit(self.now, event);
     }
 
     fn failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
         self.call_back(batch, Some(error));
         self.count_failure();
-        self.cx.observer.produce_failed(
+        self.cx.observer.emit(
             self.now,
-            batch.partition as usize,
-            (self.now - batch.created).as_nanos(),
-        );
-        self.cx.observer.history(
-            self.now,
-            &HistoryEvent::Failed {
+            RecordEvent::Failed {
                 batch: self.records(batch),
                 is_uncertain: batch.expired_in_flight,
+                error: Some(error),
+                age_ns: (self.now - batch.created).as_nanos(),
             },
         );
-        self.trace(batch, TraceEvent::RequestFailed);
     }
 
-    fn refused(&mut self, partition: u32, records: u32, bytes: u64) {
+    fn refused(&mut self, partition: u32, records: u32, _: u64) {
         self.stats().requests += 1;
         self.count_failure();
-        self.cx.observer.history(
+        self.cx.observer.emit(
             self.now,
-            &HistoryEvent::Refused {
+            RecordEvent::Refused {
                 stream: self.stream(partition),
                 records,
             },
         );
-        if self.cx.environment.monitor.is_traced {
-            let arrival = ArrivalView {
-                producer: self.sockets.producer as usize,
-                partition: partition as usize,
-                records,
-                bytes,
-            };
-            self.cx
-                .observer
-                .traced(self.now, &TraceEvent::RequestRefused { arrival });
-        }
     }
 }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::Serialize;
+
 use super::spec::{BrokerSpec, Node};
 use crate::engine::SimTime;
 
@@ -10,7 +12,8 @@ pub const FULL: f64 = 0.9;
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// Something that carries only a limited number of bytes per second.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Resource {
     /// The receiving side of a network card.
     Inbound(Node),
@@ -86,8 +89,9 @@ pub struct ResourceUsage {
 }
 
 /// The mean use of a card, a disk or a link between racks since the previous sample.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Utilisation<'a> {
+    #[serde(skip)]
     pub at: SimTime,
     pub resource: &'a Resource,
     pub bytes_per_s: f64,

@@ -3,6 +3,8 @@
 //! An abstract state drops all offsets, epochs and times. It keeps only yes-or-no [`Condition`]s
 //! about each replica, in the terms of the replication models.
 
+use serde::Serialize;
+
 /// Declares [`Condition`] from rows of `variant, name, description;`.
 macro_rules! conditions {
     ($($variant:ident, $name:literal, $description:literal;)*) => {
@@ -60,7 +62,7 @@ conditions! {
 }
 
 /// The abstract state of one replica: the set of conditions that hold.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct AbstractState(pub u32);
 
 impl AbstractState {

@@ -17,6 +17,12 @@ pub enum Cause {
     Unknown,
 }
 
+impl serde::Serialize for Cause {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name())
+    }
+}
+
 impl Cause {
     /// The causes that are not a [`Defect`].
     pub const GENERAL: [Cause; 7] = [

@@ -1,67 +1,55 @@
-//! The input of the history checker.
+//! The events about records, and the evidence for the history checker.
 //!
 //! A span is a range of offsets within one term. A term is the run of records that one leader
 //! appended in one epoch; see [`crate::protocol::log`].
 
+use serde::Serialize;
+
 use super::{Cause, Span};
 use crate::properties::Property;
-use crate::protocol::Offset;
 pub use crate::protocol::node::Removal;
 use crate::protocol::profile::Defect;
+use crate::protocol::{Offset, ProduceError};
 
-/// One step of a history. Each event holds only data that the emitting node has.
-///
-/// Partitions are numbered across all topics, and clients in the order of the specification.
-/// Brokers are identified by `broker.id`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum HistoryEvent {
+/// A step in the life of records. It holds only data that the emitting node has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RecordEvent {
     /// The application passed records to its producer, which had room for them.
-    Sent {
-        stream: Stream,
-        records: u32,
-    },
+    Sent { stream: Stream, records: u32 },
     /// The application passed records to its producer, and they wait for `buffer.memory`.
-    Blocked {
-        stream: Stream,
-        records: u32,
-    },
+    Blocked { stream: Stream, records: u32 },
     /// The oldest blocked records entered the producer's buffer.
-    Unblocked {
-        stream: Stream,
-        records: u32,
-    },
+    Unblocked { stream: Stream, records: u32 },
     /// The oldest blocked records failed after `max.block.ms`.
-    Refused {
-        stream: Stream,
-        records: u32,
-    },
+    Refused { stream: Stream, records: u32 },
     /// An attempt to send a batch failed. If `is_uncertain`, no response arrived, and a broker may
     /// still append it.
     AttemptFailed {
         batch: Batch,
         is_uncertain: bool,
-    },
-    /// The producer has returned to a former leader, because it forgot the leader epoch.
-    LeaderEpochFell {
-        stream: Stream,
-    },
-    /// The producer gave the sequence numbers of a new epoch to a batch that may already be stored.
-    Renumbered {
-        batch: Batch,
+        /// `None` if a real client did not report it.
+        error: Option<ProduceError>,
+        /// The time since the batch was created.
+        age_ns: u64,
     },
     /// The producer reported success. With acks=0 it does so when it sends the batch.
     Acknowledged {
         batch: Batch,
+        /// The number of earlier attempts that failed.
+        retries: u16,
     },
     /// The producer gave up. If `is_uncertain`, the batch is still in flight.
     Failed {
         batch: Batch,
         is_uncertain: bool,
+        /// `None` if a real client did not report it.
+        error: Option<ProduceError>,
+        /// The time since the batch was created.
+        age_ns: u64,
     },
     /// A broker dropped a batch with acks=0 without appending it.
-    Discarded {
-        batch: Batch,
-    },
+    Discarded { batch: Batch },
     /// A consumer received records.
     Read {
         consumer: u32,
@@ -76,25 +64,42 @@ pub enum HistoryEvent {
         span: Span,
     },
     /// A mirror continues at another offset, because its source no longer has the previous one.
-    MirrorMoved {
-        stream: Stream,
-        offset: Offset,
-    },
+    MirrorMoved { stream: Stream, offset: Offset },
 
     /// The partition had these records at time 0. They count as acknowledged with acks=all.
-    Stored {
-        partition: u32,
-        span: Span,
-    },
+    Stored { partition: u32, span: Span },
     /// A leader deleted records because of its retention settings. They cannot be lost any more.
-    Expired {
-        partition: u32,
-        span: Span,
-    },
+    Expired { partition: u32, span: Span },
     /// A leader appended records.
     Appended {
         replica: Replica,
         span: Span,
+        batch: Batch,
+    },
+    /// A replica appended records that a leader wrote.
+    Replicated { replica: Replica, span: Span },
+    /// A replica set its high watermark to `offset`, which can equal the former value.
+    HighWatermark {
+        replica: Replica,
+        from: Option<Offset>,
+        #[serde(rename = "to")]
+        offset: Offset,
+    },
+
+    /// A broker writes its high watermarks to its disk.
+    Checkpointed { broker: i32 },
+}
+
+/// A detail that the history checker needs to judge a run, or to name the cause of a violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Evidence {
+    /// The producer has returned to a former leader, because it forgot the leader epoch.
+    LeaderEpochFell {
+        stream: Stream,
+    },
+    /// The producer gave the sequence numbers of a new epoch to a batch that may already be stored.
+    Renumbered {
         batch: Batch,
     },
     /// The leader had no state of the producer, and accepted a batch that is not the producer's
@@ -102,27 +107,11 @@ pub enum HistoryEvent {
     SequenceUnchecked {
         batch: Batch,
     },
-    /// A replica appended records that a leader wrote.
-    Replicated {
-        replica: Replica,
-        span: Span,
-    },
-    /// The high watermark of a replica moved.
-    HighWatermark {
-        replica: Replica,
-        offset: Offset,
-    },
     /// A crash raises the high watermark of a replica to `offset`, because it has fallen since the
     /// last checkpoint. Precedes its `HighWatermark`.
     StaleCheckpoint {
         replica: Replica,
         offset: Offset,
-    },
-    /// A replica lost the records from offset `to` on.
-    Truncated {
-        replica: Replica,
-        to: Offset,
-        reason: Removal,
     },
     /// A follower finished truncating, and will fetch from broker `leader`. `rule` is the defect of
     /// the truncation rule that it used.
@@ -141,40 +130,10 @@ pub enum HistoryEvent {
     Throttled {
         partition: u32,
     },
-    /// A broker began to act as the leader.
-    BecameLeader {
-        replica: Replica,
-        epoch: i32,
-    },
-    /// A broker stopped acting as the leader.
-    Resigned {
-        replica: Replica,
-    },
     /// The run ends. `last` is the last span of the replica's log; `None` if the log is empty.
     FinalLog {
         replica: Replica,
         last: Option<Span>,
-    },
-
-    /// The controller chose a leader. If `is_unclean`, the choice needed
-    /// `unclean.leader.election.enable`.
-    Elected {
-        replica: Replica,
-        is_unclean: bool,
-    },
-    /// The partition's latest election was unclean, and an operator had requested that.
-    UncleanElectionRequested {
-        partition: u32,
-    },
-    /// The lowest `min.insync.replicas` that the controller or any leader uses has changed.
-    MinIsrChanged {
-        partition: u32,
-        value: u32,
-    },
-    /// Only this defect made the replica eligible. Follows its `Elected`.
-    ElectedByDefect {
-        replica: Replica,
-        defect: Defect,
     },
     /// A reassignment completed, and reduced the replicas in the ISR and the ELR to fewer than
     /// `min.insync.replicas`. Precedes the election in the same change.
@@ -203,33 +162,44 @@ pub enum HistoryEvent {
         property: Property,
         cause: Cause,
     },
-
-    /// A fault began. Without a matching `FaultEnded`, it lasts until the end of the run.
-    FaultStarted,
-    FaultEnded,
     /// A fault stopped a broker, or began its shutdown.
-    BrokerStopped {
+    StoppedByFault {
         broker: i32,
     },
     /// A broker loaded its logs after a restart.
-    BrokerRestarted {
+    LogsLoaded {
         broker: i32,
     },
+    /// A broker that became the leader while it was starting now accepts connections.
+    LeaderServes {
+        replica: Replica,
+        epoch: i32,
+    },
+    /// Follows the immediate effects of a fault.
+    FaultApplied {
+        fault: usize,
+        has_effect: bool,
+    },
+    /// The cluster need not recover until the matching `DisturbanceEnded`, as during a fault.
+    DisturbanceBegan,
+    /// It also suspends a fault whose operator waits for the cluster.
+    DisturbanceEnded,
 }
 
 /// The records of one producer for one partition. They are numbered from 0, in the order in which
 /// they enter the producer's buffer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Stream {
     pub producer: u32,
     pub partition: u32,
 }
 
 /// Consecutive records of a stream. All attempts to send a batch have the same value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Batch {
     pub stream: Stream,
     /// The number of the first record in its stream.
+    #[serde(rename = "first_record")]
     pub first: u64,
     pub records: u32,
 }
@@ -242,14 +212,14 @@ impl Batch {
 }
 
 /// The replica of a partition on one broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Replica {
     pub partition: u32,
     pub broker: i32,
 }
 
 /// The health of a partition, as the controller and an operator see it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Status {
     /// The number of replicas, without those that a reassignment is adding.
     pub replication_factor: u8,

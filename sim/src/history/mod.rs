@@ -1,6 +1,6 @@
 //! The history checker: it checks a run from its events, as Jepsen does with a real system.
 //!
-//! [`HistoryChecker`] consumes [`HistoryEvent`]s and returns [`Findings`]. It cannot read or change
+//! [`HistoryChecker`] consumes the events of a run and returns [`Findings`]. It cannot read or change
 //! the cluster, and no check can be turned off. It works on ranges of records: its memory grows
 //! with the number of elections, truncations and lost connections, not with the number of records.
 //!
@@ -9,6 +9,7 @@
 
 mod acks_log;
 mod cause;
+pub(crate) mod change;
 mod deque;
 mod event;
 mod findings;
@@ -27,7 +28,8 @@ use std::ops::Range;
 
 use acks_log::AcksLog;
 pub use cause::{Allowance, Cause};
-pub use event::{Batch, HistoryEvent, Removal, Replica, Status, Stream};
+use change::{Change, LeaderChange};
+pub use event::{Batch, Evidence, RecordEvent, Removal, Replica, Status, Stream};
 pub use findings::{Duplicate, Findings, Loss, MirrorCounts, ReadCounts, RecordCounts, Violation};
 use health::HealthTracker;
 pub use health::{HealthSummary, PartitionCounts, Recovery};
@@ -172,106 +174,77 @@ impl HistoryChecker {
         }
     }
 
-    /// Consumes the next event. An event that contradicts earlier ones violates
-    /// [`Property::HistoryIsConsistent`].
-    ///
-    /// # Panics
-    /// If the event names a producer, partition or replica that is not in the [`CheckerConfig`].
-    pub fn record(&mut self, at: SimTime, event: &HistoryEvent) {
+    /// Moves the clock to `at`, unless that is in the past. Returns the time.
+    #[inline(always)]
+    fn advance(&mut self, at: SimTime) -> SimTime {
         if at < self.now {
             self.record_violation(Property::TimeMonotonic, 0);
         }
         self.now = self.now.max(at);
         self.findings.overview.advance(self.now, self.health.counts);
-        let now = self.now;
-        match *event {
-            HistoryEvent::Sent { stream, records } => {
-                let offer = self.offer(records, false);
-                self.stream(stream).buffer(offer);
-            }
-            HistoryEvent::Blocked { stream, records } => {
-                let offer = self.offer(records, true);
-                self.stream(stream).block(offer);
-            }
-            HistoryEvent::Unblocked { stream, records } => {
-                let history = self.stream(stream);
-                let result = history.unblock(records).map(|offer| history.buffer(offer));
-                self.check_consistent(result.is_ok(), stream.partition);
-            }
-            HistoryEvent::Refused { stream, records } => self.refuse(stream, records),
-            HistoryEvent::AttemptFailed {
-                batch,
-                is_uncertain,
-            } => {
-                self.findings.overview.current().errors += 1;
-                if is_uncertain {
-                    self.stream(batch.stream).mark_uncertain(batch);
+        self.now
+    }
+
+    #[inline(never)]
+    pub(crate) fn on_change(&mut self, at: SimTime, change: &Change) {
+        let now = self.advance(at);
+        match *change {
+            Change::Election(LeaderChange {
+                partition,
+                to: Some(broker),
+                allowed_by,
+                defect,
+                ..
+            }) => {
+                let replicas = &mut self.partitions[partition].replicas;
+                replicas.elect(now, broker, allowed_by);
+                if let Some(defect) = defect {
+                    replicas.blame_election(defect);
                 }
             }
-            HistoryEvent::LeaderEpochFell { stream } => self.stream(stream).mark_misrouted(),
-            HistoryEvent::Renumbered { batch } => self.stream(batch.stream).mark_renumbered(batch),
-            HistoryEvent::SequenceUnchecked { batch } => {
+            Change::Role(role) => {
+                let replicas = &mut self.partitions[role.partition].replicas;
+                if !role.leads {
+                    replicas.resign(role.broker);
+                } else if !role.is_starting {
+                    replicas.lead(now, role.broker, role.leader_epoch);
+                }
+            }
+            Change::Truncation(it) => self.partitions[it.partition]
+                .replicas
+                .truncate(now, it.broker, it.to, it.reason),
+            Change::LogDeleted {
+                partition,
+                broker,
+                reason,
+            } => self.partitions[partition]
+                .replicas
+                .truncate(now, broker, 0, reason),
+            Change::MinIsr { partition, value } => {
+                let PartitionHistory {
+                    replicas, written, ..
+                } = &mut self.partitions[partition];
+                replicas.set_min_insync_replicas(value, written.spans());
+            }
+            Change::FaultStarted { .. } => self.health.fault_started(),
+            Change::FaultEnded { .. } => self.health.fault_ended(now),
+            _ => {}
+        }
+    }
+
+    #[inline(never)]
+    pub(crate) fn on_evidence(&mut self, at: SimTime, evidence: &Evidence) {
+        let now = self.advance(at);
+        match *evidence {
+            Evidence::LeaderEpochFell { stream } => self.stream(stream).mark_misrouted(),
+            Evidence::Renumbered { batch } => self.stream(batch.stream).mark_renumbered(batch),
+            Evidence::SequenceUnchecked { batch } => {
                 self.stream(batch.stream).mark_unchecked(batch)
             }
-            HistoryEvent::Acknowledged { batch } => self.complete(batch, Outcome::Acknowledged),
-            HistoryEvent::Failed {
-                batch,
-                is_uncertain,
-            } => {
-                if is_uncertain {
-                    self.stream(batch.stream).mark_uncertain(batch);
-                }
-                self.complete(batch, Outcome::Failed);
-            }
-            HistoryEvent::Discarded { batch } => self.discard(batch),
-            HistoryEvent::Read {
-                consumer,
-                partition,
-                span,
-            } => self.read(consumer, partition, span),
-            HistoryEvent::Forwarded {
-                stream,
-                first,
-                span,
-            } => self.mirror(stream, |mirror| mirror.forward(first, span)),
-            HistoryEvent::MirrorMoved { stream, offset } => {
-                self.mirror(stream, |mirror| mirror.move_to(offset))
-            }
-            HistoryEvent::Stored { partition, span } => {
-                let history = &mut self.partitions[partition as usize];
-                history.written.add(span, Acks::All);
-                self.findings.records.stored += span.records();
-                self.acknowledged += span.records();
-            }
-            HistoryEvent::Expired { partition, span } => {
-                self.partitions[partition as usize].expired.read(span);
-            }
-            HistoryEvent::Appended {
-                replica,
-                span,
-                batch,
-            } => self.append(replica, span, batch),
-            HistoryEvent::Replicated { replica, span } => {
-                self.findings.records.diverged += self.replicas(replica).fetch_past(replica.broker);
-                let is_contiguous = self.replicas(replica).append(replica.broker, span);
-                self.check_consistent(is_contiguous, replica.partition);
-            }
-            HistoryEvent::StaleCheckpoint { replica, offset } => self
+            Evidence::StaleCheckpoint { replica, offset } => self
                 .replicas(replica)
                 .restore_checkpoint(replica.broker, offset),
-            HistoryEvent::HighWatermark { replica, offset } => {
-                self.replicas(replica)
-                    .set_high_watermark(now, replica.broker, offset);
-            }
-            HistoryEvent::Truncated {
-                replica,
-                to,
-                reason,
-            } => {
-                self.replicas(replica)
-                    .truncate(now, replica.broker, to, reason);
-            }
-            HistoryEvent::Reconciled {
+            Evidence::Reconciled {
                 replica,
                 leader,
                 rule,
@@ -280,47 +253,23 @@ impl HistoryChecker {
                     self.replicas(replica)
                         .reconcile(replica.broker, leader, rule);
             }
-            HistoryEvent::FetchedOutsideIsr {
+            Evidence::FetchedOutsideIsr {
                 partition,
                 is_behind,
             } => {
                 self.health
                     .fetched_outside_isr(now, partition as usize, is_behind);
             }
-            HistoryEvent::Throttled { partition } => self.health.throttled(now, partition as usize),
-            HistoryEvent::BecameLeader { replica, epoch } => {
-                self.replicas(replica).lead(now, replica.broker, epoch)
-            }
-            HistoryEvent::Resigned { replica } => self.replicas(replica).resign(replica.broker),
-            HistoryEvent::FinalLog { replica, last } => {
+            Evidence::Throttled { partition } => self.health.throttled(now, partition as usize),
+            Evidence::FinalLog { replica, last } => {
                 let is_same = self.replicas(replica).log(replica.broker).last() == last;
                 self.check_consistent(is_same, replica.partition);
             }
-            HistoryEvent::Elected {
-                replica,
-                is_unclean,
-            } => {
-                self.replicas(replica)
-                    .elect(now, replica.broker, is_unclean);
-            }
-            HistoryEvent::UncleanElectionRequested { partition } => self.partitions
-                [partition as usize]
-                .replicas
-                .mark_election_as_requested(),
-            HistoryEvent::MinIsrChanged { partition, value } => {
-                let PartitionHistory {
-                    replicas, written, ..
-                } = &mut self.partitions[partition as usize];
-                replicas.set_min_insync_replicas(value, written.spans());
-            }
-            HistoryEvent::ElectedByDefect { replica, defect } => {
-                self.replicas(replica).blame_election(defect)
-            }
-            HistoryEvent::ReassignedBelowMinIsr { partition } => {
+            Evidence::ReassignedBelowMinIsr { partition } => {
                 let replicas = &mut self.partitions[partition as usize].replicas;
                 replicas.begin_shortage();
             }
-            HistoryEvent::StatusChanged { partition, status } => {
+            Evidence::StatusChanged { partition, status } => {
                 let replicas = &mut self.partitions[partition as usize].replicas;
                 replicas.replication_factor = status.replication_factor.into();
                 if !status.is_under_min_isr {
@@ -329,7 +278,7 @@ impl HistoryChecker {
                 self.health.set_status(now, partition as usize, status);
                 self.findings.overview.add_counts(self.health.counts);
             }
-            HistoryEvent::AssumedReplicated {
+            Evidence::AssumedReplicated {
                 replica,
                 span,
                 cause,
@@ -337,10 +286,10 @@ impl HistoryChecker {
                 self.replicas(replica)
                     .assume_replicated(replica.broker, span, cause);
             }
-            HistoryEvent::Stalled { partition, cause } => {
+            Evidence::Stalled { partition, cause } => {
                 self.health.set_stalled(partition as usize, cause)
             }
-            HistoryEvent::Violated {
+            Evidence::Violated {
                 partition,
                 property,
                 cause,
@@ -348,10 +297,95 @@ impl HistoryChecker {
                 self.findings
                     .add(Violation::new(property, cause, now, partition as usize));
             }
-            HistoryEvent::FaultStarted => self.health.fault_started(),
-            HistoryEvent::FaultEnded => self.health.fault_ended(now),
-            HistoryEvent::BrokerStopped { broker } => self.health.broker_stopped(broker),
-            HistoryEvent::BrokerRestarted { broker } => self.health.broker_restarted(now, broker),
+            Evidence::StoppedByFault { broker } => self.health.broker_stopped(broker),
+            Evidence::LogsLoaded { broker } => self.health.broker_restarted(now, broker),
+            Evidence::DisturbanceBegan => self.health.fault_started(),
+            Evidence::DisturbanceEnded => self.health.fault_ended(now),
+            Evidence::LeaderServes { replica, epoch } => {
+                self.replicas(replica).lead(now, replica.broker, epoch)
+            }
+            Evidence::FaultApplied { .. } => {}
+        }
+    }
+
+    pub(crate) fn on_record(&mut self, at: SimTime, event: &RecordEvent) {
+        let now = self.advance(at);
+        match *event {
+            RecordEvent::Checkpointed { .. } => {}
+            RecordEvent::Sent { stream, records } => {
+                let offer = self.offer(records, false);
+                self.stream(stream).buffer(offer);
+            }
+            RecordEvent::Blocked { stream, records } => {
+                let offer = self.offer(records, true);
+                self.stream(stream).block(offer);
+            }
+            RecordEvent::Unblocked { stream, records } => {
+                let history = self.stream(stream);
+                let result = history.unblock(records).map(|offer| history.buffer(offer));
+                self.check_consistent(result.is_ok(), stream.partition);
+            }
+            RecordEvent::Refused { stream, records } => self.refuse(stream, records),
+            RecordEvent::AttemptFailed {
+                batch,
+                is_uncertain,
+                ..
+            } => {
+                self.findings.overview.current().errors += 1;
+                if is_uncertain {
+                    self.stream(batch.stream).mark_uncertain(batch);
+                }
+            }
+            RecordEvent::Acknowledged { batch, .. } => self.complete(batch, Outcome::Acknowledged),
+            RecordEvent::Failed {
+                batch,
+                is_uncertain,
+                ..
+            } => {
+                if is_uncertain {
+                    self.stream(batch.stream).mark_uncertain(batch);
+                }
+                self.complete(batch, Outcome::Failed);
+            }
+            RecordEvent::Discarded { batch } => self.discard(batch),
+            RecordEvent::Read {
+                consumer,
+                partition,
+                span,
+            } => self.read(consumer, partition, span),
+            RecordEvent::Forwarded {
+                stream,
+                first,
+                span,
+            } => self.mirror(stream, |mirror| mirror.forward(first, span)),
+            RecordEvent::MirrorMoved { stream, offset } => {
+                self.mirror(stream, |mirror| mirror.move_to(offset))
+            }
+            RecordEvent::Stored { partition, span } => {
+                let history = &mut self.partitions[partition as usize];
+                history.written.add(span, Acks::All);
+                self.findings.records.stored += span.records();
+                self.acknowledged += span.records();
+            }
+            RecordEvent::Expired { partition, span } => {
+                self.partitions[partition as usize].expired.read(span);
+            }
+            RecordEvent::Appended {
+                replica,
+                span,
+                batch,
+            } => self.append(replica, span, batch),
+            RecordEvent::Replicated { replica, span } => {
+                self.findings.records.diverged += self.replicas(replica).fetch_past(replica.broker);
+                let is_contiguous = self.replicas(replica).append(replica.broker, span);
+                self.check_consistent(is_contiguous, replica.partition);
+            }
+            RecordEvent::HighWatermark {
+                replica, offset, ..
+            } => {
+                self.replicas(replica)
+                    .set_high_watermark(now, replica.broker, offset);
+            }
         }
     }
 

@@ -287,12 +287,8 @@ impl Replicas {
         });
     }
 
-    pub fn elect(&mut self, at: SimTime, broker: i32, is_unclean: bool) {
-        let kind = if is_unclean {
-            TenureKind::ElectedUncleanly(Allowance::UncleanElection)
-        } else {
-            TenureKind::Elected
-        };
+    pub fn elect(&mut self, at: SimTime, broker: i32, allowed_by: Option<Allowance>) {
+        let kind = allowed_by.map_or(TenureKind::Elected, TenureKind::ElectedUncleanly);
         let step = self.next_step();
         self.tenures.push(Tenure {
             step,
@@ -301,13 +297,6 @@ impl Replicas {
             kind,
             eligible_by: None,
         });
-    }
-
-    /// Records that an operator requested the latest election, which was unclean.
-    pub fn mark_election_as_requested(&mut self) {
-        if let Some(tenure) = self.tenures.last_mut() {
-            tenure.kind = TenureKind::ElectedUncleanly(Allowance::RequestedUncleanElection);
-        }
     }
 
     /// Changes the setting. A higher value adds no copies of the records that are already `written`.

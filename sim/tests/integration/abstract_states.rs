@@ -1,7 +1,7 @@
 //! The abstract states that a run reports.
 
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{AbstractState, Condition, Observer};
+use isrlab_sim::cluster::{Condition, Event, Interest, Observer};
 use isrlab_sim::engine::SimTime;
 
 use crate::common::*;
@@ -11,15 +11,24 @@ use crate::common::*;
 struct States(Vec<Vec<(u64, Vec<Condition>)>>);
 
 impl Observer for States {
-    fn wants_states(&self) -> bool {
-        true
+    fn interest(&self) -> Interest {
+        Interest {
+            states: true,
+            ..Interest::default()
+        }
     }
 
-    fn states_changed(&mut self, at: SimTime, _: usize, replicas: &[AbstractState]) {
-        self.0.resize(replicas.len(), Vec::new());
-        for (reports, state) in self.0.iter_mut().zip(replicas) {
-            let holding = Condition::ALL.iter().filter(|it| state.contains(**it));
-            reports.push((at.as_millis(), holding.copied().collect()));
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let &Event::States {
+            partition: _,
+            replicas,
+        } = event
+        {
+            self.0.resize(replicas.len(), Vec::new());
+            for (reports, state) in self.0.iter_mut().zip(replicas) {
+                let holding = Condition::ALL.iter().filter(|it| state.contains(**it));
+                reports.push((at.as_millis(), holding.copied().collect()));
+            }
         }
     }
 }

@@ -7,11 +7,9 @@
 use allocation_counter::{AllocationInfo, measure};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{
-    ClusterSpec, IsrChange, Observer, RunOptions, Sample, Step, TimestampCheck,
-};
+use isrlab_sim::cluster::{Change, ClusterSpec, Event, Interest, Observer, RunOptions};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::history::HistoryEvent;
+use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampRules};
@@ -29,24 +27,34 @@ struct Counts {
 }
 
 impl Observer for Counts {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        self.isr_changes += change.replicas.len() as u64;
+    fn interest(&self) -> Interest {
+        Interest {
+            leaders: true,
+            idle_fetches: true,
+            records: true,
+            ..Interest::default()
+        }
     }
 
-    fn stepped(&mut self, step: &Step<'_>) {
-        self.steps += u64::from(step.leader.is_leading());
-    }
-
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        self.samples += sample.replicas.len() as u64;
-    }
-
-    fn history(&mut self, _: SimTime, event: &HistoryEvent) {
-        self.produced += u64::from(matches!(event, HistoryEvent::Acknowledged { .. }));
-    }
-
-    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        self.timestamped += batch.batch.records.len() as u64;
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Isr(change)) => {
+                self.isr_changes += change.replicas.len() as u64;
+            }
+            Event::Step(step) => {
+                self.steps += u64::from(step.leader.is_leading());
+            }
+            Event::Sample(sample) => {
+                self.samples += sample.replicas.len() as u64;
+            }
+            Event::Record(event) => {
+                self.produced += u64::from(matches!(event, RecordEvent::Acknowledged { .. }));
+            }
+            Event::Timestamps(batch) => {
+                self.timestamped += batch.batch.records.len() as u64;
+            }
+            _ => {}
+        }
     }
 }
 

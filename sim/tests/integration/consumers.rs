@@ -1,9 +1,9 @@
 //! Consumers on healthy and on failing clusters.
 
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
+use isrlab_sim::cluster::{ClusterSpec, Event, Interest, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::HistoryEvent;
+use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::profile::{ClientProfile, OffsetReset};
 
@@ -21,11 +21,20 @@ fn longer(gap: &mut (SimTime, u64), at: SimTime) {
 }
 
 impl Observer for Gaps {
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        match event {
-            HistoryEvent::Acknowledged { .. } => longer(&mut self.produced, at),
-            HistoryEvent::Read { .. } => longer(&mut self.consumed, at),
-            _ => {}
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Record(event) = event {
+            match event {
+                RecordEvent::Acknowledged { .. } => longer(&mut self.produced, at),
+                RecordEvent::Read { .. } => longer(&mut self.consumed, at),
+                _ => {}
+            }
         }
     }
 }

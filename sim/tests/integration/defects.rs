@@ -1,8 +1,9 @@
 //! Each defect of Kafka that scenarios can switch on or off changes a run.
 
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{Observer, TraceEvent};
+use isrlab_sim::cluster::{Change, Event, Interest, Observer};
 use isrlab_sim::engine::{Distribution, SimTime};
+use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 
@@ -87,22 +88,23 @@ struct TraceTimes {
 }
 
 impl Observer for TraceTimes {
-    fn wants_trace(&self) -> bool {
-        true
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
     }
 
-    fn traced(&mut self, at: SimTime, event: &TraceEvent<'_>) {
-        match *event {
-            TraceEvent::Truncated { broker: 1, .. } => self.truncations.push(at),
-            TraceEvent::HighWatermark {
-                broker: 1,
-                leads: false,
-                from,
-                to,
-                ..
-            } if to < from => {
-                self.falls.push(at);
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Truncation(it)) if it.broker == 1 && Some(it.to) < it.from => {
+                self.truncations.push(at)
             }
+            &Event::Record(RecordEvent::HighWatermark {
+                replica,
+                from,
+                offset,
+            }) if replica.broker == 1 && Some(offset) < from => self.falls.push(at),
             _ => {}
         }
     }

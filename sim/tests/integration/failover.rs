@@ -3,12 +3,11 @@
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, ClusterSpec, IsrAuthor, IsrChange, LeaderChange,
-    LocalRoleChange, NoObserver, Observer, RunEnd, RunOptions, RunSummary, Truncation,
-    Unavailability, Unavailable,
+    BrokerChangeKind, Change, ClusterSpec, Event, Interest, IsrAuthor, IsrChange, LeaderChange,
+    NoObserver, Observer, RunEnd, RunOptions, RunSummary, Truncation, Unavailability, Unavailable,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
-use isrlab_sim::history::HistoryEvent;
+use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 
@@ -47,7 +46,9 @@ struct Recorder {
     lines: Vec<String>,
     brokers: Vec<(u64, i32, BrokerChangeKind)>,
     leaders: Vec<LeaderChange>,
+    election_times: Vec<SimTime>,
     isr: Vec<IsrChange>,
+    last_isr_change: SimTime,
     refused: Vec<(u64, ControllerError)>,
     truncated: Vec<Truncation>,
     outages: Vec<Unavailable>,
@@ -56,56 +57,67 @@ struct Recorder {
 }
 
 impl Observer for Recorder {
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        self.lines.push(format!(
-            "{} broker {} {}",
-            change.at,
-            change.broker,
-            change.kind.name()
-        ));
-        self.brokers
-            .push((change.at.as_millis(), change.broker, change.kind));
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
+        }
     }
 
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        self.lines.push(format!("{change:?}"));
-        self.leaders.push(*change);
-    }
-
-    fn role_changed(&mut self, change: &LocalRoleChange) {
-        self.lines.push(format!("{change:?}"));
-    }
-
-    fn isr_changed(&mut self, change: &IsrChange) {
-        self.lines.push(format!(
-            "{} isr of {} {:?} {:?}",
-            change.at, change.partition, change.new_isr, change.by
-        ));
-        self.isr.push(change.clone());
-    }
-
-    fn isr_refused(&mut self, at: SimTime, partition: usize, leader: i32, error: ControllerError) {
-        self.lines
-            .push(format!("{at} refused: {partition} of {leader}: {error}"));
-        self.refused.push((at.as_millis(), error));
-    }
-
-    fn unavailable(&mut self, time: &Unavailable) {
-        self.outages.push(*time);
-    }
-
-    fn truncated(&mut self, truncation: &Truncation) {
-        self.lines.push(format!("{truncation:?}"));
-        self.truncated.push(*truncation);
-    }
-
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        let HistoryEvent::Acknowledged { batch } = event else {
-            return;
-        };
-        let (last, longest) = &mut self.gaps[batch.stream.partition as usize];
-        *longest = (*longest).max(at.as_millis() - *last);
-        *last = at.as_millis();
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Broker(change)) => {
+                self.lines.push(format!(
+                    "{} broker {} {}",
+                    at,
+                    change.broker,
+                    change.kind.name()
+                ));
+                self.brokers
+                    .push((at.as_millis(), change.broker, change.kind));
+            }
+            Event::Change(Change::Election(change)) => {
+                self.lines.push(format!("{at} {change:?}"));
+                self.leaders.push(*change);
+                self.election_times.push(at);
+            }
+            Event::Change(Change::Role(change)) => {
+                self.lines.push(format!("{at} {change:?}"));
+            }
+            Event::Change(Change::Isr(change)) => {
+                self.lines.push(format!(
+                    "{} isr of {} {:?} {:?}",
+                    at, change.partition, change.new_isr, change.by
+                ));
+                self.isr.push(change.clone());
+                self.last_isr_change = at;
+            }
+            &Event::Change(Change::IsrRefused {
+                partition,
+                broker: leader,
+                error,
+            }) => {
+                self.lines
+                    .push(format!("{at} refused: {partition} of {leader}: {error}"));
+                self.refused.push((at.as_millis(), error));
+            }
+            Event::Change(Change::Unavailable(time)) => {
+                self.outages.push(*time);
+            }
+            Event::Change(Change::Truncation(truncation)) => {
+                self.lines.push(format!("{at} {truncation:?}"));
+                self.truncated.push(*truncation);
+            }
+            Event::Record(event) => {
+                let RecordEvent::Acknowledged { batch, .. } = event else {
+                    return;
+                };
+                let (last, longest) = &mut self.gaps[batch.stream.partition as usize];
+                *longest = (*longest).max(at.as_millis() - *last);
+                *last = at.as_millis();
+            }
+            _ => {}
+        }
     }
 }
 
@@ -194,12 +206,7 @@ fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
         (55_000..56_000).contains(&unfenced),
         "unfenced at {unfenced}"
     );
-    assert!(
-        recorder
-            .isr
-            .iter()
-            .all(|change| change.at.as_millis() < unfenced + 1_000)
-    );
+    assert!(recorder.last_isr_change.as_millis() < unfenced + 1_000);
     assert_eq!(recorder.leaders.len(), 2);
 }
 
@@ -224,7 +231,8 @@ fn a_killed_broker_loses_its_leaderships_when_its_session_ends() {
     let back: Vec<(Option<i32>, u64)> = recorder
         .leaders
         .iter()
-        .map(|change| (change.to, (change.at.as_millis() - fenced) / 1000))
+        .zip(&recorder.election_times)
+        .map(|(change, at)| (change.to, (at.as_millis() - fenced) / 1000))
         .collect();
     assert_eq!(
         back,
@@ -399,9 +407,9 @@ fn a_controlled_shutdown_moves_leaders_first() {
     );
     assert!(
         recorder
-            .leaders
+            .election_times
             .iter()
-            .all(|change| change.at < SimTime::from_secs(31))
+            .all(|&at| at < SimTime::from_secs(31))
     );
     assert!(recorder.when(1, BrokerChangeKind::Stopped) < 36_000);
     assert!(recorder.isr.last().unwrap().new_isr.len() == 3 && summary.requests_failed == 0);
@@ -451,7 +459,7 @@ fn a_power_loss_drops_the_end_of_the_log() {
         .truncated
         .iter()
         .take(6)
-        .map(|cut| cut.from - cut.to)
+        .map(|cut| cut.from.unwrap() - cut.to)
         .collect();
     assert_eq!(lost, [100; 6]);
     assert_eq!(
@@ -477,7 +485,7 @@ fn a_broker_with_an_empty_disk_copies_everything() {
             .truncated
             .iter()
             .take(6)
-            .all(|cut| cut.to == 0 && cut.from >= 1_499)
+            .all(|cut| cut.to == 0 && cut.from.unwrap() >= 1_499)
     );
     assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3);
 }
@@ -680,7 +688,7 @@ fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
             .collect();
         assert_eq!(leaders, [(Some(1), Some(2)); 2], "{profile}");
         assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3, "{profile}");
-        let back = recorder.isr.last().unwrap().at.as_millis();
+        let back = recorder.last_isr_change.as_millis();
         assert!(
             (63_000..66_000).contains(&back),
             "{profile}: back at {back}"

@@ -1,7 +1,8 @@
 //! Faults: pauses, slow and silent links, elections.
 
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::engine::SimDuration;
+use isrlab_sim::cluster::{Event, Interest, Observer, StepKind};
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::Acks;
 
 use crate::common::*;
@@ -26,18 +27,26 @@ fn a_paused_leader_checks_the_isr_when_it_resumes() {
     let mut spec = one_partition("pre-4485", 2, 40_000);
     spec.replication.zookeeper_session_timeout = ms(60_000);
     spec.faults = vec![pause(2, 1_000, 38_000), pause(1, 19_000, 4_000)];
-    let (log, summary) = run(&spec, 1, 0);
+    let (log, _) = run(&spec, 1, 0);
     // The check of 20 s is made at the end of the leader's pause.
     assert_eq!(log.shrinks, [(2, 23_000)]);
-    let checks = summary
-        .exercised
-        .events
-        .iter()
-        .find(|event| event.0 == "isr-check")
-        .unwrap()
-        .1;
-    // At 39 s the follower's broker runs the checks that were due at 10, 20 and 30 s.
-    assert_eq!(checks, 8);
+    let (CheckTimes(times), _) = observe(&spec, 1);
+    assert_eq!(times, [10_000, 23_000, 30_000, 40_000]);
+}
+
+#[derive(Default)]
+struct CheckTimes(Vec<u64>);
+
+impl Observer for CheckTimes {
+    fn interest(&self) -> Interest {
+        Interest::ALL
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if matches!(event, Event::Step(step) if step.kind == StepKind::Checked) {
+            self.0.push(at.as_millis());
+        }
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The history checker on hand-written histories. `runner/tests/integration/history.rs` tests it on random runs.
 
+use isrlab_sim::cluster::{Change, Event, LeaderChange, LocalRoleChange, Observer};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::*;
 use isrlab_sim::properties::Property;
@@ -54,21 +55,30 @@ impl Script {
         (script, term)
     }
 
-    fn event(&mut self, event: HistoryEvent) {
+    fn event(&mut self, event: impl Into<Event<'static>>) {
         self.now += ms(1);
-        self.checker.record(self.now, &event);
+        self.checker.event(self.now, &event.into());
     }
 
     fn elect(&mut self, broker: i32, is_unclean: bool) -> TermId {
+        self.elect_by(broker, is_unclean, None)
+    }
+
+    fn elect_by(&mut self, broker: i32, unclean: bool, defect: Option<Defect>) -> TermId {
         self.epoch += 1;
-        self.event(HistoryEvent::Elected {
-            replica: replica(broker),
-            is_unclean,
-        });
-        self.event(HistoryEvent::BecameLeader {
-            replica: replica(broker),
-            epoch: self.epoch,
-        });
+        self.event(Change::Election(LeaderChange {
+            to: Some(broker),
+            unclean,
+            allowed_by: unclean.then_some(Allowance::UncleanElection),
+            defect,
+            ..LeaderChange::default()
+        }));
+        self.event(Change::Role(LocalRoleChange {
+            broker,
+            leads: true,
+            leader_epoch: self.epoch,
+            ..LocalRoleChange::default()
+        }));
         self.terms.begin(TermId::EMPTY, 0, self.epoch)
     }
 
@@ -81,7 +91,7 @@ impl Script {
             self.sent[producer as usize],
         );
         self.sent[producer as usize] += 1;
-        self.event(HistoryEvent::Sent { stream, records: 1 });
+        self.event(RecordEvent::Sent { stream, records: 1 });
         Batch {
             stream,
             first,
@@ -96,13 +106,13 @@ impl Script {
             start: offset,
             end: offset + 1,
         };
-        self.event(HistoryEvent::Appended {
+        self.event(RecordEvent::Appended {
             replica: replica(brokers[0]),
             span,
             batch,
         });
         brokers[1..].iter().for_each(|&broker| {
-            self.event(HistoryEvent::Replicated {
+            self.event(RecordEvent::Replicated {
                 replica: replica(broker),
                 span,
             })
@@ -113,14 +123,14 @@ impl Script {
     fn write(&mut self, producer: u32, term: TermId, offset: Offset, brokers: &[i32]) -> Span {
         let batch = self.send(producer);
         let span = self.append(batch, term, offset, brokers);
-        self.event(HistoryEvent::Acknowledged { batch });
+        self.event(RecordEvent::Acknowledged { batch, retries: 0 });
         span
     }
 
     fn remove(&mut self, broker: i32, reason: Removal) {
-        self.event(HistoryEvent::Truncated {
-            replica: replica(broker),
-            to: 0,
+        self.event(Change::LogDeleted {
+            partition: 0,
+            broker,
             reason,
         });
     }
@@ -176,11 +186,7 @@ fn a_loss_is_allowed_only_by_the_three_rules() {
             |script| {
                 script.remove(1, Removal::DiskLoss);
                 script.remove(2, Removal::Reassignment);
-                script.elect(2, false);
-                script.event(HistoryEvent::ElectedByDefect {
-                    replica: replica(2),
-                    defect: Defect::RemovedReplicaElected,
-                });
+                script.elect_by(2, false, Some(Defect::RemovedReplicaElected));
             },
             lost(Cause::Defect(Defect::RemovedReplicaElected), None),
         ),
@@ -205,14 +211,14 @@ fn a_reassignment_is_blamed_only_for_a_forbidden_loss_before_the_isr_recovers() 
     ] {
         let (mut script, term) = Script::new();
         script.write(0, term, 0, &[1, 2]);
-        script.event(HistoryEvent::ReassignedBelowMinIsr { partition: 0 });
+        script.event(Evidence::ReassignedBelowMinIsr { partition: 0 });
         let status = Status {
             replication_factor: 3,
             is_under_min_isr: !recovers,
             ..Status::default()
         };
         let partition = 0;
-        script.event(HistoryEvent::StatusChanged { partition, status });
+        script.event(Evidence::StatusChanged { partition, status });
         for &broker in lost_disks {
             script.remove(broker, Removal::DiskLoss);
         }
@@ -227,12 +233,12 @@ fn a_cause_is_named_only_for_the_records_that_it_affected() {
     let (mut script, term) = Script::new();
     let first = script.write(0, term, 0, &[1, 2]);
     script.write(0, term, 1, &[1, 2]);
-    script.event(HistoryEvent::AssumedReplicated {
+    script.event(Evidence::AssumedReplicated {
         replica: replica(3),
         span: first,
         cause: Cause::JoinedEarly,
     });
-    script.event(HistoryEvent::Read {
+    script.event(RecordEvent::Read {
         consumer: 0,
         partition: 0,
         span: first,
@@ -281,7 +287,7 @@ fn a_new_producer_epoch_explains_only_duplicates_of_its_batches() {
         let batches = [script.send(0), script.send(0)];
         script.append(batches[order[0]], term, 0, &[1]);
         let batch = batches[renumbered];
-        script.event(HistoryEvent::Renumbered { batch });
+        script.event(Evidence::Renumbered { batch });
         script.append(batches[order[1]], term, 1, &[1]);
         assert_eq!(script.violations(), [(property, cause, None)]);
     }
@@ -300,7 +306,7 @@ fn an_unchecked_sequence_explains_only_earlier_batches_in_the_same_log() {
         let (mut script, term) = Script::new();
         let batches = [0; 4].map(|producer| script.send(producer));
         script.append(batches[1], term, 0, brokers);
-        script.event(HistoryEvent::SequenceUnchecked { batch: batches[1] });
+        script.event(Evidence::SequenceUnchecked { batch: batches[1] });
         let term = script.elect(2, false);
         for (offset, &batch) in (brokers.len() as Offset - 1..).zip(order) {
             script.append(batches[batch], term, offset, &[2]);
@@ -316,12 +322,14 @@ fn logs_that_differ_below_both_high_watermarks_are_found() {
     script.append(unacknowledged, term, 0, &[1]);
     let term = script.elect(2, false);
     script.write(0, term, 0, &[2, 3]);
-    script.event(HistoryEvent::HighWatermark {
+    script.event(RecordEvent::HighWatermark {
+        from: None,
         replica: replica(2),
         offset: 1,
     });
     assert_eq!(script.violations(), []);
-    script.event(HistoryEvent::HighWatermark {
+    script.event(RecordEvent::HighWatermark {
+        from: None,
         replica: replica(1),
         offset: 1,
     });
@@ -336,18 +344,18 @@ fn logs_that_differ_below_both_high_watermarks_are_found() {
 fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
     let recovery = |at_capacity_ms: Option<u64>, fetches: &[(u64, bool)]| {
         let (mut script, _) = Script::new();
-        script.event(HistoryEvent::FaultStarted);
-        script.event(HistoryEvent::StatusChanged {
+        script.event(Evidence::DisturbanceBegan);
+        script.event(Evidence::StatusChanged {
             partition: 0,
             status: Status {
                 missing_replicas: 1,
                 ..Status::default()
             },
         });
-        script.event(HistoryEvent::FaultEnded);
+        script.event(Evidence::DisturbanceEnded);
         for &(time_ms, is_behind) in fetches {
             script.now = at_ms(time_ms);
-            script.event(HistoryEvent::FetchedOutsideIsr {
+            script.event(Evidence::FetchedOutsideIsr {
                 partition: 0,
                 is_behind,
             });
@@ -367,15 +375,15 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
 fn a_limit_excuses_an_open_reassignment_but_no_offline_partition() {
     let recovery = |status: Status| {
         let (mut script, _) = Script::new();
-        script.event(HistoryEvent::FaultStarted);
-        script.event(HistoryEvent::StatusChanged {
+        script.event(Evidence::DisturbanceBegan);
+        script.event(Evidence::StatusChanged {
             partition: 0,
             status,
         });
-        script.event(HistoryEvent::FaultEnded);
+        script.event(Evidence::DisturbanceEnded);
         script.now = at_ms(100_000);
         if status.is_offline {
-            script.event(HistoryEvent::Throttled { partition: 0 });
+            script.event(Evidence::Throttled { partition: 0 });
         }
         script.checker.was_at_capacity(0, Some(at_ms(99_000)));
         script.checker.finish(at_ms(100_000)).health.recovery
@@ -394,10 +402,10 @@ fn a_limit_excuses_an_open_reassignment_but_no_offline_partition() {
 
 #[test]
 fn recovery_is_tested_only_after_a_quiet_time() {
-    let recovery = |fault_end_ms: u64, last: Option<HistoryEvent>| {
+    let recovery = |fault_end_ms: u64, last: Option<Evidence>| {
         let (mut script, _) = Script::new();
-        script.event(HistoryEvent::FaultStarted);
-        script.event(HistoryEvent::StatusChanged {
+        script.event(Evidence::DisturbanceBegan);
+        script.event(Evidence::StatusChanged {
             partition: 0,
             status: Status {
                 missing_replicas: 1,
@@ -405,7 +413,7 @@ fn recovery_is_tested_only_after_a_quiet_time() {
             },
         });
         script.now = at_ms(fault_end_ms);
-        script.event(HistoryEvent::FaultEnded);
+        script.event(Evidence::DisturbanceEnded);
         script.now = at_ms(90_000);
         last.into_iter().for_each(|event| script.event(event));
         let found = script.checker.finish(at_ms(100_000));
@@ -418,13 +426,13 @@ fn recovery_is_tested_only_after_a_quiet_time() {
     assert_eq!(recovery(10_000, None), Recovery::Violated);
     assert_eq!(recovery(50_000, None), Recovery::TooShort(ms(60_000)));
     assert_eq!(
-        recovery(10_000, Some(HistoryEvent::BrokerStopped { broker: 3 })),
+        recovery(10_000, Some(Evidence::StoppedByFault { broker: 3 })),
         Recovery::FaultActive
     );
     assert_eq!(
         recovery(
             10_000,
-            Some(HistoryEvent::FetchedOutsideIsr {
+            Some(Evidence::FetchedOutsideIsr {
                 partition: 0,
                 is_behind: true
             })
@@ -434,7 +442,7 @@ fn recovery_is_tested_only_after_a_quiet_time() {
     assert_eq!(
         recovery(
             10_000,
-            Some(HistoryEvent::StatusChanged {
+            Some(Evidence::StatusChanged {
                 partition: 0,
                 status: Status::default()
             })
@@ -451,9 +459,11 @@ fn a_history_that_contradicts_itself_is_a_bug() {
             |script, _| {
                 let batch = script.send(0);
                 (0..2).for_each(|_| {
-                    script.event(HistoryEvent::Failed {
+                    script.event(RecordEvent::Failed {
                         batch,
                         is_uncertain: false,
+                        error: None,
+                        age_ns: 0,
                     })
                 })
             },
@@ -461,7 +471,7 @@ fn a_history_that_contradicts_itself_is_a_bug() {
         ),
         (
             |script, span| {
-                script.event(HistoryEvent::Replicated {
+                script.event(RecordEvent::Replicated {
                     replica: replica(1),
                     span,
                 })
@@ -470,7 +480,7 @@ fn a_history_that_contradicts_itself_is_a_bug() {
         ),
         (
             |script, span| {
-                script.event(HistoryEvent::FinalLog {
+                script.event(Evidence::FinalLog {
                     replica: replica(2),
                     last: Some(span),
                 })
@@ -481,7 +491,7 @@ fn a_history_that_contradicts_itself_is_a_bug() {
             |script, _| {
                 script
                     .checker
-                    .record(SimTime::ZERO, &HistoryEvent::FaultStarted)
+                    .event(SimTime::ZERO, &Evidence::DisturbanceBegan.into())
             },
             Property::TimeMonotonic,
         ),

@@ -1,30 +1,35 @@
 //! An operator moves partitions to other brokers.
 
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{ClusterSpec, IsrChange, LeaderChange, Observer, RunSummary};
+use isrlab_sim::cluster::{Change, ClusterSpec, Event, Observer, RunSummary};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::profile::Defect;
-use isrlab_sim::protocol::{Acks, Profile, ReplicaSet};
+use isrlab_sim::protocol::{Acks, Profile};
 
 use crate::common::*;
 
 #[derive(Default)]
 struct Recorder {
     leaders: Vec<(Option<i32>, i32)>,
-    isrs: Vec<ReplicaSet>,
+    isrs: Vec<Vec<i32>>,
     /// When a broker left the ISR or joined it.
     changes: Vec<(u64, i32)>,
 }
 
 impl Observer for Recorder {
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        self.leaders.push((change.from, change.to.unwrap_or(-1)));
-    }
-
-    fn isr_changed(&mut self, change: &IsrChange) {
-        self.isrs.push(change.new_isr);
-        let at = change.at.as_millis();
-        self.changes
-            .extend(change.replicas.iter().map(|replica| (at, replica.broker)));
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Election(change)) => {
+                self.leaders.push((change.from, change.to.unwrap_or(-1)));
+            }
+            Event::Change(Change::Isr(change)) => {
+                self.isrs.push(change.new_isr.clone());
+                let at = at.as_millis();
+                self.changes
+                    .extend(change.replicas.iter().map(|replica| (at, replica.broker)));
+            }
+            _ => {}
+        }
     }
 }
 
@@ -66,19 +71,13 @@ fn every_version_moves_a_partition_without_loss() {
             "{}: broker 3 may stay",
             profile.name
         );
-        // Slots 0 to 3 are brokers 1 to 4.
         assert!(
-            recorder.isrs.contains(&ReplicaSet::from_bits(0b1100)),
+            recorder.isrs.contains(&vec![3, 4]),
             "{}: {:?}",
             profile.name,
             recorder.isrs
         );
-        assert_eq!(
-            recorder.isrs.last(),
-            Some(&ReplicaSet::from_bits(0b0110)),
-            "{}",
-            profile.name
-        );
+        assert_eq!(recorder.isrs.last(), Some(&vec![2, 3]), "{}", profile.name);
         assert_eq!(
             (summary.history.records.lost, summary.flaps),
             (0, 0),
@@ -96,9 +95,9 @@ fn every_version_moves_a_partition_without_loss() {
 #[test]
 fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
     for (profile, last) in [
-        ("kafka-2.3", 0b101),
-        ("kafka-2.4", 0b1001),
-        ("kafka-3.9", 0b1001),
+        ("kafka-2.3", vec![1, 3]),
+        ("kafka-2.4", vec![1, 4]),
+        ("kafka-3.9", vec![1, 4]),
     ] {
         let mut spec = cluster(profile);
         let link = LinkSelector {
@@ -120,7 +119,7 @@ fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
         let (recorder, _) = simulate(&spec, 1);
         assert_eq!(
             recorder.isrs.last(),
-            Some(&ReplicaSet::from_bits(last)),
+            Some(&last),
             "{profile}: {:?}",
             recorder.isrs
         );

@@ -2,8 +2,8 @@
 
 use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
 use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, LinkSelector, LinkSpec};
-use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Observer, RunSummary, TimestampCheck};
-use isrlab_sim::engine::SimDuration;
+use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Event, Observer, RunSummary};
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
 };
@@ -21,16 +21,18 @@ struct Timestamps {
 }
 
 impl Observer for Timestamps {
-    fn timestamps_checked(&mut self, batch: &TimestampCheck<'_>) {
-        match batch.outcome {
-            BatchOutcome::Appended(stored) => {
-                let read = stored.read(&batch.batch);
-                self.stored
-                    .extend(read.map(|(offset, time)| (offset, time - START)));
-            }
-            BatchOutcome::Rejected(error) => {
-                self.rejected
-                    .push(error.records.iter().map(|record| record.index).collect());
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        if let Event::Timestamps(batch) = event {
+            match batch.outcome {
+                BatchOutcome::Appended(stored) => {
+                    let read = stored.read(&batch.batch);
+                    self.stored
+                        .extend(read.map(|(offset, time)| (offset, time - START)));
+                }
+                BatchOutcome::Rejected(error) => {
+                    self.rejected
+                        .push(error.records.iter().map(|record| record.index).collect());
+                }
             }
         }
     }

@@ -2,7 +2,7 @@
 //! ZooKeeper. Here their rules run under KRaft, as defects of a later version.
 
 use isrlab_sim::cluster::spec::*;
-use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, Observer, RunSummary, Truncation};
+use isrlab_sim::cluster::{BrokerChangeKind, Change, Event, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Acks;
@@ -18,14 +18,16 @@ struct Recorder {
 }
 
 impl Observer for Recorder {
-    fn truncated(&mut self, cut: &Truncation) {
-        self.truncations
-            .push((cut.at.as_millis(), cut.broker, cut.from, cut.to));
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        if change.kind == BrokerChangeKind::Stopped {
-            self.stopped.push(change.broker);
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Truncation(cut)) => {
+                self.truncations
+                    .push((at.as_millis(), cut.broker, cut.from.unwrap(), cut.to));
+            }
+            Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Stopped => {
+                self.stopped.push(change.broker);
+            }
+            _ => {}
         }
     }
 }

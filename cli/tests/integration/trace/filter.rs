@@ -32,11 +32,6 @@ fn an_unknown_name_lists_the_accepted_ones() {
         "invalid value 'two' for '--broker <ID>'",
     );
     wrong(
-        &["--kind", "hw"],
-        "--kind hw: unknown kind of line; accepted: request-arises, ",
-    );
-    wrong(&["--kind", "end"], "--kind end: unknown kind of line");
-    wrong(
         &["--profile", "post"],
         "no profile or ISR rule is called 'post'",
     );
@@ -77,8 +72,7 @@ fn every_line_that_a_broker_filter_keeps_is_in_the_whole_trace() {
         ];
         let args: Vec<&str> = window.iter().chain(options).copied().collect();
         let out = lab.run(&args).code(0).out;
-        let lines = out.lines().map(str::to_owned).collect::<Vec<_>>();
-        lines[1..lines.len() - 1].to_vec()
+        out.lines().map(str::to_owned).collect::<Vec<_>>()
     };
     let (whole, of_two) = (run(&[]), run(&["--broker", "2"]));
     assert!(of_two.len() > 20 && of_two.len() < whole.len());
@@ -88,7 +82,7 @@ fn every_line_that_a_broker_filter_keeps_is_in_the_whole_trace() {
         "broker 2 is removed"
     );
     assert!(
-        !of_two.iter().any(|line| line.contains("\"fault-starts\"")),
+        !of_two.iter().any(|line| line.contains("\"fault\"")),
         "the fault is broker 3's"
     );
 }

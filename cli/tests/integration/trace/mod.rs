@@ -2,7 +2,6 @@
 
 mod around;
 mod filter;
-mod limit;
 mod output;
 mod shown;
 mod violation;

@@ -63,8 +63,16 @@ fn an_existing_file_is_replaced_atomically() {
     refused(
         &lab,
         4,
-        &["healthy", "--kind", "elected", "--out", "trace.txt"],
-        "error: no line matches",
+        &[
+            "healthy",
+            "--kind",
+            "election",
+            "--to",
+            "1s",
+            "--out",
+            "trace.txt",
+        ],
+        "error: no event matches",
     );
     assert_eq!(lab.read("trace.txt"), "before");
     lab.run(&with(&["--out", "trace.txt"])).code(0);
@@ -81,8 +89,8 @@ fn a_broken_pipe_is_not_an_error() {
         .command(&[
             "trace",
             "kafka-4485-stall",
-            "--limit",
-            "none",
+            "--from",
+            "0s",
             "--profile",
             "pre-4485",
         ])

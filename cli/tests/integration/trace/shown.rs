@@ -27,7 +27,7 @@ fn the_removal_of_kafka_4485_as_text() {
         .expect("the removal");
     assert!(shrink.trim_start().starts_with("20.000000000 "), "{shrink}");
     assert!(
-        shrink.ends_with("broker 2 (lag-time, lag 19,999 ms) leaves: ISR [1, 2, 3] → [1, 3]"),
+        shrink.contains("since_caught_up_ms=19999] old_isr=[1,2,3] new_isr=[1,3]"),
         "{shrink}"
     );
     // The kind of every line is aligned with its heading.
@@ -40,7 +40,7 @@ fn the_removal_of_kafka_4485_as_text() {
     for line in lines.take_while(|line| !line.is_empty()) {
         let line: Vec<char> = line.chars().collect();
         assert!(
-            line[at - 1] == ' ' && line[at].is_ascii_lowercase(),
+            line[at - 1] == ' ' && line[at].is_ascii_alphabetic(),
             "{}",
             line.iter().collect::<String>()
         );
@@ -48,7 +48,7 @@ fn the_removal_of_kafka_4485_as_text() {
 }
 
 #[test]
-fn json_lines_begin_and_end_with_the_run() {
+fn json_lines_have_typed_fields() {
     let lab = Lab::new();
     let args: Vec<&str> = REMOVAL
         .iter()
@@ -61,24 +61,11 @@ fn json_lines_begin_and_end_with_the_run() {
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())
         .collect();
-    let (first, last) = (&lines[0], &lines[lines.len() - 1]);
-    assert_eq!(
-        (&first["scenario"], &first["profile"]),
-        (&"kafka-4485-stall".into(), &"pre-4485".into())
-    );
-    assert_eq!(
-        (&first["seed"], &first["from_ms"], &first["until_ms"]),
-        (&1.into(), &19990.into(), &20031.into())
-    );
-    assert_eq!(
-        (&last["run"], &last["lines"]),
-        (&"complete".into(), &(lines.len() - 2).into())
-    );
     let expand = lines
         .iter()
         .find(|line| line["kind"] == "isr-expand")
         .expect("the return");
-    assert_eq!(expand["time_ms"], 20030);
+    assert_eq!(expand["time_ms"], 20030.0);
     assert_eq!(expand["new_isr"], serde_json::json!([1, 2, 3]));
 }
 
@@ -115,7 +102,7 @@ fn settings_seed_and_duration_are_taken() {
     let args: Vec<&str> = args.into_iter().chain(["--around", "isr-shrink"]).collect();
     lab.run(&args)
         .code(0)
-        .err_has("isr-shrink 1 is at 10.000 s")
+        .err_has("isr-shrink is at 10.000 s")
         .out_has("seed 9: from 9.950 s to 10.050 s");
 }
 
@@ -125,8 +112,7 @@ fn more_than_twelve_actors_are_named() {
     let text = crate::common::SMALL.replace("brokers = 2", "brokers = 13");
     lab.write("wide.toml", text);
     let got = lab.run(&["trace", "wide.toml", "--to", "100ms"]).code(0);
-    got.out_has("sender → receiver")
-        .out_has("broker 2             → broker 1");
+    got.out_has("b2 ─▶ b1");
 }
 
 #[test]
@@ -135,4 +121,23 @@ fn completions_know_the_formats() {
         .run(&["completions", "bash"])
         .code(0)
         .out_has("text jsonl");
+}
+
+#[test]
+fn without_a_window_only_changes_are_shown() {
+    let got = Lab::new().run_line("isrlab trace kafka-4485-stall").code(0);
+    assert_eq!(got.out.matches(" isr-shrink ").count(), 6);
+    assert!(!got.out.contains("Fetch"));
+}
+
+#[test]
+fn the_messages_of_the_controller_are_shown_with_names() {
+    let got = Lab::new()
+        .run_line("isrlab trace forgotten-proposal --from 0s")
+        .code(0)
+        .out_has(" AlterPartition ")
+        .out_has(" AlterPartitionResponse ")
+        .out_has(" MetadataUpdate ")
+        .out_has("proposals=[partition=orders-0 ");
+    assert!(!got.out.contains("slot") && !got.out.contains("_index"));
 }

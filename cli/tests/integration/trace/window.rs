@@ -47,7 +47,7 @@ fn the_ends_of_a_window_are_in_it() {
         "--kind",
         "isr-shrink",
     ]);
-    got.code(0).out_has("1 line of 7 events");
+    got.code(0).out_has(" isr-shrink ");
     lab.run(&["trace", "kafka-4485-stall", "--from", "70s"])
         .code(0)
         .out_has(" isr-check ");
@@ -68,10 +68,33 @@ fn nothing_in_the_window_is_exit_code_4() {
             &lab,
             4,
             &args,
-            "error: nothing happened from 0.000600 s to 0.000700 s (0 events in the window)",
+            "error: no event matches from 0.000600 s to 0.000700 s",
         );
     }
-    let filtered = ["small.toml", "--kind", "elected"];
-    refused(&lab, 4, &filtered, "error: no line matches the filters");
+    let filtered = ["small.toml", "--kind", "election"];
+    refused(&lab, 4, &filtered, "these kinds occur: ");
     assert_eq!(lab.names("."), ["small.toml"], "no file is left behind");
+}
+
+#[test]
+fn a_window_equals_the_same_part_of_a_longer_one() {
+    let run = |window| {
+        Lab::new()
+            .run_line(&format!(
+                "isrlab trace kafka-4485-stall --format jsonl {window}"
+            ))
+            .code(0)
+            .out
+    };
+    let long = run("--from 19s --to 21s");
+    let time = |line: &str| {
+        serde_json::from_str::<serde_json::Value>(line).unwrap()["time_ms"]
+            .as_f64()
+            .unwrap()
+    };
+    assert!(long.lines().map(time).is_sorted());
+    let part = long
+        .lines()
+        .filter(|line| (19_990.0..=20_055.0).contains(&time(line)));
+    assert!(part.eq(run("--from 19.99s --to 20.055s").lines()));
 }

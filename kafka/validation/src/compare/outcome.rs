@@ -7,9 +7,7 @@ use std::fmt::{self, Debug};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind};
-use isrlab_sim::cluster::{
-    BrokerChange, BrokerChangeKind, IsrChange, LeaderChange, Observer, RunOptions, Sample,
-};
+use isrlab_sim::cluster::{BrokerChangeKind, Change, Event, Observer, RunOptions};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::properties::Property;
 
@@ -201,48 +199,39 @@ fn calibrate(spec: &ClusterSpec, recording: &OutcomeRecording, number: u64) -> C
 #[derive(Default)]
 struct OutcomeBuilder {
     partitions: Vec<PartitionOutcome>,
-    /// The broker in each slot of each partition.
-    slots: Vec<Vec<i32>>,
     halted: BTreeSet<i32>,
 }
 
 impl Observer for OutcomeBuilder {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        let slots = &self.slots[change.partition];
-        self.partitions[change.partition].isr =
-            change.new_isr.iter().map(|slot| slots[slot]).collect();
-    }
-
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        self.partitions[change.partition]
-            .leaders
-            .push(change.to.unwrap_or(-1));
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        if change.kind == BrokerChangeKind::Halted {
-            self.halted.insert(change.broker);
+    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Isr(change)) => {
+                self.partitions[change.partition].isr = change.new_isr.iter().copied().collect();
+            }
+            Event::Change(Change::Election(change)) => {
+                self.partitions[change.partition]
+                    .leaders
+                    .push(change.to.unwrap_or(-1));
+            }
+            Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Halted => {
+                self.halted.insert(change.broker);
+            }
+            Event::Sample(sample) => {
+                let assigned = sample.replicas.iter().filter(|replica| replica.is_assigned);
+                self.partitions[sample.partition].replicas =
+                    assigned.map(|replica| replica.broker).collect();
+            }
+            _ => {}
         }
-    }
-
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        let assigned = sample.replicas.iter().filter(|replica| replica.is_assigned);
-        self.partitions[sample.partition].replicas =
-            assigned.map(|replica| replica.broker).collect();
-    }
-
-    fn wants_idle_steps(&self) -> bool {
-        false
     }
 }
 
 fn simulate(spec: &ClusterSpec, seed: u64) -> Result<Outcome> {
     let (mut builder, mut names) = (OutcomeBuilder::default(), Vec::new());
-    for (index, topic) in spec.topics.iter().enumerate() {
+    for topic in &spec.topics {
         for (number, partition) in topic.partitions.iter().enumerate() {
             let replicas = BTreeSet::from_iter(partition.replicas.iter().copied());
             names.push(format!("{}-{number}", topic.name));
-            builder.slots.push(spec.replicas_ever((index, number)));
             builder.partitions.push(PartitionOutcome {
                 leaders: vec![partition.replicas[0]],
                 isr: replicas.clone(),

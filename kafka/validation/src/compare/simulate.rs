@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{
-    BatchOutcome, BrokerChange, BrokerChangeKind, IsrAuthor, IsrChange, LagParts, LagSample,
-    LeaderChange, Observer, RunOptions, TimestampCheck, Truncation,
+    BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer,
+    RunOptions,
 };
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Findings, HistoryEvent};
+use isrlab_sim::history::{Findings, RecordEvent};
 use isrlab_sim::protocol::mirror::LagRule;
 
 use super::timeline::{
@@ -21,9 +21,6 @@ use crate::{Error, Result};
 
 struct TimelineBuilder {
     timeline: Timeline,
-    /// The broker ids of each partition's replicas. The simulator identifies a replica by its index
-    /// in this list, which it calls a slot.
-    replicas: Vec<Vec<i32>>,
     /// The current leader of each partition; -1 if it has none.
     leaders: Vec<i32>,
     /// The time of each partition's latest acknowledgement; 0 before the first.
@@ -71,7 +68,6 @@ pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
         mirror_consumer: spec.lag.mirrors.first().map(|mirror| mirror.consumer),
         mirror_reads: (0, 0),
         reads: Vec::new(),
-        replicas,
     };
     let mut cluster = Simulation::new(&spec, seed)?;
     // Lags are only reported with samples.
@@ -107,146 +103,156 @@ fn millis(at: SimTime) -> i64 {
 }
 
 impl Observer for TimelineBuilder {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        let by = match change.by {
-            IsrAuthor::Leader => ChangedBy::Leader(self.leaders[change.partition]),
-            IsrAuthor::Controller(_) => ChangedBy::Controller,
-        };
-        let isr = change
-            .new_isr
-            .iter()
-            .map(|slot| self.replicas[change.partition][slot])
-            .collect();
-        self.timeline.partitions[change.partition]
-            .isr
-            .push(IsrEvent {
-                at_ms: millis(change.at),
-                isr,
-                by,
-            });
-    }
-
-    fn leader_changed(&mut self, change: &LeaderChange) {
-        self.leaders[change.partition] = change.to.unwrap_or(-1);
-        let event = LeaderEvent {
-            at_ms: millis(change.at),
-            leader: change.to,
-            epoch: change.leader_epoch,
-        };
-        self.timeline.partitions[change.partition]
-            .leaders
-            .push(event);
-    }
-
-    fn broker_changed(&mut self, change: &BrokerChange) {
-        let kind = match change.kind {
-            BrokerChangeKind::Fenced => BrokerEventKind::Fenced,
-            BrokerChangeKind::Unfenced => BrokerEventKind::Unfenced,
-            BrokerChangeKind::Registered => BrokerEventKind::Registered,
-            BrokerChangeKind::RegistrationRefused => BrokerEventKind::RegistrationRefused,
-            BrokerChangeKind::ShuttingDown => BrokerEventKind::ShuttingDown,
-            _ => return,
-        };
-        self.timeline.brokers.push(BrokerEvent {
-            at_ms: millis(change.at),
-            broker: change.broker,
-            kind,
-        });
-    }
-
-    fn truncated(&mut self, truncation: &Truncation) {
-        self.timeline.truncated_records += truncation.from - truncation.to;
-    }
-
-    fn produce_error(&mut self, _: SimTime, partition: usize, kind: &'static str, _: u64) {
-        self.timeline.partitions[partition]
-            .errors
-            .insert(kind.to_owned());
-    }
-
-    fn lag_sampled(&mut self, sample: &LagSample<'_>) {
-        let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) else {
-            return;
-        };
-        let report = (millis(sample.at) - age_ms, lag);
-        if let LagParts::Share {
-            described: Some(described),
-            ..
-        } = sample.parts
-        {
-            self.timeline.share_lags.push(report);
-            self.timeline.share_lags.dedup();
-            let offsets = &mut self.timeline.share.get_or_insert_default().start_offsets;
-            offsets.push(described.start_offset);
-            offsets.dedup();
-        } else if sample.rule == LagRule::Flushed.name() {
-            self.timeline
-                .mirror
-                .get_or_insert_default()
-                .flushed_lags
-                .push(report);
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
         }
     }
 
-    fn share_polled(&mut self, _: &str, records: i64) {
-        self.timeline
-            .share
-            .get_or_insert_default()
-            .deliveries
-            .push(records);
-    }
-
-    fn timestamps_checked(&mut self, check: &TimestampCheck<'_>) {
-        if let (Some(target), BatchOutcome::Appended(stored)) = (self.target, check.outcome) {
-            let timestamps = check
-                .batch
-                .records
-                .iter()
-                .map(|record| stored.timestamp(record));
-            if check.partition == target {
-                let kept =
-                    timestamps.filter(|timestamp| self.source_timestamps.contains(timestamp));
-                self.timeline.mirror.get_or_insert_default().timestamps_kept += kept.count() as i64;
-            } else {
-                self.source_timestamps.extend(timestamps);
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Isr(change)) => {
+                let by = match change.by {
+                    IsrAuthor::Leader => ChangedBy::Leader(self.leaders[change.partition]),
+                    IsrAuthor::Controller(_) => ChangedBy::Controller,
+                };
+                let isr = change.new_isr.iter().copied().collect();
+                self.timeline.partitions[change.partition]
+                    .isr
+                    .push(IsrEvent {
+                        at_ms: millis(at),
+                        isr,
+                        by,
+                    });
             }
-        }
-        if self.target == Some(check.partition) {
-            return;
-        }
-        let timestamps = self.timeline.timestamps.get_or_insert_default();
-        let allowed = check.policy.allowed(check.broker_clock);
-        match (check.outcome, check.batch.records) {
-            (BatchOutcome::Appended(_), records) => timestamps.accepted += records.len() as i64,
-            // A batch of several records can be rejected because of another one.
-            (BatchOutcome::Rejected(_), [record]) => {
-                timestamps.record_rejection(record.timestamp, allowed.from, allowed.to)
+            Event::Change(Change::Election(change)) => {
+                self.leaders[change.partition] = change.to.unwrap_or(-1);
+                let event = LeaderEvent {
+                    at_ms: millis(at),
+                    leader: change.to,
+                    epoch: change.leader_epoch.unwrap_or(-1),
+                };
+                self.timeline.partitions[change.partition]
+                    .leaders
+                    .push(event);
             }
-            _ => {}
-        }
-    }
-
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        match *event {
-            HistoryEvent::Acknowledged { batch } => {
-                self.produced(at, batch.stream.partition as usize)
+            Event::Change(Change::Broker(change)) => {
+                let kind = match change.kind {
+                    BrokerChangeKind::Fenced => BrokerEventKind::Fenced,
+                    BrokerChangeKind::Unfenced => BrokerEventKind::Unfenced,
+                    BrokerChangeKind::Registered => BrokerEventKind::Registered,
+                    BrokerChangeKind::RegistrationRefused => BrokerEventKind::RegistrationRefused,
+                    BrokerChangeKind::ShuttingDown => BrokerEventKind::ShuttingDown,
+                    _ => return,
+                };
+                self.timeline.brokers.push(BrokerEvent {
+                    at_ms: millis(at),
+                    broker: change.broker,
+                    kind,
+                });
             }
-            HistoryEvent::Read { consumer, span, .. } if self.mirror_consumer == Some(consumer) => {
-                let (end, again) = &mut self.mirror_reads;
-                *again += (span.end.min(*end) - span.start).max(0) as u64;
-                *end = span.end.max(*end);
+            Event::Change(Change::Truncation(truncation)) => {
+                self.timeline.truncated_records +=
+                    truncation.from.map_or(0, |from| from - truncation.to);
             }
-            HistoryEvent::Read {
-                partition, span, ..
-            } => {
-                self.reads.push((at.as_millis(), span.records()));
-                self.consumed(at, partition as usize)
+            &Event::Record(RecordEvent::AttemptFailed {
+                batch,
+                error: Some(error),
+                ..
+            }) => {
+                let (partition, kind) = (batch.stream.partition as usize, error.name());
+                self.timeline.partitions[partition]
+                    .errors
+                    .insert(kind.to_owned());
             }
-            HistoryEvent::Appended { replica, span, .. }
-                if self.target == Some(replica.partition as usize) =>
-            {
-                self.timeline.mirror.get_or_insert_default().copied += span.records() as i64;
+            Event::Lag(sample) => {
+                let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) else {
+                    return;
+                };
+                let report = (millis(sample.at) - age_ms, lag);
+                if let LagParts::Share {
+                    described: Some(described),
+                    ..
+                } = sample.parts
+                {
+                    self.timeline.share_lags.push(report);
+                    self.timeline.share_lags.dedup();
+                    let offsets = &mut self.timeline.share.get_or_insert_default().start_offsets;
+                    offsets.push(described.start_offset);
+                    offsets.dedup();
+                } else if sample.rule == LagRule::Flushed.name() {
+                    self.timeline
+                        .mirror
+                        .get_or_insert_default()
+                        .flushed_lags
+                        .push(report);
+                }
             }
+            &Event::SharePolled { records, .. } => {
+                self.timeline
+                    .share
+                    .get_or_insert_default()
+                    .deliveries
+                    .push(records);
+            }
+            Event::Timestamps(check) => {
+                if let (Some(target), BatchOutcome::Appended(stored)) = (self.target, check.outcome)
+                {
+                    let timestamps = check
+                        .batch
+                        .records
+                        .iter()
+                        .map(|record| stored.timestamp(record));
+                    if check.partition == target {
+                        let kept = timestamps
+                            .filter(|timestamp| self.source_timestamps.contains(timestamp));
+                        self.timeline.mirror.get_or_insert_default().timestamps_kept +=
+                            kept.count() as i64;
+                    } else {
+                        self.source_timestamps.extend(timestamps);
+                    }
+                }
+                if self.target == Some(check.partition) {
+                    return;
+                }
+                let timestamps = self.timeline.timestamps.get_or_insert_default();
+                let allowed = check.policy.allowed(check.broker_clock);
+                match (check.outcome, check.batch.records) {
+                    (BatchOutcome::Appended(_), records) => {
+                        timestamps.accepted += records.len() as i64
+                    }
+                    // A batch of several records can be rejected because of another one.
+                    (BatchOutcome::Rejected(_), [record]) => {
+                        timestamps.record_rejection(record.timestamp, allowed.from, allowed.to)
+                    }
+                    _ => {}
+                }
+            }
+            Event::Record(event) => match *event {
+                RecordEvent::Acknowledged { batch, .. } => {
+                    self.produced(at, batch.stream.partition as usize)
+                }
+                RecordEvent::Read { consumer, span, .. }
+                    if self.mirror_consumer == Some(consumer) =>
+                {
+                    let (end, again) = &mut self.mirror_reads;
+                    *again += (span.end.min(*end) - span.start).max(0) as u64;
+                    *end = span.end.max(*end);
+                }
+                RecordEvent::Read {
+                    partition, span, ..
+                } => {
+                    self.reads.push((at.as_millis(), span.records()));
+                    self.consumed(at, partition as usize)
+                }
+                RecordEvent::Appended { replica, span, .. }
+                    if self.target == Some(replica.partition as usize) =>
+                {
+                    self.timeline.mirror.get_or_insert_default().copied += span.records() as i64;
+                }
+                _ => {}
+            },
             _ => {}
         }
     }

@@ -12,9 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use isrlab_sim::cluster::spec::{FaultKind, ManualElection};
+use isrlab_sim::cluster::{Change, Event, LeaderChange, LocalRoleChange, Observer, Truncation};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{
-    Batch, Findings, HistoryChecker, HistoryEvent, Removal, Replica, Span, Status, Stream,
+    Allowance, Batch, Evidence, Findings, HistoryChecker, RecordEvent, Removal, Replica, Span,
+    Status, Stream,
 };
 use isrlab_sim::protocol::log::History;
 use isrlab_sim::protocol::profile::Defect;
@@ -60,20 +62,20 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     let time = |at: i64| SimTime::from_millis((at - start).max(0) as u64);
     let mut checker = HistoryChecker::new(plan.checker.clone());
     for (at, event) in &events {
-        checker.record(time(*at), event);
+        checker.event(time(*at), event);
     }
     checker.finish(time(end))
 }
 
 /// Returns the events that decide whether recovery is tested, and how many copies Kafka guarantees.
-fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, HistoryEvent)> {
+fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>)> {
     let mut events = Vec::new();
     for fault in &plan.spec.faults {
         let at = run.window.start + fault.at.as_millis() as i64;
         let end = at + fault.kind.length().as_millis() as i64;
         events.extend([
-            (at, HistoryEvent::FaultStarted),
-            (end, HistoryEvent::FaultEnded),
+            (at, Evidence::DisturbanceBegan.into()),
+            (end, Evidence::DisturbanceEnded.into()),
         ]);
     }
     for accepted in run
@@ -89,23 +91,20 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, HistoryEvent)>
             let partitions = (0..)
                 .zip(&plan.partitions)
                 .filter(|(_, (other, _))| *other == topic);
-            events.extend(partitions.map(|(partition, _)| {
-                (
-                    accepted.at,
-                    HistoryEvent::MinIsrChanged { partition, value },
-                )
-            }));
+            events.extend(
+                partitions.map(|(partition, _)| {
+                    (accepted.at, Change::MinIsr { partition, value }.into())
+                }),
+            );
         }
     }
     for recorded in run.actions {
         let event = match (recorded.action, recorded.broker()) {
-            (Action::Kill | Action::Terminate, Some(broker)) => {
-                HistoryEvent::BrokerStopped { broker }
-            }
-            (Action::Start, Some(broker)) => HistoryEvent::BrokerRestarted { broker },
+            (Action::Kill | Action::Terminate, Some(broker)) => Evidence::StoppedByFault { broker },
+            (Action::Start, Some(broker)) => Evidence::LogsLoaded { broker },
             _ => continue,
         };
-        events.push((run.window.start + recorded.at_ms, event));
+        events.push((run.window.start + recorded.at_ms, event.into()));
     }
     events
 }
@@ -145,7 +144,7 @@ struct PartitionHistory<'a> {
     metadata: &'a PartitionMetadata,
     partition: u32,
     now: i64,
-    events: Vec<(i64, HistoryEvent)>,
+    events: Vec<(i64, Event<'static>)>,
     records: BTreeMap<Key, Record>,
     /// Each broker's keys by offset, as the checker has them now.
     logs: BTreeMap<i32, Vec<Key>>,
@@ -179,7 +178,7 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    fn into_events(mut self) -> Vec<(i64, HistoryEvent)> {
+    fn into_events(mut self) -> Vec<(i64, Event<'static>)> {
         let final_logs = &self.run.final_logs[self.partition as usize];
         let final_keys = BTreeMap::from_iter(final_logs.iter().map(|(&id, log)| (id, keys(log))));
         let leader_log = self.last_leader_log(&final_keys);
@@ -193,17 +192,23 @@ impl<'a> PartitionHistory<'a> {
         self.now = self.run.window.end;
         let replica = self.replica(self.metadata.latest_leader().broker);
         self.set_log(replica.broker, &leader_log, TRUNCATION);
-        self.emit(HistoryEvent::Resigned { replica });
+        self.emit(Change::Role(LocalRoleChange {
+            partition: self.partition as usize,
+            broker: replica.broker,
+            leads: false,
+            ..LocalRoleChange::default()
+        }));
         for (&broker, keys) in &final_keys {
             self.set_log(broker, keys, TRUNCATION);
-            self.emit(HistoryEvent::HighWatermark {
+            self.emit(RecordEvent::HighWatermark {
+                from: None,
                 replica: self.replica(broker),
                 offset: final_logs[&broker].high_watermark.min(keys.len() as Offset),
             });
         }
         for record in std::mem::take(&mut self.records).into_values() {
             if record.is_in_transit && record.sent_at + TRANSIT_MS < self.now {
-                self.emit(HistoryEvent::Discarded {
+                self.emit(RecordEvent::Discarded {
                     batch: record.batch,
                 });
             }
@@ -265,7 +270,7 @@ impl<'a> PartitionHistory<'a> {
             counts[producer] += 1;
             self.records.insert(event.number, record);
             self.events
-                .push((event.at, HistoryEvent::Sent { stream, records: 1 }));
+                .push((event.at, RecordEvent::Sent { stream, records: 1 }.into()));
         }
     }
 
@@ -276,10 +281,13 @@ impl<'a> PartitionHistory<'a> {
                 let is_uncertain = acks != Acks::None;
                 self.events.push((
                     event.at,
-                    HistoryEvent::Failed {
+                    RecordEvent::Failed {
                         batch,
                         is_uncertain,
-                    },
+                        error: None,
+                        age_ns: 0,
+                    }
+                    .into(),
                 ));
             }
         }
@@ -297,9 +305,11 @@ impl<'a> PartitionHistory<'a> {
             };
             self.events.push((
                 at,
-                HistoryEvent::Acknowledged {
+                RecordEvent::Acknowledged {
                     batch: record.batch,
-                },
+                    retries: 0,
+                }
+                .into(),
             ));
             // There is no offset with acks=0, nor for some retries of an idempotent producer.
             let offset = event.detail.parse().ok().filter(|offset| *offset >= 0);
@@ -321,11 +331,12 @@ impl<'a> PartitionHistory<'a> {
             let (Ok(consumer), Ok(offset)) = (consumer.parse(), offset.parse()) else {
                 continue;
             };
-            let read = HistoryEvent::Read {
+            let read = RecordEvent::Read {
                 consumer,
                 partition: self.partition,
                 span: self.span(offset, event.number),
-            };
+            }
+            .into();
             self.events.push((event.at, read));
             sightings.push(Sighting {
                 at: event.at,
@@ -362,7 +373,7 @@ impl<'a> PartitionHistory<'a> {
         steps.sort_by_key(|(at, _)| *at);
 
         let (mut state, mut leader) = (&states[0], leader_starts[0]);
-        self.elect(leader.broker, false);
+        self.emit(Change::Election(self.election(leader.broker)));
         self.report_status(state);
         for (at, step) in steps {
             self.now = at;
@@ -373,10 +384,14 @@ impl<'a> PartitionHistory<'a> {
                 }
                 Step::Led(start) => {
                     self.truncate(start.broker, start.offset as usize, TRUNCATION);
-                    self.emit(HistoryEvent::BecameLeader {
-                        replica: self.replica(start.broker),
-                        epoch: start.epoch,
-                    });
+                    self.emit(Change::Role(LocalRoleChange {
+                        partition: self.partition as usize,
+                        broker: start.broker,
+                        leads: true,
+                        leader_epoch: start.epoch,
+                        leo: Some(start.offset),
+                        is_starting: false,
+                    }));
                     leader = std::cmp::max_by_key(leader, start, |start| start.epoch);
                 }
                 Step::DiskLost(broker) => self.truncate(broker, 0, Removal::DiskLoss),
@@ -424,21 +439,24 @@ impl<'a> PartitionHistory<'a> {
                 && old.adding.contains(&leader);
             let is_clean = old.isr.contains(&leader) || old.elr.contains(&leader) || is_handover;
             // Without the setting or a request, the controller may still elect the last known leader. That allows no loss.
-            self.elect(
-                leader,
-                !is_clean && self.plan.spec.replication.unclean_leader_election,
-            );
-            if !is_clean && self.is_unclean_election_requested() {
-                self.emit(HistoryEvent::UncleanElectionRequested {
-                    partition: self.partition,
-                });
-            }
-            if self.removed_elr.contains(&leader) {
-                self.emit(HistoryEvent::ElectedByDefect {
-                    replica: self.replica(leader),
-                    defect: Defect::RemovedReplicaElected,
-                });
-            }
+            let allowance = if self.is_unclean_election_requested() {
+                Some(Allowance::RequestedUncleanElection)
+            } else {
+                self.plan
+                    .spec
+                    .replication
+                    .unclean_leader_election
+                    .then_some(Allowance::UncleanElection)
+            };
+            self.emit(Change::Election(LeaderChange {
+                unclean: !is_clean,
+                allowed_by: allowance.filter(|_| !is_clean),
+                defect: self
+                    .removed_elr
+                    .contains(&leader)
+                    .then_some(Defect::RemovedReplicaElected),
+                ..self.election(leader)
+            }));
         }
         self.removed_elr.retain(|id| new.elr.contains(id));
         let removed = new.elr.iter().filter(|id| !new.replicas.contains(id));
@@ -459,12 +477,12 @@ impl<'a> PartitionHistory<'a> {
         })
     }
 
-    fn elect(&mut self, broker: i32, is_unclean: bool) {
-        let replica = self.replica(broker);
-        self.emit(HistoryEvent::Elected {
-            replica,
-            is_unclean,
-        });
+    fn election(&self, broker: i32) -> LeaderChange {
+        LeaderChange {
+            partition: self.partition as usize,
+            to: Some(broker),
+            ..LeaderChange::default()
+        }
     }
 
     fn report_status(&mut self, state: &PartitionState) {
@@ -480,7 +498,7 @@ impl<'a> PartitionHistory<'a> {
             ..Status::default()
         };
         let partition = self.partition;
-        self.emit(HistoryEvent::StatusChanged { partition, status });
+        self.emit(Evidence::StatusChanged { partition, status });
     }
 
     /// Puts a copy into a broker's log. If it replaces another known record, the later ones are dropped too.
@@ -496,9 +514,11 @@ impl<'a> PartitionHistory<'a> {
         // The producer may have sent the record again. This makes the checker look for its other copies.
         if let Some(&Record { batch, acks, .. }) = self.records.get(&key) {
             let is_uncertain = acks != Acks::None;
-            self.emit(HistoryEvent::AttemptFailed {
+            self.emit(RecordEvent::AttemptFailed {
                 batch,
                 is_uncertain,
+                error: None,
+                age_ns: 0,
             });
         }
         self.set_log(broker, &log, TRUNCATION);
@@ -511,12 +531,12 @@ impl<'a> PartitionHistory<'a> {
         for (offset, &key) in (common as Offset..).zip(&keys[common..]) {
             let (replica, span) = (self.replica(broker), self.span(offset, key));
             let event = match self.first_append(offset, key) {
-                Some(batch) => HistoryEvent::Appended {
+                Some(batch) => RecordEvent::Appended {
                     replica,
                     span,
                     batch,
                 },
-                None => HistoryEvent::Replicated { replica, span },
+                None => RecordEvent::Replicated { replica, span },
             };
             self.emit(event);
         }
@@ -535,11 +555,13 @@ impl<'a> PartitionHistory<'a> {
     fn truncate(&mut self, broker: i32, length: usize, reason: Removal) {
         if let Some(log) = self.logs.get_mut(&broker).filter(|log| log.len() > length) {
             log.truncate(length);
-            self.emit(HistoryEvent::Truncated {
-                replica: self.replica(broker),
+            self.emit(Change::Truncation(Truncation {
+                partition: self.partition as usize,
+                broker,
+                from: None,
                 to: length as Offset,
                 reason,
-            });
+            }));
         }
     }
 
@@ -569,8 +591,8 @@ impl<'a> PartitionHistory<'a> {
         }
     }
 
-    fn emit(&mut self, event: HistoryEvent) {
-        self.events.push((self.now, event));
+    fn emit(&mut self, event: impl Into<Event<'static>>) {
+        self.events.push((self.now, event.into()));
     }
 }
 

@@ -7,9 +7,9 @@ use std::path::Path;
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{IsrChange, IsrChangeKind, METRICS, Observer, RunOptions};
+use isrlab_sim::cluster::{Change, Event, Interest, IsrChangeKind, METRICS, Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::HistoryEvent;
+use isrlab_sim::history::RecordEvent;
 use serde::Deserialize;
 
 /// The bytes of a record in a log: 1,000, its header, and its part of the batch header. The logs of
@@ -249,37 +249,49 @@ impl Measurement<'_> {
 }
 
 impl Observer for Measurement<'_> {
-    fn wants_idle_steps(&self) -> bool {
-        false
-    }
-
-    fn isr_changed(&mut self, change: &IsrChange) {
-        if let Some(at) = self.seconds(change.at) {
-            self.outcome.has_shrunk |= change.kind == IsrChangeKind::Shrink;
-            (self.isr_changes).push((at, change.partition.to_string(), change.new_isr.len()));
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
         }
     }
 
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        let (Some(at), outcome) = (self.seconds(at), &mut self.outcome) else {
-            return;
-        };
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            HistoryEvent::Acknowledged { batch } => {
-                let (windows, window) = (&mut outcome.acknowledged, (at / WINDOW_S) as usize);
-                windows.resize(window + 1, 0.0);
-                windows[window] += f64::from(batch.records);
+            Event::Change(Change::Isr(change)) => {
+                if let Some(at) = self.seconds(at) {
+                    self.outcome.has_shrunk |= change.kind == IsrChangeKind::Shrink;
+                    (self.isr_changes).push((
+                        at,
+                        change.partition.to_string(),
+                        change.new_isr.len(),
+                    ));
+                }
             }
-            HistoryEvent::Replicated { replica, span }
-            | HistoryEvent::Appended { replica, span, .. }
-                if replica.broker == 3 =>
-            {
-                outcome.copied += (span.records() * RECORD_BYTES) as f64;
-            }
-            HistoryEvent::Read { span, .. } => {
-                self.records_read += span.records();
-                if self.records_read >= self.setup.stored_records() {
-                    outcome.recovered_at.get_or_insert(at);
+            Event::Record(event) => {
+                let (Some(at), outcome) = (self.seconds(at), &mut self.outcome) else {
+                    return;
+                };
+                match event {
+                    RecordEvent::Acknowledged { batch, .. } => {
+                        let (windows, window) =
+                            (&mut outcome.acknowledged, (at / WINDOW_S) as usize);
+                        windows.resize(window + 1, 0.0);
+                        windows[window] += f64::from(batch.records);
+                    }
+                    RecordEvent::Replicated { replica, span }
+                    | RecordEvent::Appended { replica, span, .. }
+                        if replica.broker == 3 =>
+                    {
+                        outcome.copied += (span.records() * RECORD_BYTES) as f64;
+                    }
+                    RecordEvent::Read { span, .. } => {
+                        self.records_read += span.records();
+                        if self.records_read >= self.setup.stored_records() {
+                            outcome.recovered_at.get_or_insert(at);
+                        }
+                    }
+                    _ => {}
                 }
             }
             _ => {}

@@ -4,12 +4,14 @@
 
 use std::ops::{Index, IndexMut};
 
+use serde::Serialize;
+
 use super::NONE;
 use crate::ProduceError;
 use crate::produce::sequence_precedes;
 use crate::time::SimTime;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum RequestKind {
     Produce,
     /// The response has only a version number, which identifies the leaders that the broker knows.

@@ -4,7 +4,7 @@
 //! Kafka's request handler threads (`num.io.threads`).
 
 use super::replica::Replica;
-use super::{ConnectionId, ProduceBatch, ProduceRequest, REPLICAS_MAX};
+use super::{ProduceBatch, ProduceRequest, REPLICAS_MAX};
 use crate::controller::kraft::{ControllerError, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::log::Span;
@@ -23,14 +23,10 @@ pub enum Event<'a> {
     /// A broker writes its high watermark checkpoints.
     Checkpointed(BrokerId),
 
-    /// A request waits behind another one of its connection.
-    ProduceQueued(&'a ProduceRequest),
     /// A handler works on a request until this time; `None` when it is done.
     ProduceHandled(&'a ProduceRequest, Option<SimTime>),
     /// The connection closed before the broker read the request.
     ProduceDropped(&'a ProduceRequest),
-    /// A request is complete, but has acks=0 or a closed connection.
-    ProduceResponseSkipped(&'a ProduceRequest),
     BatchRejected(&'a ProduceBatch),
     /// The high watermark has passed a batch with `acks=all`.
     BatchCommitted(&'a ProduceBatch),
@@ -76,16 +72,10 @@ pub enum Event<'a> {
         known_cause: KnownCause,
     },
 
-    /// A follower is about to send a fetch for these partitions.
-    Fetching {
-        connection: ConnectionId,
-        partitions: &'a [PartitionIndex],
-    },
     /// A broker begins the first read for a follower's fetch.
     FetchServed,
     /// A leader has processed a follower's fetch. `log` and `before` are the states before it.
     FetchRead {
-        connection: ConnectionId,
         partition: PartitionIndex,
         state: &'a PartitionLeader<REPLICAS_MAX>,
         slot: ReplicaSlot,
@@ -97,11 +87,8 @@ pub enum Event<'a> {
         /// emitted if [`super::Effects::emits_unchanged`] is true.
         is_unchanged: bool,
     },
-    /// A follower's fetch waits for data, at most until `deadline`.
-    FetchWaits {
-        connection: ConnectionId,
-        deadline: SimTime,
-    },
+    /// A follower's fetch waits for data.
+    FetchWaits,
 
     /// A follower has appended these records.
     Replicated(&'a Replica, Span),
@@ -203,10 +190,20 @@ impl IsrAuthor {
     pub const PREFERRED_ELECTION: Self = Self::Controller("preferred-election");
     /// An operator requests an unclean election.
     pub const UNCLEAN_ELECTION: Self = Self::Controller("unclean-election");
+
+    /// Returns `leader`, or the controller's operation.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Leader => "leader",
+            Self::Controller(operation) => operation,
+        }
+    }
 }
 
 named_enum! {
     /// A change in the life cycle of a broker.
+    #[derive(serde::Serialize)]
+    #[serde(rename_all = "kebab-case")]
     pub enum BrokerChangeKind: "broker change" {
         /// The process ended.
         Stopped = "stopped",

@@ -3,6 +3,8 @@
 //! A *term* is the run of records that one leader appended in one epoch (see [`crate::log`]).
 //! A *slot* is the index of a replica among the replicas of its partition.
 
+use serde::Serialize;
+
 use super::{Generation, REPLICAS_MAX};
 use crate::client::RequestKind;
 use crate::controller::kraft::{
@@ -28,7 +30,7 @@ pub struct Message {
     pub body: Body,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub enum Body {
     /// A client opens a connection.
     Connect,
@@ -111,29 +113,36 @@ impl Body {
 }
 
 /// Any request of a producer. A broker handles those of one connection in order.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub struct ProduceRequest {
+    #[serde(rename = "api", skip_serializing_if = "is_produce")]
     pub kind: RequestKind,
     /// The correlation id, which the response repeats.
+    #[serde(skip)]
     pub correlation: u32,
     /// Empty unless `kind` is [`RequestKind::Produce`].
     pub batches: Vec<ProduceBatch>,
     /// In the response: the version of the broker's metadata; 0 for none.
+    #[serde(skip)]
     pub metadata: u32,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub struct ProduceBatch {
+    #[serde(skip)]
     pub producer: u32,
     pub partition: PartitionIndex,
     pub records: u32,
+    #[serde(skip)]
     pub bytes: u32,
     pub acks: Acks,
     /// The sequence number of its first record; `None` without idempotence.
     pub sequence: Option<u32>,
+    #[serde(skip)]
     pub is_first_of_epoch: bool,
     /// The index of its first record among all records of this producer for this partition.
     pub first_record: u64,
+    #[serde(skip)]
     pub created: SimTime,
     /// Failed attempts before this one.
     pub attempts: u16,
@@ -142,12 +151,14 @@ pub struct ProduceBatch {
 }
 
 /// An incremental fetch (KIP-227): it lists only the changes since the last one on its connection.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub struct FetchRequest {
+    #[serde(skip)]
     pub client: FetchClient,
     /// Counts a follower's fetches on the link, from 1. Always 0 for a consumer.
     pub number: u64,
     /// The number of partitions on the wire. Before KIP-227 these are all of the session.
+    #[serde(skip)]
     pub partitions: usize,
     /// Partitions that leave the session. They leave before `changed` is applied.
     pub forgotten: Vec<PartitionIndex>,
@@ -162,7 +173,7 @@ pub enum FetchClient {
     Consumer(ConsumerSettings),
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub struct FetchPosition {
     pub partition: PartitionIndex,
     /// The leader epoch in the client's metadata.
@@ -170,37 +181,47 @@ pub struct FetchPosition {
     /// The fetch offset.
     pub offset: Offset,
     /// The term of the record before it.
+    #[serde(skip)]
     pub term: TermId,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub struct FetchResponse {
     /// Unchanged partitions may be omitted.
     pub results: Vec<FetchResult>,
     /// Bytes of records.
     pub bytes: u64,
     /// Those of them that were not in the page cache.
+    #[serde(skip)]
     pub uncached_bytes: u64,
     /// For a follower: the number of partitions on the wire.
+    #[serde(skip)]
     pub partitions: Option<usize>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub struct FetchResult {
     pub partition: PartitionIndex,
     /// The leader epoch in the request.
+    #[serde(skip)]
     pub leader_epoch: i32,
     pub outcome: FetchOutcome,
     /// Bytes of records, including a batch that the size limit has cut.
+    #[serde(skip)]
     pub bytes: u32,
     /// The leader's log: its term, its start, its end and its high watermark.
+    #[serde(skip)]
     pub term: TermId,
+    #[serde(skip)]
     pub log_start_offset: Offset,
+    #[serde(rename = "leo")]
     pub log_end_offset: Offset,
+    #[serde(rename = "hw")]
     pub high_watermark: Offset,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum FetchOutcome {
     /// The number of records returned, starting at the fetch offset.
     Records(Offset),
@@ -218,7 +239,7 @@ impl FetchResult {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub struct OffsetQuery {
     pub partition: PartitionIndex,
     pub leader_epoch: i32,
@@ -226,12 +247,14 @@ pub struct OffsetQuery {
     pub epoch: Option<i32>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub struct OffsetResult {
     /// `None` for ListOffsets, or if the leader does not have the epoch.
     pub end_of_epoch: Option<EndOfEpoch>,
+    #[serde(skip)]
     pub term: TermId,
     pub log_start_offset: Offset,
+    #[serde(rename = "leo")]
     pub log_end_offset: Offset,
 }
 
@@ -239,17 +262,21 @@ pub struct OffsetResult {
 pub type Registrations = [Option<BrokerEpoch>; REPLICAS_MAX];
 
 /// An ISR that a leader proposes.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub struct Proposal {
     pub partition: PartitionIndex,
     pub leader_epoch: i32,
     pub partition_epoch: i32,
     pub isr: ReplicaSet,
+    #[serde(
+        rename = "broker_epochs",
+        serialize_with = "crate::replica_set::serialize_by_slot"
+    )]
     pub registrations: Registrations,
 }
 
 /// The state of a partition after an accepted [`Proposal`].
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize)]
 pub struct AlteredPartition {
     pub leader_epoch: i32,
     pub partition_epoch: i32,
@@ -257,7 +284,7 @@ pub struct AlteredPartition {
 }
 
 /// A part of the metadata log, or a snapshot, for one broker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub struct MetadataUpdate {
     /// The offset of its last record.
     pub offset: Offset,
@@ -270,4 +297,8 @@ pub struct MetadataUpdate {
     pub brokers: Vec<(Offset, BrokerId, Option<BrokerEpoch>)>,
     /// New values of `min.insync.replicas`, each with its offset.
     pub min_isrs: Vec<(Offset, PartitionIndex, u32)>,
+}
+
+fn is_produce(kind: &RequestKind) -> bool {
+    *kind == RequestKind::Produce
 }

@@ -16,10 +16,9 @@ use share::ShareGroup;
 
 use super::event::Event;
 use super::monitor::{Monitor, View};
-use super::observer::{LagParts, LagSample, Observer};
+use super::observer::{self, LagParts, LagSample, Observer};
 use super::spec::{ClusterSpec, WriteFault};
 use super::summary::LagSummary;
-use super::trace::Subject;
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::protocol::Offset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -169,29 +168,6 @@ impl LagActors {
         }
     }
 
-    /// Describes the mirror's next step for the trace.
-    pub fn next_mirror_step(&self, mirror: usize) -> Subject<'static> {
-        let actor = &self.mirrors[mirror];
-        Subject::Mirror {
-            mirror,
-            step: actor.timers.peek().map_or("nothing", mirror::Step::name),
-            partition: actor.source.index(),
-        }
-    }
-
-    /// Describes the share group's next step for the trace.
-    pub fn next_share_step(&self, group: usize) -> Subject<'static> {
-        let actor = &self.share_groups[group];
-        let step = actor.timers.peek();
-        Subject::ShareGroup {
-            group,
-            step: step.map_or("nothing", share::Step::name),
-            member: step.and_then(share::Step::member),
-            offsets: step.and_then(share::Step::offsets),
-            partition: actor.partition,
-        }
-    }
-
     /// Schedules an event for each new step.
     pub fn schedule(&mut self, scheduler: &mut Scheduler<Event>) {
         for (index, mirror) in self.mirrors.iter_mut().enumerate() {
@@ -302,6 +278,6 @@ impl ShareGroup {
             &sample,
             self.spec.fetch_interval + slowest.unwrap_or_default(),
         );
-        observer.lag_sampled(&sample);
+        observer.emit(sample.at, observer::Event::Lag(&sample));
     }
 }

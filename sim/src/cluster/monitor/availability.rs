@@ -1,10 +1,10 @@
 //! When a partition cannot be written with `acks=all`, and why.
 
 use super::{Monitor, Reporter, View};
-use crate::cluster::observer::{BrokerChangeKind, Unavailability, Unavailable};
+use crate::cluster::observer::{BrokerChangeKind, Change, Unavailability, Unavailable};
 use crate::cluster::spec::FaultKind;
 use crate::engine::SimTime;
-use crate::history::{DELAY_THRESHOLD, HistoryEvent, Status};
+use crate::history::{DELAY_THRESHOLD, Evidence, Status};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
 
@@ -217,7 +217,7 @@ impl Monitor {
             self.emit_min_isr(view, partition, out);
             self.emit_status(partition, out);
         }
-        if self.wants_states {
+        if self.interest.states {
             self.changed_states.extend(&self.changed_partitions);
             self.changed_states.dedup();
         }
@@ -259,7 +259,7 @@ impl Monitor {
         }
         if old != status {
             self.stats.catch_up.was_out_of_sync[partition] |= status.is_out_of_sync();
-            out.history(HistoryEvent::StatusChanged {
+            out.emit(Evidence::StatusChanged {
                 partition: partition.0,
                 status,
             });
@@ -285,12 +285,12 @@ impl Monitor {
                 .stats
                 .unavailable_max_ns
                 .max((until - began).as_nanos());
-            out.observer.unavailable(&Unavailable {
+            out.emit(Change::Unavailable(Unavailable {
                 partition: partition.index(),
                 from: since,
                 until,
                 reason,
-            });
+            }));
         }
     }
 }

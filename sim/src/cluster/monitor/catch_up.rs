@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::{Monitor, View};
-use crate::cluster::event::EventKind;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::records::Records;
@@ -15,8 +14,6 @@ const READINGS: u64 = 128;
 pub(super) struct BacklogReadings {
     interval: SimDuration,
     due: SimTime,
-    /// The number of faults that had started or ended at the last reading.
-    fault_changes: u64,
     /// The last reading included moves that had not begun, so their start changes no trend.
     pub has_pending_moves: bool,
     /// The time and the bytes of each reading since the last change of a fault, broker or assignment.
@@ -33,6 +30,11 @@ impl BacklogReadings {
 }
 
 impl Monitor {
+    /// Forgets the readings, because a fault starts or ends.
+    pub fn restart_trend(&mut self) {
+        self.backlog.readings.clear();
+    }
+
     #[inline(always)]
     pub fn is_backlog_due(&self, now: SimTime) -> bool {
         now >= self.backlog.due
@@ -69,12 +71,7 @@ impl Monitor {
                 }
             }
         }
-        let fault_changes = self.event_counts[EventKind::FaultStarts as usize]
-            + self.event_counts[EventKind::FaultEnds as usize];
         let backlog = &mut self.backlog;
-        if std::mem::replace(&mut backlog.fault_changes, fault_changes) != fault_changes {
-            backlog.readings.clear();
-        }
         if replicas > 0 || !backlog.readings.is_empty() {
             backlog.readings.push((now, bytes));
         }

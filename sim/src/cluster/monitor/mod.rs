@@ -1,4 +1,4 @@
-//! Turns the events of the nodes into statistics, history events and calls of the observer.
+//! Turns the events of the nodes into statistics and the events of the observer.
 //!
 //! The monitor can read every broker through a [`View`], but it changes none. No node can read the
 //! monitor.
@@ -9,32 +9,28 @@ mod availability;
 mod catch_up;
 mod invariants;
 mod partition;
-mod signal;
 mod state;
-mod trace;
 
 use invariants::InvariantChecker;
-use partition::{IsrUpdate, PartitionRecord};
-pub(super) use signal::Signal;
+use partition::{IsrUpdate, PartitionRecord, lag_ms};
 
-use super::event::EventKind;
 use super::machine::Machine;
 use super::network::{Envelope, Network, Peer};
 use super::observer::{
-    BrokerChange, BrokerChangeKind, IsrAuthor, LocalRoleChange, Observer, Step, StepKind,
-    Truncation,
+    self, BrokerChange, BrokerChangeKind, Change, Decision, Interest, IsrAuthor, LeaderChange,
+    LocalRoleChange, Observer, Step, StepKind, Truncation,
 };
 use super::spec::ClusterSpec;
 use super::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
-use crate::history::{self, Batch, Cause, DELAY_THRESHOLD, HistoryEvent, Span, Stream};
+use crate::history::{self, Batch, Cause, DELAY_THRESHOLD, Evidence, RecordEvent, Span, Stream};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
     Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
 };
-use crate::protocol::{Acks, History, ReplicaSlot};
+use crate::protocol::{Acks, History, ReplicaSet, ReplicaSlot};
 
 /// A replica that leaves an ISR less than this long before the end has no chance to rejoin. It is
 /// the default of `replica.fetch.backoff.ms`.
@@ -71,32 +67,25 @@ pub(super) struct Reporter<'a> {
 }
 
 impl Reporter<'_> {
-    #[inline]
-    fn history(&mut self, event: HistoryEvent) {
-        self.observer.history(self.now, &event);
+    #[inline(always)]
+    fn emit<'a>(&mut self, event: impl Into<observer::Event<'a>>) {
+        self.observer.emit(self.now, event);
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Monitor {
     pub stats: RunSummary,
-    /// The result of [`Observer::wants_trace`].
-    pub is_traced: bool,
-    pub wants_messages: bool,
-    /// Whether to report fetches that change no offset. True if the run is traced or
-    /// [`Observer::wants_idle_steps`] is true.
-    pub wants_unchanged: bool,
-    /// The result of [`Observer::wants_states`].
-    wants_states: bool,
+    pub interest: Interest,
     checks_properties: bool,
     /// The result of [`ClusterSpec::has_limits`].
     has_limits: bool,
     /// `None` unless the cluster has invariants.
     invariants: Option<Box<InvariantChecker>>,
-    /// Whether any fault has a trigger. If not, `signals` stays empty.
+    /// Whether any fault has a trigger. If not, `for_triggers` stays empty.
     has_triggers: bool,
-    /// The signals that the faults have not received yet.
-    pub signals: Vec<Signal>,
+    /// The events that the faults have not received yet.
+    pub for_triggers: Vec<observer::Event<'static>>,
     /// The `broker.id` of each broker, indexed by `BrokerId`.
     pub ids: Vec<i32>,
     /// The number of producers.
@@ -111,16 +100,12 @@ pub(super) struct Monitor {
     changed_brokers: Vec<BrokerId>,
     /// The partitions whose abstract states [`Self::flush`] has to report.
     changed_states: Vec<PartitionIndex>,
-    /// By broker: whether it accepts connections. A replica can become leader before then, but
-    /// `BecameLeader` is only emitted once its broker is serving.
+    /// By broker: whether it accepts connections. A replica can become leader before then.
     is_serving: Vec<bool>,
     /// By broker: whether the controller has fenced it.
     is_fenced: Vec<bool>,
     /// By broker: the latest second in which it got records from leaders, and their bytes.
     replicated: Vec<(u64, u64)>,
-    event_counts: [u64; EventKind::NAMES.len()],
-    /// By connection. Only filled in traced runs.
-    fetches: Vec<trace::Fetch>,
 }
 
 impl From<KnownCause> for Cause {
@@ -181,14 +166,25 @@ impl Monitor {
 
     pub fn begin(&mut self, observer: &dyn Observer) {
         self.stats.events = 0;
-        self.is_traced = observer.wants_trace();
-        self.wants_messages = observer.wants_messages();
-        self.wants_states = observer.wants_states();
-        self.wants_unchanged = self.is_traced || observer.wants_idle_steps();
+        self.interest = observer.interest();
     }
 
-    pub fn count(&mut self, kind: EventKind) {
-        self.event_counts[kind as usize] += 1;
+    /// Emits an event that the faults with a trigger also need.
+    #[inline(always)]
+    fn publish(&mut self, event: impl Into<observer::Event<'static>>, out: &mut Reporter<'_>) {
+        let event = event.into();
+        out.observer.event(out.now, &event);
+        if self.has_triggers {
+            self.for_triggers.push(event);
+        }
+    }
+
+    fn ids_of(&self, config: &Config, partition: PartitionIndex, slots: ReplicaSet) -> Vec<i32> {
+        Vec::from_iter(
+            slots
+                .iter()
+                .map(|slot| self.id_of(config, partition, slot).broker),
+        )
     }
 
     /// Converts a slot to the partition index and `broker.id` that the history checker uses.
@@ -220,10 +216,11 @@ impl Monitor {
                     .history
                     .spans(state.term(), 0..state.log().log_end_offset)
                 {
-                    out.history(HistoryEvent::Replicated { replica, span });
+                    out.emit(RecordEvent::Replicated { replica, span });
                 }
-                out.history(HistoryEvent::HighWatermark {
+                out.emit(RecordEvent::HighWatermark {
                     replica,
+                    from: None,
                     offset: state.log().high_watermark,
                 });
             }
@@ -231,11 +228,12 @@ impl Monitor {
                 self.id_of(view.config, partition, 0),
                 view.replica(partition, 0).leader_epoch(),
             );
-            out.history(HistoryEvent::Elected {
-                replica,
-                is_unclean: false,
-            });
-            out.history(HistoryEvent::BecameLeader { replica, epoch });
+            out.emit(Change::Election(LeaderChange {
+                partition: partition.index(),
+                to: Some(replica.broker),
+                ..LeaderChange::default()
+            }));
+            out.emit(Evidence::LeaderServes { replica, epoch });
             self.emit_status(partition, out);
             if self.outage_reason(view, partition, out.now).is_some() {
                 self.changed_partitions.push(partition);
@@ -244,37 +242,27 @@ impl Monitor {
         self.update_availability(view, out);
     }
 
-    /// Counts the frequent events that only a trace reports. Returns whether [`Self::on_event`]
+    /// Counts the frequent events that no observer gets. Returns whether [`Self::on_event`]
     /// must get the event.
     #[inline(always)]
     pub fn tally(&mut self, event: &Event<'_>) -> bool {
         match event {
             Event::Verified => self.stats.exercised.invariant_checks += 1,
             Event::FetchServed => self.stats.fetches += 1,
-            Event::FetchWaits { .. } => self.stats.fetches_delayed += 1,
-            Event::Fetching { .. } => {}
+            Event::FetchWaits => self.stats.fetches_delayed += 1,
             _ => return true,
         }
-        self.is_traced
+        false
     }
 
     /// Handles an event after [`Self::tally`]. `broker` is the node that emits it, if that is a
     /// broker.
-    pub fn on_event(
-        &mut self,
-        event: Event<'_>,
-        broker: BrokerId,
-        network: &Network,
-        out: &mut Reporter<'_>,
-    ) {
-        if self.is_traced {
-            self.trace(event, broker, network, out);
-        }
-        if self.wants_states {
+    pub fn on_event(&mut self, event: Event<'_>, broker: BrokerId, out: &mut Reporter<'_>) {
+        if self.interest.states {
             self.record_state_change(event, out.now);
         }
-        if self.has_triggers {
-            self.collect_signals(event, broker, out.config);
+        if self.interest.leaders {
+            self.report_leader(event, self.ids[broker], out);
         }
         if self.has_invariants() {
             self.touch(event, broker, out.config);
@@ -284,15 +272,6 @@ impl Monitor {
         let id = |replica: &Replica| history::Replica {
             partition: replica.partition().0,
             broker: broker_id,
-        };
-        let step = |partition: PartitionIndex, leader: &_, kind, observer: &mut dyn Observer| {
-            observer.stepped(&Step {
-                at: now,
-                clock_ms: clock_ms(now),
-                partition: partition.index(),
-                kind,
-                leader,
-            });
         };
         match event {
             Event::BatchCommitted(batch) => {
@@ -311,20 +290,17 @@ impl Monitor {
                 self.partitions[replica.partition()].behind_since[replica.slot()]
                     .get_or_insert(now);
                 let (term, end) = (replica.term(), replica.log().log_end_offset);
-                out.history(HistoryEvent::Appended {
-                    replica: id(replica),
-                    span: Span {
-                        term,
-                        start: end - records,
-                        end,
+                self.publish(
+                    RecordEvent::Appended {
+                        replica: id(replica),
+                        span: Span {
+                            term,
+                            start: end - records,
+                            end,
+                        },
+                        batch: records_of(batch),
                     },
-                    batch: records_of(batch),
-                });
-                step(
-                    replica.partition(),
-                    replica.state(),
-                    StepKind::Appended { records },
-                    out.observer,
+                    out,
                 );
             }
             Event::HighWatermark { replica, from } => {
@@ -333,8 +309,9 @@ impl Monitor {
                 record.committed = record.committed.max(log.high_watermark);
                 record.behind_since[replica.slot()] =
                     (log.high_watermark < log.log_end_offset).then_some(now);
-                out.history(HistoryEvent::HighWatermark {
+                out.emit(RecordEvent::HighWatermark {
                     replica: id(replica),
+                    from: Some(from),
                     offset: log.high_watermark,
                 });
                 self.report_commit_without_candidates(replica, from, out);
@@ -343,7 +320,6 @@ impl Monitor {
                 partition,
                 state,
                 slot,
-                records,
                 log,
                 was_in_isr,
                 is_unchanged,
@@ -358,35 +334,29 @@ impl Monitor {
                     self.changed_partitions
                         .extend(self.has_limits.then_some(partition));
                     let is_behind = offset < log.high_watermark.max(state.epoch_start_offset());
-                    out.history(HistoryEvent::FetchedOutsideIsr {
+                    out.emit(Evidence::FetchedOutsideIsr {
                         partition: partition.0,
                         is_behind,
                     });
                 }
-                step(
-                    partition,
-                    state,
-                    StepKind::Fetched {
-                        slot,
-                        offset,
-                        records,
-                    },
-                    out.observer,
-                );
             }
-            Event::Replicated(replica, span) => out.history(HistoryEvent::Replicated {
-                replica: id(replica),
-                span,
-            }),
-            Event::StaleCheckpoint(replica) => out.history(HistoryEvent::StaleCheckpoint {
+            Event::Replicated(replica, span) => self.publish(
+                RecordEvent::Replicated {
+                    replica: id(replica),
+                    span,
+                },
+                out,
+            ),
+            Event::StaleCheckpoint(replica) => out.emit(Evidence::StaleCheckpoint {
                 replica: id(replica),
                 offset: replica.log().high_watermark,
             }),
             Event::FollowerLog { replica, before } => {
                 let offset = replica.log().high_watermark;
                 if offset != before.high_watermark {
-                    out.history(HistoryEvent::HighWatermark {
+                    out.emit(RecordEvent::HighWatermark {
                         replica: id(replica),
+                        from: Some(before.high_watermark),
                         offset,
                     });
                 }
@@ -404,25 +374,22 @@ impl Monitor {
                 let to = log.log_end_offset;
                 stats.records_truncated += (from - to) as u64;
                 stats.records_truncated_below_hw += (before.high_watermark - to).max(0) as u64;
-                out.observer.truncated(&Truncation {
-                    at: now,
+                let truncation = Truncation {
                     partition,
                     broker: broker_id,
-                    from,
-                    to,
-                });
-                out.history(HistoryEvent::Truncated {
-                    replica: id(replica),
+                    from: Some(from),
                     to,
                     reason,
-                });
-                out.history(HistoryEvent::HighWatermark {
+                };
+                self.publish(Change::Truncation(truncation), out);
+                out.emit(RecordEvent::HighWatermark {
                     replica: id(replica),
+                    from: Some(before.high_watermark),
                     offset: log.high_watermark,
                 });
             }
             Event::Expired(PartitionIndex(partition), span) => {
-                out.history(HistoryEvent::Expired { partition, span })
+                out.emit(RecordEvent::Expired { partition, span })
             }
             Event::Deleted(replica, reason) => {
                 if reason == history::Removal::Reassignment {
@@ -430,18 +397,21 @@ impl Monitor {
                         .removed
                         .remove(replica.slot());
                 }
-                out.history(HistoryEvent::Truncated {
-                    replica: id(replica),
-                    to: 0,
-                    reason,
-                });
+                self.publish(
+                    Change::LogDeleted {
+                        partition: replica.partition().index(),
+                        broker: broker_id,
+                        reason,
+                    },
+                    out,
+                );
             }
             Event::Reconciled {
                 replica,
                 leader,
                 rule,
             } => {
-                out.history(HistoryEvent::Reconciled {
+                out.emit(Evidence::Reconciled {
                     replica: id(replica),
                     leader: self.ids[leader],
                     rule,
@@ -454,12 +424,6 @@ impl Monitor {
             Event::IsrChecking { replica, .. } => {
                 stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
             }
-            Event::IsrChecked(replica) => step(
-                replica.partition(),
-                replica.state(),
-                StepKind::Checked,
-                out.observer,
-            ),
             Event::IsrWritten(replica) => {
                 self.change_isr(
                     replica.partition(),
@@ -474,8 +438,11 @@ impl Monitor {
             }
             Event::IsrRefused(replica, error) => {
                 stats.isr_changes_refused += 1;
-                out.observer
-                    .isr_refused(now, replica.partition().index(), broker_id, error);
+                out.emit(Change::IsrRefused {
+                    partition: replica.partition().index(),
+                    broker: broker_id,
+                    error,
+                });
             }
             Event::AssumedReplicated {
                 replica,
@@ -490,7 +457,7 @@ impl Monitor {
                     end: to,
                 };
                 let replica = self.id_of(config, replica.partition(), slot);
-                out.history(HistoryEvent::AssumedReplicated {
+                out.emit(Evidence::AssumedReplicated {
                     replica,
                     span,
                     cause: known_cause.into(),
@@ -509,25 +476,23 @@ impl Monitor {
             }
             Event::Process(broker, kind) => {
                 stats.brokers_fenced += u64::from(kind == BrokerChangeKind::Fenced);
-                out.observer.broker_changed(&BrokerChange {
-                    at: now,
+                let change = BrokerChange {
                     broker: self.ids[broker],
                     kind,
-                });
+                };
+                self.publish(Change::Broker(change), out);
                 self.on_process(broker, kind);
             }
-            Event::LogsLoaded(_) => {
-                out.history(HistoryEvent::BrokerRestarted { broker: broker_id })
-            }
+            Event::LogsLoaded(_) => out.emit(Evidence::LogsLoaded { broker: broker_id }),
             Event::PortsOpened(broker) => self.changed_brokers.push(broker),
-            Event::Checkpointed(_) => out.observer.checkpointed(broker_id),
+            Event::Checkpointed(_) => out.emit(RecordEvent::Checkpointed { broker: broker_id }),
             Event::ProduceHandled(request, until) => {
                 self.on_handled(&request.batches, broker, until, now)
             }
             Event::ProduceDropped(request) => {
                 request.batches.iter().for_each(|batch| discard(batch, out))
             }
-            Event::SequenceUnchecked(batch) => out.history(HistoryEvent::SequenceUnchecked {
+            Event::SequenceUnchecked(batch) => out.emit(Evidence::SequenceUnchecked {
                 batch: records_of(batch),
             }),
             Event::BatchRejected(batch) => discard(batch, out),
@@ -536,7 +501,7 @@ impl Monitor {
                 partition,
                 span,
             } => {
-                out.history(HistoryEvent::Read {
+                out.emit(RecordEvent::Read {
                     consumer,
                     partition: partition.0,
                     span,
@@ -548,7 +513,7 @@ impl Monitor {
             }
             Event::ConsumerRewound => stats.consumers.rewinds += 1,
             Event::Stalled(partition, defect) => {
-                out.history(HistoryEvent::Stalled {
+                out.emit(Evidence::Stalled {
                     partition: partition.0,
                     cause: Cause::Defect(defect),
                 });
@@ -559,20 +524,102 @@ impl Monitor {
                 known_cause,
             } => {
                 let cause = known_cause.map_or(Cause::Unknown, Cause::from);
-                out.history(HistoryEvent::Violated {
+                out.emit(Evidence::Violated {
                     partition: partition.0,
                     property,
                     cause,
                 });
             }
-            Event::IsrProposed(..)
-            | Event::ProduceQueued(_)
-            | Event::ProduceResponseSkipped(_)
-            | Event::Verified
-            | Event::FetchServed
-            | Event::FetchWaits { .. }
-            | Event::Fetching { .. } => {}
+            Event::IsrProposed(partition, slots) => {
+                let proposal = Change::IsrProposed {
+                    partition: partition.index(),
+                    broker: broker_id,
+                    followers: self.ids_of(config, partition, slots),
+                };
+                self.publish(proposal, out);
+            }
+            Event::IsrChecked(_) | Event::Verified | Event::FetchServed | Event::FetchWaits => {}
         }
+    }
+
+    /// Reports the steps and the decisions of the leader `broker`.
+    #[inline(never)]
+    fn report_leader(&self, event: Event<'_>, broker: i32, out: &mut Reporter<'_>) {
+        let Reporter { config, now, .. } = *out;
+        let (partition, leader, kind) = match event {
+            Event::Appended {
+                replica, records, ..
+            } => (
+                replica.partition(),
+                replica.state(),
+                StepKind::Appended { records },
+            ),
+            Event::IsrChecked(replica) => (replica.partition(), replica.state(), StepKind::Checked),
+            Event::FetchRead {
+                partition,
+                state,
+                slot,
+                records,
+                log,
+                before,
+                ..
+            } => {
+                let after = *state.follower(slot);
+                let (offset, lag_ms) = (after.log_end_offset, lag_ms(after, now));
+                out.emit(observer::Event::Decision(Decision::FetchRead {
+                    partition: partition.index(),
+                    broker,
+                    follower: self.id_of(config, partition, slot).broker,
+                    offset,
+                    records,
+                    leo: log.log_end_offset,
+                    hw: log.high_watermark,
+                    caught_up: after.last_caught_up > before.last_caught_up || lag_ms == Some(0),
+                    lag_ms,
+                }));
+                (
+                    partition,
+                    state,
+                    StepKind::Fetched {
+                        slot,
+                        offset,
+                        records,
+                    },
+                )
+            }
+            Event::IsrChecking { replica, late } => {
+                let (partition, state) = (replica.partition(), replica.state());
+                let settings = &config.partitions[partition].leader;
+                for slot in state
+                    .follower_slots()
+                    .filter(|&slot| state.isr().contains(slot))
+                {
+                    let known = *state.follower(slot);
+                    out.emit(observer::Event::Decision(Decision::IsrCheck {
+                        partition: partition.index(),
+                        broker,
+                        follower: self.id_of(config, partition, slot).broker,
+                        lag_messages: state.log_end_offset() - known.log_end_offset,
+                        lag_ms: lag_ms(known, now),
+                        limit_ms: settings
+                            .rules
+                            .custom
+                            .is_none()
+                            .then_some(settings.lag.time_max),
+                        out_of_sync: late.contains(slot),
+                    }));
+                }
+                return;
+            }
+            _ => return,
+        };
+        out.emit(observer::Event::Step(Step {
+            at: now,
+            clock_ms: clock_ms(now),
+            partition: partition.index(),
+            kind,
+            leader,
+        }));
     }
 
     /// A replica starts or stops leading.
@@ -580,10 +627,6 @@ impl Monitor {
         let now = out.now;
         let (partition, slot, leads) =
             (state.partition(), state.slot(), state.state().is_leading());
-        let replica = history::Replica {
-            partition: partition.0,
-            broker: self.ids[broker],
-        };
         let record = &mut self.partitions[partition];
         if leads {
             let epoch = state.leader_epoch();
@@ -592,7 +635,7 @@ impl Monitor {
                 .any(|(other, other_epoch)| other_epoch == epoch && other != slot)
             {
                 let (property, cause) = (Property::OneLeaderPerEpoch, Cause::Unknown);
-                out.history(HistoryEvent::Violated {
+                out.emit(Evidence::Violated {
                     partition: partition.0,
                     property,
                     cause,
@@ -602,9 +645,6 @@ impl Monitor {
                 (record.latest, record.final_log) = (slot, None);
             }
             record.epochs[slot] = epoch;
-            if self.is_serving[broker] {
-                out.history(HistoryEvent::BecameLeader { replica, epoch });
-            }
         } else {
             record.end_stall(slot, now, &mut self.stats);
             record.final_log = if record.latest == slot {
@@ -612,16 +652,17 @@ impl Monitor {
             } else {
                 record.final_log
             };
-            out.history(HistoryEvent::Resigned { replica });
         }
         let leader_epoch = record.epochs[slot];
-        out.observer.role_changed(&LocalRoleChange {
-            at: now,
+        let role = LocalRoleChange {
             partition: partition.index(),
-            broker: replica.broker,
+            broker: self.ids[broker],
             leads,
             leader_epoch,
-        });
+            leo: Some(state.log().log_end_offset),
+            is_starting: !self.is_serving[broker],
+        };
+        self.publish(Change::Role(role), out);
         self.changed_partitions.push(partition);
     }
 
@@ -632,7 +673,6 @@ impl Monitor {
         network: &Network,
         now: SimTime,
         arrives: Option<SimTime>,
-        observer: &mut dyn Observer,
     ) {
         if let (Body::FetchResponse(response), Peer::Fetcher(follower, _)) = (
             &envelope.message.body,
@@ -648,9 +688,6 @@ impl Monitor {
             );
             self.stats.replicated_bytes_per_s_max =
                 self.stats.replicated_bytes_per_s_max.max(*bytes);
-        }
-        if self.is_traced {
-            self.trace_sent(envelope, network, now, arrives, observer);
         }
     }
 
@@ -687,7 +724,7 @@ impl Monitor {
                             partition: leader.partition().0,
                             broker: self.ids[id],
                         };
-                        out.history(HistoryEvent::BecameLeader {
+                        out.emit(Evidence::LeaderServes {
                             replica,
                             epoch: leader.leader_epoch(),
                         });
@@ -700,6 +737,9 @@ impl Monitor {
                     view.brokers[leader.broker.index()].follower(leader.replica, slot, view.config)
                 };
                 self.report_isr_change(update, log, follower_state, out);
+            }
+            for index in 0..self.changed_partitions.len() {
+                self.compare_logs(view, self.changed_partitions[index], out);
             }
             self.update_availability(view, out);
         }
@@ -738,6 +778,7 @@ impl Monitor {
         };
         let ended_stalls = self.stats.hw_stalls;
         for partition in view.partitions() {
+            self.compare_logs(view, partition, out);
             self.report_outage(partition, out);
             self.count_isr_time(partition, out);
             let state = &self.partitions[partition];
@@ -759,7 +800,7 @@ impl Monitor {
                     .history
                     .spans(replica.term(), 0..replica.log().log_end_offset)
                     .last();
-                out.history(HistoryEvent::FinalLog {
+                out.emit(Evidence::FinalLog {
                     replica: self.id_of(view.config, partition, slot),
                     last,
                 });
@@ -769,15 +810,6 @@ impl Monitor {
         self.stats.catch_up.predict(&self.backlog.readings);
         self.stats.invariants = self.finish_invariants(view, now);
         self.stats.duration_ns = now.as_nanos();
-        let kinds = EventKind::NAMES
-            .iter()
-            .copied()
-            .zip(self.event_counts)
-            .enumerate();
-        self.stats.exercised.events = kinds
-            .filter(|&(kind, (_, count))| kind < EventKind::TRACED || count > 0)
-            .map(|(_, kind)| kind)
-            .collect();
         self.stats.clone()
     }
 }
@@ -785,7 +817,7 @@ impl Monitor {
 /// Reports a dropped batch with `acks=0`. Its producer gets no error.
 fn discard(batch: &ProduceBatch, out: &mut Reporter<'_>) {
     if batch.acks == Acks::None {
-        out.history(HistoryEvent::Discarded {
+        out.emit(RecordEvent::Discarded {
             batch: records_of(batch),
         });
     }

@@ -7,13 +7,13 @@ use std::ops::Range;
 use super::availability::Outage;
 use super::{Monitor, Reporter, View};
 use crate::cluster::observer::{
-    IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange, Observer,
-    ReplicaSample, Sample,
+    Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange,
+    Observer, ReplicaSample, Sample,
 };
 use crate::cluster::properties::{self, ReplicaState};
 use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
-use crate::history::{Cause, HistoryEvent, Span, Status};
+use crate::history::{Allowance, Cause, Evidence, Span, Status};
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
@@ -40,8 +40,10 @@ pub(super) struct PartitionRecord {
     pub leader: Option<ReplicaSlot>,
     pub leader_epoch: i32,
     pub replicas: ReplicaSet,
-    /// The replicas before the current reassignment. Only updated in runs with triggers.
+    /// The replicas before the current reassignment.
     pub original_replicas: ReplicaSet,
+    /// By slot: the first offset at which its log differed from the leader's when last compared.
+    pub differs_at: [Option<Offset>; REPLICAS_MAX],
     pub replication_factor: u32,
     /// `min.insync.replicas` at the controller.
     pub min_isr: u32,
@@ -174,7 +176,7 @@ impl Monitor {
         author: IsrAuthor,
         out: &mut Reporter<'_>,
     ) {
-        let Reporter { config, now, .. } = *out;
+        let config = out.config;
         self.count_isr_time(partition, out);
         let min_isr = self.min_insync_replicas(config, partition);
         let (assignment, record) = (
@@ -206,7 +208,7 @@ impl Monitor {
         if defects.contains(Defect::ReassignedBelowMinIsr)
             && record.completes_below_min_isr(replicas, isr.union(elr))
         {
-            out.history(HistoryEvent::ReassignedBelowMinIsr {
+            out.emit(Evidence::ReassignedBelowMinIsr {
                 partition: partition.0,
             });
         }
@@ -233,47 +235,59 @@ impl Monitor {
             .removed_elr
             .intersection(elr)
             .union(elr.without(replicas));
-        (record.elr, record.is_recovering) = (elr, is_recovering);
+        let old_elr = std::mem::replace(&mut record.elr, elr);
+        record.is_recovering = is_recovering;
         [record.adding, record.removing] =
             [&state.adding, &state.removing].map(|list| assignment.slots(list));
         record.replication_factor = (state.replicas.len() - state.adding.len()) as u32;
-        if let Some(slot) = elected {
-            // Without an eligible replica, the controller elects the last known leader even if
-            // unclean elections are disabled.
-            let is_unclean = unclean && config.settings.unclean_leader_election;
-            let replica = self.id_of(config, partition, slot);
-            out.history(HistoryEvent::Elected {
-                replica,
-                is_unclean,
-            });
-            if unclean && author == IsrAuthor::UNCLEAN_ELECTION {
-                out.history(HistoryEvent::UncleanElectionRequested {
-                    partition: partition.0,
-                });
-            }
-            if let Some(defect) = defect {
-                out.history(HistoryEvent::ElectedByDefect { replica, defect });
-            }
+        let original = record.original_replicas;
+        if !state.is_reassigning() && replicas != original {
+            record.original_replicas = replicas;
+            let [added, removed] = [replicas.without(original), original.without(replicas)]
+                .map(|slots| self.ids_of(config, partition, slots));
+            self.publish(
+                Change::Reassigned {
+                    partition: partition.index(),
+                    added,
+                    removed,
+                },
+                out,
+            );
         }
         if leader != old_leader {
             self.stats.leader_changes += 1;
             let [from, to] = [old_leader, leader]
                 .map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
-            let PartitionState {
-                leader_epoch,
-                partition_epoch,
-                ..
-            } = *state;
-            let partition = partition.index();
-            out.observer.leader_changed(&LeaderChange {
-                at: now,
-                partition,
+            // Without an eligible replica, the controller elects the last known leader even if
+            // unclean elections are disabled.
+            let allowance = if author == IsrAuthor::UNCLEAN_ELECTION {
+                Some(Allowance::RequestedUncleanElection)
+            } else {
+                config
+                    .settings
+                    .unclean_leader_election
+                    .then_some(Allowance::UncleanElection)
+            };
+            let election = LeaderChange {
+                partition: partition.index(),
                 from,
                 to,
-                leader_epoch,
-                partition_epoch,
+                leader_epoch: Some(state.leader_epoch),
+                partition_epoch: Some(state.partition_epoch),
                 unclean,
-                by,
+                by: Some(by),
+                allowed_by: allowance.filter(|_| unclean),
+                defect,
+            };
+            self.publish(Change::Election(election), out);
+        }
+        if elr != old_elr {
+            let [old_elr, new_elr] =
+                [old_elr, elr].map(|slots| self.ids_of(config, partition, slots));
+            out.emit(Change::Elr {
+                partition: partition.index(),
+                old_elr,
+                new_elr,
             });
         }
         if is_reassigning {
@@ -302,7 +316,7 @@ impl Monitor {
             record.cleared_elr = record.cleared_elr.union(record.elr);
             if record.isr.is_empty() {
                 let (partition, cause) = (partition.0, Cause::Defect(defect));
-                out.history(HistoryEvent::Stalled { partition, cause });
+                out.emit(Evidence::Stalled { partition, cause });
             }
         }
     }
@@ -325,7 +339,7 @@ impl Monitor {
             return;
         }
         let mut report = |slot, defect| {
-            out.history(HistoryEvent::AssumedReplicated {
+            out.emit(Evidence::AssumedReplicated {
                 replica: self.id_of(config, leader.partition(), slot),
                 span,
                 cause: Cause::Defect(defect),
@@ -424,29 +438,23 @@ impl Monitor {
             };
             let broker = self.id_of(config, partition, slot).broker;
             IsrChangeReplica {
-                slot,
                 broker,
                 cause,
-                known_leo: follower.log_end_offset,
+                known_leo: Some(follower.log_end_offset).filter(|&offset| offset >= 0),
                 since_caught_up_ms,
             }
         };
-        let (replicas, leo, high_watermark) = (
-            slots.iter().map(describe).collect(),
-            log.log_end_offset,
-            log.high_watermark,
-        );
-        out.observer.isr_changed(&IsrChange {
-            at: now,
+        let change = IsrChange {
             partition: partition.index(),
             kind,
-            replicas,
-            old_isr,
-            new_isr,
-            leo,
-            high_watermark,
+            replicas: slots.iter().map(describe).collect(),
+            old_isr: self.ids_of(config, partition, old_isr),
+            new_isr: self.ids_of(config, partition, new_isr),
+            leo: Some(log.log_end_offset),
+            high_watermark: Some(log.high_watermark),
             by,
-        });
+        };
+        self.publish(Change::Isr(change), out);
     }
 
     /// Returns the effective `min.insync.replicas`. From Kafka 3.7 on it is at most the number of
@@ -479,8 +487,8 @@ impl Monitor {
             .map(|leader| leader.settings(view.config).min_insync_replicas)
             .fold(record.min_isr, u32::min);
         if std::mem::replace(&mut record.lowest_min_isr, value) != value {
-            out.history(HistoryEvent::MinIsrChanged {
-                partition: partition.0,
+            out.emit(Change::MinIsr {
+                partition: partition.index(),
                 value,
             });
         }
@@ -581,15 +589,18 @@ impl Monitor {
             );
             let leader = record.leader.map_or(-1, |slot| replicas[slot].broker);
             let (partition, isr_size) = (partition.index(), record.isr.len());
-            observer.sampled(&Sample {
+            observer.emit(
                 at,
-                partition,
-                leader,
-                leo,
-                high_watermark,
-                isr_size,
-                replicas: &replicas,
-            });
+                Event::Sample(Sample {
+                    at,
+                    partition,
+                    leader,
+                    leo,
+                    high_watermark,
+                    isr_size,
+                    replicas: &replicas,
+                }),
+            );
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use smallvec::SmallVec;
 
-use super::{Monitor, View};
-use crate::cluster::observer::{BrokerChangeKind, Observer};
+use super::{Monitor, Reporter, View};
+use crate::cluster::observer::{self, BrokerChangeKind, Change, Observer};
 use crate::cluster::state::{AbstractState, Condition};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
@@ -64,6 +64,41 @@ impl Monitor {
         match view.history.difference(replica.term(), leader.term(), end) {
             Some(offsets) => Some((offsets.start, if is_longer { end } else { offsets.end })),
             None => is_longer.then_some((leader_end, end)),
+        }
+    }
+
+    /// Reports each replica whose log has begun to differ from that of the latest leader.
+    pub(super) fn compare_logs(
+        &mut self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+        out: &mut Reporter<'_>,
+    ) {
+        let (record, history) = (&mut self.partitions[partition], view.history);
+        let hosts = &view.config.partitions[partition].hosts;
+        for (slot, &host) in hosts.iter().enumerate() {
+            let pair = [host, hosts[record.latest]];
+            let [own, other] = pair.map(|host| view.replica_on(host));
+            let end = own.log().log_end_offset.min(other.log().log_end_offset);
+            let first = history
+                .difference(own.term(), other.term(), end)
+                .map(|offsets| offsets.start);
+            if std::mem::replace(&mut record.differs_at[slot], first) != first
+                && let Some(offset) = first
+            {
+                let [broker, leader] = pair.map(|host| self.ids[host.broker]);
+                let [epoch, epoch_on_leader] = [own, other].map(|log| {
+                    history.epoch(history.written_as(history.at(log.term(), offset + 1)))
+                });
+                out.emit(Change::LogsDiffer {
+                    partition: partition.index(),
+                    broker,
+                    leader,
+                    offset,
+                    epoch,
+                    epoch_on_leader,
+                });
+            }
         }
     }
 
@@ -155,6 +190,12 @@ impl Monitor {
             ])
         });
         let states: SmallVec<[AbstractState; REPLICAS_MAX]> = states.collect();
-        observer.states_changed(now, partition.index(), &states);
+        observer.emit(
+            now,
+            observer::Event::States {
+                partition: partition.index(),
+                replicas: &states,
+            },
+        );
     }
 }

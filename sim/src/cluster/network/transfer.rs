@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::flows::{Flows, ResourceId, Transfer};
 use super::{Envelope, MessageId, Network, Peer};
-use crate::cluster::observer::Observer;
+use crate::cluster::observer::{Event, Observer};
 use crate::cluster::resource::{Resource, ResourceUsage};
 use crate::cluster::spec::{ClusterSpec, Device, Node};
 use crate::engine::{SimDuration, SimTime};
@@ -237,7 +237,9 @@ impl Network {
     }
 
     pub fn sample(&mut self, at: SimTime, observer: &mut dyn Observer) {
-        self.transfers.flows.sample(at, |it| observer.utilised(it));
+        self.transfers
+            .flows
+            .sample(at, |it| observer.emit(at, Event::Utilisation(*it)));
     }
 
     /// Returns the use of all shared resources, and of the socket buffers that were ever full.

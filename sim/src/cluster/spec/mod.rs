@@ -13,6 +13,8 @@ mod validate;
 
 use std::borrow::Cow;
 
+use serde::Serialize;
+
 pub use capacity::*;
 pub use lag::*;
 pub use operation::*;
@@ -842,7 +844,8 @@ pub enum ScriptedStep {
 }
 
 /// An end of a connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Node {
     Broker(i32),
     /// The producer or consumer of this name.

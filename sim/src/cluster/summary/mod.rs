@@ -280,8 +280,6 @@ impl RunSummary {
 /// Coverage counters. They show whether the checks of a run had anything to test.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Exercised {
-    /// Each kind of event and how often it was handled, by name.
-    pub events: Vec<(&'static str, u64)>,
     /// Each fault and how often it was applied, by its name in the scenario.
     pub faults: Vec<(String, u64)>,
     /// Runs of the ISR check with at least one follower in the ISR.

@@ -8,11 +8,11 @@ use std::collections::VecDeque;
 pub(crate) use self::mirror::MirrorTimestamps;
 use self::mirror::Timestamp;
 use crate::cluster::clock::ClockSpec;
-use crate::cluster::observer::{BatchOutcome, Observer, TimestampCheck};
+use crate::cluster::observer::{BatchOutcome, Event, Observer, TimestampCheck};
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
 use crate::cluster::summary::{RunSummary, TimestampStats};
 use crate::engine::{SimDuration, SimTime};
-use crate::history::{Cause, HistoryEvent};
+use crate::history::{Cause, Evidence};
 use crate::properties::Property;
 use crate::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
 use crate::protocol::controller::BrokerId;
@@ -338,9 +338,9 @@ impl Timestamps {
         };
         if let Some(property) = violated {
             let (partition, cause) = (request.partition.0, Cause::Unknown);
-            observer.history(
+            observer.emit(
                 now,
-                &HistoryEvent::Violated {
+                Evidence::Violated {
                     partition,
                     property,
                     cause,
@@ -368,15 +368,18 @@ impl Timestamps {
         observer: &mut dyn Observer,
     ) {
         let compression = self.producers[request.producer as usize].compression;
-        observer.timestamps_checked(&TimestampCheck {
+        observer.emit(
             at,
-            partition: request.partition.index(),
-            policy,
-            broker_clock,
-            created: &self.created,
-            batch: SentBatch::new(compression, &self.sent),
-            outcome,
-        });
+            Event::Timestamps(TimestampCheck {
+                at,
+                partition: request.partition.index(),
+                policy,
+                broker_clock,
+                created: &self.created,
+                batch: SentBatch::new(compression, &self.sent),
+                outcome,
+            }),
+        );
     }
 }
 

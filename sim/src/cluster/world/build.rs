@@ -15,7 +15,7 @@ use crate::cluster::spec::{
 };
 use crate::cluster::timestamps::Timestamps;
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
-use crate::history::{CheckerConfig, HistoryEvent, PartitionInfo, ProducerInfo};
+use crate::history::{CheckerConfig, Evidence, PartitionInfo, ProducerInfo, RecordEvent};
 use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
@@ -318,7 +318,7 @@ impl Cluster {
         for (partition, (topic, number)) in (0..).zip(all_partitions(&self.spec)) {
             let term = view!(self).replica(PartitionIndex(partition), 0).term();
             for span in (self.arena.records.history).spans(term, 0..topic.stored_records(number)) {
-                observer.history(SimTime::ZERO, &HistoryEvent::Stored { partition, span });
+                observer.emit(SimTime::ZERO, RecordEvent::Stored { partition, span });
             }
         }
         // A broker with scripted fetches stops fetching permanently, which counts as a fault
@@ -330,7 +330,7 @@ impl Cluster {
             .any(|broker| broker.fetch_arrivals.is_some())
             && !self.faults.is_empty()
         {
-            observer.history(SimTime::ZERO, &HistoryEvent::FaultStarted);
+            observer.emit(SimTime::ZERO, Evidence::DisturbanceBegan);
         }
     }
 }

@@ -5,15 +5,13 @@ use std::collections::VecDeque;
 use super::{Cluster, view};
 use crate::cluster::event::Event;
 use crate::cluster::lag::Mirror;
-use crate::cluster::monitor::Signal;
 use crate::cluster::network::{Envelope, Peer};
-use crate::cluster::observer::{BrokerChangeKind, IsrAuthor, Observer};
+use crate::cluster::observer::{self, BrokerChangeKind, Change, IsrAuthor, Observer};
 use crate::cluster::spec::{
-    BrokerRef, FaultKind, FaultSpec, ManualElection, PartitionRef, ScriptedStep,
+    BrokerRef, FaultKind, FaultSpec, FaultTrigger, ManualElection, PartitionRef, ScriptedStep,
 };
-use crate::cluster::trace::TraceEvent;
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Stream, Streams};
-use crate::history::HistoryEvent;
+use crate::history::{Evidence, RecordEvent, Removal};
 use crate::protocol::Offset;
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::node::broker::Disk;
@@ -95,24 +93,33 @@ impl Fault {
         }
     }
 
-    /// Schedules the fault if the signal is the first one that triggers it.
-    fn on_signal(&mut self, index: u32, signal: Signal, scheduler: &mut Scheduler<Event>) {
+    /// Schedules the fault if the event is the first one that triggers it.
+    fn on_trigger(
+        &mut self,
+        index: u32,
+        event: FaultTrigger,
+        subject: BrokerId,
+        scheduler: &mut Scheduler<Event>,
+    ) {
         let (Some(trigger), Some(from), now) = (self.spec.after, self.next, scheduler.now()) else {
             return;
         };
         let is_waiting = self.subject.is_none()
             && from <= now
             && self.spec.until.is_none_or(|until| now < until);
-        match (signal, &self.spec.kind) {
-            (Signal::Trigger(event, subject), _) if is_waiting && event == trigger.event => {
-                self.subject = Some(subject);
-                scheduler.schedule(now + trigger.delay + self.delay, self.first_event(index));
-            }
-            (Signal::LogEnd(host, end), &FaultKind::PowerLoss { unflushed, .. }) => {
-                self.unflushed.push_back((now, host, end));
-                self.flush_before(now - unflushed);
-            }
-            _ => {}
+        if is_waiting && event == trigger.event {
+            self.subject = Some(subject);
+            scheduler.schedule(now + trigger.delay + self.delay, self.first_event(index));
+        }
+    }
+
+    fn on_log_end(&mut self, now: SimTime, host: Host, end: Offset) {
+        if let FaultKind::PowerLoss { unflushed, .. } = self.spec.kind
+            && self.spec.after.is_some()
+            && self.next.is_some()
+        {
+            self.unflushed.push_back((now, host, end));
+            self.flush_before(now - unflushed);
         }
     }
 
@@ -136,13 +143,85 @@ impl Fault {
     }
 }
 
+/// Calls `fire` with each trigger that an event may match, and with its subject if it does.
+fn find_triggers(event: &observer::Event<'_>, mut fire: impl FnMut(FaultTrigger, Option<i32>)) {
+    use FaultTrigger::*;
+    let change = match event {
+        observer::Event::Record(RecordEvent::Appended { replica, .. }) => {
+            return fire(Append, Some(replica.broker));
+        }
+        observer::Event::Change(change) => change,
+        _ => return,
+    };
+    let only_in = |one: &[i32], other: &[i32]| one.iter().copied().find(|id| !other.contains(id));
+    match change {
+        Change::IsrProposed { followers, .. } => fire(IsrProposal, followers.first().copied()),
+        Change::Isr(it) => {
+            fire(IsrShrink, only_in(&it.old_isr, &it.new_isr));
+            fire(IsrExpand, only_in(&it.new_isr, &it.old_isr));
+        }
+        Change::Election(it) => fire(Election, it.to),
+        Change::Role(it) if it.leads => fire(BecomeLeader, Some(it.broker)),
+        Change::Reassigned { added, removed, .. } => fire(
+            ReassignmentCompleted,
+            added.first().or(removed.first()).copied(),
+        ),
+        Change::Truncation(it)
+            if matches!(it.reason, Removal::Truncation(_)) && Some(it.to) < it.from =>
+        {
+            fire(Truncation, Some(it.broker))
+        }
+        Change::Broker(it) => match it.kind {
+            BrokerChangeKind::Fenced => fire(BrokerFenced, Some(it.broker)),
+            BrokerChangeKind::Unfenced => fire(BrokerUnfenced, Some(it.broker)),
+            BrokerChangeKind::Registered => fire(BrokerRegistered, Some(it.broker)),
+            _ => {}
+        },
+        _ => {}
+    }
+}
+
+/// Returns the partition, the broker and the new end offset if an event changes a log.
+fn new_log_end(event: &observer::Event<'_>) -> Option<(usize, i32, Offset)> {
+    match *event {
+        observer::Event::Record(
+            RecordEvent::Appended { replica, span, .. } | RecordEvent::Replicated { replica, span },
+        ) => Some((replica.partition as usize, replica.broker, span.end)),
+        observer::Event::Change(Change::Truncation(it)) => Some((it.partition, it.broker, it.to)),
+        observer::Event::Change(Change::LogDeleted {
+            partition, broker, ..
+        }) => Some((partition, broker, 0)),
+        _ => None,
+    }
+}
+
 impl Cluster {
-    /// Passes the monitor's signals to the faults that wait for a trigger.
+    /// Passes the events of the last handler to the faults that wait for a trigger. If several
+    /// triggers fire, they do so in the order of their declaration.
     #[cold]
-    pub(super) fn pass_signals(&mut self) {
-        for signal in self.environment.monitor.signals.drain(..) {
+    pub(super) fn fire_triggers(&mut self) {
+        let (now, monitor) = (self.now(), &mut self.environment.monitor);
+        let mut fired = smallvec::SmallVec::<[_; 4]>::new();
+        for event in monitor.for_triggers.drain(..) {
+            find_triggers(&event, |trigger, subject| {
+                fired.extend(subject.map(|id| (trigger, id)))
+            });
+            if let Some((partition, broker, end)) = new_log_end(&event)
+                && let Some(&host) = self.config.partitions[partition]
+                    .hosts
+                    .iter()
+                    .find(|host| monitor.ids[host.broker] == broker)
+            {
+                for fault in &mut self.faults {
+                    fault.on_log_end(now, host, end);
+                }
+            }
+        }
+        fired.sort_by_key(|&(trigger, _)| trigger);
+        for (trigger, subject) in fired {
+            let subject = self.spec.broker_index(subject);
             for (index, fault) in (0..).zip(&mut self.faults) {
-                fault.on_signal(index, signal, &mut self.environment.scheduler);
+                fault.on_trigger(index, trigger, subject, &mut self.environment.scheduler);
             }
         }
     }
@@ -200,7 +279,8 @@ impl Cluster {
         let end = now + spec.kind.length();
         let active = &mut self.faults[index as usize].active;
         active.extend(brokers.iter().map(|&broker| (broker, end)));
-        observer.history(now, &HistoryEvent::FaultStarted);
+        let (fault, broker) = (index as usize, named.map(|id| self.spec.brokers[id].id));
+        observer.emit(now, Change::FaultStarted { fault, broker });
         let (mut has_effect, mut stopped, mut has_end) = (false, Vec::new(), true);
         if let FaultKind::Operation(operation) = &spec.kind {
             self.begin_operation(index, operation, &brokers);
@@ -212,16 +292,13 @@ impl Cluster {
                 self.settle(observer);
                 has_effect |= applied;
                 if applied && spec.kind.stops_a_node() && spec.kind.broker().is_some() {
-                    observer.history(now, &HistoryEvent::BrokerStopped { broker: id });
+                    observer.emit(now, Evidence::StoppedByFault { broker: id });
                     stopped.push(broker);
                 }
             }
         }
         self.faults[index as usize].applied += u64::from(has_effect);
-        if let Some(broker) = named {
-            observer.fault_resolved(index as usize, self.spec.brokers[broker].id);
-        }
-        observer.fault(now, index as usize, true);
+        observer.emit(now, Evidence::FaultApplied { fault, has_effect });
         self.environment.monitor.on_fault_started(index, &stopped);
         self.check_invariants();
         if end > now {
@@ -382,7 +459,7 @@ impl Cluster {
                 });
                 // This fault lasts until something starts the partition again.
                 if is_stalled && length.is_none() {
-                    observer.history(self.now(), &HistoryEvent::FaultStarted);
+                    observer.emit(self.now(), Evidence::DisturbanceBegan);
                     self.stalls.push((
                         index,
                         Host {
@@ -436,8 +513,12 @@ impl Cluster {
         self.environment.monitor.on_fault_ended(index);
         self.check_invariants();
         let (now, fault) = (self.now(), &mut self.faults[index as usize]);
-        observer.fault(now, index as usize, false);
-        observer.history(now, &HistoryEvent::FaultEnded);
+        observer.emit(
+            now,
+            Change::FaultEnded {
+                fault: index as usize,
+            },
+        );
         for _ in 0..fault.spec.brokers.len().max(1) {
             self.revert_fault(index, observer);
         }
@@ -450,7 +531,7 @@ impl Cluster {
         let cleared = self.stalls.extract_if(.., |(fault, host)| {
             !self.brokers[host.broker].is_stalled(host.replica, *fault)
         });
-        cleared.for_each(|_| observer.history(now, &HistoryEvent::FaultEnded));
+        cleared.for_each(|_| observer.emit(now, Evidence::DisturbanceEnded));
     }
 
     /// Ends the effect of a fault on the first of its `active` brokers.
@@ -588,17 +669,9 @@ impl Cluster {
             self.spec.partition_index(partition),
             self.spec.broker_index(candidate),
         );
-        let is_elected = self.controller(observer, |node, cx| {
+        self.controller(observer, |node, cx| {
             node.administer(cx, |controller| controller.prefer_leader(partition, broker))
-        });
-        if !is_elected && self.environment.monitor.is_traced {
-            let refused = TraceEvent::ElectionRefused {
-                partition: partition.index(),
-                candidate,
-            };
-            observer.traced(self.now(), &refused);
-        }
-        is_elected
+        })
     }
 
     fn release_metadata(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
@@ -640,7 +713,7 @@ impl Cluster {
                 });
                 // No other leader is elected, so this fault has no end.
                 if is_removed && leads {
-                    observer.history(self.now(), &HistoryEvent::FaultStarted);
+                    observer.emit(self.now(), Evidence::DisturbanceBegan);
                 }
                 is_removed
             }

@@ -4,17 +4,16 @@ mod build;
 mod fault;
 mod operator;
 mod throttle;
-mod trace;
 
 use std::collections::BTreeMap;
 
 use self::fault::Fault;
 use self::operator::Operator;
 use crate::cluster::environment::{Environment, NodeEffects};
-use crate::cluster::event::{Event, EventKind, NodeId};
+use crate::cluster::event::{Event, NodeId};
 use crate::cluster::lag::{LagActors, Mirror, MirrorClients, SourceLog};
 use crate::cluster::network::{Envelope, HoldOutcome, Peer};
-use crate::cluster::observer::Observer;
+use crate::cluster::observer::{self, Observer};
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::spec::ClusterSpec;
 use crate::cluster::summary::{Forecast, RunSummary};
@@ -48,7 +47,7 @@ pub(crate) struct Cluster {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct RunOptions {
     /// The sampling interval. `None` takes no samples. The first is at
-    /// [`Observer::sampling_start`].
+    /// [`observer::Interest::samples_from`].
     pub sample_every: Option<SimDuration>,
 }
 
@@ -118,7 +117,8 @@ impl Cluster {
         self.environment.monitor.begin(observer);
         self.check_invariants();
         let end = SimTime::ZERO + self.spec.duration;
-        let first_sample = options.sample_every.map(|_| observer.sampling_start());
+        let interest = observer.interest();
+        let first_sample = options.sample_every.map(|_| interest.samples_from);
         let (mut next_sample, mut work) = (first_sample, 0);
         // Many partitions make their samples rare. Resources are few, so they can have more.
         let seconds = (self.spec.duration.as_millis() / 1_000 / UTILISATION_SAMPLES).max(1);
@@ -138,7 +138,10 @@ impl Cluster {
             {
                 let (now, stats) = (self.now(), &mut self.environment.monitor.stats);
                 (stats.events, work) = (stats.events + 1, work + 1);
-                observer.event_started(now, stats.events);
+                if interest.scheduler {
+                    let number = stats.events;
+                    observer.emit(now, observer::Event::Scheduled { number });
+                }
                 if self.environment.monitor.has_invariants() {
                     self.environment.monitor.check_due(view!(self), now);
                 }
@@ -217,7 +220,8 @@ impl Cluster {
     fn sample_sessions(&self, at: SimTime, observer: &mut dyn Observer) {
         for (index, broker) in (0..).zip(&self.spec.brokers) {
             if let Some(last_ms) = self.controller.state().last_contact_ms(BrokerId(index)) {
-                observer.session_sampled(at, broker.id, at.as_millis() as TimeMs - last_ms);
+                let (broker, silent_ms) = (broker.id, at.as_millis() as TimeMs - last_ms);
+                observer.emit(at, observer::Event::Session { broker, silent_ms });
             }
         }
     }
@@ -256,7 +260,7 @@ impl Cluster {
             monitor,
             ..
         } = &mut self.environment;
-        let (now, kind) = (scheduler.now(), EventKind::of(event, network));
+        let now = scheduler.now();
         if let Event::IsrCheck(broker) = event
             && let Some(at) = machines[broker].advance_check(now)
         {
@@ -265,18 +269,14 @@ impl Cluster {
         let paused = event
             .process(network)
             .filter(|&broker| machines[broker].is_paused());
-        if monitor.wants_messages
+        if monitor.interest.messages
             && let Event::Deliver(id) = event
         {
-            observer.message_arrived(now, id.0);
-        }
-        if monitor.is_traced {
-            self.trace_event(event, paused, observer);
+            observer.emit(now, observer::Event::MessageArrived(network.describe(id)));
         }
         if let Some(broker) = paused {
             return self.environment.machines[broker].defer(event);
         }
-        self.environment.monitor.count(kind);
         match event {
             Event::Deliver(id) => {
                 if let Some(envelope) = self.environment.network.take(id) {
@@ -304,8 +304,14 @@ impl Cluster {
                 });
             }
             Event::IsrCheck(id) => self.broker(id, observer, Broker::check_isrs),
-            Event::FaultStarts(fault) => self.start_fault(fault, observer),
-            Event::FaultEnds(fault) => self.end_fault(fault, observer),
+            Event::FaultStarts(fault) => {
+                self.environment.monitor.restart_trend();
+                self.start_fault(fault, observer);
+            }
+            Event::FaultEnds(fault) => {
+                self.environment.monitor.restart_trend();
+                self.end_fault(fault, observer);
+            }
             Event::OperatorStep(fault) => {
                 if self.operate(fault, observer) {
                     self.end_fault(fault, observer);
@@ -356,8 +362,8 @@ impl Cluster {
         self.environment
             .monitor
             .flush(view!(self), self.now(), observer);
-        if !self.environment.monitor.signals.is_empty() {
-            self.pass_signals();
+        if !self.environment.monitor.for_triggers.is_empty() {
+            self.fire_triggers();
         }
         if !self.stalls.is_empty() {
             self.end_cleared_stalls(observer);

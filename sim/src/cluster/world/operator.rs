@@ -11,7 +11,7 @@ use crate::cluster::observer::Observer;
 use crate::cluster::spec::{Operation, Restart, Wait};
 use crate::cluster::summary::OperationSummary;
 use crate::engine::SimDuration;
-use crate::history::HistoryEvent;
+use crate::history::Evidence;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Disk;
 use crate::protocol::node::{Broker, Delay};
@@ -183,11 +183,11 @@ impl Cluster {
         let polls = left > 0 && work.waits_for_cluster();
         if *is_polling && (!polls || left < commands) {
             *is_polling = false;
-            observer.history(now, &HistoryEvent::FaultStarted);
+            observer.emit(now, Evidence::DisturbanceBegan);
         }
         if polls && !*is_polling {
             *is_polling = true;
-            observer.history(now, &HistoryEvent::FaultEnded);
+            observer.emit(now, Evidence::DisturbanceEnded);
         }
         self.operators.insert(index, operator);
         commands > 0 && left == 0
@@ -246,7 +246,7 @@ impl Cluster {
         });
         if begins {
             let broker = self.spec.brokers[id].id;
-            observer.history(self.now(), &HistoryEvent::BrokerStopped { broker });
+            observer.emit(self.now(), Evidence::StoppedByFault { broker });
         }
         if begins && !spec.crashes {
             work.closing = self.environment.machines[id].draw(Delay::Shutdown);

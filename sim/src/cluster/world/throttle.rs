@@ -5,7 +5,7 @@ use crate::cluster::observer::Observer;
 use crate::cluster::spec::ThrottleSide;
 use crate::cluster::summary::ThrottleUsage;
 use crate::engine::SimTime;
-use crate::history::HistoryEvent;
+use crate::history::Evidence;
 use crate::protocol::controller::BrokerId;
 
 impl Cluster {
@@ -38,7 +38,7 @@ impl Cluster {
             // A replica that its throttle keeps from fetching is behind, not stuck.
             for partition in broker.throttled_partitions() {
                 let partition = partition.0;
-                observer.history(now, &HistoryEvent::Throttled { partition });
+                observer.emit(now, Evidence::Throttled { partition });
             }
         }
     }

@@ -5,10 +5,11 @@ pub mod vectors;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
 use isrlab_sim::cluster::{
-    ClusterSpec, IsrChange, IsrChangeKind, Observer, RunEnd, RunOptions, RunSummary, Sample,
+    Change, ClusterSpec, Event, Interest, IsrChangeKind, Observer, RunEnd, RunOptions, RunSummary,
+    Sample,
 };
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::history::{Cause, HistoryEvent};
+use isrlab_sim::history::{Cause, RecordEvent};
 use isrlab_sim::protocol::Profile;
 
 pub fn ms(millis: u64) -> SimDuration {
@@ -118,7 +119,6 @@ pub struct Log {
     sent: Vec<SimTime>,
     pub shrinks: Vec<(i32, u64)>,
     pub expands: Vec<(i32, u64)>,
-    pub changes: Vec<IsrChange>,
     pub samples: Vec<Snapshot>,
     /// The time and the latency of each acknowledgement, in milliseconds.
     pub produced: Vec<(u64, u64)>,
@@ -136,43 +136,50 @@ pub struct Snapshot {
 }
 
 impl Observer for Log {
-    fn isr_changed(&mut self, change: &IsrChange) {
-        for replica in &change.replicas {
-            let entry = (replica.broker, change.at.as_millis());
-            match change.kind {
-                IsrChangeKind::Shrink => self.shrinks.push(entry),
-                IsrChangeKind::Expand => self.expands.push(entry),
-            }
+    fn interest(&self) -> Interest {
+        Interest {
+            records: true,
+            ..Interest::default()
         }
-        self.changes.push(change.clone());
     }
 
-    fn sampled(&mut self, sample: &Sample<'_>) {
-        let held = sample.replicas.iter().map(|replica| replica.leo).collect();
-        let Sample {
-            at,
-            leader,
-            leo,
-            high_watermark,
-            ..
-        } = *sample;
-        self.samples.push(Snapshot {
-            at_ms: at.as_millis(),
-            leader,
-            leo,
-            high_watermark,
-            held,
-        });
-    }
-
-    fn history(&mut self, at: SimTime, event: &HistoryEvent) {
-        match *event {
-            HistoryEvent::Sent { records, .. } => self.sent.extend((0..records).map(|_| at)),
-            HistoryEvent::Acknowledged { batch } => {
-                let sent = self.sent.get(batch.first as usize).unwrap_or(&at);
-                self.produced
-                    .push((at.as_millis(), (at - *sent).as_millis()));
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(Change::Isr(change)) => {
+                for replica in &change.replicas {
+                    let entry = (replica.broker, at.as_millis());
+                    match change.kind {
+                        IsrChangeKind::Shrink => self.shrinks.push(entry),
+                        IsrChangeKind::Expand => self.expands.push(entry),
+                    }
+                }
             }
+            Event::Sample(sample) => {
+                let held = sample.replicas.iter().map(|replica| replica.leo).collect();
+                let Sample {
+                    at,
+                    leader,
+                    leo,
+                    high_watermark,
+                    ..
+                } = *sample;
+                self.samples.push(Snapshot {
+                    at_ms: at.as_millis(),
+                    leader,
+                    leo,
+                    high_watermark,
+                    held,
+                });
+            }
+            Event::Record(event) => match *event {
+                RecordEvent::Sent { records, .. } => self.sent.extend((0..records).map(|_| at)),
+                RecordEvent::Acknowledged { batch, .. } => {
+                    let sent = self.sent.get(batch.first as usize).unwrap_or(&at);
+                    self.produced
+                        .push((at.as_millis(), (at - *sent).as_millis()));
+                }
+                _ => {}
+            },
             _ => {}
         }
     }

@@ -174,10 +174,6 @@ impl Producer {
                 self.batches.release(request);
             }
         }
-        failed
-            .iter()
-            .filter(|&&id| !self.batches[id].expired_in_flight)
-            .for_each(|&id| effects.abandoned(&self.batches[id]));
         effects.close(broker);
         // There is no response, so there is no metadata version (0).
         failed

@@ -89,13 +89,10 @@ pub trait ProducerEffects {
     fn created(&mut self);
 
     /// A new batch cannot be sent yet.
-    fn waits(&mut self, batch: &ProducerBatch);
+    fn waits(&mut self, _batch: &ProducerBatch) {}
 
     /// A batch was acknowledged or, with acks=0, sent.
     fn acknowledged(&mut self, batch: &ProducerBatch);
-
-    /// A batch was in flight when its connection closed. [`Self::attempt_failed`] follows.
-    fn abandoned(&mut self, batch: &ProducerBatch);
 
     /// One attempt to send a batch failed. The batch may still be retried.
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError);

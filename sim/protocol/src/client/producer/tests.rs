@@ -134,8 +134,6 @@ impl ProducerEffects for World {
 
     fn created(&mut self) {}
 
-    fn abandoned(&mut self, _: &ProducerBatch) {}
-
     fn retries(&mut self, _: &ProducerBatch, _: SimTime) {}
 
     fn waits(&mut self, _: &ProducerBatch) {

@@ -1,5 +1,7 @@
 //! Broker registration, heartbeats and fencing (`ClusterControlManager`, `BrokerHeartbeatManager`).
 
+use serde::Serialize;
+
 use super::rules::{RestartRule, SessionRule};
 use super::{BrokerTransition, ControllerError, KraftController, MetadataChange, PartitionState};
 use crate::controller::BrokerId;
@@ -8,7 +10,7 @@ use crate::{Offset, TimeMs, UNKNOWN_OFFSET};
 /// Identifies a registration. With KRaft it is the offset of its first record in the metadata log.
 pub type BrokerEpoch = i64;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct BrokerRegistration {
     pub broker: BrokerId,
     /// Identifies the process. It changes when the broker restarts, not when a request is repeated.
@@ -17,7 +19,7 @@ pub struct BrokerRegistration {
     pub previous_epoch: Option<BrokerEpoch>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct BrokerHeartbeat {
     pub broker: BrokerId,
     pub epoch: BrokerEpoch,
@@ -27,7 +29,7 @@ pub struct BrokerHeartbeat {
     pub want_shut_down: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct HeartbeatResponse {
     /// The broker has applied its own registration.
     pub is_caught_up: bool,

@@ -1,5 +1,7 @@
 //! The state of a partition, and the rules for changing it (`PartitionChangeBuilder`).
 
+use serde::Serialize;
+
 use smallvec::{SmallVec, smallvec};
 
 use super::rules::{ControllerRules, ReassignmentRule, ShrinkRule};
@@ -9,7 +11,8 @@ use crate::controller::BrokerId;
 pub type BrokerList = SmallVec<[BrokerId; 8]>;
 
 /// Whether the leader's log may lack records because of an unclean election.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum LeaderRecovery {
     #[default]
     Recovered,
@@ -33,7 +36,7 @@ impl From<Option<BrokerId>> for LastKnownLeader {
 }
 
 /// The controller's state of a partition (`PartitionRegistration`).
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize)]
 pub struct PartitionState {
     pub leader: Option<BrokerId>,
     /// Raised with each new leader, and when a replica is removed.
@@ -42,16 +45,22 @@ pub struct PartitionState {
     pub partition_epoch: i32,
     pub recovery: LeaderRecovery,
     /// Elected uncleanly if both the ISR and the ELR are empty.
+    #[serde(skip)]
     pub last_known_leader: LastKnownLeader,
     /// In the order of the assignment, which decides elections.
+    #[serde(serialize_with = "<[BrokerId]>::serialize")]
     pub replicas: BrokerList,
     /// In the order in which the leader sent it.
+    #[serde(serialize_with = "<[BrokerId]>::serialize")]
     pub isr: BrokerList,
     /// Eligible leader replicas (KIP-966), in ascending order.
+    #[serde(serialize_with = "<[BrokerId]>::serialize")]
     pub elr: BrokerList,
     /// Replicas that a reassignment adds; they are in `replicas` already.
+    #[serde(serialize_with = "<[BrokerId]>::serialize")]
     pub adding: BrokerList,
     /// Replicas that leave when the reassignment ends.
+    #[serde(serialize_with = "<[BrokerId]>::serialize")]
     pub removing: BrokerList,
 }
 

@@ -295,10 +295,7 @@ impl Broker {
         session.stage = Stage::Waiting(deadline);
         self.set_expiry(connection, cx);
         if is_follower {
-            cx.emit(Event::FetchWaits {
-                connection,
-                deadline,
-            });
+            cx.emit(Event::FetchWaits);
             if budget.min_bytes > 1 {
                 let session = self.process.sessions.entry(connection);
                 session.complete_if_enough(&mut self.replicas, cx);
@@ -346,7 +343,6 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> bool {
         let Reader {
-            connection,
             slot: Some(slot),
             position,
             ..
@@ -414,7 +410,6 @@ impl Broker {
         }
         let (records, was_in_isr) = (result.records(), isr.contains(slot));
         cx.emit(Event::FetchRead {
-            connection,
             partition: replica.partition,
             state: &replica.state,
             slot,
@@ -516,7 +511,6 @@ impl Sessions {
                 state.after_idle_fetch(&replica.settings(cx.config), slot, before, cx.clock()),
             );
             cx.emit(Event::FetchRead {
-                connection,
                 partition,
                 state: &state,
                 slot,

@@ -217,12 +217,6 @@ impl Broker {
         self.process.fetchers.0[fetcher].start(at, cx);
     }
 
-    /// Returns a fetcher's connection; `None` if the current process has no such fetcher.
-    pub fn fetcher_connection(&self, fetcher: FetcherIndex) -> Option<ConnectionId> {
-        let fetcher = self.process.fetchers.0.get(fetcher.index())?;
-        Some(fetcher.socket.connection)
-    }
-
     /// Returns the partitions that its fetchers leave out because of the throttle.
     pub fn throttled_partitions(&self) -> impl Iterator<Item = PartitionIndex> {
         let replicas = self.process.fetchers.0.iter().flat_map(|it| &it.throttled);
@@ -579,10 +573,6 @@ impl Fetcher {
             changed,
         };
         let connection = self.socket.connection;
-        cx.emit(Event::Fetching {
-            connection,
-            partitions: &self.members,
-        });
         (connection, self.socket.message(Body::Fetch(request)))
     }
 

@@ -139,7 +139,6 @@ impl Broker {
         match self.process.producers.get(socket) {
             None => cx.emit(Event::ProduceDropped(&request)),
             Some(connection) if connection.current.is_some() => {
-                cx.emit(Event::ProduceQueued(&request));
                 connection.queue.push_back(request);
             }
             Some(_) => self.read_request(socket, request, cx),
@@ -214,22 +213,6 @@ impl Broker {
             .flat_map(|(_, all)| all)
             .map(|connection| connection.queue.len())
             .sum()
-    }
-
-    /// The request that a handler works on.
-    pub fn current_request(
-        &self,
-        link: ConnectionId,
-        generation: Generation,
-    ) -> Option<&ProduceRequest> {
-        self.process
-            .producers
-            .links
-            .get(link)?
-            .iter()
-            .rfind(|connection| connection.generation == generation)?
-            .current
-            .as_ref()
     }
 
     fn handle_request(&mut self, socket: Socket, cx: &mut Context<'_>) {
@@ -488,7 +471,6 @@ impl Broker {
         if is_open && expects_response(&request) {
             cx.respond(socket, Body::ProduceResponse(request));
         } else {
-            cx.emit(Event::ProduceResponseSkipped(&request));
             cx.arena.batches.put(request.batches);
         }
     }

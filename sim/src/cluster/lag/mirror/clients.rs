@@ -5,7 +5,7 @@ use crate::cluster::event::NodeId;
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::timestamps::MirrorTimestamps;
 use crate::engine::SimTime;
-use crate::history::HistoryEvent;
+use crate::history::RecordEvent;
 use crate::protocol::node::{Config, Consumer};
 
 /// The clients that a mirror's handler drives, and the context that they need.
@@ -38,7 +38,7 @@ impl MirrorClients<'_> {
         self.cx.environment.timestamps.as_mut()?.of_mirror(producer)
     }
 
-    pub(super) fn emit(&mut self, event: HistoryEvent) {
-        self.cx.observer.history(self.now(), &event);
+    pub(super) fn emit(&mut self, event: RecordEvent) {
+        self.cx.observer.emit(self.now(), event);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Mirror, MirrorClients, Phase, SourceLog};
 use crate::cluster::lag::millis;
-use crate::cluster::observer::{LagParts, LagSample, TaskState};
+use crate::cluster::observer::{Event, LagParts, LagSample, TaskState};
 use crate::engine::SimTime;
 use crate::protocol::Offset;
 use crate::protocol::mirror::{LagMeter, LagRule, Reading};
@@ -136,7 +136,7 @@ impl Mirror {
                 },
             };
             summary.record(&sample, cycle);
-            clients.cx.observer.lag_sampled(&sample);
+            clients.cx.observer.emit(sample.at, Event::Lag(&sample));
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::cluster::event::Event;
 use crate::cluster::monitor::{Monitor, View};
 use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec};
 use crate::engine::{Scheduler, SimDuration, SimTime};
-use crate::history::{HistoryEvent, Span, Stream};
+use crate::history::{RecordEvent, Span, Stream};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
 use crate::protocol::node::PollResult;
@@ -50,23 +50,6 @@ pub(super) enum TaskStep {
     /// The task saves the offset from which it would resume (`offset.flush.interval.ms`).
     Flush,
     StopTimeout,
-}
-
-impl Step {
-    /// Its name in traces.
-    pub(super) fn name(&self) -> &'static str {
-        match self {
-            Step::Task(_, TaskStep::Poll) => "poll",
-            Step::Task(_, TaskStep::Flush) => "offset-flush",
-            Step::Task(_, TaskStep::StopTimeout) => "stop-timeout",
-            Step::SampleSent => "end-offset-asked",
-            Step::SampleArrives => "end-offset-read",
-            Step::SampleReturns(_) => "end-offset-returns",
-            Step::Restart => "restart",
-            Step::Recreate => "source-recreated",
-            Step::SampleLag => "lag-looked-at",
-        }
-    }
 }
 
 /// The log of the source's latest leader, in simulated offsets. Only lag measurements
@@ -316,7 +299,7 @@ impl Mirror {
             self.truncate_backlog(to);
         }
         self.task.reset(to);
-        clients.emit(HistoryEvent::MirrorMoved {
+        clients.emit(RecordEvent::MirrorMoved {
             stream: self.stream,
             offset: self.base + to,
         });
@@ -333,7 +316,7 @@ impl Mirror {
                 .unwrap_or(span.end);
             let run = Span { start, end, ..span };
             let first = (!is_gap(start)).then_some(self.next_record);
-            clients.emit(HistoryEvent::Forwarded {
+            clients.emit(RecordEvent::Forwarded {
                 stream: self.stream,
                 first,
                 span: run,

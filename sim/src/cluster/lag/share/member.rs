@@ -7,7 +7,7 @@
 
 use super::{ACCEPT, REJECT, RELEASE, ShareGroup, Step};
 use crate::cluster::lag::{is_every_nth, millis};
-use crate::cluster::observer::Observer;
+use crate::cluster::observer::{Event, Observer};
 use crate::engine::SimTime;
 use crate::protocol::Offset;
 use crate::protocol::records::Records;
@@ -42,7 +42,13 @@ impl ShareGroup {
         let mut at = now;
         for poll in self.polls(acquired, records) {
             let count = poll.iter().map(|acquired| acquired.range.len()).sum();
-            observer.share_polled(&self.spec.name, count);
+            observer.emit(
+                now,
+                Event::SharePolled {
+                    group: &self.spec.name,
+                    records: count,
+                },
+            );
             at += self.spec.poll_time(member, count as u64);
             let ranges_per_request = if self.spec.settings.rules.merges_acknowledgements() {
                 poll.len()

@@ -1,0 +1,203 @@
+//! Turns any serialisable event into a kind and named fields, with names instead of indexes.
+
+use std::fmt;
+
+use isrlab_runner::layout::Layout;
+use isrlab_sim::cluster::ClusterSpec;
+use itertools::Itertools;
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
+
+/// The fields whose numbers are broker ids.
+const BROKER_FIELDS: [&str; 6] = [
+    "broker",
+    "leader",
+    "follower",
+    "followers",
+    "added",
+    "removed",
+];
+
+/// A JSON value whose objects keep their order. It is displayed as `a=1 b=[2,3]`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Field {
+    #[serde(serialize_with = "write_object", deserialize_with = "read_object")]
+    Object(Vec<(String, Field)>),
+    List(Vec<Field>),
+    Scalar(Value),
+}
+
+/// An event in the terms of its scenario.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Description {
+    /// The name of the variant, followed by its field `kind` if it has one: `election`, `isr-shrink`.
+    pub kind: String,
+    /// In the order of their declaration. Nested structs are flattened, except in lists.
+    pub fields: Vec<(String, Field)>,
+    /// The indexes of the partitions that it names.
+    pub partitions: Vec<usize>,
+    /// The ids of the brokers that it is about.
+    pub brokers: Vec<i32>,
+}
+
+/// Describes an `Event`, a `Change` or the `Body` of a message.
+///
+/// The fields `partition`, `producer`, `consumer` and `fault` get names, and slots become broker ids. Without `spec`,
+/// only partitions and slots are replaced. An index that does not exist stays a number.
+pub fn describe(
+    event: &impl Serialize,
+    layout: &Layout,
+    spec: Option<&ClusterSpec>,
+) -> Description {
+    let json = serde_json::to_string(event).and_then(|json| serde_json::from_str(&json));
+    let mut namer = Namer {
+        layout,
+        spec,
+        found: Description::default(),
+    };
+    let (mut kind, mut fields) = match json.unwrap_or(Field::Scalar(Value::Null)) {
+        Field::Object(mut variant) if variant.len() == 1 => {
+            let (kind, content) = variant.remove(0);
+            (kind, namer.flatten(vec![("value".to_owned(), content)]))
+        }
+        unit => (unit.to_string(), Vec::new()),
+    };
+    for (_, suffix) in fields.extract_if(.., |(name, _)| name == "kind") {
+        kind = format!("{kind}-{suffix}");
+    }
+    Description {
+        kind,
+        fields,
+        ..namer.found
+    }
+}
+
+struct Namer<'a> {
+    layout: &'a Layout,
+    spec: Option<&'a ClusterSpec>,
+    found: Description,
+}
+
+impl Namer<'_> {
+    fn flatten(&mut self, fields: Vec<(String, Field)>) -> Vec<(String, Field)> {
+        let mut flat = Vec::new();
+        for (name, field) in fields {
+            match (name.as_str(), self.resolve(&name, field)) {
+                (_, Field::Object(inner)) => flat.extend(inner),
+                ("Ok", field) => flat.push(("value".to_owned(), field)),
+                ("Err", field) => flat.push(("error".to_owned(), field)),
+                (_, field) => flat.push((name, field)),
+            }
+        }
+        // A replica and a batch both name their partition.
+        flat.into_iter()
+            .unique_by(|(name, _)| name.clone())
+            .collect()
+    }
+
+    fn resolve(&mut self, name: &str, field: Field) -> Field {
+        match field {
+            Field::Object(fields) => match &fields[..] {
+                [(tag, index)] if tag == "slot" || tag.ends_with("_index") => {
+                    self.resolve(tag, index.clone())
+                }
+                _ => Field::Object(self.flatten(fields)),
+            },
+            Field::List(items) => Field::List(
+                items
+                    .into_iter()
+                    .map(|item| self.resolve(name, item))
+                    .collect(),
+            ),
+            Field::Scalar(value) => {
+                let named = value
+                    .as_u64()
+                    .and_then(|index| self.name(name, index as usize));
+                Field::Scalar(named.unwrap_or(value))
+            }
+        }
+    }
+
+    fn name(&mut self, field: &str, index: usize) -> Option<Value> {
+        let partitions = &self.layout.partitions;
+        self.found
+            .brokers
+            .extend(BROKER_FIELDS.contains(&field).then_some(index as i32));
+        Some(match field {
+            "partition" | "partition_index" => {
+                self.found.partitions.push(index);
+                partitions.get(index)?.to_string().into()
+            }
+            "slot" => (*partitions
+                .get(*self.found.partitions.last()?)?
+                .brokers
+                .get(index)?)
+            .into(),
+            "broker_index" => self.spec?.brokers.get(index)?.id.into(),
+            "producer" => self.spec?.producers.get(index)?.name.as_str().into(),
+            "consumer" => self.spec?.consumers.get(index)?.name.as_str().into(),
+            "fault" => self.spec?.faults.get(index)?.name.as_str().into(),
+            _ => return None,
+        })
+    }
+}
+
+/// The alternate form omits the fields that are null, false or empty.
+impl fmt::Display for Field {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Field::Scalar(Value::Null) => f.write_str("none"),
+            Field::Scalar(Value::String(text)) => f.write_str(text),
+            Field::Scalar(value) => value.fmt(f),
+            Field::List(items) => {
+                let is_flat = items.iter().all(|item| matches!(item, Field::Scalar(_)));
+                f.write_str("[")?;
+                items
+                    .iter()
+                    .format(if is_flat { "," } else { "; " })
+                    .fmt(f)?;
+                f.write_str("]")
+            }
+            Field::Object(fields) => {
+                let mut separator = "";
+                for (name, field) in fields {
+                    let is_empty = matches!(field, Field::Scalar(Value::Null | Value::Bool(false)))
+                        || *field == Field::List(Vec::new());
+                    if !(is_empty && f.alternate()) {
+                        write!(f, "{separator}{name}=")?;
+                        field.fmt(f)?;
+                        separator = " ";
+                    }
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+fn write_object<S: Serializer>(
+    fields: &[(String, Field)],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(fields.iter().map(|(name, field)| (name, field)))
+}
+
+fn read_object<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<(String, Field)>, D::Error> {
+    struct InOrder;
+    impl<'de> Visitor<'de> for InOrder {
+        type Value = Vec<(String, Field)>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("an object")
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+            std::iter::from_fn(|| map.next_entry().transpose()).collect()
+        }
+    }
+    deserializer.deserialize_map(InOrder)
+}

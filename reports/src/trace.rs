@@ -1,0 +1,340 @@
+//! Traces: a filter over the events of one run, and their lines as text or JSON.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use isrlab_runner::layout::Layout;
+use isrlab_scenarios::printable::one_line;
+use isrlab_sim::cluster::spec::Node;
+use isrlab_sim::cluster::{Change, ClusterSpec, Event, Interest, IsrAuthor, Observer, RunSummary};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::{Evidence, RecordEvent};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::fields::{Description, Field, describe};
+
+/// The most nodes that get a column each. With more, each line names its nodes.
+const COLUMNS_MAX: usize = 12;
+const COLUMN_CHARS: usize = 6;
+
+/// Selects events. An empty list matches every event.
+#[derive(Clone, Debug)]
+pub struct Filter {
+    pub window: RangeInclusive<SimTime>,
+    /// Select only a [`Change`] or a violation.
+    pub only_changes: bool,
+    /// Partition indexes. The changes of brokers and faults match every partition.
+    pub partitions: Vec<usize>,
+    pub brokers: Vec<i32>,
+    pub kinds: Vec<String>,
+}
+
+/// One selected event.
+pub struct Line {
+    pub at: SimTime,
+    place: Place,
+    description: Description,
+}
+
+enum Place {
+    At(Option<Node>),
+    Message {
+        from: Node,
+        to: Node,
+        has_arrived: bool,
+    },
+}
+
+/// Passes each selected event to a function. Its memory does not grow with the window.
+pub struct Tracer<'a> {
+    spec: &'a ClusterSpec,
+    layout: Layout,
+    filter: &'a Filter,
+    on_line: &'a mut dyn FnMut(Line),
+    /// The kinds of the events that matched all other parts of the filter.
+    pub kinds: BTreeSet<String>,
+}
+
+impl<'a> Tracer<'a> {
+    pub fn new(
+        spec: &'a ClusterSpec,
+        filter: &'a Filter,
+        on_line: &'a mut dyn FnMut(Line),
+    ) -> Self {
+        Tracer {
+            spec,
+            layout: Layout::of(spec),
+            filter,
+            on_line,
+            kinds: BTreeSet::new(),
+        }
+    }
+
+    /// Adds the violations that began in the window. They come last, because they depend on the whole history.
+    pub fn add_violations(&mut self, run: &RunSummary) {
+        let properties = run.history.violations.iter().map(|it| {
+let fields = json!({"partition": it.partition, "name": it.property, "cause": it.cause, "records": it.records});
+(it.at, fields)
+});
+        let invariants = run.invariants.iter().filter_map(|result| {
+let it = result.violation.as_ref()?;
+let fields = json!({"partition": it.partition, "name": result.name, "state": format!("{}; {}", it.event, it.state)});
+Some((it.at, fields))
+});
+        let mut violations = Vec::from_iter(properties.chain(invariants));
+        violations.retain(|(at, _)| self.filter.window.contains(at));
+        violations.sort_by_key(|(at, _)| *at);
+        for (at, fields) in violations {
+            let mut description = self.describe(&json!({"violation": fields}));
+            description.brokers.clone_from(&self.filter.brokers);
+            self.select(at, Place::At(None), description);
+        }
+    }
+
+    fn describe(&self, event: &impl Serialize) -> Description {
+        describe(event, &self.layout, Some(self.spec))
+    }
+
+    fn select(&mut self, at: SimTime, place: Place, description: Description) {
+        fn matches<T: PartialEq>(wanted: &[T], found: &[T]) -> bool {
+            wanted.is_empty() || found.iter().any(|it| wanted.contains(it))
+        }
+        let Filter {
+            partitions,
+            brokers,
+            kinds,
+            ..
+        } = self.filter;
+        if matches(partitions, &description.partitions) && matches(brokers, &description.brokers) {
+            self.kinds.insert(description.kind.clone());
+            if kinds.is_empty() || kinds.contains(&description.kind) {
+                (self.on_line)(Line {
+                    at,
+                    place,
+                    description,
+                });
+            }
+        }
+    }
+}
+
+impl Observer for Tracer<'_> {
+    fn interest(&self) -> Interest {
+        if self.filter.only_changes {
+            Interest::default()
+        } else {
+            Interest {
+                states: false,
+                scheduler: false,
+                ..Interest::ALL
+            }
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        let is_change = matches!(event, Event::Change(_));
+        if !self.filter.window.contains(&at) || self.filter.only_changes && !is_change {
+            return;
+        }
+        match event {
+            // Other lines already show these.
+            Event::Step(_)
+            | Event::Evidence(Evidence::FinalLog { .. } | Evidence::StatusChanged { .. }) => {}
+            Event::Record(RecordEvent::HighWatermark { from, offset, .. })
+                if *from == Some(*offset) => {}
+            Event::MessageSent { message, .. } | Event::MessageArrived(message) => {
+                let mut description = self.describe(message.body);
+                for node in [message.from, message.to] {
+                    if let Node::Broker(id) = node {
+                        description.brokers.push(*id);
+                    }
+                }
+                let place = Place::Message {
+                    from: message.from.clone(),
+                    to: message.to.clone(),
+                    has_arrived: matches!(event, Event::MessageArrived(_)),
+                };
+                self.select(at, place, description);
+            }
+            _ => {
+                let mut description = self.describe(event);
+                if is_change && description.partitions.is_empty() {
+                    description.partitions.clone_from(&self.filter.partitions);
+                }
+                if let Event::Change(Change::Election(it)) = event {
+                    description.brokers.extend(it.from.into_iter().chain(it.to));
+                }
+                self.select(at, Place::At(subject(event, &description)), description);
+            }
+        }
+    }
+}
+
+/// Returns the node in whose column an event is marked.
+fn subject(event: &Event<'_>, description: &Description) -> Option<Node> {
+    match event {
+        Event::Change(Change::Election(_) | Change::Elr { .. }) => Some(Node::Controller),
+        Event::Change(Change::Isr(it)) if it.by != IsrAuthor::Leader => Some(Node::Controller),
+        _ => description
+            .brokers
+            .first()
+            .map(|&id| Node::Broker(id))
+            .or_else(|| {
+                let mut fields = description.fields.iter();
+                let (_, client) =
+                    fields.find(|(name, _)| name == "producer" || name == "consumer")?;
+                Some(Node::Client(client.to_string()))
+            }),
+    }
+}
+
+fn label(node: &Node) -> String {
+    match node {
+        Node::Broker(id) => format!("b{id}"),
+        Node::Client(name) => name.clone(),
+        Node::Controller => "ctrl".to_owned(),
+    }
+}
+
+impl Line {
+    /// Returns one JSON object.
+    pub fn json(self) -> String {
+        let mut head = vec![
+            ("time_ms", json!(self.at.as_nanos() as f64 / 1e6)),
+            ("kind", json!(self.description.kind)),
+        ];
+        if let Place::Message {
+            from,
+            to,
+            has_arrived,
+        } = &self.place
+        {
+            head.extend([
+                ("sender", json!(label(from))),
+                ("receiver", json!(label(to))),
+                ("arrived", json!(has_arrived)),
+            ]);
+        }
+        let head = head
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), Field::Scalar(value)));
+        serde_json::to_string(&Field::Object(
+            head.chain(self.description.fields).collect(),
+        ))
+        .expect("all keys are strings")
+    }
+}
+
+/// The text format: a sequence diagram with one column for each node.
+pub struct Diagram {
+    /// Empty if there are too many nodes.
+    columns: Vec<Node>,
+}
+
+impl Diagram {
+    pub fn new(spec: &ClusterSpec, filter: &Filter) -> Self {
+        let (layout, shown) = (Layout::of(spec), &filter.partitions);
+        let has_replica = |id: &i32| {
+            shown.is_empty()
+                || shown
+                    .iter()
+                    .any(|&it| layout.partitions[it].brokers.contains(id))
+        };
+        let clients = spec
+            .producers
+            .iter()
+            .map(|it| &it.name)
+            .chain(spec.consumers.iter().map(|it| &it.name));
+        let mut columns = Vec::from_iter(
+            clients
+                .filter(|_| !filter.only_changes)
+                .cloned()
+                .map(Node::Client),
+        );
+        columns.extend(
+            spec.brokers
+                .iter()
+                .map(|it| it.id)
+                .filter(has_replica)
+                .map(Node::Broker),
+        );
+        columns.push(Node::Controller);
+        if columns.len() > COLUMNS_MAX {
+            columns.clear();
+        }
+        Diagram { columns }
+    }
+
+    /// Returns the legend and the headings.
+    pub fn header(&self) -> String {
+        let labels = self
+            .columns
+            .iter()
+            .map(|node| format!("{:COLUMN_CHARS$.1$}", label(node), COLUMN_CHARS - 1));
+        let headings = self.row("time in s", &labels.collect::<String>(), "kind", "fields");
+        format!("● happens, ○┄▷ a message is sent, ├─▶ it arrives\n\n{headings}")
+    }
+
+    pub fn line(&self, line: Line) -> String {
+        let time = format!(
+            "{}.{:09}",
+            line.at.as_secs(),
+            line.at.as_nanos() % 1_000_000_000
+        );
+        let fields = Field::Object(line.description.fields);
+        let fields = match line.place {
+            Place::At(_) => format!("{fields}"),
+            Place::Message { .. } => format!("{fields:#}"),
+        };
+        self.row(
+            &time,
+            &self.draw(&line.place),
+            &line.description.kind,
+            &fields,
+        )
+    }
+
+    fn row(&self, time: &str, nodes: &str, kind: &str, fields: &str) -> String {
+        let width = if self.columns.is_empty() {
+            4 * COLUMN_CHARS
+        } else {
+            self.columns.len() * COLUMN_CHARS
+        };
+        // Names in a scenario may contain line breaks.
+        one_line(format!("{time:>14}  {nodes:width$}{kind:17} {fields}").trim_end()).to_string()
+    }
+
+    fn draw(&self, place: &Place) -> String {
+        let position = |node| Some(self.columns.iter().position(|it| it == node)? * COLUMN_CHARS);
+        let mut cells = Vec::from_iter(
+            format!("{:COLUMN_CHARS$}", '·')
+                .repeat(self.columns.len())
+                .chars(),
+        );
+        match place {
+            Place::At(None) => {}
+            Place::At(Some(node)) => match position(node) {
+                Some(at) => cells[at] = '●',
+                None => return label(node),
+            },
+            Place::Message {
+                from,
+                to,
+                has_arrived,
+            } => {
+                let (shaft, right, left) = if *has_arrived {
+                    ('─', ('├', '▶'), ('┤', '◀'))
+                } else {
+                    ('┄', ('○', '▷'), ('○', '◁'))
+                };
+                let (Some(tail), Some(head)) = (position(from), position(to)) else {
+                    return format!("{} {shaft}{} {}", label(from), right.1, label(to));
+                };
+                cells[tail.min(head)..tail.max(head)].fill(shaft);
+                (cells[tail], cells[head]) = if tail < head { right } else { left };
+            }
+        }
+        String::from_iter(cells)
+    }
+}

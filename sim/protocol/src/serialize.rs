@@ -1,0 +1,48 @@
+//! Serialises the types in messages and events that cannot derive it.
+//!
+//! An index is tagged with its type, such as `{"broker_index": 1}`, so that a report can replace it with a name.
+
+use serde::{Serialize, Serializer};
+
+use crate::controller::kraft::ControllerError;
+use crate::controller::{BrokerId, PartitionIndex};
+use crate::node::{IsrAuthor, Removal};
+use crate::profile::Defect;
+use crate::property::Property;
+use crate::{Acks, ProduceError};
+
+#[derive(Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Tagged {
+    BrokerIndex(u16),
+    PartitionIndex(u32),
+}
+
+macro_rules! serialize_as {
+    ($($type:ty: |$it:ident| $value:expr;)*) => {$(
+        impl Serialize for $type {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                let $it = *self;
+                $value.serialize(serializer)
+            }
+        }
+    )*};
+}
+
+serialize_as! {
+    BrokerId: |id| Tagged::BrokerIndex(id.0);
+    PartitionIndex: |index| Tagged::PartitionIndex(index.0);
+    Acks: |acks| acks.name();
+    ControllerError: |error| error.to_string();
+    Defect: |defect| defect.name();
+    IsrAuthor: |author| author.name();
+    ProduceError: |error| error.name();
+    Property: |property| property.name();
+    Removal: |removal| match removal {
+        Removal::Truncation(defect) => defect.map_or("follows-leader", Defect::name),
+        Removal::Reassignment => "reassignment",
+        Removal::LastIsrMember => "last-isr-member",
+        Removal::PowerLoss => "power-loss",
+        Removal::DiskLoss => "disk-loss",
+    };
+}

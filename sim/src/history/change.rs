@@ -1,0 +1,257 @@
+//! The rare events of a cluster. A field is optional if the logs of a real broker may lack it.
+
+use serde::Serialize;
+
+use super::cause::Allowance;
+use crate::engine::SimTime;
+use crate::protocol::Offset;
+use crate::protocol::controller::kraft::ControllerError;
+use crate::protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
+use crate::protocol::profile::Defect;
+
+/// A change of a partition, a broker or a fault. Lists of brokers are in the order of the assignment.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Change {
+    /// A change of several members is one event.
+    Isr(IsrChange),
+    /// The leader `broker` asks the controller or ZooKeeper to add or remove these followers.
+    IsrProposed {
+        partition: usize,
+        broker: i32,
+        followers: Vec<i32>,
+    },
+    /// The leader `broker` learns that its proposal was refused.
+    IsrRefused {
+        partition: usize,
+        broker: i32,
+        error: ControllerError,
+    },
+    /// The controller changed the eligible leader replicas (KIP-966).
+    Elr {
+        partition: usize,
+        old_elr: Vec<i32>,
+        new_elr: Vec<i32>,
+    },
+    /// The lowest `min.insync.replicas` that the controller or any leader uses has changed.
+    MinIsr {
+        partition: usize,
+        value: u32,
+    },
+    Election(LeaderChange),
+    Role(LocalRoleChange),
+    /// A reassignment has ended with other replicas than it began with.
+    Reassigned {
+        partition: usize,
+        added: Vec<i32>,
+        removed: Vec<i32>,
+    },
+    Truncation(Truncation),
+    /// A log was emptied without a truncation.
+    LogDeleted {
+        partition: usize,
+        broker: i32,
+        reason: Removal,
+    },
+    /// `offset` is the first at which `broker` and the latest leader have different records. Logs
+    /// are compared when a role or an ISR changes, and at the end of the run.
+    LogsDiffer {
+        partition: usize,
+        broker: i32,
+        leader: i32,
+        offset: Offset,
+        /// The leader epoch of the record on `broker`.
+        epoch: i32,
+        epoch_on_leader: i32,
+    },
+    /// Reported when the period ends.
+    Unavailable(Unavailable),
+    Broker(BrokerChange),
+    /// Precedes the fault's effects. `broker` is set if the fault names one, by id or by role.
+    #[serde(rename = "fault")]
+    FaultStarted {
+        fault: usize,
+        broker: Option<i32>,
+    },
+    FaultEnded {
+        fault: usize,
+    },
+}
+
+/// The controller changed the leader of a partition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct LeaderChange {
+    pub partition: usize,
+    /// The former leader; `None` if the partition had none.
+    pub from: Option<i32>,
+    pub to: Option<i32>,
+    pub leader_epoch: Option<i32>,
+    pub partition_epoch: Option<i32>,
+    /// The new leader's log may lack committed records.
+    pub unclean: bool,
+    pub by: Option<IsrAuthor>,
+    /// The user's choice that allowed an unclean election.
+    #[serde(skip)]
+    pub allowed_by: Option<Allowance>,
+    /// Only this defect made the new leader eligible.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub defect: Option<Defect>,
+}
+
+/// A broker starts or stops acting as the leader of a partition. Two brokers can do so at the same
+/// time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct LocalRoleChange {
+    pub partition: usize,
+    pub broker: i32,
+    pub leads: bool,
+    pub leader_epoch: i32,
+    /// Its log end offset. A new leader's epoch starts there.
+    pub leo: Option<Offset>,
+    /// The broker does not accept connections yet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_starting: bool,
+}
+
+/// A step in the lifecycle of a broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct BrokerChange {
+    pub broker: i32,
+    pub kind: BrokerChangeKind,
+}
+
+/// A period in which a partition could not be written with acks=all, for one reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Unavailable {
+    pub partition: usize,
+    #[serde(rename = "from_ns")]
+    pub from: SimTime,
+    #[serde(rename = "until_ns")]
+    pub until: SimTime,
+    pub reason: Unavailability,
+}
+
+/// Why a partition cannot be written with acks=all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Unavailability {
+    /// The controller found no replica that may lead.
+    NoLeader,
+    /// The leader's process has stopped, or has not finished starting.
+    LeaderStopped,
+    LeaderPaused,
+    /// No producer reaches the leader's broker over the network.
+    LeaderCutOff,
+    /// The new leader has not received its election yet.
+    LeaderNotReady,
+    /// The leader takes more than a second to handle a produce request.
+    LeaderSlow,
+    /// Fewer in-sync replicas than `min.insync.replicas`.
+    UnderMinIsr,
+    /// The high watermark waits for the follower with this `broker.id`, which is stopped, paused,
+    /// cut off from the leader, or copying the log that it has just lost.
+    WaitsForFollower(i32),
+}
+
+impl std::fmt::Display for Unavailability {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Unavailability::NoLeader => f.write_str("no leader"),
+            Unavailability::LeaderStopped => f.write_str("leader stopped"),
+            Unavailability::LeaderPaused => f.write_str("leader paused"),
+            Unavailability::LeaderCutOff => f.write_str("leader cut off"),
+            Unavailability::LeaderNotReady => f.write_str("new leader not ready"),
+            Unavailability::LeaderSlow => f.write_str("leader slow"),
+            Unavailability::UnderMinIsr => f.write_str("ISR below min.insync.replicas"),
+            Unavailability::WaitsForFollower(broker) => write!(f, "waits for follower {broker}"),
+        }
+    }
+}
+
+/// A log lost its last records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Truncation {
+    pub partition: usize,
+    pub broker: i32,
+    /// The log end offset before.
+    pub from: Option<Offset>,
+    /// The log end offset now.
+    pub to: Offset,
+    pub reason: Removal,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum IsrChangeKind {
+    /// Members were removed.
+    Shrink,
+    /// A replica joined.
+    Expand,
+}
+
+impl IsrChangeKind {
+    /// `shrink` or `expand`.
+    pub fn name(self) -> &'static str {
+        match self {
+            IsrChangeKind::Shrink => "shrink",
+            IsrChangeKind::Expand => "expand",
+        }
+    }
+}
+
+/// Why a replica left or joined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum IsrCause {
+    /// It had not been caught up for longer than `replica.lag.time.max.ms`.
+    LagTime,
+    /// It was more than `replica.lag.max.messages` behind (`max-messages`).
+    LagMessages,
+    /// A custom ISR rule removed it.
+    Rule,
+    /// Its fetch met the condition to join.
+    Fetch,
+    /// The controller made the change without a request from the leader.
+    Controller,
+}
+
+impl IsrCause {
+    /// `lag-time`, `lag-messages`, `rule`, `fetch` or `controller`.
+    pub fn name(self) -> &'static str {
+        match self {
+            IsrCause::LagTime => "lag-time",
+            IsrCause::LagMessages => "lag-messages",
+            IsrCause::Rule => "rule",
+            IsrCause::Fetch => "fetch",
+            IsrCause::Controller => "controller",
+        }
+    }
+}
+
+/// One replica that left or joined in an ISR change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct IsrChangeReplica {
+    pub broker: i32,
+    pub cause: IsrCause,
+    /// Its log end offset in the leader's state.
+    pub known_leo: Option<Offset>,
+    /// Milliseconds since it was last caught up (with `max-messages`: since its last fetch). `None`
+    /// if it never was under this leader.
+    pub since_caught_up_ms: Option<i64>,
+}
+
+/// One ISR change of one partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct IsrChange {
+    pub partition: usize,
+    pub kind: IsrChangeKind,
+    pub replicas: Vec<IsrChangeReplica>,
+    pub old_isr: Vec<i32>,
+    pub new_isr: Vec<i32>,
+    /// The leader's log end offset.
+    pub leo: Option<Offset>,
+    /// The high watermark after the change.
+    #[serde(rename = "hw")]
+    pub high_watermark: Option<Offset>,
+    pub by: IsrAuthor,
+}
