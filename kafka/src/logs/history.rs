@@ -177,6 +177,74 @@ pub struct History {
     by_name: HashMap<Name, Vec<usize>>,
 }
 
+/// Moves each line with an old and a new ISR before the first line that shows its partition epoch or a later one.
+///
+/// The clock of its writer is ahead, so it gets the time of that line. `entries` are and stay in order of time.
+pub(super) fn correct_skew(entries: &mut Vec<Entry>) {
+    #[derive(Default)]
+    struct Seen<'a> {
+        topic_id: Option<&'a String>,
+        proposal: Option<usize>,
+        /// Rising partition epochs, each with the index of its first line and of the proposal before that.
+        epochs: Vec<(i32, usize, Option<usize>)>,
+    }
+    let (mut partitions, mut moves) = (HashMap::<_, Seen<'_>>::new(), Vec::new());
+    for (index, entry) in entries.iter().enumerate() {
+        if let Event::Proposal(name, _) = &entry.event {
+            partitions.entry(name).or_default().proposal = Some(index);
+        }
+        let Event::State(
+            name,
+            state @ State {
+                partition_epoch: Some(epoch),
+                ..
+            },
+        ) = &entry.event
+        else {
+            continue;
+        };
+        let seen = partitions.entry(name).or_default();
+        if let Some(id) = &state.topic_id
+            && seen.topic_id.replace(id).is_some_and(|old| old != id)
+        {
+            seen.epochs.clear();
+        }
+        match seen
+            .epochs
+            .get(seen.epochs.partition_point(|it| it.0 < *epoch))
+        {
+            None => seen.epochs.push((*epoch, index, seen.proposal.take())),
+            Some(&(first_epoch, first, proposal)) if state.old_isr.is_some() => {
+                // The proposal for a later epoch also comes after this change.
+                let is_later = |&index: &usize| {
+                    let is_for_this = matches!(&entries[index].event, Event::Proposal(_, it) if Some(&it.to) == state.isr.as_ref());
+                    first_epoch > *epoch
+                        && !is_for_this
+                        && entry.at - entries[index].at <= SAME_EVENT_MS
+                };
+                let target = proposal.filter(is_later).unwrap_or(first);
+                // A controller logs some changes twice. Its own lines are in order.
+                let is_own =
+                    matches!(&entries[first].event, Event::State(_, it) if it.old_isr.is_some());
+                if !is_own && entry.at - entries[target].at <= SAME_EVENT_MS {
+                    moves.push((index, target, *epoch));
+                }
+            }
+            Some(_) => {}
+        }
+    }
+    if moves.is_empty() {
+        return;
+    }
+    let mut keys = Vec::from_iter((0..entries.len()).map(|index| (index, i32::MAX)));
+    for (index, target, epoch) in moves {
+        (entries[index].at, keys[index]) = (entries[target].at, (target, epoch));
+    }
+    let mut keyed = Vec::from_iter(keys.into_iter().zip(entries.drain(..)));
+    keyed.sort_by_key(|(key, _)| *key);
+    entries.extend(keyed.into_iter().map(|(_, entry)| entry));
+}
+
 /// Returns the outcome of each proposal that its leader's next line decides, by the index of its entry.
 fn outcomes(entries: &[Entry]) -> HashMap<usize, Status> {
     let (mut direct, mut confirming) = (HashSet::new(), HashSet::new());

@@ -6,10 +6,11 @@ use std::io::{self, BufRead, Read};
 use std::path::PathBuf;
 
 use super::Error;
+use super::history::correct_skew;
 use super::line::{Event, writer};
 use super::message::{Groups, Message, hash};
 use super::pattern::{LEVELS, Matches};
-use super::scan::{Period, has_shape, parse_time};
+use super::scan::{Period, between, has_shape, parse_time};
 use super::source::{log_files, open};
 
 /// Longer lines are truncated. No relevant line has this many bytes.
@@ -70,6 +71,7 @@ impl Input {
             result.map_err(|source| Error::Read { path, source })?;
         }
         reader.input.entries.sort_by_key(|entry| entry.at);
+        correct_skew(&mut reader.input.entries);
         Ok(Input {
             messages: reader.groups.sorted(),
             ..reader.input
@@ -130,6 +132,66 @@ fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
+/// Splits off an exception that follows the name of the logger in a paste, and its root cause.
+fn split_exception(line: &[u8]) -> [&[u8]; 3] {
+    let start = memchr::memchr_iter(b')', line).find(|&at| {
+        let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"._$".contains(byte);
+        let mut next = line[at + 1..]
+            .trim_ascii_start()
+            .split(|byte| !is_in_name(byte));
+        next.next()
+            .is_some_and(|word| word.contains(&b'.') && is_exception(&unescaped(word)))
+            && line[..at].iter().rfind(|byte| !is_in_name(byte)) == Some(&b'(')
+    });
+    let Some(start) = start.filter(|_| json_message(line).is_none()) else {
+        return [line, &[], &[]];
+    };
+    let (line, trace) = line.split_at(start + 1);
+    let cause = memchr::memmem::rfind(trace, b"Caused by: ").unwrap_or(trace.len());
+    [line, &trace[..cause], &trace[cause..]]
+}
+
+/// Returns the message field of a JSON record, with its escapes. The record may have a prefix, or be cut off.
+fn json_message(line: &[u8]) -> Option<&[u8]> {
+    let (prefix, record) = line.split_at(memchr::memchr(b'{', line)?);
+    let fields = ["\"message\"", "\"log\"", "\"msg\"", "\"MESSAGE\""];
+    let value = fields.iter().find_map(|field| {
+        let rest = &record[memchr::memmem::find(record, field.as_bytes())? + field.len()..];
+        rest.trim_ascii_start()
+            .strip_prefix(b":")?
+            .trim_ascii_start()
+            .strip_prefix(b"\"")
+    })?;
+    let mut end = 0;
+    while end < value.len() && value[end] != b'"' {
+        end += 1 + usize::from(value[end] == b'\\');
+    }
+    let value = value.get(..end).unwrap_or(value);
+    // JSON after a level is part of the message.
+    Matches::of(prefix)
+        .level
+        .is_none()
+        .then(|| value.strip_suffix(b"\\n").unwrap_or(value))
+}
+
+/// Returns the text after the level, without the other fields of a JSON record.
+fn message(line: &[u8], level: Option<usize>) -> String {
+    let text = unescaped(json_message(line).unwrap_or(line));
+    let after_level = level.and_then(|level| {
+        let (before, rest) = text.split_once(LEVELS[level])?;
+        let is_in_name = before.ends_with(|it: char| it == '_' || it.is_ascii_uppercase());
+        rest.strip_prefix(' ').filter(|_| !is_in_name)
+    });
+    after_level.unwrap_or(&text).trim().to_owned()
+}
+
+/// Returns the root cause that a JSON record has outside its message.
+fn json_exception(text: &str, message: &str) -> Option<String> {
+    let cause = from_exception(text.rsplit("Caused by: ").next()?)?;
+    let cause = between(between(cause, "", "\"")?, "", "\\n")?;
+    (!message.contains(cause)).then(|| cause.to_owned())
+}
+
 /// Removes the backticks around names in pasted logs, and the escapes of quotes in JSON logs.
 fn unescaped(line: &[u8]) -> Cow<'_, str> {
     match str::from_utf8(line) {
@@ -142,9 +204,16 @@ fn unescaped(line: &[u8]) -> Cow<'_, str> {
 
 /// Whether the line names the class of a Java exception, as the first line of a stack trace does.
 fn is_exception(line: &str) -> bool {
-    let is_class =
-        |word: &str| word.contains('.') && (word.ends_with("Exception") || word.ends_with("Error"));
-    line.split([' ', ':', '"', '\\']).any(is_class)
+    from_exception(line).is_some()
+}
+
+/// Returns the line from the first class of a Java exception on.
+fn from_exception(line: &str) -> Option<&str> {
+    let is_class = |word: &&str| {
+        word.contains('.') && (word.ends_with("Exception") || word.ends_with("Error"))
+    };
+    let class = line.split([' ', ':', '"', '\\']).find(is_class)?;
+    Some(&line[line.find(class)?..])
 }
 
 fn is_stack_frame(line: &str) -> bool {
@@ -156,6 +225,8 @@ fn is_stack_frame(line: &str) -> bool {
 struct Record {
     matches: Matches,
     text: String,
+    /// The part of `text` that is the same in every layout.
+    message: String,
     /// The number of its first line.
     line: u64,
     time: Option<i64>,
@@ -166,8 +237,9 @@ struct Record {
 
 impl Record {
     /// Adds line `number` if it continues the record, and returns whether it does.
-    fn extend(&mut self, text: &str, number: u64) -> bool {
-        let is_next = number == self.line + 1;
+    fn extend(&mut self, line: &[u8], text: &str, number: u64) -> bool {
+        // The parts of a paste have the same number.
+        let is_next = number <= self.line + 1;
         if self.events.is_none() && is_next && parse_time(text, 0).is_none() {
             // A paste may have broken the line in two.
             self.events = self
@@ -181,7 +253,7 @@ impl Record {
             return false;
         }
         if (is_next || text.contains("Caused by: ")) && is_exception(text) {
-            self.exception = Some(text.to_owned());
+            self.exception = Some(message(line, None));
             return true;
         }
         is_stack_frame(text)
@@ -215,14 +287,15 @@ impl Reader {
         let mut skipped = Vec::new();
         while read_line(file, &mut line)? {
             number += 1;
-            for line in split_joined(&line).filter(|line| !line.trim_ascii().is_empty()) {
+            let parts = split_joined(&line).flat_map(split_exception);
+            for line in parts.filter(|line| !line.trim_ascii().is_empty()) {
                 self.input.lines += 1;
                 let mut matches = Matches::of(line);
                 if matches.level.is_none() {
                     let text = unescaped(line.trim_ascii_end());
                     if record
                         .as_mut()
-                        .is_some_and(|record| record.extend(&text, number))
+                        .is_some_and(|record| record.extend(line, &text, number))
                     {
                         continue;
                     }
@@ -249,13 +322,17 @@ impl Reader {
                 }
                 skipped.clear();
                 let events = matches.parse(&text);
+                let message = message(line, matches.level);
+                let is_json = matches.is_message && json_message(line).is_some();
+                let exception = is_json.then(|| json_exception(&text, &message)).flatten();
                 record = Some(Record {
+                    message,
                     matches,
                     text,
                     line: number,
                     time,
                     events,
-                    exception: None,
+                    exception,
                 });
             }
         }
@@ -276,17 +353,34 @@ impl Reader {
 
     /// Returns whether the record was read before.
     fn is_copy(&mut self, record: &Record) -> bool {
-        let mut key = match record.events.as_deref() {
-            // A copy may have another prefix. Unlike a state, a proposal has no epoch that would reveal it.
+        let (level, text) = (record.matches.level, record.message.as_str());
+        let text = match level {
+            Some(_) => text,
+            None => from_exception(text).unwrap_or(text),
+        };
+        let (mut key, is_proposal) = match record.events.as_deref() {
+            // Unlike a state, a proposal has no epoch that would reveal a copy.
             Some([Event::Proposal(name, it)]) => {
-                hash((self.time, name, it.leader, &it.from, &it.to))
+                (hash((self.time, name, it.leader, &it.from, &it.to)), true)
             }
-            _ => hash((self.time, &record.text)),
+            _ => {
+                // Only the exception in a JSON record counts. A copy may lack one on the next line.
+                let exception = record
+                    .exception
+                    .as_ref()
+                    .filter(|it| record.text.contains(*it));
+                (hash((self.time, level, text, exception)), false)
+            }
         };
         if self.seen.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty) {
             return false;
         }
-        if record.matches.is_message || record.time.is_none() {
+        let may_repeat = record.matches.is_message || record.time.is_none();
+        // In one file, another prefix can mean another broker, as in the output of `docker compose logs`.
+        if !may_repeat && self.occurrences.insert(hash(&record.text), 1).is_some() {
+            return true;
+        }
+        if may_repeat || !is_proposal {
             let occurrences = self.occurrences.entry(key).or_default();
             *occurrences += 1;
             key = hash((key, occurrences));
@@ -305,6 +399,7 @@ impl Reader {
             return Ok(());
         }
         let Record {
+            message,
             matches,
             text,
             line,
@@ -318,7 +413,8 @@ impl Reader {
                 count: 1,
                 period: Period::of(time),
                 location: format!("{}:{line}", self.input.files[file].display()),
-                text,
+                brokers: writer(&text).into_iter().collect(),
+                text: message,
                 exception,
                 is_malformed: events.is_none(),
                 ..Message::default()
@@ -437,6 +533,94 @@ mod tests {
             Vec::from_iter(input.messages.iter().map(|it| it.count)),
             [40]
         );
+    }
+
+    #[test]
+    fn another_prefix_is_a_copy_unless_the_lines_are_interleaved() {
+        let lines = [
+            "[2026-03-01 00:01:00,000] INFO [Log partition=t-0, dir=/d] Truncating to offset 9",
+            "java.lang.OutOfMemoryError: heap",
+            "[2026-03-01 00:01:05,000] ERROR Disk failed",
+        ];
+        for (layout, count) in [
+            ("k | @", 1),
+            (r#"{"log":"@\n","a":1}"#, 1),
+            ("k1 | @\nk2 | @", 2),
+        ] {
+            let [log, copy] =
+                ["@", layout].map(|it| lines.map(|line| it.replace('@', line)).join("\n"));
+            let input = read(&[("a.log", log.as_bytes()), ("b.log", copy.as_bytes())]).unwrap();
+            assert_eq!(
+                (
+                    input.entries.len() as u64,
+                    input.messages.last().unwrap().count
+                ),
+                (count, count),
+                "{layout}"
+            );
+            assert_eq!((input.messages.len(), input.messages[0].count), (2, 1));
+        }
+    }
+
+    #[test]
+    fn a_message_and_its_exception_are_found_in_pastes_and_json() {
+        for (line, text, exception) in [
+            (
+                "@ INFO Retry (k.X) a.BError: heap @ INFO ok",
+                "a.BError: heap",
+                None,
+            ),
+            (
+                "@ WARN No (k.X)a.BError at a.B(B.java:1) Caused by: a.CError",
+                "No (k.X)",
+                Some("Caused by: a.CError"),
+            ),
+            (
+                r#"{"message": "@ ERROR No \"a\",\"b\"","c":"d"}"#,
+                r#"No "a","b""#,
+                None,
+            ),
+            (
+                r#"{"level":"WARN","message":"No","trace":"a.BError: c\n\tat d"}"#,
+                "No",
+                Some("a.BError: c"),
+            ),
+            (
+                r#"{"level":"ERROR","message":"A_ERROR b"}"#,
+                "A_ERROR b",
+                None,
+            ),
+            (
+                r#"@ WARN Got {"message":"a"}"#,
+                r#"Got {"message":"a"}"#,
+                None,
+            ),
+        ] {
+            let line = line.replace('@', "[2026-03-01 00:01:00,000]");
+            let found = &read(&[("a.log", line.as_bytes())]).unwrap().messages[0];
+            assert_eq!(
+                (&*found.text, found.exception.as_deref()),
+                (text, exception)
+            );
+        }
+    }
+
+    #[test]
+    fn the_clock_of_the_controller_does_not_change_the_isr_changes() {
+        for second in [0, 2, 4, 6] {
+            let log = format!(
+                "@{second},000] INFO partition change for t-0 with topic ID A: isr: [1, 2, 3, 4] -> [1, 2, 3], partitionEpoch: 6 -> 7\n\
+                 @{second},001] INFO partition change for t-0 with topic ID A: isr: [1, 2, 3] -> [1, 2], partitionEpoch: 7 -> 8\n\
+                 @1,000] INFO [Broker id=1] Leader t-0 starts at leader epoch 5 from offset 1 with partition epoch 8, ISR [1,2]\n\
+                 @3,000] INFO [Partition t-0 broker=1] Shrinking ISR from 1,2 to 1.\n\
+                 @5,000] INFO [Partition t-0 broker=1] ISR updated to 1 and version updated to 9"
+            );
+            let log = log.replace('@', "[2026-03-01 00:01:0");
+            let history =
+                crate::logs::History::of(&read(&[("a.log", log.as_bytes())]).unwrap().entries);
+            let changes = Vec::from_iter(history.changes.iter().flat_map(|it| it.replicas()));
+            assert_eq!(changes, [(4, false), (3, false), (2, false)], "{second}");
+        }
     }
 
     #[test]

@@ -5,9 +5,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde::Serialize;
 
-use super::line::writer;
 use super::pattern::LEVELS;
-use super::scan::{Period, after, id_after};
+use super::scan::{Period, id_after};
 
 /// The number of groups. It bounds the memory. Further wordings share one group for each level.
 const GROUPS_MAX: usize = 10_000;
@@ -42,10 +41,9 @@ pub struct Message {
 pub struct Groups(HashMap<u64, (usize, Message)>);
 
 impl Groups {
-    /// Adds one line. `line.text` has its whole text.
+    /// Adds one line. `line.text` has its whole message.
     pub fn add(&mut self, mut line: Message) {
-        line.brokers.extend(writer(&line.text));
-        let text = without_prefix(&line.text, line.level);
+        let text = line.text.as_str();
         let peers = ["leaderId=", " node ", "to broker "].map(|mark| id_after(text, mark));
         let exception = line.exception.as_deref();
         let kind = (line.level, line.is_malformed);
@@ -85,12 +83,6 @@ pub fn hash(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
-}
-
-fn without_prefix<'a>(line: &'a str, level: Option<&str>) -> &'a str {
-    let message = after(line, "\"message\":\"").unwrap_or(line);
-    let after_level = level.and_then(|level| after(message, level)?.strip_prefix(' '));
-    after_level.unwrap_or(message)
 }
 
 /// Returns the distinct words without a digit, so that lists of any length are alike.

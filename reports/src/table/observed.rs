@@ -36,24 +36,24 @@ pub fn observed(logs: &Logs) -> Vec<(String, Vec<u8>)> {
             })
         })
     });
-    // An empty `new_leader` means that there is none, so an unknown one gets no row.
-    let elections = history
-        .elections
-        .iter()
-        .filter(|it| it.to.is_some())
-        .map(|election| {
-            let name = &history.partitions[election.partition].name;
-            json!({
-                "time_ms": time(election.at),
-                "topic": name.topic,
-                "partition": name.number,
-                "old_leader": election.from.filter(|&id| id != NO_LEADER),
-                "new_leader": election.to.filter(|&id| id != NO_LEADER),
-                "leader_epoch": election.leader_epoch,
-                "partition_epoch": election.partition_epoch,
-                "unclean": election.is_unclean.then_some(true),
-            })
-        });
+    let elections = history.elections.iter().map(|election| {
+        let name = &history.partitions[election.partition].name;
+        let new_leader = match election.to {
+            Some(NO_LEADER) => Value::Null,
+            Some(id) => id.into(),
+            None => "unknown".into(),
+        };
+        json!({
+            "time_ms": time(election.at),
+            "topic": name.topic,
+            "partition": name.number,
+            "old_leader": election.from.filter(|&id| id != NO_LEADER),
+            "new_leader": new_leader,
+            "leader_epoch": election.leader_epoch,
+            "partition_epoch": election.partition_epoch,
+            "unclean": election.is_unclean.then_some(true),
+        })
+    });
     let truncations = logs.truncations.iter().map(|truncation| {
         json!({
             "time_ms": time(truncation.time_ms),

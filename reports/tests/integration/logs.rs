@@ -227,6 +227,7 @@ fn without_a_controller_a_removal_is_only_proposed() {
 #[test]
 fn a_lost_partition_has_truncations_below_the_high_watermark() {
     let logs = Logs::read(&["tests/logs/removed-replica".into()]).unwrap();
+    assert_eq!(logs.history.elections[1].at, Some(1_798_201_880_244));
     assert!(
         facts(&logs).contains("cut:2:100 cut:3:100"),
         "{}",
@@ -332,6 +333,9 @@ fn leader_changes_are_found_in_the_lines_of_one_node() {
         ])),
         "1>? ?>1"
     );
+    let tables = document::logs_files(&read_lines(&[&role("Leader", 5), &role("Follower", 6)]));
+    let (_, csv) = tables.iter().find(|it| it.0 == "leadership.csv").unwrap();
+    assert!(String::from_utf8_lossy(csv).contains(",t,0,1,unknown,6,"));
     let late = "INFO UNCLEAN partition change for t-0 with topic ID a: leader: 3 -> 1, leaderEpoch: 0 -> 1, partitionEpoch: 3 -> 4";
     assert_eq!(
         facts(&read_lines(&[&format!("{UPDATED}0"), late])),
