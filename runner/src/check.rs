@@ -38,6 +38,13 @@ pub enum CheckKind {
     Probe,
 }
 
+impl CheckKind {
+    /// Whether the scenario states such checks.
+    pub fn is_users(self) -> bool {
+        matches!(self, CheckKind::Expectation | CheckKind::Invariant)
+    }
+}
+
 /// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

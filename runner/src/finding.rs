@@ -41,11 +41,6 @@ impl Finding {
         findings
     }
 
-    /// Whether it is an expectation or an invariant. These are about the user's own cluster.
-    pub fn is_users(&self) -> bool {
-        matches!(self.kind, CheckKind::Expectation | CheckKind::Invariant)
-    }
-
     /// Whether `name` is its cause, its property, or `PROPERTY:CAUSE`.
     pub fn is_named(&self, name: &str) -> bool {
         name == self.cause || name == self.property || name == self.to_string()

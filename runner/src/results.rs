@@ -15,6 +15,8 @@ use crate::{
 /// A larger sweep keeps only the metrics that summaries show, and no built-in property that passed. The CSV files have all metrics.
 const FULL_CELLS_MAX: usize = 1_000;
 
+const INTERRUPTED: &str = "the runs were interrupted";
+
 const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and about \
                                  the scenario's own faults, violations and sweeps";
 
@@ -163,10 +165,44 @@ impl Results {
                 )
             })
             .collect();
-        cell.outcome = Outcome::of(&totals);
+        let mut missing = Vec::new();
         if cell.runs < plan.seeds.count {
-            cell.outcome = cell.outcome.max(Outcome::Incomplete);
+            let evidence = format!("{} runs of the cell finished", cell.runs);
+            missing.push(Check::new(
+                CheckKind::Completion,
+                INTERRUPTED,
+                Status::Undecided,
+                evidence,
+            ));
         }
+        // The scenario's own sweep has its own expectations. Otherwise, a strict replay of this cell would skip the same ones.
+        let is_covered = plan.scenario.sweep().is_some()
+            && totals
+                .iter()
+                .any(|it| it.check.kind == CheckKind::Expectation);
+        if plan.strict && !plan.axes.is_empty() && !is_covered {
+            for expectation in plan.scenario.expectations() {
+                let (name, place) = (expectation.that(), plan.scenario.location_of(expectation));
+                if expectation.is_under(plan.profile(number))
+                    && !expectation.is_only_for_sweeps()
+                    && !totals
+                        .iter()
+                        .any(|it| it.check.name == name && it.check.place == place)
+                {
+                    let reason = "it applies only to the cluster as written in the scenario file";
+                    missing.push(Check {
+                        place,
+                        ..Check::new(CheckKind::Expectation, name, Status::NotTested, reason)
+                    });
+                }
+            }
+        }
+        totals.extend(
+            missing
+                .into_iter()
+                .map(|check| CheckTotal::new(check, plan.strict)),
+        );
+        cell.outcome = Outcome::of(&totals);
         let is_large = plan.cells() > FULL_CELLS_MAX;
         if is_large {
             let asked = plan.asked_metrics();
@@ -211,7 +247,7 @@ impl Results {
         let (name, status) = if is_complete {
             ("all runs finished", Status::Held)
         } else {
-            ("the runs were interrupted", Status::Undecided)
+            (INTERRUPTED, Status::Undecided)
         };
         let planned = if plan.budget.is_some() {
             String::new()

@@ -69,7 +69,12 @@ impl Moments {
         if SHARES.iter().any(|share| share.name == metric) {
             wilson_interval((self.mean * self.count as f64).round() as u64, self.count)
         } else {
-            self.mean_interval()
+            // The interval of a rare count would reach below 0.
+            let floor = if self.min()? >= 0.0 { 0.0 } else { f64::MIN };
+            self.mean_interval().map(|it| Interval {
+                low: it.low.max(floor),
+                ..it
+            })
         }
     }
 
@@ -150,11 +155,6 @@ impl Quantiles {
                 *self.counts.entry(key >> BINNED_BITS).or_default() += count;
             }
         }
-    }
-
-    /// Whether no value was binned.
-    pub fn is_exact(&self) -> bool {
-        !self.is_binned
     }
 
     /// The quantile of a share from 0 to 1, interpolated between the two nearest observations
@@ -308,7 +308,7 @@ mod tests {
             seen.add((index * 7_919 % 200_000) as f64 - 100_000.0);
         }
         assert!(
-            !seen.is_exact() && seen.counts.len() < 40_000,
+            seen.is_binned && seen.counts.len() < 40_000,
             "{}",
             seen.counts.len()
         );

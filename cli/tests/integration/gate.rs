@@ -146,6 +146,33 @@ fn an_expectation_about_other_cells_has_not_held() {
     run_in(&lab, "replay s.toml --strict").code(3);
     run_in(&lab, "sweep s.toml --vary min.insync.replicas=2,3")
         .out_has("No expectation applies to 1 cell");
+    lab.write("s.toml", format!("{gate}\ncells = 'as-written'"));
+    run_in(&lab, "replay s.toml --strict --set brokers=4").code(3);
+    run_in(&lab, "sweep s.toml --strict --vary brokers=3,4")
+        .code(3)
+        .out_has("1 of 2 cells pass");
+}
+
+#[test]
+fn a_run_that_ends_just_after_a_cut_does_not_pass_no_loss() {
+    let lab = lab();
+    let text = lab.read("no-expectation.toml");
+    let cluster = text.split("kind =").next().unwrap();
+    let rest =
+        "at = '10s'\nfor = '30s'\n[[expect]]\nthat = 'x'\nmetric = 'records_lost'\nequals = 0";
+    for peers in ["2, 3, 'controller'", "2, 3", "'controller'"] {
+        lab.write(
+            "s.toml",
+            format!("{cluster}kind = 'partition'\nfrom = 1\nto = [{peers}]\n{rest}"),
+        );
+        let command = "replay s.toml --strict --no-files";
+        run_in(&lab, command).code(0);
+        run_in(
+            &lab,
+            &format!("{command} --set producer.app.acks=1 --duration 10500ms"),
+        )
+        .code(3);
+    }
 }
 
 #[test]

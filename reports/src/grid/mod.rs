@@ -35,19 +35,7 @@ impl Estimate {
         } else {
             (values.mean(), values.interval(metric))
         };
-        // The interval of a rare count can reach below 0.
-        let floor = if values.min() >= Some(0.0) {
-            0.0
-        } else {
-            f64::MIN
-        };
-        Estimate {
-            value,
-            interval: interval.map(|it| Interval {
-                low: it.low.max(floor),
-                ..it
-            }),
-        }
+        Estimate { value, interval }
     }
 
     /// Formats it as `6.2 ± 1.2`, as `0.4 (0 to 1.1)` if the interval is not symmetric, or as a dash without a value.

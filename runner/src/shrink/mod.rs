@@ -165,8 +165,8 @@ pub fn shrink_with(
     let fails = |candidate: &Scenario, seed| oracle.fails(candidate, seed);
     let mut search = Search::new(start, &fails, SEARCH_SEEDS, control.stop);
     search.keeps_promises = oracle.has_unknown_cause();
-    search.keeps_settings = finding.is_users();
-    if !finding.is_users() {
+    search.keeps_settings = finding.kind.is_users();
+    if !finding.kind.is_users() {
         times::add_slack(&mut search);
     }
     search.repeat(&PASSES);

@@ -77,7 +77,7 @@ impl<'a> Oracle<'a> {
             runs: Counter::new(1),
             virtual_ns: Counter::new(0),
         };
-        if finding.is_users() {
+        if finding.kind.is_users() {
             let holds = oracle.holds_without_faults(original, original.seed());
             oracle.fails_without_faults = holds == Some(false);
             oracle.guard = match holds {
@@ -129,7 +129,7 @@ impl<'a> Oracle<'a> {
 
     /// Fewer replicas or a longer fault would fail an expectation or invariant that the user's cluster may meet.
     fn is_easier_to_fail(&self, candidate: &Scenario) -> bool {
-        self.finding.is_users()
+        self.finding.kind.is_users()
             && (longest_fault(candidate) > longest_fault(&self.original)
                 || fewest_replicas(candidate) < fewest_replicas(&self.original)
                 || !factors(candidate).is_subset(&factors(&self.original)))

@@ -5,7 +5,7 @@ use isrlab_sim::cluster::spec::{
     Arrivals, ConsumerSpec, LinkEnd, LinkOverride, LinkSpec, MirrorSpec, PartitionRef, Partitioner,
     ProducerSpec,
 };
-use isrlab_sim::engine::SimDuration;
+use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::ClientProfile;
 
@@ -47,6 +47,8 @@ pub(super) fn build(
             "a partition that no mirror copies to the source",
         );
     }
+    let link = blueprint.file.links.get("producer");
+    let link_latency = link.and_then(|link| Some(Distribution::from(link.latency?).mean()));
     let producers = blueprint.producers.iter().map(|producer| &producer.name);
     let mut clients = producers.chain(
         blueprint
@@ -90,7 +92,11 @@ pub(super) fn build(
         target,
         consumer: (blueprint.file.consumers.len() + earlier.len()) as u32,
         producer: (blueprint.producers.len() + earlier.len()) as u32,
-        source_latency: or_millis(table.source_latency, 0),
+        source_latency: table
+            .source_latency
+            .map(Into::into)
+            .or(link_latency)
+            .unwrap_or_default(),
         poll_interval: or_millis(table.poll_interval, 0),
         flush_interval: or_millis(table.offset_flush_interval_ms, 60_000),
         sample_interval: or_millis(table.lag_refresh_interval, 15_000),

@@ -76,11 +76,11 @@ const DEFAULTS: [(&str, &[&str]); 5] = [
     ("settings", &["settings", "broker", "topic", "share-group"]),
     ("machine", &["machine", "broker"]),
     ("link.follower", &["link"]),
-    ("link.producer", &["link"]),
+    ("link.producer", &["link", "mirror"]),
     ("link.rack", &["link"]),
 ];
 
-/// Whether the table `name`, from one of the sections in [`DEFAULTS`], takes values from `defaults`.
+/// Whether the link `name` takes values from `defaults`.
 fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
     let has = |key: &str| table.contains_key(key);
     match defaults {
@@ -108,8 +108,11 @@ fn two_way_key(key: &str) -> Option<&'static str> {
 }
 
 /// Returns the keys that take precedence over a default, in its table or in a more specific one.
-fn stronger_keys(key: &str) -> Vec<&str> {
+fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
     match key {
+        _ if section == "mirror" && key.ends_with("latency") => {
+            vec!["source.latency", "target.latency"]
+        }
         "latency" => vec![key, "request.latency", "response.latency"],
         "network.bandwidth" => vec![key, "network.inbound", "network.outbound"],
         "log.retention.hours" => vec!["log.retention.minutes", "log.retention.ms", "retention.ms"],
@@ -165,11 +168,16 @@ pub(super) fn resolve_precedence(
             };
             for (name, table) in tables {
                 join_dotted_keys(table, SchemaNode::section(section), section)?;
-                if !inherits(&name, table, defaults) {
+                if section == "link" && !inherits(&name, table, defaults) {
                     continue;
                 }
                 let two_way = two_way_key(key.get_ref());
-                for stronger in stronger_keys(key.get_ref()).into_iter().chain(two_way) {
+                // A mirror has no key for one direction, so it must keep its value for both.
+                let is_replaceable = section != "mirror" || two_way.is_none();
+                for stronger in stronger_keys(section, key.get_ref())
+                    .into_iter()
+                    .chain(two_way)
+                {
                     let is_two_way = Some(stronger) == two_way;
                     let own = (table.get(stronger))
                         .filter(|_| !(is_two_way && table.contains_key(&key)))
@@ -177,7 +185,7 @@ pub(super) fn resolve_precedence(
                     let Some(own) = own.filter(|&own| value_at(own) != value_at(span)) else {
                         continue;
                     };
-                    if !own.is_override() && is_from_library()
+                    if is_replaceable && !own.is_override() && is_from_library()
                         || is_property(own) && !is_property(span)
                     {
                         if is_two_way {

@@ -244,8 +244,7 @@ fn compare_metric(
     let value = (metric.value)(summary);
     let so_far = metric.time_so_far(summary);
     // Other expectations describe the run as written, which may end in an outage on purpose.
-    let is_count = matches!(min, Some(MetricValue::Count(_)));
-    let expects_harm = (is_count || min == max) && min.is_some_and(|min| min.as_f64() > 0.0);
+    let expects_harm = min == max && min.is_some_and(|min| min.as_f64() > 0.0);
     let is_gate = *cells != Cells::AsWritten && !expects_harm;
     let is_limit = is_gate || min.is_none() || length.is_shorter();
     let open_wait = max

@@ -73,6 +73,8 @@ const PLUGIN_PREFIXES: [&str; 4] = ["confluent.", "cruise.control.", "rlmm.", "r
 const ENV_FILE_HELP: &str =
     "`env_file` is not read; pass the output of `docker compose config` instead";
 
+const OTHER_NAME: &str = "the file has it under a name that Kafka lacks";
+
 const AMBIGUOUS_HELP: &str = "the file fits both a broker and a client, and only the brokers got it; \
     add `node.id` to a broker's file, or the prefix `producer.` or `consumer.` to a client's settings";
 
@@ -155,7 +157,7 @@ impl Properties {
         SchemaNode::section("settings").key(name).is_some()
     }
 
-    /// Returns those of the used settings that at least one of the `profiles` has.
+    /// Returns those of the used settings that at least one of the `profiles` has, except ambiguous ones.
     pub fn used_under(&self, profiles: &[Profile]) -> Vec<(String, String)> {
         let mut used = self.used.clone();
         used.retain(|(name, _)| {
@@ -163,6 +165,9 @@ impl Properties {
                 .iter()
                 .any(|it| has_setting(name, it) && has_effect(name, it))
         });
+        for ambiguous in self.unused.iter().filter(|it| it.reason == AMBIGUOUS_HELP) {
+            used.retain(|(name, _)| *name != ambiguous.name);
+        }
         used
     }
 
@@ -300,9 +305,10 @@ impl Properties {
             found.sections
         } else {
             let entries = java::entries(text, 1);
-            if let Some(Entry { name, line, .. }) = ambiguous_entry(&entries, scenario) {
+            for Entry { name, line, .. } in ambiguous_entries(&entries, scenario) {
                 let place = format!("{file}:{line}");
-                self.file_notes.push(format!("{file}: {AMBIGUOUS_HELP}"));
+                self.file_notes
+                    .push(format!("{place}: {name}: {AMBIGUOUS_HELP}"));
                 self.unused
                     .push(UnusedSetting::new(name, &place, AMBIGUOUS_HELP));
             }
@@ -470,19 +476,21 @@ impl Properties {
         let names = setting_names().chain(LIBRDKAFKA_NAMES.map(|it| it.0));
         let is_plugin = PLUGIN_PREFIXES.iter().any(|it| name.starts_with(it));
         let is_checked = !is_plugin && self.unknown.len() < SUGGESTIONS_MAX;
-        let meant = is_checked.then(|| replication_setting_in(name)).flatten();
+        let meant = is_checked.then(|| setting_in(name)).flatten();
         let near = meant.or_else(|| is_checked.then(|| nearest(name, names)).flatten());
         if let Some(meant) = meant {
-            self.add_unused(
-                meant,
-                place,
-                "the file has it under a name that Kafka lacks",
-            );
+            self.unused
+                .push(UnusedSetting::new(meant, place, OTHER_NAME));
         } else if let Some(near) =
             near.filter(|near| is_typo_of(name, near) || !is_not_simulated(near))
         {
-            self.unused
-                .push(UnusedSetting::new(near, place, "its name is misspelt"));
+            let has_prefix = name.ends_with(&format!(".{near}"));
+            let reason = if has_prefix {
+                OTHER_NAME
+            } else {
+                "its name is misspelt"
+            };
+            self.unused.push(UnusedSetting::new(near, place, reason));
         } else if self.unknown.len() == SUGGESTIONS_MAX {
             self.unused.push(UnusedSetting::new(
                 "an unknown name",
@@ -537,9 +545,9 @@ pub(crate) fn looks_like_settings(text: &str) -> bool {
     (java::entries(text, 1).iter()).any(|entry| is_known(&setting_name(&entry.name)))
 }
 
-/// Returns the setting about replication that an unknown name abbreviates, or has after a prefix
-/// such as `spring.kafka.producer.`.
-fn replication_setting_in(name: &str) -> Option<&'static str> {
+/// Returns the setting that an unknown name abbreviates, or has after a prefix
+/// such as `spring.kafka.producer.`. `None` if the setting cannot change the result.
+fn setting_in(name: &str) -> Option<&'static str> {
     if name == "min.isr" {
         return Some("min.insync.replicas");
     }
@@ -547,32 +555,39 @@ fn replication_setting_in(name: &str) -> Option<&'static str> {
         .trim_end_matches(']')
         .to_lowercase()
         .replace(['-', '_', '['], ".");
+    // Other libraries also have names such as `retries`.
+    let is_spring =
+        name.starts_with("spring.") && name.contains(".kafka.") && !name.contains(".admin.");
     // Plugins have a `replication.factor` for their own topics.
     setting_names()
-        .filter(|it| concerns_replication(it) && *it != "replication.factor")
-        .find(|it| {
+        .filter(|it| *it != "replication.factor")
+        .filter(|it| concerns_replication(it) || is_spring && !is_not_simulated(it))
+        .filter(|it| {
             name.strip_suffix(it)
                 .is_some_and(|rest| rest.ends_with('.'))
         })
+        .max_by_key(|it| it.len())
 }
 
-/// Returns the first simulated setting of a file that fits both a broker and a client of the scenario.
-fn ambiguous_entry<'a>(entries: &'a [Entry], scenario: &ScenarioFile) -> Option<&'a Entry> {
+/// Returns the simulated client settings of a file that fits both a broker and a client of the scenario.
+fn ambiguous_entries<'a>(entries: &'a [Entry], scenario: &ScenarioFile) -> Vec<&'a Entry> {
     let known = || {
         entries
             .iter()
             .filter(|it| is_known(&setting_name(&it.name)))
     };
     let fits = |owner| known().all(|it| is_setting_of(owner, &it.name));
-    CLIENTS
+    let ambiguous = CLIENTS
         .into_iter()
         .filter(|&client| {
             fits(BROKER) && fits(client) && !client_names(scenario, client).is_empty()
         })
-        .find_map(|client| {
-            let mut names = known().filter(|it| it.name != "compression.type");
-            names.find(|it| SchemaNode::section(client).key(&it.name).is_some())
+        .flat_map(|client| {
+            known().filter(move |it| SchemaNode::section(client).key(&it.name).is_some())
         })
+        .filter(|it| it.name != "compression.type");
+    let last = BTreeMap::from_iter(ambiguous.map(|it| (&it.name, it)));
+    last.into_values().collect()
 }
 
 fn is_typo_of(name: &str, known: &str) -> bool {

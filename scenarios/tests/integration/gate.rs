@@ -223,6 +223,23 @@ fn a_default_that_a_link_or_broker_of_the_user_hides_is_unused() {
 }
 
 #[test]
+fn a_default_latency_applies_to_a_mirror_or_is_unused() {
+    let library = Scenario::from_library("mirror-backlog").unwrap();
+    let own = Scenario::parse(&format!("# Mine.\n{}", library.source_text()), "own").unwrap();
+    for (scenario, pair, keeps_latency, unused) in [
+        (&library, "latency=7ms", false, 0),
+        (&library, "request.latency=7ms", true, 1),
+        (&own, "latency=7ms", true, 1),
+        (&own, "bandwidth=1GB", true, 0),
+    ] {
+        let scenario = set(scenario, &format!("link.producer.{pair}"));
+        let latency = scenario.file().mirrors[0].target_latency;
+        assert_eq!(latency.is_some(), keeps_latency, "{pair}");
+        assert_eq!(scenario.unused_settings(&[]).len(), unused, "{pair}");
+    }
+}
+
+#[test]
 fn a_setting_about_replication_applies_or_is_unused() {
     let folder = tempfile::tempdir().unwrap();
     let read = |text: &str| {
@@ -270,6 +287,20 @@ fn a_setting_about_replication_applies_or_is_unused() {
         let unused = read(text).0.unused_settings(&[]);
         let names = String::from_iter(unused.into_iter().map(|it| it.name));
         assert_eq!(names, expected, "{text}");
+    }
+    for (other_line, used) in [("", 0), ("node.id=1", 1)] {
+        let (scenario, properties) = read(&format!("request.timeout.ms=60000\n{other_line}"));
+        assert_eq!(properties.used_under(scenario.selected()).len(), used);
+    }
+    for (key, name) in [
+        ("properties.request.timeout.ms", "request.timeout.ms"),
+        ("properties[request.timeout.ms]", "request.timeout.ms"),
+        ("batch-size", "batch.size"),
+    ] {
+        let (scenario, _) = read(&format!("linger.ms=5\nspring.kafka.producer.{key}=1"));
+        let unused = scenario.unused_settings(&[]).remove(0);
+        assert_eq!(unused.name, name);
+        assert!(unused.reason.contains("Kafka lacks"), "{unused:?}");
     }
     assert_eq!(min_isr(&read(chart).0), Some(3));
     assert!(read(strimzi).1.notes(&[])[0].contains("--profile selects"));

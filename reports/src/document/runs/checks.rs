@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use isrlab_runner::{Check, CheckKind, CheckTotal, Outcome, Results, Status};
+use isrlab_runner::{CheckKind, CheckTotal, Outcome, Results, Status};
 use itertools::Itertools;
 
 use super::headline::has_true_summary;
@@ -36,11 +36,6 @@ pub fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
     groups(results, |total| {
         total.outcome > Outcome::Passed && total.check.kind != CheckKind::Harm
     })
-}
-
-/// Whether the scenario states it.
-pub fn is_users(check: &Check) -> bool {
-    matches!(check.kind, CheckKind::Expectation | CheckKind::Invariant)
 }
 
 pub fn blocks(results: &Results) -> Vec<Block> {
@@ -113,7 +108,7 @@ pub fn blocks(results: &Results) -> Vec<Block> {
         (!results.is_complete())
             .then(|| "The same command continues the runs, unless it writes no files.".to_owned()),
     ];
-    let own = held.iter().filter(|totals| is_users(&totals[0].check));
+    let own = held.iter().filter(|totals| totals[0].check.kind.is_users());
     vec![
         Block::Items(items),
         Block::Note(sentences.into_iter().flatten().join(" ")),

@@ -169,7 +169,7 @@ pub fn checked_cells(results: &Results) -> usize {
     let own = results
         .checks
         .iter()
-        .filter(|it| super::checks::is_users(&it.check));
+        .filter(|it| it.check.kind.is_users() && it.runs > 0);
     own.filter_map(|total| total.cell).dedup().count()
 }
 

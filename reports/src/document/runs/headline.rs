@@ -225,12 +225,18 @@ fn harm_clause(grid: &Grid<'_>, name: &str, cells: &[&CellResult]) -> String {
             .iter()
             .filter_map(|cell| cell.metric(name).max())
             .fold(0.0, f64::max);
+        let has_value = clause.contains("{}");
         let clause = fill(clause, &wording::value(name, most), true);
         if cells.len() == grid.results.plan.cells() {
             return clause;
         }
+        let worst = if has_value && cells.len() > 1 {
+            "the worst of "
+        } else {
+            ""
+        };
         format!(
-            "{clause} in {}{}{}",
+            "{clause} in {worst}{}{}{}",
             counted(cells.len(), "cell"),
             under(grid.results, cells),
             grids::only_with(grid, cells)

@@ -5,6 +5,8 @@ use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Acks;
 
+const PENDING_CHANGE: &str = "a leader or an ISR was about to change";
+
 impl Metric {
     /// Describes the open wait that can still take the metric above `limit`, as a clause.
     pub fn open_wait(&self, summary: &RunSummary, limit: MetricValue) -> Option<String> {
@@ -14,8 +16,6 @@ impl Metric {
         );
         let exceeds_limit = |nanos| MetricValue::Nanos(nanos).as_f64() > limit.as_f64();
         let outage_ns = summary.unavailable_max_ns.max(summary.commit_stall_max_ns);
-        // A leader that only rejects writes is not about to be replaced.
-        let may_elect = partitions.under_min_isr == 0 || partitions.offline > 0;
         let (is_open, state) = match self.name {
             // A short `delivery.timeout.ms` would otherwise hide an outage of any length.
             "produce_wait_ms_max" | "produce_stalled_ms"
@@ -38,23 +38,21 @@ impl Metric {
                 let mut used = summary.history.latency_by_acks.iter();
                 let has_weak_acks = used.any(|(acks, _)| *acks != Acks::All);
                 (
-                    (summary.ends_unavailable && may_elect)
-                        || (summary.ends_stalled && has_weak_acks),
+                    summary.ends_before_change || (summary.ends_stalled && has_weak_acks),
                     "an outage that can lose records was not over",
                 )
             }
             // The ISR of a dead broker has not shrunk yet.
-            "isr_shrinks" | "leader_changes" if summary.ends_unavailable && may_elect => {
-                (true, "a partition was still not writable")
-            }
+            "leader_changes" => (summary.ends_before_election, PENDING_CHANGE),
+            "isr_shrinks" => (summary.ends_before_change, PENDING_CHANGE),
             "under_replicated_ms"
             | "under_replicated_clock_ms"
             | "under_min_isr_ms"
             | "under_min_isr_clock_ms"
             | "at_min_isr_ms"
-                if summary.ends_unavailable =>
+                if summary.ends_before_change =>
             {
-                (true, "a partition was still not writable")
+                (true, PENDING_CHANGE)
             }
             "produce_wait_ms_max" | "produce_stalled_ms" | "records_delayed" => {
                 (records.stuck > 0, "records were still waiting")

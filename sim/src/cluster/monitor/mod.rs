@@ -740,6 +740,7 @@ impl Monitor {
         for partition in view.partitions() {
             self.report_outage(partition, out);
             self.count_isr_time(partition, out);
+            self.record_pending_change(view, partition, now);
             let state = &self.partitions[partition];
             if !state.is_writable(now) {
                 self.stats.ends_unavailable = true;

@@ -485,6 +485,12 @@ impl Network {
         })
     }
 
+    /// Whether a network partition separates a broker from the controller.
+    pub fn is_cut_from_controller(&self, broker: BrokerId) -> bool {
+        let ends = [Node::Broker(self.brokers[broker].id), Node::Controller];
+        self.is_stalled(&ends, |kind| matches!(kind, FaultKind::Partition { .. }))
+    }
+
     /// Whether network partitions separate a broker from all of the first `producers` clients.
     pub fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
         let is_separated = |producer| {

@@ -54,6 +54,10 @@ pub struct RunSummary {
     pub replicas_left_at_end: u64,
     /// Whether a partition could not be written when the run ended.
     pub ends_unavailable: bool,
+    /// Whether a fault was about to change a leader or an ISR when the run ended.
+    pub ends_before_change: bool,
+    /// Whether a leader was missing, down or cut off when the run ended.
+    pub ends_before_election: bool,
     /// Whether a high watermark was stalled when the run ended.
     pub ends_stalled: bool,
     /// The longest stall of a high watermark that blocked `acks=all` writes. Deposed leaders do not count.
