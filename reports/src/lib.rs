@@ -31,6 +31,7 @@ mod group;
 pub mod human;
 pub mod observer;
 pub mod recording;
+pub mod run_log;
 pub mod story;
 pub mod table;
 pub mod trace;

@@ -1,0 +1,264 @@
+//! Collects the events of a run.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use isrlab_runner::layout::Layout;
+use isrlab_sim::cluster::spec::Node;
+use isrlab_sim::cluster::{Change, Event, Interest, Observer, ReplicaSample, Sample, SentMessage};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::RecordEvent;
+use isrlab_sim::protocol::{Offset, TimeMs};
+
+use super::downsampler::Downsampler;
+
+/// The maximum length of each list of events in a [`RunLog`].
+pub const EVENTS_MAX: usize = 500_000;
+/// Errors that are closer together than this form one burst.
+pub(super) const BURST_GAP: SimDuration = SimDuration::from_secs(1);
+
+/// The changes and samples of one run. Lists are sorted by time.
+#[derive(Default)]
+pub struct RunLog {
+    pub layout: Arc<Layout>,
+    pub changes: Vec<(SimTime, Change)>,
+    pub bursts: Vec<Burst>,
+    /// The time of the first event that did not fit; see [`EVENTS_MAX`].
+    pub cut_at: Option<SimTime>,
+    /// By partition. Downsampling keeps the highest lags.
+    pub samples: Vec<Downsampler<PartitionSample, 2>>,
+    /// By broker id: the milliseconds since the controller last heard from it.
+    pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
+    /// Only those that a [`Window`] selects.
+    pub records: Vec<(SimTime, RecordEvent)>,
+    /// Only those that a [`Window`] selects.
+    pub messages: Vec<Message>,
+    /// The samples that found another membership than the one before: time, partition, slot, and the new one.
+    pub(super) memberships: Vec<(SimTime, usize, usize, Option<bool>)>,
+    /// The latest membership, by partition and slot.
+    members: Vec<Vec<Option<bool>>>,
+    /// The number of points that a series keeps.
+    points_max: usize,
+    window: Option<Window>,
+    /// Indexes into `bursts`, by partition and error.
+    latest_bursts: BTreeMap<(usize, Option<&'static str>), usize>,
+    /// Indexes into `messages`, by message id.
+    in_flight: BTreeMap<u32, usize>,
+}
+
+/// A part of a run that is recorded in detail. Sampling starts with it.
+pub struct Window {
+    pub time: Range<SimTime>,
+    /// Selects the record events to keep.
+    pub records: Option<RecordFilter>,
+    /// Returns the kind of a message that leaves its node at this time, or `None` to skip it.
+    pub messages: Option<MessageFilter>,
+}
+
+type RecordFilter = Box<dyn FnMut(&RecordEvent) -> bool + Send + Sync>;
+type MessageFilter =
+    Box<dyn FnMut(SimTime, &SentMessage<'_>) -> Option<&'static str> + Send + Sync>;
+
+/// A message in a [`Window`].
+#[derive(Clone, Debug)]
+pub struct Message {
+    pub sent: SimTime,
+    pub arrived: Option<SimTime>,
+    pub from: Node,
+    pub to: Node,
+    pub kind: &'static str,
+}
+
+/// The part of a [`Sample`] that is kept.
+#[derive(Clone, Debug)]
+pub struct PartitionSample {
+    pub at: SimTime,
+    /// −1 if the partition has no leader.
+    pub leader: i32,
+    pub high_watermark: Offset,
+    pub replicas: Vec<ReplicaSample>,
+}
+
+/// Produce errors of one kind and partition, at most a second apart.
+#[derive(Clone, Copy, Debug)]
+pub struct Burst {
+    pub partition: usize,
+    /// Kafka's name for the error of a failed attempt; `None` for batches that failed permanently.
+    pub error: Option<&'static str>,
+    pub from: SimTime,
+    pub until: SimTime,
+    pub count: u64,
+    /// When the first of the batches was created.
+    pub created: SimTime,
+}
+
+impl RunLog {
+    /// Creates a log without samples.
+    pub fn new(layout: Arc<Layout>) -> Self {
+        RunLog {
+            layout,
+            ..RunLog::default()
+        }
+    }
+
+    /// Also keeps samples. `runs` logs share one memory budget.
+    pub fn with_samples(mut self, runs: usize) -> Self {
+        let partitions = &self.layout.partitions;
+        let samples_max = (600_000 / (runs * partitions.len()).max(1)).clamp(30, 6_000);
+        self.samples = partitions
+            .iter()
+            .map(|_| Downsampler::new(samples_max))
+            .collect();
+        self.members = partitions
+            .iter()
+            .map(|it| vec![Some(true); it.brokers.len()])
+            .collect();
+        self.points_max = (150_000 / runs.max(1)).clamp(600, 6_000);
+        self
+    }
+
+    /// Also keeps the records and messages that `window` selects.
+    pub fn with_window(self, window: Window) -> Self {
+        RunLog {
+            window: Some(window),
+            ..self
+        }
+    }
+
+    /// Returns whether a list of this length may grow. If not, the log is cut.
+    fn has_room(&mut self, at: SimTime, length: usize) -> bool {
+        if length >= EVENTS_MAX {
+            self.cut_at.get_or_insert(at);
+        }
+        length < EVENTS_MAX
+    }
+
+    fn add_record(&mut self, at: SimTime, record: &RecordEvent) {
+        if let Some(Window {
+            time,
+            records: Some(selects),
+            ..
+        }) = &mut self.window
+            && time.contains(&at)
+            && selects(record)
+            && self.has_room(at, self.records.len())
+        {
+            self.records.push((at, *record));
+        }
+        let (batch, error, age_ns) = match *record {
+            RecordEvent::Failed { batch, age_ns, .. } => (batch, None, age_ns),
+            RecordEvent::AttemptFailed {
+                batch,
+                error: Some(error),
+                age_ns,
+                ..
+            } => (batch, Some(error.name()), age_ns),
+            _ => return,
+        };
+        let partition = batch.stream.partition as usize;
+        let latest = self
+            .latest_bursts
+            .get(&(partition, error))
+            .map(|&index| &mut self.bursts[index]);
+        if let Some(burst) = latest.filter(|burst| at - burst.until <= BURST_GAP) {
+            (burst.until, burst.count) = (at, burst.count + 1);
+        } else if self.has_room(at, self.bursts.len()) {
+            self.latest_bursts
+                .insert((partition, error), self.bursts.len());
+            let created = SimTime::from_nanos(at.as_nanos().saturating_sub(age_ns));
+            self.bursts.push(Burst {
+                partition,
+                error,
+                from: at,
+                until: at,
+                count: 1,
+                created,
+            });
+        }
+    }
+
+    fn add_message(&mut self, sent: SimTime, message: &SentMessage<'_>) {
+        // The message that had this id before was dropped.
+        self.in_flight.remove(&message.id);
+        if let Some(Window {
+            time,
+            messages: Some(kind_of),
+            ..
+        }) = &mut self.window
+            && time.contains(&sent)
+            && let Some(kind) = kind_of(sent, message)
+            && self.has_room(sent, self.messages.len())
+        {
+            self.in_flight.insert(message.id, self.messages.len());
+            let (from, to) = (message.from.clone(), message.to.clone());
+            self.messages.push(Message {
+                sent,
+                arrived: None,
+                from,
+                to,
+                kind,
+            });
+        }
+    }
+
+    fn add_sample(&mut self, at: SimTime, sample: &Sample<'_>) {
+        let (partition, replicas) = (sample.partition, sample.replicas);
+        for (slot, replica) in replicas.iter().enumerate() {
+            let is_in = (replica.is_assigned || replica.in_isr).then_some(replica.in_isr);
+            let member = self.members[partition].get_mut(slot);
+            if member.is_some_and(|it| std::mem::replace(it, is_in) != is_in)
+                && self.has_room(at, self.memberships.len())
+            {
+                self.memberships.push((at, partition, slot, is_in));
+            }
+        }
+        let lags = [
+            replicas.iter().filter_map(|it| it.lag_ms).max(),
+            replicas.iter().map(|it| it.lag_messages).max(),
+        ];
+        self.samples[partition].push(lags.map(|lag| Some(lag? as f64)), || PartitionSample {
+            at,
+            leader: sample.leader,
+            high_watermark: sample.high_watermark,
+            replicas: replicas.to_vec(),
+        });
+    }
+}
+
+impl Observer for RunLog {
+    fn interest(&self) -> Interest {
+        let window = self.window.as_ref();
+        Interest {
+            records: true,
+            messages: window.is_some_and(|it| it.messages.is_some()),
+            samples_from: window.map_or(SimTime::ZERO, |it| it.time.start),
+            ..Interest::default()
+        }
+    }
+
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        match event {
+            Event::Change(change) if self.has_room(at, self.changes.len()) => {
+                self.changes.push((at, change.clone()))
+            }
+            Event::Record(record) => self.add_record(at, record),
+            Event::MessageSent { message, departs } => self.add_message(*departs, message),
+            Event::MessageArrived(message) => {
+                if let Some(index) = self.in_flight.remove(&message.id) {
+                    self.messages[index].arrived = Some(at);
+                }
+            }
+            _ if self.samples.is_empty() => {}
+            Event::Sample(sample) => self.add_sample(at, sample),
+            &Event::Session { broker, silent_ms } => {
+                let series = self
+                    .sessions
+                    .entry(broker)
+                    .or_insert_with(|| Downsampler::new(self.points_max));
+                series.push([Some(silent_ms as f64)], || (at, silent_ms));
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! What happened in one run, in bounded memory. Incidents, figures and stories are functions of a [`RunLog`].
+
+mod downsampler;
+mod log;
+mod partition;
+
+pub use downsampler::Downsampler;
+pub use log::{Burst, EVENTS_MAX, Message, PartitionSample, RunLog, Window};
+pub use partition::PartitionHistory;

@@ -1,0 +1,133 @@
+//! The history of each partition and fault, derived from the changes. Times are nanoseconds.
+
+use isrlab_sim::cluster::{Change, IsrChangeKind, Unavailability};
+
+use super::log::RunLog;
+
+/// A leader that learns of its successor within this time is not reported as stale.
+const STALE_NS: u64 = 100_000_000;
+
+/// One partition in one run.
+#[derive(Clone, Debug, Default)]
+pub struct PartitionHistory {
+    /// Each leader, with the time from which it led; `None` for no leader.
+    pub leaders: Vec<(u64, Option<i32>)>,
+    /// By slot: whether the replica is in the ISR from each time on. `None` while the broker has no replica.
+    pub isr: Vec<Vec<(u64, Option<bool>)>>,
+    /// Start, end and reason.
+    pub unwritable: Vec<(u64, u64, Unavailability)>,
+    /// The periods in which a replaced leader still acted as leader: start, end and broker.
+    pub stale_leaders: Vec<(u64, u64, i32)>,
+    /// The number of replicas removed from the ISR. `expands` counts those added.
+    pub shrinks: u64,
+    pub expands: u64,
+    pub first_shrink_ns: Option<u64>,
+    /// The brokers that act as leader, each with the time since which it is stale.
+    acting: Vec<(i32, Option<u64>)>,
+}
+
+impl PartitionHistory {
+    /// Returns the number of ISR and leader changes.
+    pub fn changes(&self) -> u64 {
+        self.shrinks + self.expands + self.leaders.len().saturating_sub(1) as u64
+    }
+
+    /// Starts or ends the stale period of each acting leader.
+    fn update_acting(&mut self, at: u64, still_leads: impl Fn(i32) -> bool) {
+        let elected = self.leaders.last().and_then(|it| it.1);
+        self.acting.retain_mut(|(broker, since)| {
+            if still_leads(*broker) && Some(*broker) != elected {
+                since.get_or_insert(at);
+            } else if let Some(from) = since.take().filter(|from| at >= from + STALE_NS) {
+                self.stale_leaders.push((from, at, *broker));
+            }
+            still_leads(*broker)
+        });
+    }
+}
+
+/// Sorts the values of a step function by time. Keeps the last one at each time, if it is a change.
+fn simplify<T: Copy + PartialEq>(steps: &mut Vec<(u64, T)>) {
+    steps.sort_by_key(|step| step.0);
+    *steps = steps
+        .chunk_by(|a, b| a.0 == b.0)
+        .filter_map(|same| same.last().copied())
+        .collect();
+    steps.dedup_by_key(|step| step.1);
+}
+
+impl RunLog {
+    /// Returns the history of each partition in a run that ended at `end_ns`.
+    pub fn partitions(&self, end_ns: u64) -> Vec<PartitionHistory> {
+        let names = &self.layout.partitions;
+        let mut all = Vec::from_iter(names.iter().map(|name| PartitionHistory {
+            leaders: vec![(0, name.brokers.first().copied())],
+            isr: vec![vec![(0, Some(true))]; name.brokers.len()],
+            acting: Vec::from_iter(name.brokers.first().map(|&first| (first, None))),
+            ..PartitionHistory::default()
+        }));
+        // No change reports the first ISR, or the start of a reassignment.
+        for &(at, partition, slot, is_in) in &self.memberships {
+            all[partition].isr[slot].push((at.as_nanos(), is_in));
+        }
+        for (at, change) in &self.changes {
+            let at = at.as_nanos();
+            match change {
+                Change::Isr(change) => {
+                    let history = &mut all[change.partition];
+                    let has_joined = change.kind == IsrChangeKind::Expand;
+                    for (isr, &broker) in
+                        history.isr.iter_mut().zip(&names[change.partition].brokers)
+                    {
+                        if change.replicas.iter().any(|it| it.broker == broker) {
+                            isr.push((at, Some(has_joined)));
+                        }
+                    }
+                    if has_joined {
+                        history.expands += change.replicas.len() as u64;
+                    } else {
+                        history.shrinks += change.replicas.len() as u64;
+                        history.first_shrink_ns.get_or_insert(at);
+                    }
+                }
+                Change::Election(change) => {
+                    all[change.partition].leaders.push((at, change.to));
+                    all[change.partition].update_acting(at, |_| true);
+                }
+                Change::Role(role) => {
+                    let history = &mut all[role.partition];
+                    if history.acting.iter().all(|it| it.0 != role.broker) {
+                        history.acting.push((role.broker, None));
+                    }
+                    history.update_acting(at, |broker| role.leads || broker != role.broker);
+                }
+                Change::Unavailable(it) => {
+                    let period = (it.from.as_nanos(), it.until.as_nanos(), it.reason);
+                    all[it.partition].unwritable.push(period);
+                }
+                _ => {}
+            }
+        }
+        for history in &mut all {
+            history.update_acting(end_ns, |_| false);
+            simplify(&mut history.leaders);
+            history.isr.iter_mut().for_each(simplify);
+        }
+        all
+    }
+
+    /// Returns the start and end of each occurrence, for each of `faults` faults.
+    pub fn fault_periods(&self, faults: usize, end_ns: u64) -> Vec<Vec<(u64, u64)>> {
+        let mut periods = vec![Vec::new(); faults];
+        for (at, change) in &self.changes {
+            if let Change::FaultStarted { fault, .. } = *change {
+                periods[fault].push((at.as_nanos(), end_ns));
+            } else if let Change::FaultEnded { fault } = *change
+                && let Some(last) = periods[fault].last_mut()
+            {
+                last.1 = at.as_nanos();
+            }
+        }
+        periods
+    }
+}
