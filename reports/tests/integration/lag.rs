@@ -88,7 +88,7 @@ fn a_slow_group_falls_behind_and_its_old_reports_are_not_wrong() {
 
 #[test]
 fn a_shrinking_backlog_has_a_predicted_end() {
-    let parts = ["backlog of 51", "4.9", "gone at about 30"];
+    let parts = ["backlog of 51", "51 76 -5 5 gone at about 30"];
     let document = replay("15s", &format!("{GROUP}{SLOW}"));
     assert_reads(&document, Status::Warning, &parts);
 }

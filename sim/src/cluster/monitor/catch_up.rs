@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Monitor, View};
+use crate::cluster::summary::Trend;
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::records::Records;
@@ -16,8 +17,8 @@ pub(super) struct BacklogReadings {
     due: SimTime,
     /// The last reading included moves that had not begun, so their start changes no trend.
     pub has_pending_moves: bool,
-    /// The time and the bytes of each reading since the last change of a fault, broker or assignment.
-    pub readings: Vec<(SimTime, u64)>,
+    /// The backlog in bytes since the last change of a fault, broker or assignment.
+    pub readings: Trend,
 }
 
 impl BacklogReadings {
@@ -72,8 +73,10 @@ impl Monitor {
             }
         }
         let backlog = &mut self.backlog;
-        if replicas > 0 || !backlog.readings.is_empty() {
-            backlog.readings.push((now, bytes));
+        if replicas > 0 || !backlog.readings.buckets().is_empty() {
+            backlog
+                .readings
+                .add(now, bytes.try_into().unwrap_or(i64::MAX));
         }
         backlog.has_pending_moves = !targets.is_empty();
         backlog.due = now + backlog.interval;

@@ -3,14 +3,13 @@
 //! A record is *in flight* until it has waited for longer than its reader normally needs. A reader
 //! with older records is *behind*. Memory does not grow with the length of a run.
 
+use super::trend::{Bucket, Trend};
 use crate::cluster::observer::{LagParts, LagSample, TaskState};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
 
 /// A record counts as in flight for this long, plus twice `Backlog::cycle`.
 const IN_FLIGHT_MIN: SimDuration = SimDuration::from_secs(2);
-/// At this many buckets, neighbours are merged.
-const BUCKETS_MAX: usize = 128;
 /// A backlog of records in flight counts as growing only if it gained more records than this.
 const GAIN_MIN: i64 = 10;
 /// A backlog of records in flight must also grow by more than this fraction of the throughput to
@@ -52,32 +51,6 @@ impl Outlook {
 
     pub fn is_behind(self) -> bool {
         !matches!(self, Outlook::Gone(_) | Outlook::KeepsUp(_))
-    }
-}
-
-/// The lowest and the highest backlog of consecutive samples.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Bucket {
-    first: SimTime,
-    last: SimTime,
-    min: i64,
-    max: i64,
-}
-
-impl Bucket {
-    fn merge(self, later: Bucket) -> Bucket {
-        Bucket {
-            first: self.first,
-            last: later.last,
-            min: self.min.min(later.min),
-            max: self.max.max(later.max),
-        }
-    }
-
-    /// Merges `buckets`, which must not be empty.
-    fn of(buckets: &[Bucket]) -> Bucket {
-        let rest = buckets[1..].iter().copied();
-        rest.fold(buckets[0], Bucket::merge)
     }
 }
 
@@ -127,18 +100,14 @@ pub struct Backlog {
     wait: SimDuration,
     caught_up_at: Option<SimTime>,
     peak: Peak,
-    /// The history of the backlog, oldest first, in at most `BUCKETS_MAX` buckets.
-    buckets: Vec<Bucket>,
-    /// Each bucket covers 2 to the power of this many samples.
-    merges: u32,
-    samples: u64,
+    trend: Trend,
 }
 
 impl Backlog {
     /// Adds a sample, unless it has the time of the previous one. `cycle` is the time that the
     /// reader needs for one poll and its records.
     pub(super) fn record(&mut self, sample: &LagSample<'_>, cycle: SimDuration) {
-        if self.samples > 0 && sample.at == self.at {
+        if !self.trend.buckets().is_empty() && sample.at == self.at {
             return;
         }
         let copied = sample.processed as Offset;
@@ -196,7 +165,7 @@ impl Backlog {
         (self.at, self.records, self.processed) = (at, records, processed);
         (self.oldest, self.end) = (span.start, span.end);
         self.records_max = self.records_max.max(records);
-        self.add_to_buckets();
+        self.trend.add(at, records);
     }
 
     /// Updates `wait`, and starts a new probe if the reader has passed the current one.
@@ -214,26 +183,6 @@ impl Backlog {
                 self.probe = Some((at, span.end));
             }
         }
-    }
-
-    fn add_to_buckets(&mut self) {
-        let sample = Bucket {
-            first: self.at,
-            last: self.at,
-            min: self.records,
-            max: self.records,
-        };
-        let is_open = !self.samples.is_multiple_of(1 << self.merges);
-        self.samples += 1;
-        if is_open && let Some(last) = self.buckets.last_mut() {
-            *last = last.merge(sample);
-            return;
-        }
-        if self.buckets.len() == BUCKETS_MAX {
-            self.buckets = self.buckets.chunks(2).map(Bucket::of).collect();
-            self.merges += 1;
-        }
-        self.buckets.push(sample);
     }
 
     fn in_flight_time(&self) -> SimDuration {
@@ -273,35 +222,28 @@ impl Backlog {
         // is recovering. Only the samples since the peak then predict the future.
         let peak = self.peak;
         let has_turned = peak.fall > 2 * peak.earlier_fall && self.is_overdue(self.wait);
-        let start = self
-            .buckets
-            .partition_point(|bucket| has_turned && bucket.first < peak.at);
-        let buckets = &self.buckets[start..];
+        let buckets = match has_turned {
+            true => self.trend.recent(self.at, self.at - peak.at),
+            false => self.trend.buckets(),
+        };
         if has_turned && buckets.len() < 3 {
             return (self.records - peak.records) as f64 / seconds(self.at - peak.at);
         }
         let longest = (buckets.len() / 4).max(1);
         std::iter::successors(Some(longest), |length| Some(length / 2))
             .take_while(|&length| length > 0 && 3 * length <= buckets.len())
-            .find_map(|length| self.trend(&buckets[buckets.len() - 3 * length..]))
+            .find_map(|length| self.slope(&buckets[buckets.len() - 3 * length..]))
             .unwrap_or(0.0)
     }
 
     /// Returns the slope of `buckets` in records per second, if their three thirds rise or fall at
-    /// a similar rate. It compares minima with minima and maxima with maxima, so that batches do
-    /// not look like a trend.
-    fn trend(&self, buckets: &[Bucket]) -> Option<f64> {
+    /// a similar rate.
+    fn slope(&self, buckets: &[Bucket]) -> Option<f64> {
         let length = buckets.len() / 3;
         let [a, b, c] = [0, 1, 2].map(|third| Bucket::of(&buckets[third * length..][..length]));
-        let steps = [b.min - a.min, b.max - a.max, c.min - b.min, c.max - b.max];
-        let has_direction =
-            steps.iter().all(|&step| step > 0) || steps.iter().all(|&step| step < 0);
-        let (early, late) = (steps[0] + steps[1], steps[2] + steps[3]);
-        let time = |x: Bucket, y: Bucket| seconds(y.first - x.first) + seconds(y.last - x.last);
-        // Compare rates and not differences, because the last sample interval can be shorter.
-        let is_even =
-            (0.5..=2.0).contains(&((early as f64 * time(b, c)) / (late as f64 * time(a, b))));
-        let slope = (early + late) as f64 / time(a, c);
+        let has_direction = a.is_below(b) && b.is_below(c) || c.is_below(b) && b.is_below(a);
+        let is_even = (0.5..=2.0).contains(&(a.growth_per_s(b) / b.growth_per_s(c)));
+        let slope = a.growth_per_s(c);
         // Records in flight come and go. Only a clear rise of their number is a trend.
         let is_clear = self.is_overdue(self.wait)
             || (c.min - a.max > GAIN_MIN
@@ -323,7 +265,9 @@ impl Backlog {
             }
             _ if growth > 0.0 => Outlook::Grows,
             // So few samples show neither a trend nor how long records wait.
-            _ if self.samples < 3 && self.exceeds(self.records, self.in_flight_time()) => {
+            _ if self.trend.buckets().len() < 3
+                && self.exceeds(self.records, self.in_flight_time()) =>
+            {
                 Outlook::Steady
             }
             _ if !self.is_overdue(self.wait) => Outlook::KeepsUp(self.caught_up_at),
@@ -421,7 +365,7 @@ mod tests {
     fn a_standing_backlog_is_found_in_a_long_run_with_bounded_memory() {
         let backlog = queue(3_600, |step| (10, if step < 100 { 0 } else { 10 }));
         assert_eq!(backlog.outlook(), Outlook::Steady);
-        assert!(backlog.buckets.len() <= BUCKETS_MAX);
+        assert!(backlog.trend.buckets().len() <= super::super::trend::BUCKETS_MAX);
     }
 
     #[test]

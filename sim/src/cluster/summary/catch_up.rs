@@ -1,6 +1,7 @@
 //! The replicas that are outside their ISRs at the end of a run, and when they will have caught up.
 
-use crate::engine::{SimDuration, SimTime};
+use super::trend::{Bucket, Trend};
+use crate::engine::SimDuration;
 
 /// The trend is that of the later half of the readings, but of at least this period. It covers
 /// several of the steps in which a throttle releases data.
@@ -42,71 +43,53 @@ pub struct CatchUp {
 }
 
 impl CatchUp {
-    /// Sets the trend from readings of the backlog, oldest first. The last one is the current one.
-    pub(crate) fn predict(&mut self, readings: &[(SimTime, u64)]) {
+    /// Sets the trend from readings of the backlog. The last one must be `bytes`.
+    pub(crate) fn predict(&mut self, readings: &Trend) {
         (self.forecast, self.growth_bytes_per_s) = match self.replicas {
             0 => (Forecast::Done, 0),
-            _ => trend(readings).unwrap_or((Forecast::Unknown, 0)),
+            _ => extrapolate(readings, self.bytes).unwrap_or((Forecast::Unknown, 0)),
         };
     }
 }
 
-fn trend(readings: &[(SimTime, u64)]) -> Option<(Forecast, i64)> {
-    let (&(first, _), &(end, bytes)) = (readings.first()?, readings.last()?);
-    let period = ((end - first) / 2).max(TREND_PERIOD);
-    let readings = &readings[readings.partition_point(|&(at, _)| end - at > period)..];
+fn extrapolate(trend: &Trend, bytes: u64) -> Option<(Forecast, i64)> {
+    let (first, end) = (trend.buckets().first()?.first, trend.buckets().last()?.last);
+    let readings = trend.recent(end, ((end - first) / 2).max(TREND_PERIOD));
     if readings.len() < READINGS_MIN || bytes == 0 {
         return None;
     }
     let (early, late) = readings.split_at(readings.len() / 2);
-    let [early, late] = [early, late].map(Half::of);
-    let growth = (late.mean_bytes - early.mean_bytes) / (late.mean_s - early.mean_s);
+    let [early, late] = [early, late].map(Bucket::of);
+    let growth = early.growth_per_s(late);
     // Peaks are compared with peaks and dips with dips, so that large responses are no trend.
     let forecast = match (late.min < early.min, late.max < early.max) {
         (true, true) if growth < 0.0 => {
             let nanos = (bytes as f64 / -growth * 1e9) as u64;
             Forecast::Needs(SimDuration::from_nanos(nanos))
         }
-        (false, false) if end - readings[0].0 >= STALL_MIN => Forecast::Never,
+        (false, false) if end - early.first >= STALL_MIN => Forecast::Never,
         _ => return None,
     };
     Some((forecast, growth as i64))
 }
 
-/// The statistics of consecutive readings.
-struct Half {
-    mean_s: f64,
-    mean_bytes: f64,
-    min: Option<u64>,
-    max: Option<u64>,
-}
-
-impl Half {
-    fn of(readings: &[(SimTime, u64)]) -> Half {
-        let bytes = readings.iter().map(|&(_, bytes)| bytes);
-        let seconds = readings.iter().map(|(at, _)| at.as_nanos() as f64 / 1e9);
-        let count = readings.len() as f64;
-        Half {
-            mean_s: seconds.sum::<f64>() / count,
-            mean_bytes: bytes.clone().map(|bytes| bytes as f64).sum::<f64>() / count,
-            min: bytes.clone().min(),
-            max: bytes.max(),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::engine::SimTime;
 
     /// Reads the backlog once a second.
     fn forecast(duration_s: u64, bytes: impl Fn(u64) -> u64) -> Forecast {
-        let reading = |second| (SimTime::from_millis(second * 1_000), bytes(second));
+        let mut trend = Trend::default();
+        for second in 0..=duration_s {
+            trend.add(SimTime::from_millis(second * 1_000), bytes(second) as i64);
+        }
         let mut catch_up = CatchUp {
             replicas: 1,
+            bytes: bytes(duration_s),
             ..CatchUp::default()
         };
-        catch_up.predict(&Vec::from_iter((0..=duration_s).map(reading)));
+        catch_up.predict(&trend);
         catch_up.forecast
     }
 

@@ -6,6 +6,7 @@ mod catch_up;
 mod invariant;
 mod lag;
 mod operation;
+mod trend;
 
 pub use backlog::{Backlog, Outlook};
 pub use bottleneck::{Bottleneck, LimitKind};
@@ -13,6 +14,7 @@ pub use catch_up::{CatchUp, Forecast};
 pub use invariant::{InvariantResult, InvariantViolation};
 pub use lag::{LagCounts, LagSummary, ReaderSummary, ShareCounts};
 pub use operation::OperationSummary;
+pub(crate) use trend::Trend;
 
 use super::properties::PropertyHistory;
 use super::resource::ResourceUsage;
