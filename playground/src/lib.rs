@@ -338,7 +338,7 @@ fn results_differ(details: &Details) -> bool {
                 .map(|name| cell.record.value(name) > Some(0.0));
             let isr = (
                 run.changes.is_empty(),
-                cell.summary.history.health.unhealthy_at_end,
+                cell.summary.history.health.unhealthy,
             );
             (
                 (

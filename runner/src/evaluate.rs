@@ -131,7 +131,7 @@ fn untested(property: Property, findings: &Findings) -> Option<String> {
         Property::NoDuplicates | Property::NoReordering if !findings.has_idempotence => {
             "no idempotent writes"
         }
-        Property::Recovers => match findings.health.recovery {
+        Property::Recovers => match findings.recovery {
             Recovery::NoFault => "no fault",
             Recovery::FaultActive => "a fault lasts to the end",
             Recovery::TooShort(needed) => {

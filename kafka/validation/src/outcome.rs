@@ -85,7 +85,7 @@ impl Outcome {
             failed: records.failed,
             lost: records.lost,
             lost_with_acks_all: with_acks_all.map(|loss| loss.records).sum(),
-            is_recovered: findings.health.unhealthy_at_end == 0,
+            is_recovered: findings.health.unhealthy == 0,
             exited,
             partitions,
         }

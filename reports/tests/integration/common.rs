@@ -289,6 +289,8 @@ pub fn summary() -> RunSummary {
         p999_ns: 2_000_000,
         max_ns: 2_000_000,
     };
+    let mut health = Findings::default().health;
+    health.under_replicated.sum_ns = 29_999_999;
     RunSummary {
         duration_ns: 30_000_000_000,
         events: 9_000,
@@ -297,7 +299,6 @@ pub fn summary() -> RunSummary {
         flaps: 1,
         first_shrink: Some(SimTime::from_nanos(20_000_000_001)),
         last_isr_change: Some(SimTime::from_millis(20_030)),
-        under_replicated_ns: 29_999_999,
         max_lag_messages: 2_000,
         requests: 2,
         requests_acked: 2,
@@ -307,6 +308,7 @@ pub fn summary() -> RunSummary {
         fetches: 5_000,
         fetches_delayed: 10,
         history: Findings {
+            health,
             latency,
             latency_by_acks: vec![(Acks::Leader, latency)],
             ..Findings::default()

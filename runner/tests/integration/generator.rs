@@ -84,7 +84,7 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
     for (profile, seed) in Vec::from_iter(Profile::all()).iter().cycle().zip(0..300) {
         let case = Case::draw(&base, profile, seed);
         undrawn.retain(|kind| case.file().faults.iter().all(|fault| fault.kind != *kind));
-        let recovery = case.run(&mut NoObserver, None).history.health.recovery;
+        let recovery = case.run(&mut NoObserver, None).history.recovery;
         tested += u32::from(matches!(recovery, Recovery::Held | Recovery::Violated));
     }
     assert_eq!(undrawn, []);

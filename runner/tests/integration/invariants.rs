@@ -18,7 +18,7 @@ fn assert_counts_agree(case: &Case) -> RunSummary {
     assert_eq!(replicas(IsrChangeKind::Expand), summary.isr_expands);
     let topics = case.file().topics.iter();
     let partitions: u64 = topics.map(|topic| topic.replicas.len() as u64).sum();
-    assert!(summary.under_replicated_ns <= partitions * summary.duration_ns);
+    assert!(summary.history.health.under_replicated.sum_ns <= partitions * summary.duration_ns);
     for change in &recording.changes {
         let has_effect = change.old_isr != change.new_isr && !change.replicas.is_empty();
         assert!(has_effect, "{change:?}");

@@ -112,6 +112,6 @@ proptest! {
     #[test]
     fn after_failures_every_replica_is_in_sync_again(case in failures()) {
         let (_, summary) = assert_in_sync(&case);
-        prop_assert_eq!(summary.history.health.recovery, Recovery::Held);
+        prop_assert_eq!(summary.history.recovery, Recovery::Held);
     }
 }

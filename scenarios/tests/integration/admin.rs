@@ -37,11 +37,7 @@ fn a_cancelled_reassignment_keeps_the_old_replicas() {
             [leaders.is_empty(), false],
             "{version}"
         );
-        assert_eq!(
-            run.summary.history.health.recovery,
-            Recovery::Held,
-            "{version}"
-        );
+        assert_eq!(run.summary.history.recovery, Recovery::Held, "{version}");
     }
 }
 
@@ -89,8 +85,11 @@ fn a_leader_uses_a_new_min_isr_when_it_has_the_metadata() {
     for version in ["2.5", "4.4"] {
         let seconds = |faults| {
             let summary = run(version, faults).summary;
-            [summary.under_min_isr_ns, summary.unavailable_max_ns]
-                .map(|ns| (ns as f64 / 1e9).round())
+            [
+                summary.history.health.under_min_isr.sum_ns,
+                summary.unavailable_max_ns,
+            ]
+            .map(|ns| (ns as f64 / 1e9).round())
         };
         let (prompt, delayed) = ([stop, raise], [stop, raise, delay]);
         assert_eq!(
@@ -164,7 +163,7 @@ fn a_broker_that_shuts_down_while_it_starts_has_not_restarted() {
         "kind = 'pause', broker = 3, at = '25.5s', for = '10s'",
         "kind = 'shutdown', broker = 3, at = '26s'",
     ];
-    let recovery = run("4.4", &faults).summary.history.health.recovery;
+    let recovery = run("4.4", &faults).summary.history.recovery;
     assert_eq!(recovery, Recovery::FaultActive);
 }
 
@@ -174,7 +173,7 @@ fn a_reassignment_that_waits_for_a_stopped_broker_or_a_slow_copy_is_not_stuck() 
     let recovery = |keys: &str, faults: &[&str]| {
         let cluster = text(faults).replace("brokers = 4", "brokers = 5");
         let run = run_text("4.4", &format!("{cluster}\n{keys}"));
-        run.summary.history.health.recovery
+        run.summary.history.recovery
     };
     assert_eq!(recovery("", &[reassign]), Recovery::Held);
     let stop = "kind = 'shutdown', broker = 5, at = '1s'";

@@ -84,7 +84,7 @@ fn a_partition_that_is_never_writable_is_never_healthy() {
         "min.insync.replicas=4 compare=kafka-3.3",
     ));
     assert_eq!(summary.unavailable_max_ns, summary.duration_ns);
-    assert_eq!(summary.history.health.recovery_time, None);
+    assert_eq!(summary.history.recovery_time, None);
     assert_eq!(summary.history.violations, []);
 }
 

@@ -42,11 +42,7 @@ fn every_kind_of_message_can_be_held() {
             let history = &run.summary.history;
             assert!(run.had_effect(1), "{version} {message}");
             assert_eq!(history.violations, [], "{version} {message}");
-            assert_eq!(
-                history.health.recovery,
-                Recovery::Held,
-                "{version} {message}"
-            );
+            assert_eq!(history.recovery, Recovery::Held, "{version} {message}");
         }
     }
 }
@@ -57,7 +53,6 @@ fn a_hold_is_active_only_while_it_has_a_message() {
         run("4.4", &[&hold(message, "at = '1s', for = '200s'")])
             .summary
             .history
-            .health
             .recovery
     };
     assert_eq!(recovery("alter-partition"), Recovery::NoFault);

@@ -154,7 +154,7 @@ fn a_fault_on_a_rack_is_one_fault() {
         assert_eq!(timeline.starts, [1, 4, 7].map(|id| (id, 35_000)));
         assert_eq!(timeline.faults, [20_000, 35_000]);
         assert_eq!(summary.exercised.faults, [("f".to_owned(), 1)]);
-        assert_eq!(summary.history.health.recovery, Recovery::Held);
+        assert_eq!(summary.history.recovery, Recovery::Held);
     }
 }
 
@@ -173,6 +173,9 @@ fn a_list_of_brokers_acts_like_a_fault_for_each() {
                 summary.history.latency,
                 summary.isr_shrinks,
                 summary.history.health,
+                summary.history.recovery,
+                summary.history.recovery_time,
+                summary.history.quiet_since,
             )
         };
         let (first, listed) = (fault("broker = 1"), results(&[&fault("brokers = [1, 2]")]));
@@ -206,7 +209,10 @@ fn waiting_for_full_isrs_keeps_partitions_above_the_minimum() {
             };
             let (patient, hasty) = (restart("full-isr"), restart("1s"));
             assert_eq!(patient.operations[0].steps_completed, 4, "{version}");
-            assert_eq!(patient.under_min_isr_ns, 0, "{version} {crash}");
+            assert_eq!(
+                patient.history.health.under_min_isr.sum_ns, 0,
+                "{version} {crash}"
+            );
             assert!(
                 hasty.unavailable_ns > patient.unavailable_ns || crash,
                 "{version}"
@@ -224,7 +230,7 @@ fn an_operation_with_steps_left_is_an_active_fault() {
     let summary = run("4.4", &faults).summary;
     let operation = &summary.operations[0];
     assert_eq!((operation.steps_completed, operation.finished), (1, None));
-    assert_eq!(summary.history.health.recovery, Recovery::FaultActive);
+    assert_eq!(summary.history.recovery, Recovery::FaultActive);
 }
 
 /// Broker 3 cannot stay in the ISR of `t`, because its requests time out.
@@ -242,7 +248,7 @@ fn an_operator_who_waits_for_the_cluster_is_no_fault() {
         "fault = [{ name = 'f', kind = 'rolling-restart', at = '60s', brokers = [4, 2] }]";
     let summary = run_text("4.4", &format!("{STUCK}{restart}")).summary;
     assert_eq!(summary.operations[0].steps_completed, 0);
-    assert_eq!(summary.history.health.recovery, Recovery::Violated);
+    assert_eq!(summary.history.recovery, Recovery::Violated);
 }
 
 #[test]
@@ -255,11 +261,7 @@ consumer = [{ name = 'c', topic = 'cold', auto.offset.reset = 'earliest'";
     ] {
         let summary = run_text("4.4", &format!("{STUCK}{reader}{limit}")).summary;
         assert!(!summary.bottlenecks().is_empty(), "{limit}");
-        assert_eq!(
-            summary.history.health.recovery,
-            Recovery::Violated,
-            "{limit}"
-        );
+        assert_eq!(summary.history.recovery, Recovery::Violated, "{limit}");
     }
 }
 
@@ -307,7 +309,7 @@ fn a_replaced_broker_copies_everything_again() {
             let summary = run(version, faults).summary;
             assert!(summary.records_truncated >= 199, "{faults:?}");
             assert!(summary.history.losses.is_empty());
-            assert_eq!(summary.history.health.recovery, Recovery::Held);
+            assert_eq!(summary.history.recovery, Recovery::Held);
             let took = summary.operations[0].duration().unwrap().as_millis();
             assert!(
                 (13_000..35_000).contains(&took),

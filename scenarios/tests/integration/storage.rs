@@ -178,7 +178,7 @@ fn retention_overtakes_a_slow_follower_and_a_slow_consumer() {
     assert!(matches!(run.joined, Some(60..=63)), "{:?}", run.joined);
     let history = run.summary.history;
     assert_eq!(history.violations, []);
-    assert_eq!(history.health.recovery, Recovery::Held);
+    assert_eq!(history.recovery, Recovery::Held);
     assert!(history.reads.missed > 900_000);
     assert_eq!(
         history.reads.missed + history.reads.read,

@@ -29,7 +29,7 @@ replicas = [1, 2]
 
 /// Returns the seconds from 20 s until the last replica joined its ISR.
 fn seconds_to_join(summary: &RunSummary) -> u64 {
-    assert_eq!(summary.history.health.unhealthy_at_end, 0);
+    assert_eq!(summary.history.health.unhealthy, 0);
     summary.last_isr_change.unwrap().as_secs() - 20
 }
 
@@ -77,7 +77,7 @@ fn traffic_of_replicas_in_sync_can_use_up_the_quota() {
     let text = reassignment(LEADER_RATE, "", "").replace(", until = '6s'", "");
     let summary = run_text("4.4", &text).summary;
     assert_eq!(summary.last_isr_change, None);
-    assert_eq!(summary.history.health.recovery, Recovery::CatchingUp);
+    assert_eq!(summary.history.recovery, Recovery::CatchingUp);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_replica_that_may_never_fetch_is_behind_and_not_stuck() {
         .replace("'6s' } }", "'6s' }, topic = 'a' }, { name = 'busy', topic = 'b', rate = '20/s', record.bytes = 100000 }");
     let summary = run_text("4.4", &text).summary;
     assert_eq!(summary.exercised.join_attempts, 0);
-    assert_eq!(summary.history.health.recovery, Recovery::CatchingUp);
+    assert_eq!(summary.history.recovery, Recovery::CatchingUp);
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn a_stalled_fetcher_continues_after_its_time_a_new_epoch_or_a_restart() {
     const STALL: &str = "kind = 'fetcher-stall', at = '10s', broker = 3";
     let stays = run("4.4", &[STALL]).summary;
     assert_eq!((stays.isr_shrinks, stays.isr_expands), (1, 0));
-    assert_eq!(stays.history.health.recovery, Recovery::FaultActive);
+    assert_eq!(stays.history.recovery, Recovery::FaultActive);
     let timed = format!("{STALL}, for = '60s'");
     for version in ["1.0", "4.4"] {
         for (faults, joins_at) in [
@@ -203,7 +203,7 @@ fn a_stalled_fetcher_continues_after_its_time_a_new_epoch_or_a_restart() {
                 (1, 1),
                 "{version} {faults:?}"
             );
-            assert_ne!(summary.history.health.recovery, Recovery::FaultActive);
+            assert_ne!(summary.history.recovery, Recovery::FaultActive);
             let at = summary.last_isr_change.unwrap().as_secs();
             assert!(joins_at.contains(&at), "{version} {faults:?}: {at} s");
         }

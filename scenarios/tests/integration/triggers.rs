@@ -73,7 +73,7 @@ fn a_fault_that_never_began_is_not_active() {
         ],
     );
     assert!(!run.had_effect(1));
-    assert_eq!(run.summary.history.health.recovery, Recovery::Held);
+    assert_eq!(run.summary.history.recovery, Recovery::Held);
 }
 
 #[test]

@@ -116,7 +116,7 @@ fn many_times_are_counted_and_not_all_kept() {
 fn metrics_are_compared_in_their_unit() {
     let mut summary = checked();
     summary.isr_shrinks = 3;
-    summary.under_replicated_ns = 40_000_000_000;
+    summary.history.health.under_replicated.sum_ns = 40_000_000_000;
     let verdict_of = |expect: &str| evaluate(expect, &[], &summary);
     for (expect, held) in [
         ("metric = \"isr_shrinks\"\nequals = 3", true),

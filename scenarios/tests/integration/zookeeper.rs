@@ -54,7 +54,7 @@ fn a_second_reassignment_starts_from_the_original_replicas() {
     ];
     let run = run("2.8", &faults);
     assert!((1..4).all(|fault| run.had_effect(fault)));
-    assert_eq!(run.summary.history.health.unhealthy_at_end, 0);
+    assert_eq!(run.summary.history.health.unhealthy, 0);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn kafka_14424_a_cancellation_deletes_the_only_copy() {
         );
         let fixed = after_added_replica_leads("fixed = 'KAFKA-14424'", version, &faults);
         assert_eq!(findings(&fixed), [""; 0], "{version}");
-        assert_eq!(fixed.summary.history.health.recovery, Recovery::Held);
+        assert_eq!(fixed.summary.history.recovery, Recovery::Held);
     }
 }
 
@@ -181,7 +181,7 @@ fn a_new_controller_can_elect_a_replica_that_its_predecessor_began_to_remove() {
         findings(&released),
         ["committed-is-kept:unassigned-isr-member"]
     );
-    assert_eq!(released.summary.history.health.recovery, Recovery::Held);
+    assert_eq!(released.summary.history.recovery, Recovery::Held);
 
     let keys = "fixed = 'unassigned-isr-member'\ncompare = 'kafka-3.6-zk'";
     let fixed = run_text("3.6-zk", &format!("{keys}\n{}", text(&faults)));
@@ -225,6 +225,6 @@ fn a_partition_whose_replicas_fail_together_gets_a_leader_again() {
     let crashes = [1, 2, 3]
         .map(|id| format!("kind = 'crash', broker = {id}, at = '10s', restart.after = '40s'"));
     let faults = crashes.each_ref().map(String::as_str);
-    let recovery = run("2.8", &faults).summary.history.health.recovery;
+    let recovery = run("2.8", &faults).summary.history.recovery;
     assert_eq!(recovery, Recovery::Held);
 }

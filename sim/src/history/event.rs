@@ -228,6 +228,8 @@ pub struct Status {
     /// The ISR is smaller than `min.insync.replicas`. That alone does not count as unhealthy,
     /// because the setting can be too high.
     pub is_under_min_isr: bool,
+    /// The ISR has exactly `min.insync.replicas` members.
+    pub is_at_min_isr: bool,
     /// It has no leader (`OfflinePartitionsCount`).
     pub is_offline: bool,
     /// A failure keeps it from committing records.
@@ -239,6 +241,15 @@ pub struct Status {
 }
 
 impl Status {
+    pub(super) fn is_failing(self) -> bool {
+        self.missing_replicas > 0 || self.is_offline || self.is_unavailable
+    }
+
+    /// Includes a full ISR that is smaller than `min.insync.replicas`.
+    pub(super) fn is_unwritable(self) -> bool {
+        self.is_unavailable || self.is_under_min_isr && self.missing_replicas == 0
+    }
+
     /// Whether a replica is missing from the ISR, or is being added to it.
     pub fn is_out_of_sync(self) -> bool {
         self.missing_replicas > 0 || self.reassignment_backlog.is_some_and(|count| count > 0)

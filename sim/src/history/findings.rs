@@ -3,7 +3,7 @@
 //! The final log of a partition is the log of its elected leader when the run ends. An allowance
 //! is a setting under which Kafka does not promise to keep a record, such as `acks=1`.
 
-use super::{Allowance, Cause, HealthSummary, LatencyQuantiles, Overview, Stall};
+use super::{Allowance, Cause, Health, LatencyQuantiles, Overview, Recovery, Stall};
 use crate::engine::{SimDuration, SimTime};
 use crate::properties::Property;
 use crate::protocol::Acks;
@@ -32,7 +32,13 @@ pub struct Findings {
     pub stalls: Vec<Stall>,
     /// The elapsed time in which any delayed record was waiting.
     pub stalled: SimDuration,
-    pub health: HealthSummary,
+    pub health: Health,
+    pub recovery: Recovery,
+    /// When the last fault ended. `None` without a fault, or while one is active.
+    pub quiet_since: Option<SimTime>,
+    /// The time from the end of the last fault until all partitions stayed healthy. `None` without
+    /// a fault, while one is active, or if a partition was unhealthy at the end.
+    pub recovery_time: Option<SimDuration>,
     pub overview: Overview,
     /// Whether a leader appended any record of an idempotent producer.
     pub has_idempotence: bool,

@@ -19,18 +19,25 @@ impl HistoryChecker {
     /// Records that a resource that the replicas of a partition need was full until `at`. That
     /// excuses a slow recovery.
     pub fn was_at_capacity(&mut self, partition: usize, at: Option<SimTime>) {
-        self.health.set_at_capacity(partition, at);
+        self.recovery.set_at_capacity(partition, at);
     }
 
     /// Checks the history as if it ended at `end`.
     pub fn finish(mut self, end: SimTime) -> Findings {
         self.now = self.now.max(end);
-        self.findings.overview.advance(self.now, self.health.counts);
+        self.findings
+            .overview
+            .advance(self.now, self.findings.health.counts);
         self.findings.overview.end = self.now;
         self.finish_clients();
-        let (health, unrecovered) = self.health.finish(self.now, self.quiet_time);
+        let (recovery, unrecovered) = self.recovery.finish(self.now, self.quiet_time);
         let mut findings = std::mem::take(&mut self.findings);
-        findings.health = health;
+        findings.health.finish(self.now);
+        findings.recovery = recovery;
+        findings.quiet_since = self.recovery.quiet_since();
+        findings.recovery_time = findings
+            .quiet_since
+            .and_then(|since| findings.health.time_to_heal(since));
         for (partition, cause) in unrecovered {
             findings.add(Violation::new(
                 Property::Recovers,
@@ -107,7 +114,8 @@ impl HistoryChecker {
                     waits.add(partition as usize, linger, offer, self.now);
                     waits.add_unacknowledged(acks, linger, offer, self.now);
                     if self.now - offer.at > DELAY_THRESHOLD + linger
-                        || acks == Acks::All && self.health.is_unwritable(partition as usize)
+                        || acks == Acks::All
+                            && self.recovery.status(partition as usize).is_unwritable()
                     {
                         findings.records.stuck += u64::from(offer.records);
                     }

@@ -20,6 +20,7 @@ mod log;
 mod mirror;
 mod overview;
 mod reader;
+mod recovery;
 mod replicas;
 mod stream;
 mod waits;
@@ -31,13 +32,14 @@ pub use cause::{Allowance, Cause};
 use change::{Change, LeaderChange};
 pub use event::{Batch, Evidence, RecordEvent, Removal, Replica, Status, Stream};
 pub use findings::{Duplicate, Findings, Loss, MirrorCounts, ReadCounts, RecordCounts, Violation};
-use health::HealthTracker;
-pub use health::{HealthSummary, PartitionCounts, Recovery};
+pub use health::{Health, PartitionCounts, TimeInState};
 pub use latency::LatencyQuantiles;
 pub use log::Span;
 use mirror::MirrorHistory;
 pub use overview::{Interval, Overview};
 use reader::Reader;
+pub use recovery::Recovery;
+use recovery::RecoveryCheck;
 use replicas::Replicas;
 use stream::{Offer, Outcome, StreamHistory};
 use waits::WaitTracker;
@@ -136,7 +138,7 @@ pub struct HistoryChecker {
     /// Records with acks=0 that were sent, and that no broker has appended or discarded yet.
     in_transit: u64,
     waits: WaitTracker,
-    health: HealthTracker,
+    recovery: RecoveryCheck,
     findings: Findings,
 }
 
@@ -166,7 +168,7 @@ impl HistoryChecker {
                 stalls: vec![Vec::new(); count],
                 ..WaitTracker::default()
             },
-            health: HealthTracker::new(count),
+            recovery: RecoveryCheck::new(count),
             findings: Findings {
                 overview: Overview::new(config.duration),
                 ..Findings::default()
@@ -181,7 +183,9 @@ impl HistoryChecker {
             self.record_violation(Property::TimeMonotonic, 0);
         }
         self.now = self.now.max(at);
-        self.findings.overview.advance(self.now, self.health.counts);
+        self.findings
+            .overview
+            .advance(self.now, self.findings.health.counts);
         self.now
     }
 
@@ -226,8 +230,8 @@ impl HistoryChecker {
                 } = &mut self.partitions[partition];
                 replicas.set_min_insync_replicas(value, written.spans());
             }
-            Change::FaultStarted { .. } => self.health.fault_started(),
-            Change::FaultEnded { .. } => self.health.fault_ended(now),
+            Change::FaultStarted { .. } => self.recovery.fault_started(),
+            Change::FaultEnded { .. } => self.recovery.fault_ended(now),
             _ => {}
         }
     }
@@ -257,10 +261,10 @@ impl HistoryChecker {
                 partition,
                 is_behind,
             } => {
-                self.health
+                self.recovery
                     .fetched_outside_isr(now, partition as usize, is_behind);
             }
-            Evidence::Throttled { partition } => self.health.throttled(now, partition as usize),
+            Evidence::Throttled { partition } => self.recovery.throttled(now, partition as usize),
             Evidence::FinalLog { replica, last } => {
                 let is_same = self.replicas(replica).log(replica.broker).last() == last;
                 self.check_consistent(is_same, replica.partition);
@@ -275,8 +279,12 @@ impl HistoryChecker {
                 if !status.is_under_min_isr {
                     replicas.end_shortages();
                 }
-                self.health.set_status(now, partition as usize, status);
-                self.findings.overview.add_counts(self.health.counts);
+                let old = self.recovery.status(partition as usize);
+                self.findings.health.update(now, old, status);
+                self.recovery.set_status(now, partition as usize, status);
+                self.findings
+                    .overview
+                    .add_counts(self.findings.health.counts);
             }
             Evidence::AssumedReplicated {
                 replica,
@@ -287,7 +295,7 @@ impl HistoryChecker {
                     .assume_replicated(replica.broker, span, cause);
             }
             Evidence::Stalled { partition, cause } => {
-                self.health.set_stalled(partition as usize, cause)
+                self.recovery.set_stalled(partition as usize, cause)
             }
             Evidence::Violated {
                 partition,
@@ -297,10 +305,10 @@ impl HistoryChecker {
                 self.findings
                     .add(Violation::new(property, cause, now, partition as usize));
             }
-            Evidence::StoppedByFault { broker } => self.health.broker_stopped(broker),
-            Evidence::LogsLoaded { broker } => self.health.broker_restarted(now, broker),
-            Evidence::DisturbanceBegan => self.health.fault_started(),
-            Evidence::DisturbanceEnded => self.health.fault_ended(now),
+            Evidence::StoppedByFault { broker } => self.recovery.broker_stopped(broker),
+            Evidence::LogsLoaded { broker } => self.recovery.broker_restarted(now, broker),
+            Evidence::DisturbanceBegan => self.recovery.fault_started(),
+            Evidence::DisturbanceEnded => self.recovery.fault_ended(now),
             Evidence::LeaderServes { replica, epoch } => {
                 self.replicas(replica).lead(now, replica.broker, epoch)
             }

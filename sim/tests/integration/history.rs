@@ -361,7 +361,7 @@ fn a_limit_or_a_new_backlog_excuses_a_slow_recovery() {
             });
         }
         script.checker.was_at_capacity(0, at_capacity_ms.map(at_ms));
-        script.checker.finish(at_ms(100_000)).health.recovery
+        script.checker.finish(at_ms(100_000)).recovery
     };
     assert_eq!(recovery(Some(99_000), &[]), Recovery::AtCapacity);
     assert_eq!(recovery(Some(20_000), &[]), Recovery::Violated);
@@ -386,7 +386,7 @@ fn a_limit_excuses_an_open_reassignment_but_no_offline_partition() {
             script.event(Evidence::Throttled { partition: 0 });
         }
         script.checker.was_at_capacity(0, Some(at_ms(99_000)));
-        script.checker.finish(at_ms(100_000)).health.recovery
+        script.checker.finish(at_ms(100_000)).recovery
     };
     let moving = Status {
         reassignment_backlog: Some(0),
@@ -419,9 +419,9 @@ fn recovery_is_tested_only_after_a_quiet_time() {
         let found = script.checker.finish(at_ms(100_000));
         assert_eq!(
             found.violations.len(),
-            usize::from(found.health.recovery == Recovery::Violated)
+            usize::from(found.recovery == Recovery::Violated)
         );
-        found.health.recovery
+        found.recovery
     };
     assert_eq!(recovery(10_000, None), Recovery::Violated);
     assert_eq!(recovery(50_000, None), Recovery::TooShort(ms(60_000)));

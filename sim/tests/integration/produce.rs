@@ -87,9 +87,9 @@ fn too_few_in_sync_replicas_refuse_acks_all_and_the_producer_retries() {
     );
     assert_eq!(summary.requests_failed, 0);
     assert!(
-        summary.under_min_isr_ns > 9_900_000_000,
+        summary.history.health.under_min_isr.sum_ns > 9_900_000_000,
         "{} ns",
-        summary.under_min_isr_ns
+        summary.history.health.under_min_isr.sum_ns
     );
     // With acks=1 the size of the ISR does not matter.
     spec.producers[0].settings.acks = Acks::Leader;

@@ -85,7 +85,7 @@ fn every_version_moves_a_partition_without_loss() {
             profile.name
         );
         assert!(
-            summary.under_replicated_ns < 1_000_000_000,
+            summary.history.health.under_replicated.sum_ns < 1_000_000_000,
             "{}",
             profile.name
         );

@@ -54,7 +54,7 @@ pub fn blocks(details: &Details) -> Vec<Block> {
                 .iter()
                 .map(|(name, count)| format!("{} {name}", human::count(*count))),
         );
-        let unhealthy = Some(run.summary.history.health.unhealthy_at_end)
+        let unhealthy = Some(run.summary.history.health.unhealthy)
             .filter(|&count| count > 0 && !run.incidents.is_empty());
         clauses.extend(unhealthy.map(|count| {
             format!(

@@ -310,21 +310,21 @@ const GENERAL: &[Metric] = {
             "When the first replica was removed from an ISR; no value if none was."),
         metric("isr_change_last_ms", Ms, P::ISR_CHECKED, |s| time(s.last_isr_change),
             "When a replica last left or joined an ISR; no value if none did."),
-        metric("under_replicated_ms", Ms, P::ISR_CHECKED, |s| nanos(s.under_replicated_ns),
+        metric("under_replicated_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_replicated.sum_ns),
             "Time with fewer in-sync replicas than replicas, summed over partitions (`UnderReplicatedPartitions`)."),
-        metric("under_replicated_clock_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_replicated.as_nanos()),
+        metric("under_replicated_clock_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_replicated.elapsed_ns),
             "Elapsed time in which any partition was under-replicated."),
-        metric("under_min_isr_clock_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_min_isr.as_nanos()),
+        metric("under_min_isr_clock_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_min_isr.elapsed_ns),
             "Elapsed time in which any partition had fewer in-sync replicas than `min.insync.replicas`."),
         metric("recovery_ms", Ms, P::RAN, |s| nanos(s.history.health.time_to_sync?.as_nanos()),
             "Time until all replicas were in sync. It counts from the first moment at which one was missing from an ISR or was being added. It is 0 if that never happened, and has no value if one is still missing at the end."),
-        metric("recovery_after_faults_ms", Ms, P::RAN, |s| nanos(s.history.health.recovery_time?.as_nanos()),
+        metric("recovery_after_faults_ms", Ms, P::RAN, |s| nanos(s.history.recovery_time?.as_nanos()),
             "Time from the end of the last fault until every partition had a leader and a full ISR and kept them; no value if that did not happen."),
         metric("operation_ms", Ms, P::RAN, |s| nanos(s.operations.iter().map(|it| it.duration()).collect::<Option<Vec<_>>>()?.into_iter().max()?.as_nanos()),
             "Time that the longest rolling restart, broker replacement or reassignment of many partitions took; no value if none began, or if one did not finish."),
-        metric("under_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.under_min_isr_ns),
+        metric("under_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_min_isr.sum_ns),
             "Time with fewer in-sync replicas than `min.insync.replicas`, summed over partitions (`UnderMinIsrPartitionCount`)."),
-        metric("at_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.at_min_isr_ns),
+        metric("at_min_isr_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.at_min_isr.sum_ns),
             "Time with exactly `min.insync.replicas` in-sync replicas, summed over partitions (`AtMinIsrPartitionCount`)."),
         metric("unavailable_ms", Ms, P::RAN, |s| nanos(s.unavailable_ns),
             "Total time in which partitions could not be written with acks=all. The partition had no leader, its leader was stopped, paused, cut off or took more than a second for a request, the ISR was too small, or requests waited for a stopped, paused, stalled or cut-off follower. A follower that is only slow does not count; see `hw_stalled_ms`."),
@@ -555,8 +555,8 @@ mod tests {
         summary.duration_ns = 2_000_000_000;
         summary.records_acked = 3;
         summary.history.latency.count = 1;
-        summary.history.health.recovery_time = Some(crate::engine::SimDuration::ZERO);
-        summary.history.health.time_to_sync = summary.history.health.recovery_time;
+        summary.history.recovery_time = Some(crate::engine::SimDuration::ZERO);
+        summary.history.health.time_to_sync = summary.history.recovery_time;
         summary.consumers.caught_up_ns = Some(0);
         summary.operations.push(crate::cluster::OperationSummary {
             name: "roll".to_owned(),

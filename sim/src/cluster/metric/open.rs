@@ -10,10 +10,7 @@ const PENDING_CHANGE: &str = "a leader or an ISR was about to change";
 impl Metric {
     /// Describes the open wait that can still take the metric above `limit`, as a clause.
     pub fn open_wait(&self, summary: &RunSummary, limit: MetricValue) -> Option<String> {
-        let (records, partitions) = (
-            summary.history.records,
-            summary.history.health.counts_at_end,
-        );
+        let (records, partitions) = (summary.history.records, summary.history.health.counts);
         let exceeds_limit = |nanos| MetricValue::Nanos(nanos).as_f64() > limit.as_f64();
         let outage_ns = summary.unavailable_max_ns.max(summary.commit_stall_max_ns);
         let (is_open, state) = match self.name {
@@ -98,7 +95,7 @@ impl Metric {
                 SimTime::ZERO
             }
             "recovery_ms" | "recovery_estimate_ms" => summary.history.health.first_out_of_sync?,
-            "recovery_after_faults_ms" => summary.history.health.quiet_since?,
+            "recovery_after_faults_ms" => summary.history.quiet_since?,
             "operation_ms" => {
                 let unfinished = summary.operations.iter().filter(|it| it.finished.is_none());
                 unfinished.map(|it| it.started).min()?

@@ -274,6 +274,7 @@ impl Monitor {
             replication_factor: partition_state.replication_factor as u8,
             missing_replicas,
             is_under_min_isr: (partition_state.isr.len() as u32) < minimum,
+            is_at_min_isr: partition_state.isr.len() as u32 == minimum,
             is_offline: partition_state.leader.is_none(),
             is_unavailable: partition_state.outage.is_some_and(is_failure),
         };

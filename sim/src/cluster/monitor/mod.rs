@@ -429,7 +429,6 @@ impl Monitor {
                     replica.partition(),
                     replica.state().isr(),
                     IsrAuthor::Leader,
-                    out,
                 );
                 if let Some(update) = self.isr_updates.pop() {
                     let follower_state = |slot| *replica.state().follower(slot);
@@ -780,7 +779,6 @@ impl Monitor {
         for partition in view.partitions() {
             self.compare_logs(view, partition, out);
             self.report_outage(partition, out);
-            self.count_isr_time(partition, out);
             self.record_pending_change(view, partition, now);
             let state = &self.partitions[partition];
             if !state.is_writable(now) {

@@ -70,8 +70,6 @@ pub(super) struct PartitionRecord {
     pub partition_epoch: i32,
     /// When the leader's open proposal was first reported.
     pub proposed_at: Option<SimTime>,
-    /// The time up to which `count_isr_time` has counted.
-    isr_since: SimTime,
     /// Replicas that have left the ISR and have not come back.
     pub removed: ReplicaSet,
     /// By slot: when that replica last left the ISR.
@@ -177,7 +175,6 @@ impl Monitor {
         out: &mut Reporter<'_>,
     ) {
         let config = out.config;
-        self.count_isr_time(partition, out);
         let min_isr = self.min_insync_replicas(config, partition);
         let (assignment, record) = (
             &config.partitions[partition],
@@ -292,9 +289,9 @@ impl Monitor {
         }
         if is_reassigning {
             // The leader has added the last new replica, and the controller then removes the old ones.
-            self.change_isr(partition, old_isr.union(isr), IsrAuthor::Leader, out);
+            self.change_isr(partition, old_isr.union(isr), IsrAuthor::Leader);
         }
-        self.change_isr(partition, isr, by, out);
+        self.change_isr(partition, isr, by);
     }
 
     /// Handles a new value at the controller, before the partition changes that follow from it.
@@ -304,7 +301,6 @@ impl Monitor {
         value: u32,
         out: &mut Reporter<'_>,
     ) {
-        self.count_isr_time(partition, out);
         let record = &mut self.partitions[partition];
         record.has_raised_min_isr |= value > record.min_isr;
         record.min_isr = value;
@@ -370,9 +366,7 @@ impl Monitor {
         partition: PartitionIndex,
         new_isr: ReplicaSet,
         by: IsrAuthor,
-        out: &Reporter<'_>,
     ) {
-        self.count_isr_time(partition, out);
         let old_isr = std::mem::replace(&mut self.partitions[partition].isr, new_isr);
         self.isr_updates
             .extend((old_isr != new_isr).then_some(IsrUpdate {
@@ -492,22 +486,6 @@ impl Monitor {
                 value,
             });
         }
-    }
-
-    /// Adds the time since the last change to the totals for the current ISR size.
-    pub(super) fn count_isr_time(&mut self, partition: PartitionIndex, out: &Reporter<'_>) {
-        let Reporter { config, now, .. } = *out;
-        let (minimum, record) = (
-            self.min_insync_replicas(config, partition),
-            &mut self.partitions[partition],
-        );
-        let (length, size) = (
-            (now - std::mem::replace(&mut record.isr_since, now)).as_nanos(),
-            record.isr.len() as u32,
-        );
-        self.stats.under_replicated_ns += length * u64::from(size < record.replication_factor);
-        self.stats.under_min_isr_ns += length * u64::from(size < minimum);
-        self.stats.at_min_isr_ns += length * u64::from(size == minimum);
     }
 
     fn check_properties(&mut self, view: &View<'_>, partition: PartitionIndex, at: SimTime) {

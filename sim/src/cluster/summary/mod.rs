@@ -69,15 +69,6 @@ pub struct RunSummary {
     pub first_shrink: Option<SimTime>,
     /// When a replica last left or joined.
     pub last_isr_change: Option<SimTime>,
-    /// Nanoseconds with fewer in-sync replicas than replicas, summed over partitions
-    /// (`UnderReplicatedPartitions` > 0).
-    pub under_replicated_ns: u64,
-    /// Nanoseconds with fewer in-sync replicas than `min.insync.replicas`, summed over
-    /// partitions (`UnderMinIsrPartitionCount` > 0).
-    pub under_min_isr_ns: u64,
-    /// Nanoseconds with exactly `min.insync.replicas` in-sync replicas, summed over partitions
-    /// (`AtMinIsrPartitionCount` > 0).
-    pub at_min_isr_ns: u64,
     /// Times the high watermark stayed below the log end offset for more than a second without
     /// advancing.
     pub hw_stalls: u64,

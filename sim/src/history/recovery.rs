@@ -1,0 +1,201 @@
+//! Checks that the cluster recovers after the last fault.
+//!
+//! A partition is unhealthy if it is under-replicated, offline or not writable. The quiet time is
+//! the time without faults after which every partition must be healthy, and every reassignment complete.
+
+use std::collections::BTreeSet;
+
+use super::{Cause, Status};
+use crate::engine::{SimDuration, SimTime};
+use crate::protocol::profile::Defect;
+
+/// The result of the check that the cluster recovers after the last fault.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Recovery {
+    /// Not tested: the run had no fault.
+    #[default]
+    NoFault,
+    /// Not tested: a fault lasted, or a broker was down, when the run ended.
+    FaultActive,
+    /// Not tested: the run ended less than this long after the last fault.
+    TooShort(SimDuration),
+    /// Not tested: a follower was fetching, but had not caught up with the load.
+    CatchingUp,
+    /// Not tested: a network card, disk or socket buffer was still the limit.
+    AtCapacity,
+    /// Every partition recovered.
+    Held,
+    /// A partition stayed unhealthy, or in a reassignment, for the whole quiet time after the last fault.
+    Violated,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct PartitionHealth {
+    status: Status,
+    /// Since when a failure has made it unhealthy. Kafka cannot recover from wrong settings.
+    failing_since: Option<SimTime>,
+    reassigning_since: Option<SimTime>,
+    /// The latest fetch from outside the ISR that was too far behind to join.
+    behind_at: Option<SimTime>,
+    /// The first and the latest fetch from outside the ISR that could have joined, since the status
+    /// last changed.
+    caught_up_at: Option<(SimTime, SimTime)>,
+    /// The latest time at which a resource that its replicas need was full.
+    at_capacity: Option<SimTime>,
+    /// The defect that keeps the partition from making progress, if one was reported.
+    stalled_by: Option<Cause>,
+}
+
+impl PartitionHealth {
+    /// Returns why the partition does not recover.
+    fn cause(&self) -> Cause {
+        if self.status.removes_added_replica && self.status.reassignment_backlog == Some(0) {
+            Cause::Defect(Defect::StuckReassignment)
+        } else {
+            self.stalled_by.unwrap_or(Cause::Unknown)
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct RecoveryCheck {
+    partitions: Vec<PartitionHealth>,
+    /// The number of active faults.
+    faults: u32,
+    /// The `broker.id` of each broker that a fault stopped and that has not restarted.
+    stopped: BTreeSet<i32>,
+    last_fault_end: Option<SimTime>,
+}
+
+impl RecoveryCheck {
+    pub fn new(partitions: usize) -> Self {
+        RecoveryCheck {
+            partitions: vec![PartitionHealth::default(); partitions],
+            ..RecoveryCheck::default()
+        }
+    }
+
+    pub fn set_status(&mut self, at: SimTime, partition: usize, status: Status) {
+        let health = &mut self.partitions[partition];
+        let old = std::mem::replace(&mut health.status, status);
+        // Reaching or leaving `min.insync.replicas` alone is no progress.
+        if status
+            == (Status {
+                is_at_min_isr: !old.is_at_min_isr,
+                ..old
+            })
+        {
+            return;
+        }
+        health.failing_since = health
+            .failing_since
+            .or(Some(at))
+            .filter(|_| status.is_failing());
+        let is_reassigning = status.reassignment_backlog.is_some();
+        health.reassigning_since = health
+            .reassigning_since
+            .or(Some(at))
+            .filter(|_| is_reassigning);
+        health.caught_up_at = None;
+        // A halted broker stays down, although its partitions look healthy until its session ends.
+        health.stalled_by = health.stalled_by.filter(|&cause| {
+            status.is_failing() || is_reassigning || cause == Cause::Defect(Defect::Kafka3410)
+        });
+    }
+
+    pub fn fetched_outside_isr(&mut self, at: SimTime, partition: usize, is_behind: bool) {
+        let health = &mut self.partitions[partition];
+        if is_behind {
+            health.behind_at = Some(at);
+        } else {
+            health.caught_up_at.get_or_insert((at, at)).1 = at;
+        }
+    }
+
+    /// A throttle keeps a follower from fetching. That does not explain a missing leader.
+    pub fn throttled(&mut self, at: SimTime, partition: usize) {
+        if !self.partitions[partition].status.is_offline {
+            self.fetched_outside_isr(at, partition, true);
+        }
+    }
+
+    pub fn set_at_capacity(&mut self, partition: usize, at: Option<SimTime>) {
+        self.partitions[partition].at_capacity = at;
+    }
+
+    /// Sets the defect that explains why a partition does not recover.
+    pub fn set_stalled(&mut self, partition: usize, cause: Cause) {
+        self.partitions[partition].stalled_by = Some(cause);
+    }
+
+    pub fn status(&self, partition: usize) -> Status {
+        self.partitions[partition].status
+    }
+
+    pub fn fault_started(&mut self) {
+        self.faults += 1;
+    }
+
+    pub fn fault_ended(&mut self, at: SimTime) {
+        self.faults -= 1;
+        self.last_fault_end = Some(at);
+    }
+
+    pub fn broker_stopped(&mut self, broker: i32) {
+        self.stopped.insert(broker);
+    }
+
+    pub fn broker_restarted(&mut self, at: SimTime, broker: i32) {
+        if self.stopped.remove(&broker) {
+            self.last_fault_end = Some(at);
+        }
+    }
+
+    fn is_fault_active(&self) -> bool {
+        self.faults > 0 || !self.stopped.is_empty()
+    }
+
+    /// Returns when the last fault ended; `None` without a fault, or while one is active.
+    pub fn quiet_since(&self) -> Option<SimTime> {
+        self.last_fault_end.filter(|_| !self.is_fault_active())
+    }
+
+    /// Returns the result, and the partitions that did not recover, each with the cause.
+    ///
+    /// A partition did not recover if it was unhealthy, or in a reassignment, for all of the last
+    /// `quiet_time`, with no fault in that time. A full resource that its replicas need excuses a
+    /// partition, unless it is offline or a known defect stalls it.
+    pub fn finish(&self, end: SimTime, quiet_time: SimDuration) -> (Recovery, Vec<(usize, Cause)>) {
+        let quiet_since = self.quiet_since();
+        let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
+        let is_recent = |at: Option<SimTime>| at.is_some() && !is_older(at, quiet_time);
+        let (mut unrecovered, mut is_catching_up, mut is_at_capacity) = (Vec::new(), false, false);
+        for (partition, health) in self.partitions.iter().enumerate() {
+            let is_overdue = is_older(health.failing_since, quiet_time)
+                || is_older(health.reassigning_since, quiet_time);
+            let is_excused = is_recent(health.at_capacity) && !health.status.is_offline;
+            is_at_capacity |= is_excused
+                && (is_overdue || health.failing_since.is_some() || health.status.is_out_of_sync());
+            if is_older(quiet_since, quiet_time) && is_overdue {
+                // A follower that could have joined only long ago has fallen behind again.
+                let (first, latest) = health.caught_up_at.unzip();
+                let is_refused = is_older(first, quiet_time / 2) && is_recent(latest);
+                if is_recent(health.behind_at) && !is_refused {
+                    is_catching_up = true;
+                } else if !is_excused || health.cause() != Cause::Unknown {
+                    unrecovered.push((partition, health.cause()));
+                }
+            }
+        }
+        let recovery = match quiet_since {
+            None if self.is_fault_active() => Recovery::FaultActive,
+            None => Recovery::NoFault,
+            Some(since) if end - since < quiet_time => Recovery::TooShort(quiet_time),
+            Some(_) if !unrecovered.is_empty() => Recovery::Violated,
+            Some(_) if is_at_capacity => Recovery::AtCapacity,
+            Some(_) if is_catching_up => Recovery::CatchingUp,
+            Some(_) => Recovery::Held,
+        };
+        (recovery, unrecovered)
+    }
+}
