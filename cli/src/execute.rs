@@ -110,7 +110,7 @@ impl RunOptions {
             }
             folder.add(REPORT_FILE)?;
         }
-        let mut document = document::runs(&results, &details, figures, folder.as_ref());
+        let mut document = document::runs(&results, &details, &figures, folder.as_ref());
         if let Some(folder) = &mut folder {
             folder.write(REPORT_FILE, document.page().as_bytes())?;
             folder.write("plan.json", results.plan.to_json().as_bytes())?;

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use edit::{Edit, Outline, SETTING_TABLES};
 use frames::{Clip, FrameRecorder};
 use isrlab_reports::document::{self, Section};
-use isrlab_reports::figure::{self, Figure};
+use isrlab_reports::figure::{self, Drawing, Span};
 use isrlab_reports::observer::{Details, ReplayObserver};
 use isrlab_reports::story::SENTENCE_WINDOW;
 use isrlab_runner::{Control, Plan, Progress, Results, RunError, parallel};
@@ -38,6 +38,10 @@ pub const DEFAULT_SCENARIO: &str = include_str!("../web/start.toml");
 const SAMPLES_MAX: usize = 150_000;
 /// Limits the Kafka versions that run side by side.
 const PROFILES_MAX: usize = 4;
+/// The width of the large figures in pixels, before the page scales them.
+const FIGURE_WIDTH: f64 = 900.0;
+/// The factor by which the page enlarges the drawing behind the slider.
+const SLIDER_ZOOM: f64 = 1.09;
 
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase")]
@@ -57,6 +61,8 @@ enum Request {
         name: String,
         /// If empty, the first and the last built-in profile of the scenario are run, and its own rules.
         profiles: Vec<String>,
+        #[serde(default)]
+        view: View,
     },
     /// Simulates a part of one run again, and returns its frames and messages.
     Clip {
@@ -64,6 +70,15 @@ enum Request {
         profile: String,
         clip: Clip,
     },
+}
+
+/// How the figures of a run are drawn.
+#[derive(Default, Deserialize)]
+struct View {
+    /// The times that the large figures show, in milliseconds; `None` for the whole run.
+    range: Option<Span>,
+    /// In pixels.
+    slider_width: f64,
 }
 
 #[derive(Serialize)]
@@ -82,10 +97,12 @@ struct RunResponse {
     /// When each fault that waits for an event or a message began under the first profile, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     fault_starts_ms: BTreeMap<String, f64>,
-    /// The figures of a replay, by name.
-    figures: BTreeMap<String, Figure>,
+    /// The times of each fault under the first profile, without its first occurrence.
+    fault_repetitions_ms: Vec<Span>,
+    /// The name, the title and the drawing of each figure of a replay.
+    figures: Vec<(String, String, Drawing)>,
     /// The small overview behind the time slider.
-    slider: Figure,
+    slider: Drawing,
     /// The names of the scenario's own ISR rules, alone and on top of each profile that runs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     rules: Vec<&'static str>,
@@ -171,9 +188,10 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
             text,
             name,
             profiles,
+            view,
         } => {
             return Ok(serde_json::to_string(&run_scenario(
-                &text, &name, &profiles, threads, control,
+                &text, &name, &profiles, &view, threads, control,
             )?)?);
         }
     };
@@ -184,6 +202,7 @@ fn run_scenario(
     text: &str,
     name: &str,
     profiles: &[String],
+    view: &View,
     threads: usize,
     control: Control<'_>,
 ) -> Result<RunResponse, Error> {
@@ -224,20 +243,14 @@ fn run_scenario(
     let recording = &details.recording;
     let results =
         Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
-    let mut document = document::runs(&results, &details, Vec::new(), None);
+    let mut document = document::runs(&results, &details, &[], None);
     // The scenario's summary may not describe the edited text.
     document.verdict.findings.clear();
     story::add_model_violation(&results, &mut document.verdict);
     let is_shown = |section: &&Section| !["metrics", "reproduce"].contains(&section.id);
     let runs = details.runs.iter().zip(&recording.runs).zip(frames);
     let playbacks = runs.map(|((run, series), frames)| {
-        Playback::of(
-            &plan.scenario.file().faults,
-            &run.spec,
-            recording,
-            series,
-            frames,
-        )
+        Playback::of(&plan.scenario.file().faults, &run.spec, series, frames)
     });
     let faults = details
         .runs
@@ -245,6 +258,10 @@ fn run_scenario(
         .flat_map(|run| &run.summary.exercised.faults);
     let spec = plan.scenario.cluster_spec(&plan.profiles[0])?;
     let recorded = recording.runs.iter().take(1).flat_map(|run| &run.faults);
+    let repetitions = recorded
+        .clone()
+        .take(spec.faults.len())
+        .flat_map(|fault| fault.windows.iter().skip(1));
     let fault_starts_ms = recorded
         .zip(&spec.faults)
         .filter(|(_, fault)| !fault.can_repeat())
@@ -262,6 +279,7 @@ fn run_scenario(
         results_differ: !rules.is_empty() || results_differ(&details),
         rules,
         fault_starts_ms,
+        fault_repetitions_ms: repetitions.map(|it| (ms(it.0), ms(it.1))).collect(),
         outline: Outline::of(text)?,
         ineffective_faults: faults
             .filter(|(_, count)| *count == 0)
@@ -279,8 +297,13 @@ fn run_scenario(
             .map(Section::html)
             .collect(),
         playbacks: playbacks.collect(),
-        figures: figures.map(|it| (it.name.clone(), it)).collect(),
-        slider: figure::slider(&plan, recording),
+        figures: figures
+            .map(|it| {
+                let drawing = it.draw(FIGURE_WIDTH, view.range.unwrap_or(it.x_range));
+                (it.name, it.title, drawing)
+            })
+            .collect(),
+        slider: figure::slider(recording).draw(view.slider_width / SLIDER_ZOOM, (0.0, f64::MAX)),
     })
 }
 

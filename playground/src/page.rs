@@ -1,6 +1,6 @@
 //! Assembles the HTML page from the files in `web/`.
 
-use isrlab_reports::document::html::{FIGURE_SCRIPT, PAGE_SCRIPT, PageTemplate};
+use isrlab_reports::document::html::{PAGE_SCRIPT, PageTemplate};
 use maud::{PreEscaped, html};
 
 /// The content of `worker.js`, which [`Backend::Wasm`] needs.
@@ -56,7 +56,6 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
         ),
         scripts: &[
             PAGE_SCRIPT,
-            FIGURE_SCRIPT,
             PREACT,
             include_str!("../web/format.js"),
             include_str!("../web/backend.js"),
@@ -65,6 +64,7 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
             include_str!("../web/layout.js"),
             include_str!("../web/drawing.js"),
             include_str!("../web/clips.js"),
+            include_str!("../web/figures.js"),
             include_str!("../web/controls.js"),
             include_str!("../web/fault-editor.js"),
             include_str!("../web/share-link.js"),

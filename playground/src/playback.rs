@@ -1,6 +1,6 @@
 //! The data from which the page draws the cluster at any time of a run (`web/cluster-state.js`).
 
-use isrlab_reports::recording::{LagLimit, PartitionRecording, Recording, RunRecording};
+use isrlab_reports::recording::{LagLimit, PartitionRecording, RunRecording};
 use isrlab_runner::layout::Layout;
 use isrlab_scenarios::file::Fault;
 use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
@@ -105,12 +105,11 @@ impl Playback {
     pub fn of(
         written_faults: &[Fault],
         spec: &ClusterSpec,
-        recording: &Recording,
         run: &RunRecording,
         mut recorder: FrameRecorder<'_>,
     ) -> Playback {
         let layout = Layout::of(spec);
-        let recorded = recording.all_partitions(run);
+        let recorded = Vec::from_iter(&run.partitions);
         let weak = spec
             .producers
             .iter()

@@ -2,8 +2,18 @@
 // (src/frames.rs). Times are milliseconds. A tone is a CSS class: good, unsure or bad.
 "use strict";
 isrlab.ClusterState = (() => {
-  const { lastIndexAtMost, duration } = isrlab.figure;
-  const { count, counted, abbreviate, seconds } = isrlab.format;
+  const { count, counted, abbreviate, seconds, duration } = isrlab.format;
+
+  /** Returns the index of the last element of a sorted list that is at most `value`, or −1. */
+  function lastIndexAtMost(list, value) {
+    let [low, high] = [0, list.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (list[middle] <= value) low = middle + 1;
+      else high = middle;
+    }
+    return low - 1;
+  }
 
   /** Writes that take longer than this count as waiting, as in the verdict. */
   const WAIT_MAX = 1000;

@@ -5,8 +5,7 @@
 isrlab.drawing = (() => {
   const { h } = preact;
   const { layout: layouts } = isrlab;
-  const { duration } = isrlab.figure;
-  const { count, compact, counted, abbreviate, seconds } = isrlab.format;
+  const { count, compact, counted, abbreviate, seconds, duration } = isrlab.format;
 
   const SYMBOLS = { good: "✓", unsure: "!", bad: "✗" };
   /** The abnormal states of a link, the worst first, with their labels. */

@@ -4,8 +4,7 @@
 "use strict";
 isrlab.faultEditor = (() => {
   const { h } = preact;
-  const { duration } = isrlab.figure;
-  const { seconds, tomlDuration } = isrlab.format;
+  const { seconds, tomlDuration, duration } = isrlab.format;
 
   const ROWS_MAX = 4;
   /** About this many letters of a label fit across the whole run. */
@@ -76,7 +75,7 @@ isrlab.faultEditor = (() => {
   }
 
   function bars(run, selected, handlers) {
-    const { duration_ms: end, outline, figures } = run;
+    const { duration_ms: end, outline } = run;
     const rows = assignRows(run);
     const style = (from, until, row) => ({
       left: `${(100 * from) / end}%`,
@@ -99,11 +98,7 @@ isrlab.faultEditor = (() => {
       });
     };
     const repetition = (window) => h("span", { class: "repetition", style: style(...window, 0) });
-    const bands = figures.timeline?.panels[0]?.bands ?? [];
-    return [
-      outline.faults.map(bar),
-      bands.flatMap(({ windows }) => windows.slice(1)).map(repetition),
-    ];
+    return [outline.faults.map(bar), run.fault_repetitions_ms.map(repetition)];
   }
 
   function form({ name, at, length, length_key }, index, { set, remove, endNow }) {

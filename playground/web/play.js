@@ -5,7 +5,7 @@
 "use strict";
 (() => {
   const { h } = preact;
-  const { el, controls, drawing, faultActions, faultEditor, shareLink, ClusterState } = isrlab;
+  const { controls, drawing, figures, faultActions, faultEditor, shareLink, ClusterState } = isrlab;
   const { seconds, tomlDuration } = isrlab.format;
 
   const VERSIONS_MAX = 4;
@@ -17,6 +17,7 @@
   const EPSILON = 1e-6;
 
   const $ = (id) => document.getElementById(id);
+  const el = (tag, properties) => Object.assign(document.createElement(tag), properties);
   const initial = $("start").dataset;
   const backend = isrlab.backends[initial.backend]();
   const clips = new isrlab.ClipLoader(backend, $("tracing"), showCluster);
@@ -37,6 +38,8 @@
     run: null,
     /** The time that the cluster shows; null until the scenario has run. */
     time: null,
+    /** The start and end of the time that the figures show; null for the whole run. */
+    range: null,
     /** Index into `run.outline.faults`. */
     selectedFault: null,
     /** Whether a fault was removed since `run`, whose indexes are then outdated. */
@@ -126,6 +129,7 @@
   function resetView() {
     Object.assign(state, {
       time: null,
+      range: null,
       selectedFault: null,
       selectedBroker: null,
       currentPlayback: null,
@@ -168,8 +172,15 @@
       $("progress").value = await backend.progress();
     }, 300);
     const { text, name, profiles } = state;
+    const view = { range: state.range, slider_width: $("track").clientWidth || innerWidth };
     const startedAt = performance.now();
-    const response = await backend.send({ type: "run", text, name: name || "mine", profiles });
+    const response = await backend.send({
+      type: "run",
+      text,
+      name: name || "mine",
+      profiles,
+      view,
+    });
     clearInterval(progressTimer);
     $("busy").hidden = true;
     $("progress").value = 0;
@@ -309,7 +320,6 @@
     showEvents();
     showTables(earlierProfiles);
     showSlider();
-    showLargeFigures();
   }
 
   function drawnPlaybacks() {
@@ -364,7 +374,6 @@
     const scenario = state.name && state.text === state.originalText ? state.name : "mine.toml";
     const command = `isrlab replay ${scenario}${state.profiles.map((profile) => ` --profile ${profile}`).join("")}`;
     $("command").textContent = command;
-    $("copy-command").dataset.copy = command;
   }
 
   /** Maps "version metric" to its cell in the first table, which has one row per version. */
@@ -384,43 +393,30 @@
       // The table omits a column that is 0 in every row.
       const earlier = earlierCells.get(key)?.firstChild.textContent ?? "0";
       if (earlier !== cell.firstChild.textContent)
-        cell.append(el("small", { text: `was ${earlier}` }));
+        cell.append(el("small", { textContent: `was ${earlier}` }));
     }
-  }
-
-  /** The figures on the page, by the id of their element. */
-  const figures = new Map();
-  let areLargeFiguresVisible = false;
-
-  /** Draws a figure, and keeps its zoom. Without `json` it removes the figure. */
-  function showFigure(id, json, options) {
-    const old = figures.get(id);
-    if (old?.json === json) return;
-    old?.figure.close();
-    figures.delete(id);
-    const host = el("div", { class: "figure", ontimeselected: ({ detail }) => seek(detail) });
-    $(id).replaceChildren(host);
-    if (!json) return;
-    const figure = isrlab.figure.show(host, json, options);
-    figures.set(id, { figure, json });
-    if (old && !old.figure.showsFullRange && old.json.x.high === json.x.high)
-      figure.set(old.figure.from, old.figure.to);
-    figure.pinCursor(state.time);
   }
 
   function showSlider() {
-    showFigure("slider", state.run.slider, { isCompact: true });
-    for (const side of ["--plot-left", "--plot-right"])
-      $("track").style.setProperty(side, $("slider").firstChild.style.getPropertyValue(side));
+    const { slider } = state.run;
+    render("slider", figures.image(slider, "Throughput and state of the cluster over time"));
+    for (const side of ["left", "right"])
+      $("track").style.setProperty(`--plot-${side}`, figures.percent(slider[side]));
   }
 
-  /** Draws the figures below the first screen, once the user has scrolled to them. */
+  let areLargeFiguresVisible = false;
+
+  /** Shows the figures below the first screen, once the user has scrolled to them. */
   function showLargeFigures() {
     if (!state.run || !areLargeFiguresVisible) return;
-    for (const { id, parentNode } of $("figures").querySelectorAll("section > div")) {
-      parentNode.hidden = !state.run.figures[id];
-      showFigure(id, state.run.figures[id], {});
-    }
+    const zoom = (range) => {
+      state.range = range;
+      run();
+    };
+    render(
+      "figures",
+      figures.list(state.run.figures, state.time, state.range !== null, { seek, zoom }),
+    );
   }
 
   /** Shows one list for each version in the run, and an empty one for adding a version. */
@@ -503,7 +499,7 @@
     $("time").value = time;
     $("time").setAttribute("aria-valuetext", seconds(time));
     $("now").textContent = seconds(time);
-    figures.forEach(({ figure }) => figure.pinCursor(time));
+    showLargeFigures();
     showCluster();
     highlightCurrentEvent();
   }
@@ -669,7 +665,7 @@
     } else if (
       key === " " &&
       state.time !== null &&
-      !target.closest("input:not([type=range]), select, summary, .figure, button")
+      !target.closest("input:not([type=range]), select, summary, button")
     ) {
       event.preventDefault();
       togglePlay();

@@ -54,7 +54,7 @@ impl Details {
         };
         if let Some(first) = runs.first() {
             recording.seed = first.record.seed;
-            recording.choose_partitions(&first.layout.partitions);
+            recording.partitions = first.layout.partitions.clone();
         }
         Details { runs, recording }
     }

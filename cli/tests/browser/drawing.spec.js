@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect } from "@playwright/test";
-import { LAPTOP, PHONE_DARK, nextPaint, saveScreenshot, test } from "./fixtures.js";
+import { LAPTOP, PHONE_DARK, drag, nextPaint, saveScreenshot, test } from "./fixtures.js";
 import {
   breakBroker,
   broker,
@@ -208,7 +208,7 @@ test("the first screen has all parts, and none moves with the verdict", async ({
   open,
 }) => {
   const page = await open(serverUrl, LAPTOP);
-  const parts = page.locator("#verdict, .node, #player, #slider .plot, #faults, #side");
+  const parts = page.locator("#verdict, .node, #player, #slider img, #faults, #side");
   const boxes = () =>
     parts.evaluateAll((all) => all.map((it) => it.getBoundingClientRect().toJSON()));
   const before = await boxes();
@@ -313,7 +313,26 @@ test("reassignments and a dead controller are visible", async ({ serverUrl, open
   await expect(broker(page.locator("#drawings > div").last(), 3)).toContainText("add+remove");
   await saveScreenshot(page, "stuck");
   await page.locator("#figures").scrollIntoViewIfNeeded();
-  await expect(page.locator("#timeline canvas").first()).toBeVisible();
+  await expect(page.locator("#timeline img").first()).toBeVisible();
+});
+
+testBothBackends("a click on a figure chooses a time, and a drag zooms in", async (open) => {
+  const page = await open(LAPTOP);
+  await page.locator("#figures").scrollIntoViewIfNeeded();
+  const axis = page.locator("#timeline .axis");
+  const timeInMiddle = async () => {
+    await idle(page);
+    await axis.click();
+    return Math.round(parseFloat(await page.locator("#now").textContent()));
+  };
+  expect(await timeInMiddle()).toBe(60);
+  const { x, y, width, height } = await axis.boundingBox();
+  await drag(page, x + width / 2, y + height / 2, width / 4);
+  expect(await timeInMiddle()).toBe(75);
+  await expect(axis.locator(".cursor")).toBeVisible();
+  await saveScreenshot(page, "zoomed");
+  await button(page, "Whole run").click();
+  expect(await timeInMiddle()).toBe(60);
 });
 
 test("text that has not been run survives a click", async ({ serverUrl, open }) => {

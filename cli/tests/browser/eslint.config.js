@@ -8,7 +8,7 @@ export default [
   js.configs.recommended,
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
   {
-    // These are inlined as classic scripts. page.js declares `isrlab`, and the others extend it.
+    // These are inlined as classic scripts. format.js declares `isrlab`, and the others extend it.
     files: ["reports/assets/*.js", "playground/web/*.js"],
     languageOptions: {
       sourceType: "script",
@@ -16,7 +16,6 @@ export default [
     },
     rules: {
       "no-redeclare": ["error", { builtinGlobals: false }],
-      "no-unused-vars": ["error", { varsIgnorePattern: "^isrlab$" }],
     },
   },
   {

@@ -273,7 +273,7 @@ const timeClick = (locator) =>
       await new Promise((resolve) => {
         new MutationObserver((_, observer) => resolve(observer.disconnect())).observe(
           document.getElementById(id),
-          { childList: true },
+          { childList: true, attributes: true, subtree: true },
         );
       });
       await new Promise(requestAnimationFrame);

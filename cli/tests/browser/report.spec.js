@@ -9,9 +9,7 @@ import {
   PHONE_DARK,
   SCENARIO,
   VIEWS,
-  drag,
   expectNoHorizontalScroll,
-  nextPaint,
   test,
 } from "./fixtures.js";
 
@@ -34,17 +32,27 @@ async function expectLayout(page, view) {
 }
 
 /** Checks that there are at least `countMin` canvases and that none is blank. */
+/** Checks that there are at least `countMin` figures, and that each is a valid image with no text beyond its edges. */
 async function expectCharts(page, countMin) {
-  await nextPaint(page);
-  const isDrawn = await page.locator("canvas").evaluateAll((canvases) =>
-    canvases.map((canvas) => {
-      const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
-      const pixels = new Uint32Array(data.buffer);
-      return pixels.some((pixel) => pixel !== pixels[0]);
+  const clipped = await page.locator("figure img").evaluateAll((images) =>
+    images.map((image) => {
+      if (!image.naturalWidth) return [image.alt];
+      const bytes = Uint8Array.from(atob(image.src.split(",")[1]), (it) => it.charCodeAt(0));
+      const file = new DOMParser().parseFromString(
+        new TextDecoder().decode(bytes),
+        "image/svg+xml",
+      );
+      const svg = document.body.appendChild(file.documentElement);
+      const texts = [...svg.querySelectorAll("text")].filter((text) => {
+        const { x, y, width, height } = text.getBBox();
+        return x < 0 || x + width > image.naturalWidth || y + height > image.naturalHeight;
+      });
+      svg.remove();
+      return texts.map((text) => text.textContent);
     }),
   );
-  expect(isDrawn.length, "number of canvases").toBeGreaterThanOrEqual(countMin);
-  expect(isDrawn, "every canvas is drawn").not.toContain(false);
+  expect(clipped.length, "number of figures").toBeGreaterThanOrEqual(countMin);
+  expect(clipped.flat()).toEqual([]);
 }
 
 test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open }) => {
@@ -52,133 +60,11 @@ test("a replay is drawn in all views", { tag: "@smoke" }, async ({ report, open 
   for (const view of VIEWS) {
     const page = await open(url, view);
     await expectLayout(page, view);
-    // Identical runs share a panel, which leaves three.
-    await expectCharts(page, 3);
-    await expect(page.locator("[data-figure=timeline] .panel")).toHaveCount(3);
-    const title = page.locator("[data-figure=timeline] .panel h3").first();
-    expect(await title.evaluate((heading) => heading.firstChild.textContent)).toBe(
-      "pre-4485, kafka-0.10.1",
-    );
+    await expectCharts(page, 2);
     await expect(page.locator(".headline").first()).toContainText(
       /[Rr]eplicas left the ISR and came back/,
     );
   }
-});
-
-test("the timeline zooms from the whole run to a single fetch", async ({ report, open }) => {
-  const page = await open(report(["replay", SCENARIO]));
-  const timeline = page.locator("[data-figure=timeline]");
-  const chart = timeline.locator(".plot canvas").first();
-  const tooltip = timeline.locator(".tip").first();
-  const secondsShown = () => timeline.evaluate(({ dataset }) => dataset.to - dataset.from);
-  await expect.poll(secondsShown).toBe(70);
-
-  await test.step("dragging zooms in", async () => {
-    await chart.evaluate((canvas) => canvas.scrollIntoView({ block: "center" }));
-    const { x, y, width, height } = await chart.boundingBox();
-    await drag(page, x + width / 4, y + height / 2, width / 4);
-    await expect.poll(secondsShown).toBeLessThan(22);
-    expect(await secondsShown()).toBeGreaterThanOrEqual(15);
-  });
-
-  await test.step("+ zooms in and Home shows the whole run", async () => {
-    const before = await secondsShown();
-    await timeline.press("+");
-    await expect.poll(secondsShown).toBeCloseTo(before / 2, 2);
-    await timeline.press("Home");
-    await expect.poll(secondsShown).toBe(70);
-  });
-
-  await test.step("n shows the next ISR change step by step", async () => {
-    await timeline.press("n");
-    await expect(timeline).toHaveAttribute("data-exact", "true");
-    await expect.poll(secondsShown).toBeLessThan(1);
-    await expect(tooltip).toHaveText(/^20\.000000 sISR check/);
-    await expect(tooltip).toContainText("in the ISR: broker 1, broker 3");
-    const steps = timeline.locator(".panel details").first();
-    await steps.locator("summary").click();
-    await expect(steps).toContainText("fetch of broker 2");
-    await expect(steps).toContainText("1,998");
-  });
-
-  await test.step("the right arrow goes to the next step", async () => {
-    await timeline.press("ArrowRight");
-    await expect(tooltip).toHaveText(/^20\.00(?!0000)/);
-  });
-
-  await test.step("hovering shows values", async () => {
-    await timeline.press("Home");
-    await chart.hover();
-    await expect(tooltip).toContainText("time since caught up");
-    await expect(tooltip).toContainText("broker 2:");
-  });
-});
-
-test("tables sort, and the theme changes", async ({ report, open }) => {
-  const page = await open(report(["replay", SCENARIO]));
-  const firstCell = page.locator("#results tbody tr > *").first();
-  const sortButtons = page.locator("#results th button");
-  await expect(firstCell).toHaveText("pre-4485");
-  await sortButtons.first().click();
-  await expect(firstCell).toHaveText("equal-leo");
-  await expect(page.locator("#results th").first()).toHaveAttribute("aria-sort", "ascending");
-  await sortButtons.first().click();
-  await expect(firstCell).toHaveText("proposed-4485");
-  // Numbers sort in descending order first.
-  await sortButtons.nth(1).click();
-  await expect(firstCell).toHaveText("pre-4485");
-
-  await expect(page.locator("body")).toHaveCSS("background-color", BACKGROUND.light);
-  await page.getByRole("button", { name: "Light or dark" }).click();
-  await expect(page.locator("body")).toHaveCSS("background-color", BACKGROUND.dark);
-  await expectCharts(page, 3);
-});
-
-test("a list selects the partition of the timeline", async ({ report, open }) => {
-  const page = await open(report(["replay", "broker-killed", "--profile", "kafka-4.4"]));
-  const timeline = page.locator("[data-figure=timeline]");
-  await timeline.locator("select").selectOption("orders-3");
-  await expect(timeline.locator(".panel h3")).toHaveText([/orders-3/]);
-});
-
-test("two fingers zoom the timeline", async ({ report, open }) => {
-  const page = await open(report(["replay", SCENARIO]), { ...PHONE, hasTouch: true });
-  const timeline = page.locator("[data-figure=timeline]");
-  const chart = timeline.locator("canvas").first();
-  await chart.scrollIntoViewIfNeeded();
-  const { y, height } = await chart.boundingBox();
-  const session = await page.context().newCDPSession(page);
-  const touch = (type, ...xs) =>
-    session.send("Input.dispatchTouchEvent", {
-      type,
-      touchPoints: xs.map((x, id) => ({ id, x, y: y + height / 2 })),
-    });
-  await touch("touchStart", 180, 240);
-  await touch("touchMove", 150, 270);
-  await touch("touchEnd");
-  await expect
-    .poll(() => timeline.evaluate(({ dataset }) => dataset.to - dataset.from))
-    .toBeCloseTo(35);
-});
-
-test("a compact figure fills the height of its container", async ({ report, open }) => {
-  const page = await open(report(["replay", SCENARIO]));
-  await page.addStyleTag({ content: "#compact .plot { height: 260px }" });
-  await page.locator("[data-figure=timeline]").evaluate((timeline) => {
-    const host = Object.assign(document.createElement("div"), { id: "compact" });
-    timeline.before(host);
-    const json = JSON.parse(timeline.nextElementSibling.textContent);
-    // eslint-disable-next-line no-undef -- The page declares it.
-    isrlab.figure.show(host, json, { isCompact: true }).pinCursor(20_000);
-  });
-  const host = page.locator("#compact");
-  await expect(host.locator("canvas").first()).toHaveCSS("height", "260px");
-  await expect(host).toHaveCSS("--plot-left", "84px");
-  await expect(host.locator(".legend")).toContainText("in the ISR");
-  await expect(host.locator(".cursor")).toHaveCount(3);
-  await expect(host.locator(".tools, h3, .tip")).toHaveCount(0);
-  await expect(host).not.toHaveAttribute("tabindex");
-  await expectCharts(page, 6);
 });
 
 test("the results table fits a phone", async ({ report, open }) => {
@@ -188,10 +74,10 @@ test("the results table fits a phone", async ({ report, open }) => {
 });
 
 for (const [subject, args, selector] of [
-  ["mirror lag", ["mirror-lag"], "[data-figure=lag] .panel"],
-  ["share group lag", ["share-lag"], "[data-figure=lag] .panel"],
-  ["timestamps", ["timestamps"], "[data-figure=timestamps] .panel"],
-  ["the worst of several seeds", [SCENARIO, "--seeds", "3"], "text=/worst (seed|of 3)/"],
+  ["mirror lag", ["mirror-lag"], "[data-figure=lag] img"],
+  ["share group lag", ["share-lag"], "[data-figure=lag] img"],
+  ["timestamps", ["timestamps"], "[data-figure=timestamps] img"],
+  ["the worst of several seeds", [SCENARIO, "--seeds", "3"], "img[alt*='worst of 3']"],
   [
     "a failed expectation",
     [SCENARIO, "--set", "replica.lag.time.max.ms=30s", "--set", "expectations.scope=every-run"],
@@ -221,10 +107,6 @@ test("a check links from its table to the counterexample", async ({ report, open
   await link.click();
   await expect(trace.first()).toContainText("the initial state");
   await expect(trace.first()).toContainText("Violated");
-
-  await trace.locator(".scroll").first().press("ArrowDown");
-  await page.keyboard.press("ArrowDown");
-  await expect(page.locator(".sequence tr.now td").first()).toHaveText("1");
 });
 
 test("a check of the ISR model has each mark in the row of its property", async ({
@@ -262,7 +144,7 @@ test("a hostile scenario is shown as text", async ({ report, open, complaints },
   writeFileSync(testInfo.outputPath(`${image}.toml`), scenario);
   const page = await open(report(["replay", `./${image}.toml`], [0]));
   await expectCharts(page, 1);
-  await expect(page.locator("img")).toHaveCount(0);
+  await expect(page.locator("img:not(figure img)")).toHaveCount(0);
   await expect(page.locator("h1")).toContainText("<img src=x");
   await expect(page.locator(".subtitle").first()).toContainText("</script><img");
   expect(await page.evaluate(() => globalThis.broken)).toBeUndefined();
@@ -293,10 +175,6 @@ test("a sweep shows its grids and figures", async ({ report, open }) => {
     const page = await open(url, view);
     await expectLayout(page, view);
     await expect(page.locator("table").first()).toBeVisible();
-    const widths = await page
-      .locator("#figures img")
-      .evaluateAll((images) => images.map((image) => image.naturalWidth));
-    expect(widths.length).toBeGreaterThan(0);
-    expect(widths).not.toContain(0);
+    await expectCharts(page, 1);
   }
 });

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use isrlab_reports::document;
-use isrlab_reports::figure::{self, Interpolation, Shape, Style};
+use isrlab_reports::figure::{self, Series};
 use isrlab_reports::observer::Details;
 use isrlab_runner::folder::FolderKind;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
@@ -119,7 +119,7 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let results = Results::of::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
     assert_eq!(results.outcome().exit_code() as u8, 0);
     let details = Details::default();
-    let output = document::runs(&results, &details, Vec::new(), None).text();
+    let output = document::runs(&results, &details, &[], None).text();
     assert_shows("docs/guides/sweep.md", &[&output]);
     let mut figures = figure::figures(&results, &details.recording).into_iter();
     let mut map = figures.find(|it| it.name == "heat-map-regions").unwrap();
@@ -131,15 +131,17 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     });
     let rates = Vec::from_iter(gaps.map(|ms| 1_000.0 / ms));
     let round_trips = Vec::from_iter(latencies.map(|ms| 2.0 * ms));
-    let marks = &mut map.panels[0].subplots[0].marks;
-    let figure::Data::Cells { values, .. } = &marks[0].data else {
-        panic!("a map has cells")
-    };
+    let series = &mut map.panels[0].rows[0].series;
     let (mut x, mut y) = (Vec::new(), Vec::new());
     for (column, &round_trip) in round_trips.iter().enumerate() {
-        let regions: Vec<u8> = values
+        let regions: Vec<u8> = series
             .iter()
-            .map(|row| row[column].unwrap() as u8)
+            .filter_map(|it| match it.data {
+                figure::Data::Cell { at, value, .. } if at.0 == column as f64 => {
+                    Some(value.unwrap() as u8)
+                }
+                _ => None,
+            })
             .collect();
         assert!(
             regions.iter().rev().is_sorted(),
@@ -163,19 +165,15 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
             row as f64 + (rates[row] / predicted).ln() / (rates[row] / rates[row + 1]).ln(),
         ));
     }
-    let style = Style::new("c1", Shape::Wide);
-    marks.push(style.mark(
-        "",
-        figure::Data::Line {
-            x,
-            y,
-            interpolation: Interpolation::Linear,
-        },
+    let style = ("#d55e00", "");
+    series.push(Series::line("", style, x.into_iter().zip(y)).wide());
+    map.legend.push(Series::line(
+        "formula for the first removals: ln(T / r) / r",
+        style,
+        [],
     ));
-    map.legend
-        .push(style.labelled("formula for the first removals: ln(T / r) / r"));
     assert_data_eq!(
-        figure::svg::draw(&map),
+        map.svg_file().1,
         file!["../../../docs/guides/flapping-map.svg"].raw()
     );
 }
@@ -189,7 +187,11 @@ fn the_guide_to_capacity_shows_what_its_commands_print() {
     let verdict = replay.split("\n\n").nth(1).unwrap();
     assert_shows("docs/guides/capacity.md", &[verdict]);
     assert_data_eq!(
-        lab.read("throttles/recovery-against-latency.svg"),
+        lab.read("throttles/lines-recovery_ms.svg"),
+        file!["../../../docs/guides/throttles-recovery.svg"].raw()
+    );
+    assert_data_eq!(
+        lab.read("throttles/lines-produce_latency_p99_ms.svg"),
         file!["../../../docs/guides/throttles.svg"].raw()
     );
     // The large cluster takes minutes, so only its first second runs here.

@@ -36,25 +36,24 @@ pub struct CheckView {
 /// Builds the document. `outcome` is that of [`Results::checks`].
 pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document {
     let sections = [
-        Section::new("properties", "Properties", overview(check, outcome, view)),
+        Section {
+            has_title_in_text: false,
+            ..Section::new("properties", "Properties", overview(check, outcome, view))
+        },
         Section::new(
             "counterexamples",
             "Counterexamples",
             counterexample_diagrams(check),
-        )
-        .html_only(),
-        Section {
-            in_text: view.full,
-            ..Section::new("results", "Single results", [result_table(check, view)])
-        },
-        Section {
-            in_text: view.full,
-            ..Section::new("searched", "Searches", searches(check, view))
+        ),
+        Section::new("results", "Single results", [result_table(check, view)]),
+        match searches(check, view) {
+            blocks if view.full => Section::new("searched", "Searches", blocks),
+            blocks => Section::new("searched", "Searches", [Block::on_page(blocks)]),
         },
     ];
     let stories = counterexample_texts(check, view)
         .into_iter()
-        .map(|story| Section::new("", "", [story]).text_only());
+        .map(|story| Section::new("", "", [story]));
     let mut data = json!(check);
     data["counterexample_command"] = json!(view.counterexample_command);
     Document {
@@ -73,12 +72,9 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
     let manifest = &folder.manifest;
     let scenarios = manifest.files.iter().filter(|name| name.ends_with(".toml"));
     let commands =
-        scenarios.map(|name| Block::Preformatted(super::play_command(&folder.file(name))));
+        scenarios.map(|name| Block::command("", &super::play_command(&folder.file(name))));
     let commands = Block::collapsed("A command for each counterexample", commands);
-    let command = Block::Command {
-        label: "The whole check:",
-        command: manifest.command.clone(),
-    };
+    let command = Block::command("The whole check:", &manifest.command);
     let facts = Block::definitions([
         ("isrlab", format!("version {VERSION}")),
         ("files", manifest.files.join(", ")),
@@ -208,7 +204,7 @@ fn overview(check: &Results, outcome: Outcome, view: &CheckView) -> Vec<Block> {
     }
     let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
     let command = (view.counterexample_command.iter().filter(|_| shows_none))
-        .map(|command| Block::Preformatted(format!("{command}  # example")));
+        .map(|command| Block::command("", &format!("{command}  # example")));
     let notes = check.searched.iter().chain([&extent]).map(Block::note);
     [Block::Rendered(table.text(), table.render())]
         .into_iter()

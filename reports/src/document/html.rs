@@ -8,13 +8,11 @@ use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use sha2::{Digest, Sha256};
 
 use super::{Block, Cell, Document, Item, Section, Status, Table, Verdict};
-use crate::figure::palette;
+use crate::figure::Figure;
 
 const STYLE: &str = include_str!("../../assets/page.css");
-/// The script of every page: theme, sorting, copy buttons. It must come first.
+/// The script of every page: copy buttons and collapsed parts.
 pub const PAGE_SCRIPT: &str = include_str!("../../assets/page.js");
-/// The script that draws figures.
-pub const FIGURE_SCRIPT: &str = include_str!("../../assets/figure.js");
 
 impl Document {
     /// Renders the document as a complete HTML page.
@@ -22,14 +20,8 @@ impl Document {
         let sections = self
             .sections
             .iter()
-            .filter(|section| section.in_html)
+            .filter(|section| !section.id.is_empty())
             .collect_vec();
-        let blocks = || sections.iter().flat_map(|section| &section.blocks);
-        let scripts: &[&str] = if blocks().any(|block| matches!(block, Block::Figure(_))) {
-            &[PAGE_SCRIPT, FIGURE_SCRIPT]
-        } else {
-            &[PAGE_SCRIPT]
-        };
         let main = html! {
             h1 { (self.name) }
             p.subtitle { @if !self.title.is_empty() { (self.title) " · " } (self.scope) }
@@ -49,7 +41,7 @@ impl Document {
             },
             main,
             style: "",
-            scripts,
+            scripts: &[PAGE_SCRIPT],
             extra_policy: "",
         };
         template.page()
@@ -80,7 +72,7 @@ pub struct PageTemplate<'a> {
     /// The name of the command, shown after "isrlab" in the header.
     pub kind: &'a str,
     pub title: String,
-    /// The content of the header, between the name and the theme button.
+    /// The content of the header, after the name.
     pub header: Markup,
     pub main: Markup,
     /// CSS rules in addition to `page.css`.
@@ -105,33 +97,22 @@ impl PageTemplate<'_> {
                     meta name="generator" content={ "isrlab " (VERSION) };
                     title { (self.title) }
                     link rel="icon" href="data:,";
-                    style { (PreEscaped(style())) (PreEscaped(self.style)) }
+                    style { (PreEscaped(STYLE)) (PreEscaped(self.style)) }
                 }
                 body data-kind=(self.kind) {
                     a.skip href="#main" { "Skip to the result" }
                     header.top {
                         p.brand { "isrlab " (self.kind) }
                         (self.header)
-                        button #theme type="button" aria-label="Light or dark" title="Light or dark" { "◐" }
                     }
                     main #main { (self.main) }
                     footer { "Made by isrlab " (VERSION) "." @if self.extra_policy.is_empty() { " This file works offline." } }
-                    noscript { p.noscript { "The charts need JavaScript; tables and text do not." } }
                     @for script in self.scripts { script { (PreEscaped(script)) } }
                 }
             }
         };
         page.into_string()
     }
-}
-
-/// Returns the palette as CSS variables for both themes, followed by `page.css`.
-fn style() -> String {
-    let (light, dark) = (palette::css_variables(false), palette::css_variables(true));
-    format!(
-        ":root{{color-scheme:light;{light}}}\n@media screen and (prefers-color-scheme:dark){{:root:not([data-theme=light])\
-         {{color-scheme:dark;{dark}}}}}\n@media screen{{:root[data-theme=dark]{{color-scheme:dark;{dark}}}}}\n{STYLE}"
-    )
 }
 
 fn policy(scripts: &[&str]) -> String {
@@ -147,14 +128,17 @@ fn policy(scripts: &[&str]) -> String {
     )
 }
 
-/// Embeds a value as JSON. `<` is escaped, so that no string can close the `script` element.
-fn json_script(value: &impl serde::Serialize) -> Markup {
-    let json = serde_json::to_string(value).expect("figures are plain data");
-    let safe = json
-        .replace('<', "\\u003c")
-        .replace('\u{2028}', "\\u2028")
-        .replace('\u{2029}', "\\u2029");
-    html! { script type="application/json" { (PreEscaped(safe)) } }
+impl From<&Figure> for Block {
+    fn from(figure: &Figure) -> Block {
+        let (text, svg) = (
+            format!("{}. {}", figure.title, figure.caption.join(" ")),
+            BASE64_STANDARD.encode(figure.svg_file().1),
+        );
+        Block::Rendered(
+            String::new(),
+            html! { figure data-figure=(figure.name) { img alt=(text) src={ "data:image/svg+xml;base64," (svg) }; } },
+        )
+    }
 }
 
 impl Status {
@@ -186,31 +170,15 @@ impl Render for Block {
             Block::Table(table) => (table),
             Block::Items(items) => ul.items { @for item in items { (item) } },
             Block::Rendered(_, markup) => (markup),
-            Block::Command { label, command } => (command_line(label, command)),
-            Block::Definitions(pairs) => dl.facts { @for (name, value) in pairs { dt { (name) } dd { (value) } } },
-            Block::Preformatted(text) => div.command { div.line {
-                pre.text tabindex="0" { (text) }
-                button.copy type="button" data-copy=(text) { "Copy" }
-            } },
-            Block::Figure(figure) => {
-                div.figure data-figure=(figure.name) role="group" aria-label=(figure.description) {}
-                (json_script(figure))
-            },
-            Block::Image(figure) => img.figure-file alt=(figure.description) src={ "data:image/svg+xml;base64," (BASE64_STANDARD.encode(figure.svg_file().1)) };,
-            Block::Gap => {},
             Block::Collapsed(title, blocks) => details { summary { (title) } @for block in blocks { (block) } },
         } }
     }
 }
 
-fn copy_button(text: &str) -> Markup {
-    html! { button.copy type="button" data-copy=(text) aria-label={ "Copy: " (text) } { "Copy" } }
-}
-
-fn command_line(label: &str, command: &str) -> Markup {
+pub(super) fn command_line(label: &str, command: &str) -> Markup {
     html! { div.command {
         @if !label.is_empty() { p.label { (label) } }
-        div.line { code tabindex="0" { (command) } (copy_button(command)) }
+        div.line { code tabindex="0" { (command) } button.copy type="button" { "Copy" } }
     } }
 }
 
@@ -231,7 +199,7 @@ impl Render for Item {
     }
 }
 
-/// A sortable table. On a phone each row of a wide table becomes a card, so that nothing is cut off.
+/// On a phone each row of a wide table becomes a card, so that nothing is cut off.
 impl Render for Table {
     fn render(&self) -> Markup {
         let class = match self
@@ -240,25 +208,21 @@ impl Render for Table {
             .filter(|column| column.is_number)
             .count()
         {
-            _ if self.columns.len() <= 4 => "sortable",
+            _ if self.columns.len() <= 4 => "",
             // `texts` selects the card layout for tables that are mostly text.
-            0 | 1 => "sortable cards texts",
-            _ => "sortable cards",
+            0 | 1 => "cards texts",
+            _ => "cards",
         };
         html! { div.scroll role="region" aria-label=(self.caption) tabindex="0" {
             table class=(class) {
                 caption.visually-hidden { (self.caption) }
                 thead { tr { @for column in &self.columns {
-                    th scope="col" class=[column.is_number.then_some("num")] aria-sort="none" {
-                        button type="button" title=[(!column.help.is_empty()).then_some(&column.help)] { (column.title) }
-                    }
+                    th scope="col" class=[column.is_number.then_some("num")] title=[(!column.help.is_empty()).then_some(&column.help)] { (column.title) }
                 } } }
                 tbody { @for row in 0..self.row_count() { tr { @for column in &self.columns {
                     @let cell = &column.cells[row];
                     @let class = [column.is_number.then_some("num"), (cell.text == "0").then_some("zero")].iter().flatten().join(" ");
-                    // An empty key sorts last.
-                    @let key = cell.value.map(|value| value.to_string()).or(column.is_number.then(String::new));
-                    td class=[(!class.is_empty()).then_some(class)] data-head=(column.title) data-sort=[key] { (cell) }
+                    td class=[(!class.is_empty()).then_some(class)] data-head=(column.title) { (cell) }
                 } } } }
             }
         } }
@@ -281,18 +245,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn embedded_json_has_no_tags_and_round_trips() {
-        let name = "</script><img src=x onerror=alert(1)><!-- \u{2028}";
-        let script = json_script(&name).into_string();
-        let json = script
-            .trim_start_matches("<script type=\"application/json\">")
-            .trim_end_matches("</script>");
-        assert!(!json.contains('<') && !json.contains('\u{2028}'));
-        assert_eq!(serde_json::from_str::<String>(json).unwrap(), name);
-    }
-
-    #[test]
-    fn names_are_escaped_and_numbers_sort_by_value() {
+    fn names_are_escaped() {
         let text = TableBuilder::new("a \"b\"", [1200.5])
             .text("<x>", |_| "</td><img onerror=alert(1)>")
             .number("n", |&value| {
@@ -306,6 +259,6 @@ mod tests {
             !text.contains("<img") && !text.contains("<script") && text.contains("&lt;/td&gt;"),
             "{text}"
         );
-        assert!(text.contains("data-sort=\"1200.5\">1200.5 ms<"), "{text}");
+        assert!(text.contains(">1200.5 ms<"), "{text}");
     }
 }

@@ -33,7 +33,7 @@ pub fn logs_files(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     if let Some(figure) = observed(logs) {
         let (name, svg) = figure.svg_file();
         files.push((name, svg.into_bytes()));
-        let blocks = [Block::note(&figure.caption), Block::Figure(figure.into())];
+        let blocks = [Block::from(&figure)];
         page.sections
             .insert(0, Section::new("timeline", "Timeline", blocks));
     }
@@ -308,7 +308,10 @@ impl<'a> View<'a> {
                 counted(more, "more row")
             ))
         });
-        Section::new(id, title, [table.build()].into_iter().chain(note)).with_title_in_text()
+        Section {
+            has_title_in_text: true,
+            ..Section::new(id, title, [table.build()].into_iter().chain(note))
+        }
     }
 
     fn by_leader(&self) -> Section {

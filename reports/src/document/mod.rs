@@ -20,13 +20,12 @@ mod text;
 
 use isrlab_runner::Outcome;
 pub use logs::{logs, logs_files};
+use maud::{Markup, html};
 pub use runs::runs;
 pub use sections::play_command;
 use serde_json::Value;
 pub use shrink::shrink;
 use table::{Cell, Table, TableBuilder};
-
-use crate::figure::Figure;
 
 /// The results of one command, independent of the output format.
 pub struct Document {
@@ -88,11 +87,9 @@ pub struct Verdict {
 
 /// A titled part of a document.
 pub struct Section {
-    /// The anchor in HTML.
+    /// The anchor in HTML. A section without one is not on the page.
     pub id: &'static str,
     title: String,
-    in_html: bool,
-    in_text: bool,
     /// By default, the headers of a leading table replace the title in terminal text.
     has_title_in_text: bool,
     blocks: Vec<Block>,
@@ -107,32 +104,9 @@ impl Section {
         Section {
             id,
             title: title.into(),
-            in_html: true,
-            in_text: true,
             has_title_in_text: !title.is_empty()
-                && !matches!(blocks.first(), Some(Block::Table(_) | Block::Rendered(..))),
+                && !matches!(blocks.first(), Some(Block::Table(_))),
             blocks,
-        }
-    }
-
-    fn with_title_in_text(self) -> Self {
-        Section {
-            has_title_in_text: true,
-            ..self
-        }
-    }
-
-    fn html_only(self) -> Self {
-        Section {
-            in_text: false,
-            ..self
-        }
-    }
-
-    fn text_only(self) -> Self {
-        Section {
-            in_html: false,
-            ..self
         }
     }
 }
@@ -150,22 +124,8 @@ enum Block {
     Note(String),
     Table(Table),
     Items(Vec<Item>),
-    /// Content with its own layout, as terminal text and as HTML.
-    #[cfg_attr(target_family = "wasm", allow(dead_code))]
-    Rendered(String, maud::Markup),
-    /// A shell command for the reader to copy.
-    Command {
-        label: &'static str,
-        command: String,
-    },
-    /// Pairs of a name and a value.
-    Definitions(Vec<(String, String)>),
-    Preformatted(String),
-    Figure(Box<Figure>),
-    /// A figure as in its SVG file.
-    Image(Box<Figure>),
-    /// An empty line in terminal text.
-    Gap,
+    /// Content with its own layout, as terminal text and as HTML. Either may be empty.
+    Rendered(String, Markup),
     /// A title and its content. Collapsed in HTML, omitted from terminal text.
     Collapsed(String, Vec<Block>),
 }
@@ -183,12 +143,32 @@ impl Block {
         Block::Items(items.into_iter().collect())
     }
 
+    /// Lists pairs of a name and a value.
     fn definitions(pairs: impl IntoIterator<Item = (impl Into<String>, String)>) -> Self {
-        Block::Definitions(
+        let pairs: Vec<(String, _)> = pairs.into_iter().map(|it| (it.0.into(), it.1)).collect();
+        Block::Rendered(
             pairs
-                .into_iter()
-                .map(|(name, value)| (name.into(), value))
+                .iter()
+                .map(|(name, value)| text::wrap(&format!("{name}: {value}"), 2, 4))
                 .collect(),
+            html! { @if !pairs.is_empty() { dl.facts { @for (name, value) in &pairs { dt { (name) } dd { (value) } } } } },
+        )
+    }
+
+    /// Shows a shell command or a file for the reader to copy. `label` may be empty.
+    fn command(label: &str, command: &str) -> Self {
+        let text = match label {
+            "" => format!("  {command}\n"),
+            _ => format!("  {label}\n    {command}\n"),
+        };
+        Block::Rendered(text, html::command_line(label, command))
+    }
+
+    /// Omits blocks from terminal text.
+    fn on_page(blocks: impl IntoIterator<Item = Block>) -> Self {
+        Block::Rendered(
+            String::new(),
+            html! { @for block in blocks { @if !block.is_empty() { (block) } } },
         )
     }
 
@@ -201,9 +181,8 @@ impl Block {
             Block::Text(text) | Block::Note(text) => text.is_empty(),
             Block::Table(table) => table.row_count() == 0,
             Block::Items(items) => items.is_empty(),
-            Block::Definitions(pairs) => pairs.is_empty(),
+            Block::Rendered(text, markup) => text.is_empty() && markup.0.is_empty(),
             Block::Collapsed(_, blocks) => blocks.iter().all(Block::is_empty),
-            _ => false,
         }
     }
 }

@@ -30,14 +30,14 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
             ("scenario", scenario.to_string()),
             ("story and sequence diagram", page.to_string()),
         ]),
-        Block::Command {
-            label: "Replay it:",
-            command: format!("isrlab replay {}", quoted(&scenario.to_string())),
-        },
-        Block::Command {
-            label: "Watch it in the browser:",
-            command: super::play_command(&files.scenario),
-        },
+        Block::command(
+            "Replay it:",
+            &format!("isrlab replay {}", quoted(&scenario.to_string())),
+        ),
+        Block::command(
+            "Watch it in the browser:",
+            &super::play_command(&files.scenario),
+        ),
     ];
     Document {
         kind: "shrink",

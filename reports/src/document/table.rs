@@ -27,7 +27,7 @@ pub struct Cell {
     pub text: String,
     /// A second line, shown only in HTML.
     pub subtext: String,
-    /// The sort key in HTML. Without one, the cell sorts by its text.
+    /// The number that `text` shows, if any.
     pub value: Option<f64>,
     pub status: Option<Status>,
 }

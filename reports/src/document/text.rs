@@ -25,23 +25,17 @@ impl Document {
             2,
         );
         out.extend(verdict.findings.iter().map(|finding| wrap(finding, 2, 4)));
-        out.extend(
-            self.sections
-                .iter()
-                .filter(|section| section.in_text)
-                .map(section),
-        );
+        out.extend(self.sections.iter().map(section));
         out
     }
 }
 
 fn section(section: &Section) -> String {
-    let title = if section.has_title_in_text {
-        format!("{}\n", section.title)
-    } else {
-        String::new()
-    };
-    format!("\n{title}{}", section.blocks.iter().map(block).join(""))
+    match section.blocks.iter().map(block).join("") {
+        text if text.is_empty() => text,
+        text if section.has_title_in_text => format!("\n{}\n{text}", section.title),
+        text => format!("\n{text}"),
+    }
 }
 
 fn block(block: &Block) -> String {
@@ -67,14 +61,7 @@ fn block(block: &Block) -> String {
             out
         }
         Block::Rendered(text, _) => text.clone(),
-        Block::Command { label, command } => format!("  {label}\n    {command}\n"),
-        Block::Definitions(pairs) => pairs
-            .iter()
-            .map(|(name, value)| wrap(&format!("{name}: {value}"), 2, 4))
-            .collect(),
-        Block::Preformatted(text) => text.lines().map(|line| format!("  {line}\n")).collect(),
-        Block::Gap => "\n".to_owned(),
-        Block::Figure(_) | Block::Image(_) | Block::Collapsed(..) => String::new(),
+        Block::Collapsed(..) => String::new(),
     }
 }
 

@@ -1,96 +1,63 @@
-//! A subplot with one lane per replica. A lane shows when the replica was in the ISR and when it led.
-//!
-//! A *lane* is a horizontal strip along the time axis.
+//! A row with one *lane*, a horizontal strip, for each replica. It shows when the replica was in the ISR and when it led.
 
-use itertools::Itertools;
+use super::model::{Data, INK, Marker, PALE_BLUE, RED, Row, Series, Span, spans_where};
+use super::scale::Scale;
 
-use super::{Data, LegendEntry, Scale, Shape, Style, Subplot, palette, spans_where};
-use crate::human::ms;
-
-/// In points (1/72 inch).
-const LANE_HEIGHT: f64 = 10.6;
-const LEADS: Style = Style::new("ink", Shape::Bar);
-const LEFT: Style = Style::new("bad", Shape::Down);
-const REJOINED: Style = Style::new("good", Shape::Up);
-
+/// The history of one replica. Times are milliseconds.
 pub struct Lane {
     pub broker: i32,
-    /// Each change of ISR membership: the time in nanoseconds, and whether the replica is in the
-    /// ISR from then on. `None` while the broker has no replica.
-    pub isr: Vec<(u64, Option<bool>)>,
+    /// Whether it is in the ISR from each time on. `None` while the broker has no replica.
+    pub isr: Vec<(f64, Option<bool>)>,
+    /// The times in which it still acted as leader after the controller replaced it.
+    pub stale: Vec<Span>,
 }
 
-pub fn lane_legend() -> Vec<LegendEntry> {
-    let in_isr = Style::new("c0", Shape::Box).labelled("in the ISR");
-    vec![
-        in_isr,
-        LEADS.labelled("leads"),
-        LEFT.labelled("left the ISR"),
-        REJOINED.labelled("rejoined"),
-    ]
+/// Fills a lane during `spans`. `height` is a share of the lane.
+pub fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>) -> Series {
+    let middle = lane as f64;
+    Series::new(
+        name,
+        colour,
+        Data::Spans((middle - height / 2.0, middle + height / 2.0), spans),
+    )
 }
 
-/// Builds the subplot.
-///
-/// `leaders` has the time in nanoseconds at which each leader took over. `unwritable` has time
-/// ranges in milliseconds, which are drawn in an extra lane.
+/// `leaders` has the time at which each leader took over. `unwritable` gets a lane of its own.
 pub fn lanes(
     replicas: impl Iterator<Item = Lane>,
-    leaders: &[(u64, Option<i32>)],
-    unwritable: Vec<(f64, f64)>,
-    end_ns: u64,
-) -> Subplot {
-    let (mut marks, mut labels) = (Vec::new(), Vec::new());
-    for (lane, Lane { broker, isr }) in replicas.enumerate() {
-        let spans = |spans| Data::Spans {
-            lane: Some(lane),
-            spans,
-        };
-        let membership = |in_isr| {
-            spans(spans_where(
-                isr.iter().map(|&(at, state)| (at, state == Some(in_isr))),
-                end_ns,
-            ))
-        };
-        let leads = spans_where(
-            leaders
-                .iter()
-                .map(|&(at, leader)| (at, leader == Some(broker))),
-            end_ns,
-        );
-        let changes = |joined: bool| {
+    leaders: &[(f64, Option<i32>)],
+    unwritable: Vec<Span>,
+    end: f64,
+) -> Row {
+    let (mut series, mut labels) = (Vec::new(), Vec::new());
+    for (lane, Lane { broker, isr, stale }) in replicas.enumerate() {
+        let membership = |is_in| spans_where(isr.iter().map(|it| (it.0, it.1 == Some(is_in))), end);
+        let leads = spans_where(leaders.iter().map(|it| (it.0, it.1 == Some(broker))), end);
+        let changes = |joined: bool, marker, offset: f64| {
             // A new replica starts outside the ISR, which is not a removal.
-            let pairs = isr
-                .windows(2)
-                .filter(|pair| pair[1].1 == Some(joined) && (joined || pair[0].1.is_some()));
-            let x = pairs.map(|pair| ms(pair[1].0)).collect_vec();
-            Data::Points {
-                y: vec![lane as f64; x.len()],
-                x,
-            }
+            let pairs = isr.array_windows().filter(|[old, new]| {
+                new.1 == Some(joined) && old.1 != new.1 && (joined || old.1.is_some())
+            });
+            Data::Points(
+                marker,
+                pairs
+                    .map(|[_, new]| (new.0, lane as f64 + offset))
+                    .collect(),
+            )
         };
-        marks.extend([
-            Style::new(palette::broker(broker).colour, Shape::Box)
-                .mark("in the ISR", membership(true)),
-            Style::new("bad", Shape::Hatch).mark("out", membership(false)),
-            LEADS.mark("leads", spans(leads)),
-            LEFT.mark("left the ISR", changes(false)),
-            REJOINED.mark("rejoined", changes(true)),
+        series.extend([
+            bars("in the ISR", PALE_BLUE, lane, 0.8, membership(true)),
+            bars("out of the ISR", "#f0a860", lane, 0.8, membership(false)),
+            bars("leads", INK, lane, 0.16, leads),
+            bars("stale leader", RED, lane, 0.36, stale),
+            Series::new("left", RED, changes(false, Marker::Down, -0.25)),
+            Series::new("joined", "#004f7c", changes(true, Marker::Up, 0.25)),
         ]);
         labels.push(format!("broker {broker}"));
     }
     if !unwritable.is_empty() {
-        let data = Data::Spans {
-            lane: Some(labels.len()),
-            spans: unwritable,
-        };
-        marks.push(Style::new("bad", Shape::Box).mark("not writable", data));
+        series.push(bars("", RED, labels.len(), 0.8, unwritable));
         labels.push("no writes".into());
     }
-    Subplot::new(
-        "",
-        LANE_HEIGHT * labels.len() as f64,
-        Scale::lanes(labels),
-        marks,
-    )
+    Row::new("", Scale::categories(labels), series)
 }

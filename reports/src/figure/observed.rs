@@ -5,11 +5,14 @@ use std::cmp::Reverse;
 use isrlab_kafka::logs::{Logs, format_time};
 use itertools::Itertools;
 
-use super::lanes::{Lane, lane_legend, lanes};
-use super::{Figure, Panel, Scale};
+use super::lanes::{Lane, lanes};
+use super::model::{Figure, Panel};
+use super::replay::PANELS_MAX;
+use crate::group::grouped;
 use crate::human::counted;
 
-const PANELS_MAX: usize = 6;
+/// Only this many partitions are compared.
+const PARTITIONS_MAX: usize = 200;
 
 /// Draws the partitions with the most changes. Returns `None` if none changed, or if the logs span no time.
 pub fn observed(logs: &Logs) -> Option<Figure> {
@@ -18,8 +21,8 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
         .input
         .period
         .filter(|period| period.first_ms < period.last_ms)?;
-    let since_start_ns = |ms: i64| (ms - period.first_ms).max(0) as u64 * 1_000_000;
-    let end_ns = since_start_ns(period.last_ms);
+    let since_start = |ms: i64| (ms - period.first_ms).max(0) as f64;
+    let end = since_start(period.last_ms);
     let applied = || {
         history
             .changes
@@ -41,7 +44,7 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
         let leaders = partition
             .leaders
             .iter()
-            .map(|&(at, leader)| (since_start_ns(at), leader))
+            .map(|&(at, leader)| (since_start(at), leader))
             .collect_vec();
         let members = isrs
             .iter()
@@ -56,41 +59,62 @@ pub fn observed(logs: &Logs) -> Option<Figure> {
         let lane = |&broker: &i32| {
             let states = isrs
                 .iter()
-                .map(|(at, isr)| (since_start_ns(*at), Some(isr.contains(&broker))));
+                .map(|(at, isr)| (since_start(*at), Some(isr.contains(&broker))));
             Lane {
                 broker,
-                isr: states.dedup_by(|a, b| a.1 == b.1).collect(),
+                isr: states.collect(),
+                stale: Vec::new(),
             }
         };
-        (!brokers.is_empty()).then(|| Panel {
-            title: partition.name.to_string(),
-            in_svg: true,
-            subplots: vec![lanes(
-                brokers.iter().map(lane),
-                &leaders,
-                Vec::new(),
-                end_ns,
-            )],
-            ..Panel::default()
+        // Partitions are similar if the same changes came at about the same times.
+        let rough = |at: f64| (at / end * 100.0) as i64;
+        let history = (
+            isrs.iter()
+                .map(|(at, isr)| (rough(since_start(*at)), isr.iter().sorted().collect_vec()))
+                .collect_vec(),
+            leaders.iter().map(|it| (rough(it.0), it.1)).collect_vec(),
+        );
+        (!brokers.is_empty()).then(|| {
+            (
+                history,
+                Panel {
+                    title: partition.name.to_string(),
+                    rows: vec![lanes(brokers.iter().map(lane), &leaders, Vec::new(), end)],
+                    ..Panel::default()
+                },
+            )
         })
     };
     let ranked = counts
         .iter()
         .sorted_by_key(|&(&index, count)| (Reverse(count), &history.partitions[index].name, index));
-    let panels = ranked.filter_map(panel).take(PANELS_MAX).collect_vec();
+    let groups = grouped(ranked.filter_map(panel).take(PARTITIONS_MAX))
+        .into_iter()
+        .take(PANELS_MAX);
+    let panels = Vec::from_iter(groups.map(|(_, mut similar)| {
+        let mut panel = similar.swap_remove(0);
+        if !similar.is_empty() {
+            panel.summary = format!(
+                "similar: at least {}",
+                counted(similar.len(), "more partition")
+            );
+        }
+        panel
+    }));
     (!panels.is_empty()).then(|| Figure {
         name: "timeline".into(),
         title: "Leaders and ISR in the logs".into(),
-        description: "For each partition: which broker led, and which replicas were in the in-sync replica set.".into(),
-        x: Scale::virtual_time(end_ns).titled("time since the logs begin"),
-        legend: lane_legend(),
-        columns: 1,
-        caption: format!(
-            "{} of {} with changes. The logs begin at {}. A lane shows the last logged state, without proposals.",
-            panels.len(),
-            counted(counts.len(), "partition"),
-            format_time(period.first_ms)
-        ),
+        x_title: format!("time since {}", format_time(period.first_ms)),
+        x_range: (0.0, end),
+        caption: vec![
+            format!(
+                "{} of {} with changes.",
+                panels.len(),
+                counted(counts.len(), "partition")
+            ),
+            "A lane shows the last logged state, without proposals.".into(),
+        ],
         panels,
+        ..Figure::default()
     })
 }

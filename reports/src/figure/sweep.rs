@@ -6,13 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_runner::CellResult;
+use isrlab_runner::{CellResult, Results};
 use itertools::Itertools;
 
-use super::{
-    Data, Figure, Interpolation, LegendEntry, Mark, Panel, Scale, ScaleKind, Shape, Style, Subplot,
-    Unit, palette, provenance,
-};
+use super::chart::heat;
+use super::model::{ALL, Data, Figure, INK, LINES, Marker, Panel, Row, Series, Span, extent};
+use super::scale::Scale;
 use crate::grid::{Estimate, Grid, Quantity};
 use crate::group::grouped;
 use crate::human;
@@ -21,17 +20,7 @@ use crate::wording;
 const PANELS_MAX: usize = 12;
 /// The number of panels in a row.
 const COLUMNS: usize = 3;
-/// The maximum number of lines in one panel.
-const LINES_MAX: usize = 8;
-/// The height of a line chart, in points.
-const LINES_HEIGHT: f64 = 100.0;
-
-/// The label and the colour of each region in the map of regions.
-const REGIONS: [(&str, &str); 3] = [
-    ("in the ISR", "m0"),
-    ("flapping", "m2"),
-    ("out for good", "m4"),
-];
+const REGIONS: [&str; 3] = ["in the ISR", "flapping", "out for good"];
 
 /// Builds the heat maps and the line charts of a sweep. A metric that is equal in all cells of each profile gets none.
 pub(super) fn figures(grid: &Grid<'_>) -> Vec<Figure> {
@@ -69,9 +58,9 @@ fn regions(grid: &Grid<'_>) -> Option<Figure> {
             interval: None,
         }
     };
-    let format = |region: f64| REGIONS[region as usize].0.into();
+    let format = |region: f64| REGIONS[region as usize].into();
     let mut plot = MetricPlot {
-        high: 2.0,
+        range: (0.0, 2.0),
         ..MetricPlot::new(grid, "regions", region, &format)
     };
     plot.notes.push(
@@ -79,13 +68,13 @@ fn regions(grid: &Grid<'_>) -> Option<Figure> {
     );
     // The legend names the regions, so the cells need no text.
     plot.format = &|_| String::new();
-    let subject = "where replicas stay in the ISR, flap, or leave it for good";
     Some(Figure {
-        title: format!("{}: {subject}", plan.scenario.name()),
-        description: format!("A map of {subject}."),
+        title: "where replicas stay in the ISR, flap, or leave it for good".into(),
         legend: REGIONS
-            .map(|(text, colour)| Style::new(colour, Shape::Band).labelled(text))
-            .into(),
+            .iter()
+            .zip([0.0, 0.5, 1.0])
+            .map(|(name, share)| swatch(name, share))
+            .collect(),
         ..plot.heat_map()?
     })
 }
@@ -111,8 +100,9 @@ struct MetricPlot<'a> {
     /// Sentences for the caption.
     notes: Vec<String>,
     /// The range of the means, extended to include 0.
-    low: f64,
-    high: f64,
+    range: Span,
+    /// The bounds that expectations set for the metric under all profiles.
+    limits: Vec<Span>,
 }
 
 impl<'a> MetricPlot<'a> {
@@ -151,235 +141,256 @@ impl<'a> MetricPlot<'a> {
         if groups.len() > COLUMNS || groups.iter().all(|group| group.is_constant) {
             groups.retain(|group| !group.is_constant);
         }
-        let values = || {
-            grid.results
-                .cells
-                .iter()
-                .filter_map(|cell| estimate(cell).value)
-        };
-        let [low, high] = [f64::min, f64::max].map(|extreme| values().fold(0.0, extreme));
+        let Results {
+            plan,
+            cells,
+            checks,
+            ..
+        } = grid.results;
+        let range = extent(cells.iter().filter_map(|cell| estimate(cell).value));
+        let expectations = plan.scenario.expectations().iter().filter(|it| {
+            let checked = checks.iter().filter(|total| total.check.name == it.that());
+            checked.filter_map(|total| total.cell).dedup().count() == cells.len()
+        });
+        let limits = expectations.filter_map(|it| it.bounds(metric)).collect();
         MetricPlot {
             grid,
             metric,
             format,
             groups,
             notes,
-            low,
-            high,
+            range,
+            limits,
         }
     }
 
-    fn estimates(&self) -> impl Iterator<Item = &Estimate> {
-        self.groups.iter().flat_map(|group| group.values.values())
+    fn bounds(&self) -> impl Iterator<Item = f64> {
+        self.limits
+            .iter()
+            .flat_map(|it| [it.0, it.1])
+            .filter(|it| it.is_finite())
+            .dedup()
     }
 
-    fn figure(
-        mut self,
-        kind: &str,
-        x: Scale,
-        legend: Vec<LegendEntry>,
-        mut panels: Vec<Panel>,
-    ) -> Figure {
-        let plan = &self.grid.results.plan;
+    fn figure(mut self, kind: &str, across: &Quantity, mut panels: Vec<Panel>) -> Figure {
         if panels.len() > PANELS_MAX {
             self.notes.push(format!(
                 "{} more panels are in cells.csv.",
                 panels.split_off(PANELS_MAX).len()
             ));
         }
-        self.notes.push(provenance(
-            plan,
-            &human::seeds(plan.seeds.first, plan.seeds.count),
-        ));
-        let meaning = self.grid.title(self.metric);
         Figure {
             name: format!("{kind}-{}", self.metric),
-            title: format!("{}: {meaning}", plan.scenario.name()),
-            description: format!("{meaning} over {}.", x.title),
-            x,
-            legend,
-            columns: panels.len().clamp(1, COLUMNS),
+            title: self.grid.title(self.metric),
+            x_title: across.title.clone(),
+            columns: COLUMNS,
             panels,
-            caption: self.notes.join(" "),
+            caption: self.notes,
+            ..Figure::default()
         }
     }
 
-    /// Draws a panel for each profile group and each combination of the keys before the last two.
-    fn heat_map(self) -> Option<Figure> {
+    /// Draws a panel for each profile group and each combination of the keys before the last two. Equal panels are merged.
+    fn heat_map(mut self) -> Option<Figure> {
         let (other_keys, [down, across]) = self.grid.keys.split_last_chunk()?;
-        let (mut rows, columns) = (down.ascending(), across.ascending());
+        let (mut rows, columns, (low, high)) = (down.ascending(), across.ascending(), self.range);
         // The highest value is at the top, as on any y axis.
         rows.reverse();
-        let height = (160.0 / rows.len() as f64).clamp(4.0, 20.0) * rows.len() as f64;
-        let panels = self
+        let labels = |key: &Quantity, order: &[usize]| {
+            Scale::categories(order.iter().map(|&it| key.values[it].clone()))
+        };
+        let height = (220.0 / rows.len() as f64).clamp(5.0, 30.0) * rows.len() as f64;
+        let maps = self
             .groups
             .iter()
             .cartesian_product(combinations(other_keys))
             .map(|(group, fixed)| {
-                let mean = |row, column| {
-                    group
-                        .values
-                        .get(&[&fixed[..], &[row, column]].concat())?
-                        .value
-                };
-                let values = rows
+                let cells = rows
                     .iter()
-                    .map(|&row| {
-                        columns
-                            .iter()
-                            .map(|&column| mean(row, column))
-                            .collect_vec()
-                    })
-                    .collect_vec();
-                let texts = values
-                    .iter()
-                    .map(|row| {
-                        row.iter()
-                            .map(|value| value.map_or(String::new(), self.format))
-                            .collect()
-                    })
-                    .collect();
-                let cells = Style::new("m2", Shape::Band).mark(
-                    "",
-                    Data::Cells {
-                        values,
-                        texts,
-                        low: self.low,
-                        high: self.high,
-                    },
-                );
-                let y = Scale::lanes(rows.iter().map(|&row| down.values[row].clone()));
+                    .enumerate()
+                    .cartesian_product(columns.iter().enumerate());
+                let cells = cells.map(|((y, &row), (x, &column))| {
+                    self.cell((x as f64, y as f64), group.at(&fixed, &[row, column]).value)
+                });
                 let settings = other_keys
                     .iter()
                     .zip(&fixed)
                     .map(|(key, &value)| format!(", {} {}", key.title, key.values[value]))
                     .join("");
-                panel(
+                (
+                    Row {
+                        height,
+                        ..Row::new(&down.title, labels(down, &rows), cells)
+                    },
                     group.names.clone() + &settings,
-                    Subplot::new(&down.title, height, y, [cells]),
                 )
             });
-        let panels = panels.collect();
-        let x = Scale::categories(columns.iter().map(|&column| across.values[column].clone()))
-            .titled(&across.title);
-        let legend = palette::HEAT_STOPS
-            .iter()
-            .zip(0..)
-            .filter(|_| self.high > self.low)
-            .map(|(colour, stop)| {
-                Style::new(colour, Shape::Band).labelled((self.format)(
-                    self.low + (self.high - self.low) * f64::from(stop) / 4.0,
-                ))
-            });
-        let has_gaps = self.estimates().any(|it| it.value.is_none());
-        let gaps = has_gaps.then(|| palette::NO_VALUE.labelled("no value"));
-        let legend = legend.chain(gaps).collect();
-        Some(self.figure("heat-map", x, legend, panels))
+        let panels = grouped(maps)
+            .into_iter()
+            .map(|(row, names)| panel(names.join("; "), row))
+            .collect();
+        if !self.limits.is_empty() {
+            self.notes.push(format!(
+                "* Beyond the expected limit of {}.",
+                human::listed(self.bounds().map(self.format))
+            ));
+        }
+        Some(Figure {
+            x: labels(across, &columns),
+            x_range: (-0.5, columns.len() as f64 - 0.5),
+            legend: [0.0, 0.25, 0.5, 0.75, 1.0]
+                .map(|share| swatch(&(self.format)(low + (high - low) * share), share))
+                .into(),
+            ..self.figure("heat-map", across, panels)
+        })
+    }
+
+    fn cell(&self, at: (f64, f64), value: Option<f64>) -> Series {
+        let data = |text, is_dark| Data::Cell {
+            at,
+            value,
+            text,
+            is_dark,
+        };
+        let Some(value) = value else {
+            return Series::new("no value", "#f0a860", data("–".into(), false));
+        };
+        let share = (value - self.range.0) / (self.range.1 - self.range.0).max(f64::MIN_POSITIVE);
+        let is_beyond = self.limits.iter().any(|it| value < it.0 || value > it.1);
+        Series::new(
+            "",
+            &heat(share),
+            data(
+                (self.format)(value) + if is_beyond { "*" } else { "" },
+                share > 0.55,
+            ),
+        )
     }
 
     /// Draws a panel for each profile group, with a line for each combination of the keys before the last.
     /// With one key, it draws one panel with a line for each group.
     fn lines(mut self) -> Option<Figure> {
-        let (metric, (across, other_keys)) = (self.metric, self.grid.keys.split_last()?);
-        let (order, x_scale) = (across.ascending(), x_scale(across));
-        let x = x_scale.ticks.iter().map(|(x, _)| *x).collect_vec();
-        let unit = match wording::unit(metric) {
-            "ms" => Unit::Time,
-            "share" => Unit::Share,
-            _ => Unit::Count,
+        let (across, other_keys) = self.grid.keys.split_last()?;
+        let (order, (x, is_logarithmic)) = (across.ascending(), positions(across));
+        let scale = match wording::unit(self.metric) {
+            "ms" => Scale::Time,
+            "share" => Scale::Share,
+            _ => Scale::Count,
         };
-        let y_scale = Scale::linear(
-            unit,
-            self.low,
-            self.estimates()
-                .filter_map(|it| Some(it.interval?.high))
-                .fold(self.high, f64::max)
-                * 1.05,
-        );
-        let title = other_keys.last().map_or(String::new(), |key| {
-            format!("a line for each {}", key.title)
-        });
+        let mut title = wording::label(self.metric).to_owned();
+        if !other_keys.is_empty() {
+            // A note describes the constant groups.
+            self.groups.retain(|group| !group.is_constant);
+            title += &format!(
+                ", for each {}",
+                human::listed(other_keys.iter().map(|it| &it.title))
+            );
+        }
         let (mut panels, mut omitted) = (Vec::new(), 0);
-        let groups_per_panel = if other_keys.is_empty() { LINES_MAX } else { 1 };
-        for groups in self.groups.chunks(groups_per_panel) {
-            let series = groups.iter().cartesian_product(combinations(other_keys));
+        for groups in self.groups.chunks(if other_keys.is_empty() {
+            LINES.len()
+        } else {
+            1
+        }) {
             // Equal lines are drawn once.
-            let lines = grouped(series.map(|(group, fixed)| {
-                let points = order.iter().map(|&value| {
-                    group
-                        .values
-                        .get(&[&fixed[..], &[value]].concat())
-                        .copied()
-                        .unwrap_or_default()
+            let lines = grouped(
+                groups
+                    .iter()
+                    .cartesian_product(combinations(other_keys))
+                    .map(|(group, fixed)| {
+                        let name = match groups.len() {
+                            1 => other_keys
+                                .iter()
+                                .zip(&fixed)
+                                .map(|(key, &value)| &key.values[value])
+                                .join("; "),
+                            _ => group.names.clone(),
+                        };
+                        (
+                            order
+                                .iter()
+                                .map(|&value| group.at(&fixed, &[value]))
+                                .collect_vec(),
+                            name,
+                        )
+                    }),
+            );
+            omitted += lines.len().saturating_sub(LINES.len());
+            let series = lines
+                .iter()
+                .zip(LINES)
+                .flat_map(|((estimates, names), style)| {
+                    let points = || x.iter().copied().zip(estimates);
+                    let band = points()
+                        .filter_map(|(x, it)| Some((x, it.interval?.low, it.interval?.high)));
+                    let dots = points().filter_map(|(x, it)| Some((x, it.value?)));
+                    [
+                        Series::new("", style.0, Data::Band(band.collect())),
+                        Series::line(
+                            names.join(", "),
+                            style,
+                            points().map(|(x, it)| (x, it.value)),
+                        ),
+                        Series::new("", style.0, Data::Points(Marker::Dot, dots.collect())),
+                    ]
                 });
-                let mut values =
-                    (other_keys.iter().zip(&fixed)).map(|(key, &value)| &key.values[value]);
-                let name = match groups.len() {
-                    1 => values.join(", "),
-                    _ => group.names.clone(),
-                };
-                (points.collect_vec(), name)
-            }));
-            omitted += lines.len().saturating_sub(LINES_MAX);
-            let marks = lines.iter().take(LINES_MAX).enumerate();
-            let marks = marks.flat_map(|(index, (points, names))| {
-                line_marks(palette::series(index), names, &x, points)
-            });
-            panels.push(panel(
-                groups.iter().map(|group| &group.names).join("; "),
-                Subplot::new(&title, LINES_HEIGHT, y_scale.clone(), marks),
-            ));
+            // A limit far above all values would flatten them.
+            let limits = self.bounds().filter(|&it| it <= 4.0 * self.range.1);
+            let limits = limits.map(|it| Series::new("expected limit", INK, Data::Limit(it)));
+            let row = Row {
+                height: 160.0,
+                ..Row::new(&title, scale.clone(), series.chain(limits))
+            };
+            panels.push(panel(groups.iter().map(|it| &it.names).join("; "), row));
         }
-        if omitted > 0 {
-            self.notes
-                .push(format!("{omitted} more lines are in cells.csv."));
-        }
-        if self.estimates().any(|it| it.interval.is_some()) {
-            self.notes.push("Bands are 95 % intervals.".into());
-        }
-        Some(self.figure("lines", x_scale, Vec::new(), panels))
+        let has_bands = self
+            .groups
+            .iter()
+            .flat_map(|it| it.values.values())
+            .any(|it| it.interval.is_some());
+        self.notes
+            .extend((omitted > 0).then(|| format!("{omitted} more lines are in cells.csv.")));
+        self.notes
+            .extend(has_bands.then(|| "Bands are 95 % intervals.".into()));
+        self.notes
+            .extend(is_logarithmic.then(|| "The x axis is logarithmic.".into()));
+        let (first, last) = (*x.first()?, *x.last()?);
+        let padding = if last > first {
+            (last - first) * 0.03
+        } else {
+            1.0
+        };
+        Some(Figure {
+            x: Scale::Named(
+                x.into_iter()
+                    .zip(order.iter().map(|&it| across.values[it].clone()))
+                    .collect(),
+            ),
+            x_range: (first - padding, last + padding),
+            columns: 2,
+            ..self.figure("lines", across, panels)
+        })
     }
 }
 
-/// Returns the confidence band, unless it is empty, and the line of the means.
-fn line_marks(style: Style, names: &[String], x: &[f64], points: &[Estimate]) -> Vec<Mark> {
-    let (band_x, (low, high)): (Vec<f64>, (Vec<f64>, Vec<f64>)) = x
-        .iter()
-        .zip(points)
-        .filter_map(|(&x, point)| Some((x, (point.interval?.low, point.interval?.high))))
-        .unzip();
-    let band = (low != high).then(|| {
-        style.mark(
-            "",
-            Data::Between {
-                x: band_x,
-                low,
-                high,
-            },
-        )
-    });
-    let name = match names {
-        [first, _, .., last] => format!("{first} … {last}"),
-        names => names.join(", "),
-    };
-    let y = points.iter().map(|point| point.value).collect();
-    band.into_iter()
-        .chain([style.mark(
-            name,
-            Data::Line {
-                x: x.to_vec(),
-                y,
-                interpolation: Interpolation::Linear,
-            },
-        )])
-        .collect()
+impl ProfileGroup {
+    /// Returns the estimate of the cell whose coordinates are `first` followed by `last`.
+    fn at(&self, first: &[usize], last: &[usize]) -> Estimate {
+        self.values
+            .get(&[first, last].concat())
+            .copied()
+            .unwrap_or_default()
+    }
 }
 
-fn panel(title: String, subplot: Subplot) -> Panel {
+fn swatch(name: &str, share: f64) -> Series {
+    Series::new(name, &heat(share), Data::Spans(ALL, Vec::new()))
+}
+
+fn panel(title: String, row: Row) -> Panel {
     Panel {
         title,
-        subplots: vec![subplot],
-        in_svg: true,
+        rows: vec![row],
         ..Panel::default()
     }
 }
@@ -388,37 +399,30 @@ fn panel(title: String, subplot: Subplot) -> Panel {
 /// Without keys there is one combination, which is empty.
 fn combinations(keys: &[Quantity]) -> Vec<Vec<usize>> {
     keys.iter()
-        .map(|key| 0..key.values.len())
+        .map(Quantity::ascending)
         .multi_cartesian_product()
         .take(10 * PANELS_MAX)
         .collect()
 }
 
-/// Returns an axis with a tick for each value. It is logarithmic if the values span a factor of more than 20.
-/// Values that are not numbers are evenly spaced.
-fn x_scale(key: &Quantity) -> Scale {
-    let numbers = key.numbers.as_ref().filter(|numbers| numbers.len() > 1);
-    let tick = |(rank, value): (usize, usize)| {
-        (
-            numbers.map_or(rank as f64, |numbers| numbers[value]),
-            key.values[value].clone(),
-        )
+/// Returns the x of each value in ascending order, and whether it is a logarithm. It is if the values span
+/// a factor of more than 20. Values that are not numbers are evenly spaced.
+fn positions(key: &Quantity) -> (Vec<f64>, bool) {
+    let Some(numbers) = key.numbers.as_ref().filter(|it| it.len() > 1) else {
+        return (
+            (0..key.values.len()).map(|rank| rank as f64).collect(),
+            false,
+        );
     };
-    let ticks = key
+    let x = key
         .ascending()
         .into_iter()
-        .enumerate()
-        .map(tick)
+        .map(|it| numbers[it])
         .collect_vec();
-    let (low, high) = (ticks[0].0, ticks[ticks.len() - 1].0);
-    let kind = if low > 0.0 && high / low > 20.0 {
-        ScaleKind::Log
-    } else {
-        ScaleKind::Linear
-    };
-    Scale {
-        kind,
-        ticks,
-        ..Scale::linear(Unit::Count, low, high).titled(&key.title)
+    match x[..] {
+        [low, .., high] if low > 0.0 && high > 20.0 * low => {
+            (x.into_iter().map(libm::log10).collect(), true)
+        }
+        _ => (x, false),
     }
 }

@@ -17,8 +17,6 @@ pub struct LagSeries {
     /// The name of each rule, and its counts over all points before downsampling.
     pub rules: Vec<(String, LagCounts)>,
     pub points: Vec<LagPoint>,
-    /// The number of points before downsampling.
-    pub total: u64,
 }
 
 /// The lags at one time, in records.
@@ -88,14 +86,13 @@ impl LagRecorder {
 
     pub fn finish(mut self, summary: &LagSummary) -> LagSeries {
         self.complete_point();
-        let (points, total) = self.points.finish();
+        let (points, _) = self.points.finish();
         let reader = summary.readers.get(&self.series.actor);
         LagSeries {
             rules: reader
                 .map(|reader| reader.rules.clone())
                 .unwrap_or_default(),
             points,
-            total,
             ..self.series
         }
     }

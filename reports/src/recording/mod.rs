@@ -1,7 +1,7 @@
 //! The data of a replay that figures and documents need. Long series are downsampled while they are recorded, so that
 //! memory does not grow with the length of a run. Downsampling keeps the extremes.
 //!
-//! A *step* is an append, a follower fetch or an ISR check at the leader. A *sample* is the state
+//! A *sample* is the state
 //! of a partition, taken at a fixed interval. An *episode* is a period in which one partition
 //! affected clients or changed its leader. An *incident* is a group of episodes that are close in
 //! time.
@@ -12,7 +12,6 @@ mod incidents;
 mod lag;
 mod partition;
 mod recorder;
-mod steps;
 pub(crate) mod timestamps;
 mod utilisation;
 
@@ -28,12 +27,8 @@ use isrlab_sim::history::{Loss, Overview};
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 pub use lag::LagSeries;
 pub use recorder::{PARTITIONS_KEPT, RunRecorder};
-pub use steps::{StepRecord, Steps};
 pub use timestamps::TimestampSeries;
 pub use utilisation::UtilisationSeries;
-
-/// The maximum number of partitions that figures show.
-const PARTITIONS_MAX: usize = 6;
 
 /// The recorded runs of a replay.
 #[derive(Clone, Debug, Default)]
@@ -41,14 +36,7 @@ pub struct Recording {
     pub duration_ns: u64,
     pub profiles: Vec<String>,
     pub seed: u64,
-    /// The partitions that figures show, the same in every run. Those with the most ISR and leader changes come first.
     pub partitions: Vec<PartitionName>,
-    /// The index of each of `partitions` among all partitions of the cluster. It is not the
-    /// partition number within a topic.
-    pub numbers: Vec<usize>,
-    pub partitions_total: usize,
-    /// Partitions whose ISR or leader changed in any recorded run.
-    pub partitions_changed: usize,
     /// Sorted by profile.
     pub runs: Vec<RunRecording>,
 }
@@ -61,9 +49,6 @@ pub struct RunRecording {
     pub limit: LagLimit,
     /// In the order of [`Recording::partitions`].
     pub partitions: Vec<PartitionRecording>,
-    /// One entry for each partition of the cluster, without steps. The entry is empty if the
-    /// partition was moved to `partitions`.
-    pub others: Vec<PartitionRecording>,
     pub overview: Overview,
     /// The first 500 bursts of produce errors.
     pub bursts: Vec<Burst>,
@@ -106,7 +91,6 @@ impl Default for LagLimit {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartitionRecording {
     pub samples: Samples,
-    pub steps: Steps,
     /// The number of replicas removed from the ISR. `expands` counts those added.
     pub shrinks: u64,
     pub expands: u64,
@@ -131,20 +115,14 @@ pub struct Samples {
     /// Nanoseconds.
     pub at: Vec<u64>,
     pub leader: Vec<i32>,
-    pub leo: Vec<i64>,
-    pub hw: Vec<i64>,
     /// In the order of the assignment.
     pub replicas: Vec<ReplicaSeries>,
-    /// The number of samples before downsampling.
-    pub total: u64,
 }
 
 /// The sampled state of one replica. All vectors but `isr` have one entry per kept sample.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ReplicaSeries {
     pub broker: i32,
-    /// The log end offset and high watermark of the replica's log.
-    pub log: Vec<(i64, i64)>,
     /// The number of records that the leader has and the replica does not.
     pub lag_messages: Vec<i64>,
     /// The time since the replica was last caught up. `None` if it never was under this leader.
@@ -187,45 +165,4 @@ pub struct FaultRecording {
     pub count: u64,
     /// Start and end in nanoseconds; equal for an instantaneous event.
     pub windows: Vec<(u64, u64)>,
-}
-
-impl Recording {
-    /// Returns all partitions of a run, by index.
-    pub fn all_partitions<'a>(&self, run: &'a RunRecording) -> Vec<&'a PartitionRecording> {
-        let mut all: Vec<_> = run.others.iter().collect();
-        for (&number, shown) in self.numbers.iter().zip(&run.partitions) {
-            all[number] = shown;
-        }
-        all
-    }
-
-    /// Selects the partitions that figures show. Call it once, while each run's `partitions` still has all of them.
-    pub(crate) fn choose_partitions(&mut self, names: &[PartitionName]) {
-        let mut changes = vec![0; names.len()];
-        for run in &self.runs {
-            for (total, partition) in changes.iter_mut().zip(&run.partitions) {
-                *total += partition.changes();
-            }
-        }
-        let mut order: Vec<usize> = (0..names.len()).collect();
-        order.sort_by_key(|&partition| std::cmp::Reverse(changes[partition]));
-        order.truncate(PARTITIONS_MAX);
-        for run in &mut self.runs {
-            let mut all = std::mem::take(&mut run.partitions);
-            let chosen = order
-                .iter()
-                .map(|&at| all.get_mut(at).map(std::mem::take).unwrap_or_default());
-            run.partitions = chosen.collect();
-            all.iter_mut()
-                .for_each(|other| other.steps = Steps::default());
-            run.others = all;
-        }
-        self.partitions = order
-            .iter()
-            .map(|&partition| names[partition].clone())
-            .collect();
-        self.numbers = order;
-        self.partitions_total = names.len();
-        self.partitions_changed = changes.iter().filter(|&&total| total > 0).count();
-    }
 }

@@ -9,7 +9,7 @@ use isrlab_sim::cluster::{
 use isrlab_sim::engine::SimTime;
 
 use super::downsampler::Downsampler;
-use super::{PartitionRecording, ReplicaSeries, Samples, Steps};
+use super::{PartitionRecording, ReplicaSeries, Samples};
 
 /// A leader that learns of its successor within this time is not reported as stale.
 const STALE_NS: u64 = 100_000_000;
@@ -18,8 +18,6 @@ const STALE_NS: u64 = 100_000_000;
 struct SampleState {
     at: u64,
     leader: i32,
-    leo: i64,
-    hw: i64,
     replicas: Vec<ReplicaSample>,
 }
 
@@ -150,16 +148,14 @@ impl PartitionRecorder {
             || SampleState {
                 at,
                 leader: sample.leader,
-                leo: sample.leo,
-                hw: sample.high_watermark,
                 replicas: sample.replicas.to_vec(),
             },
         );
     }
 
-    pub fn finish(mut self, end_ns: u64, steps: Steps, keeps_samples: bool) -> PartitionRecording {
+    pub fn finish(mut self, end_ns: u64, keeps_samples: bool) -> PartitionRecording {
         self.update_stale_leaders(end_ns, |_| false);
-        let (samples, total) = if keeps_samples {
+        let (samples, _) = if keeps_samples {
             self.samples.finish()
         } else {
             Default::default()
@@ -175,10 +171,6 @@ impl PartitionRecorder {
                         .filter_map(|sample| sample.replicas.get(slot));
                     ReplicaSeries {
                         broker,
-                        log: states
-                            .clone()
-                            .map(|replica| (replica.leo, replica.high_watermark))
-                            .collect(),
                         lag_messages: states.clone().map(|replica| replica.lag_messages).collect(),
                         lag_ms: states.map(|replica| replica.lag_ms).collect(),
                         isr,
@@ -188,13 +180,9 @@ impl PartitionRecorder {
             replicas: replicas.collect(),
             at: samples.iter().map(|sample| sample.at).collect(),
             leader: samples.iter().map(|sample| sample.leader).collect(),
-            leo: samples.iter().map(|sample| sample.leo).collect(),
-            hw: samples.iter().map(|sample| sample.hw).collect(),
-            total,
         };
         PartitionRecording {
             samples,
-            steps,
             ..self.recording
         }
     }

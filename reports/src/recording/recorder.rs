@@ -1,6 +1,6 @@
 //! Records one run.
 //!
-//! A *step* is an append, a follower fetch or an ISR check at the leader. *Scripted events* are
+//! *Scripted events* are
 //! those that the scenario schedules for a mirror or share group, such as a task restart.
 
 use std::sync::Arc;
@@ -18,7 +18,6 @@ use itertools::Itertools;
 use super::bursts::add_error;
 use super::lag::LagRecorder;
 use super::partition::PartitionRecorder;
-use super::steps::{StepRecorder, Steps};
 use super::timestamps::TimestampRecorder;
 use super::utilisation::UtilisationRecorder;
 use super::{Change, FaultRecording, Incidents, LagLimit, PartitionRecording, RunRecording};
@@ -33,15 +32,11 @@ const LAGS_MAX: usize = 16;
 const TIMESTAMP_SERIES_MAX: usize = 6;
 /// The maximum number of partitions whose samples stay in memory when a run ends.
 pub const PARTITIONS_KEPT: usize = 256;
-/// Above this many partitions, the steps of leaders are not recorded.
-const PARTITIONS_WITH_STEPS: usize = 256;
 
 /// An observer that records a run.
 pub struct RunRecorder {
     layout: Arc<Layout>,
     partitions: Vec<PartitionRecorder>,
-    /// By partition; empty in large clusters.
-    steps: Vec<StepRecorder>,
     lags: Vec<LagRecorder>,
     timestamps: Vec<TimestampRecorder>,
     utilisation: UtilisationRecorder,
@@ -54,13 +49,9 @@ impl RunRecorder {
     /// `runs` is the total number of recorded runs. They share one memory budget.
     pub fn new(spec: &ClusterSpec, layout: &Arc<Layout>, runs: usize) -> Self {
         let count = layout.partitions.len().max(1);
-        let per_partition =
-            |budget: usize, min: usize, max: usize| (budget / runs.max(1) / count).clamp(min, max);
-        let samples_max = per_partition(600_000, 100, 6_000);
-        let steps_max = per_partition(300_000, 500, 24_000);
+        let samples_max = (600_000 / runs.max(1) / count).clamp(100, 6_000);
         let partitions = layout.partitions.iter();
         let partitions = partitions.map(|name| PartitionRecorder::new(&name.brokers, samples_max));
-        let has_steps = count <= PARTITIONS_WITH_STEPS;
         let name = |partition: usize| layout.partitions[partition].to_string();
         let series_max = (150_000 / runs.max(1)).clamp(600, 6_000);
         let lag = |actor: &str, (topic, partition): (usize, usize)| {
@@ -110,9 +101,6 @@ impl RunRecorder {
         };
         RunRecorder {
             partitions: partitions.collect(),
-            steps: (0..if has_steps { count } else { 0 })
-                .map(|_| StepRecorder::new(steps_max))
-                .collect(),
             lags: mirrors.chain(groups).take(LAGS_MAX).collect(),
             timestamps: with_timestamp_policy()
                 .take(TIMESTAMP_SERIES_MAX)
@@ -154,7 +142,6 @@ impl RunRecorder {
             .iter()
             .take(PARTITIONS_KEPT)
             .for_each(|&partition| is_kept[partition] = true);
-        let mut steps = self.steps.into_iter();
         let Incidents {
             timelines,
             incidents,
@@ -162,13 +149,10 @@ impl RunRecorder {
         } = incidents;
         let partitions = self.partitions.into_iter().zip(is_kept).zip(timelines);
         let partitions = partitions.map(|((partition, is_kept), timeline)| {
-            let steps = steps
-                .next()
-                .map_or_else(Steps::default, |steps| steps.finish(end_ns));
             match is_kept || partition.changes() > 0 || !timeline.unwritable.is_empty() {
                 true => PartitionRecording {
                     timeline,
-                    ..partition.finish(end_ns, steps, is_kept)
+                    ..partition.finish(end_ns, is_kept)
                 },
                 false => PartitionRecording::default(),
             }
@@ -200,8 +184,6 @@ impl Observer for RunRecorder {
     fn interest(&self) -> Interest {
         Interest {
             records: true,
-            leaders: !self.steps.is_empty(),
-            idle_fetches: !self.steps.is_empty(),
             ..Interest::default()
         }
     }
@@ -215,9 +197,6 @@ impl Observer for RunRecorder {
                     &self.layout.partitions[change.partition].brokers,
                 );
                 let at = at.as_nanos();
-                if let Some(steps) = self.steps.get_mut(change.partition) {
-                    steps.mark(at);
-                }
                 let name = &self.layout.partitions[change.partition];
                 for replica in &change.replicas {
                     if self.recording.changes.len() < CHANGES_MAX {
@@ -277,11 +256,6 @@ impl Observer for RunRecorder {
                     age_ns,
                 );
             }
-            Event::Step(step) => {
-                if let Some(steps) = self.steps.get_mut(step.partition) {
-                    steps.stepped(step);
-                }
-            }
             Event::Sample(sample) => {
                 self.partitions[sample.partition].sampled(sample);
             }
@@ -310,7 +284,6 @@ impl Observer for RunRecorder {
                 cluster::Change::FaultStarted { fault, .. } | cluster::Change::FaultEnded { fault },
             ) => {
                 let at = at.as_nanos();
-                self.steps.iter_mut().for_each(|steps| steps.mark(at));
                 let recorded = &mut self.recording.faults[fault];
                 if matches!(event, Event::Change(cluster::Change::FaultStarted { .. })) {
                     recorded.count += 1;

@@ -30,8 +30,7 @@ pub struct TimestampPoint {
     pub created_ns: u64,
     /// The timestamp as stored, or as sent if it was rejected, minus the true time. `None` without a timestamp.
     pub error_ms: Option<i64>,
-    /// The reason why the record's batch was rejected.
-    pub rejection: Option<String>,
+    pub is_rejected: bool,
 }
 
 pub struct TimestampRecorder {
@@ -74,25 +73,18 @@ impl TimestampRecorder {
                 (timestamp != NO_TIMESTAMP)
                     .then(|| timestamp.saturating_sub(ClockSpec::default().read_ms(created)))
             };
-            let (error_ms, rejection) = match batch.outcome {
-                BatchOutcome::Appended(stored) => (error(stored.timestamp(record)), None),
-                BatchOutcome::Rejected(rejection) => {
-                    let fault =
-                        record_fault(rejection, index).unwrap_or("another record of its batch");
-                    (
-                        error(record.timestamp),
-                        Some(format!("{}: {fault}", rejection.produce_error().name())),
-                    )
-                }
+            let (error_ms, is_rejected) = match batch.outcome {
+                BatchOutcome::Appended(stored) => (error(stored.timestamp(record)), false),
+                BatchOutcome::Rejected(_) => (error(record.timestamp), true),
             };
-            self.series.rejected += u64::from(rejection.is_some());
+            self.series.rejected += u64::from(is_rejected);
             let score = error_ms.or(error(record.timestamp)).map(|ms| ms as f64);
             // Downsampling keeps the largest error in each direction, and a rejected record.
-            let scores = [score, score.map(|ms| -ms), rejection.as_ref().map(|_| 1.0)];
+            let scores = [score, score.map(|ms| -ms), is_rejected.then_some(1.0)];
             self.points.push(scores, || TimestampPoint {
                 created_ns: created.as_nanos(),
                 error_ms,
-                rejection,
+                is_rejected,
             });
         }
     }

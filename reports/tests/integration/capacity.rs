@@ -191,8 +191,8 @@ fn a_sweep_over_a_throttle_shows_recovery_against_latency() {
     );
     assert_has(&report.read("heat-map-recovery_ms.svg"), &["no value"]);
     assert_has(
-        &report.read("recovery-against-latency.svg"),
-        &["num.replica.fetchers 2", "Not shown: 2 cells", "p99"],
+        &report.read("lines-recovery_ms.svg"),
+        &["num.replica.fetchers", "in sync after"],
     );
 }
 
@@ -236,7 +236,7 @@ fn the_verdict_says_whether_a_backfill_caught_up() {
 }
 
 #[test]
-fn a_finished_move_is_no_problem_in_a_sweep_and_has_a_figure_with_a_constant_latency() {
+fn a_finished_move_is_no_problem_in_a_sweep_and_has_a_figure() {
     let scenario = small(
         "producer = [{ name = 'p', rate = '1/s' }]\n\
          fault = [{ name = 'f', kind = 'reassignment', at = '5s', remove = 2, add = 3 }]",
@@ -249,7 +249,7 @@ fn a_finished_move_is_no_problem_in_a_sweep_and_has_a_figure_with_a_constant_lat
             [Some(1.0), Some(0.0)]
         );
     }
-    assert_has(&report.read("recovery-against-latency.svg"), &["<svg"]);
+    assert_has(&report.read("lines-recovery_ms.svg"), &["<svg"]);
 }
 
 #[test]

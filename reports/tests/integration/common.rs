@@ -85,6 +85,7 @@ pub fn control(stop: &AtomicBool) -> Control<'_> {
 pub struct Report {
     pub results: Results,
     pub document: Document,
+    pub figures: Vec<figure::Figure>,
     folder: tempfile::TempDir,
 }
 
@@ -173,7 +174,8 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
         std::fs::write(folder.file(&name), svg).unwrap();
     }
     Report {
-        document: document::runs(&results, &details, figures, None),
+        document: document::runs(&results, &details, &figures, None),
+        figures,
         results,
         folder: lab,
     }

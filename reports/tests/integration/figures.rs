@@ -1,9 +1,13 @@
-//! The figures of replays.
+//! Figures are well formed, and show the values of their CSV tables.
 
+use std::collections::BTreeMap;
+
+use isrlab_reports::figure::{Data, Panel, Point, Row};
 use isrlab_runner::VERSION;
+use itertools::Itertools;
 use snapbox::{assert_data_eq, file};
 
-use crate::common::{library, plan_of, run};
+use crate::common::{Report, library, plan_of, run, varied};
 
 #[track_caller]
 fn assert_well_formed(svg: &str) {
@@ -52,18 +56,224 @@ fn the_partitions_that_changed_are_drawn_and_the_others_are_counted() {
     let svg = run(&plan_of(&text, "demo", &["post-4485"], 1)).read("timeline.svg");
     assert!(svg.contains("post-4485, ill-0"), "{svg}");
     assert!(svg.contains("of 40 partitions"), "{svg}");
-    let first = svg.find("ill-0").unwrap();
-    assert!(
-        svg.find("healthy-").is_none_or(|other| first < other),
-        "the partition that changed comes first"
-    );
+    assert!(!svg.contains("healthy-"), "{svg}");
 }
 
 #[test]
 fn odd_names_leave_a_figure_well_formed() {
-    let scenario = "]]> <script>alert(1)</script> & 日本";
+    let scenario = "]]> <script>alert(1)</script> & 日本 $a_b$";
     let plan = plan_of(crate::common::DEMO, scenario, &["pre-4485"], 1);
     let svg = run(&plan).read("timeline.svg");
     assert_well_formed(&svg);
-    assert!(!svg.contains("<script"));
+    assert!(!svg.contains("<script") && svg.contains("$a_b$"));
+}
+
+type Record = BTreeMap<String, String>;
+
+fn panels<'a>(report: &'a Report, name: &str) -> &'a [Panel] {
+    &report
+        .figures
+        .iter()
+        .find(|it| it.name == name)
+        .expect(name)
+        .panels
+}
+
+/// Returns the rows of a table that have these values. There must be some.
+fn select<'a>(table: &'a [Record], values: &[(&str, &str)]) -> Vec<&'a Record> {
+    let rows = table
+        .iter()
+        .filter(|row| values.iter().all(|&(column, value)| row[column] == value))
+        .collect_vec();
+    assert!(!rows.is_empty(), "{values:?}");
+    rows
+}
+
+fn number(row: &Record, column: &str) -> Option<f64> {
+    row[column].parse().ok()
+}
+
+fn points(row: &Row, name: &str) -> Vec<Point> {
+    let named = row.series.iter().filter(|it| it.name == name);
+    named
+        .flat_map(|it| match &it.data {
+            Data::Line { parts, .. } => parts.concat(),
+            Data::Points(_, points) => points.clone(),
+            _ => Vec::new(),
+        })
+        .collect()
+}
+
+/// Compares a line of steps with the value of each row, just after the row's time.
+fn assert_steps(line: &[Point], rows: &[&Record], value: impl Fn(&Record) -> Option<f64>) {
+    // The last value may have no length.
+    for row in &rows[..rows.len() - 1] {
+        let at = number(row, "time_ms").unwrap();
+        let drawn = line
+            .chunks(2)
+            .find(|step| (step[0].0..step[1].0).contains(&at));
+        assert_eq!(drawn.map(|step| step[0].1), value(row), "{row:?}");
+    }
+}
+
+/// A page once drew the new leader of orders-0 as a follower that was 130 s behind, and no limit.
+#[test]
+fn the_timeline_and_the_overview_of_a_cut_zone_equal_their_tables() {
+    let text = include_str!("../../../cli/tests/gate/zone-cut.toml");
+    let report = run(&plan_of(text, "zone-cut", &["kafka-4.1"], 1));
+    let [leader_cut, _follower_cut] = panels(&report, "timeline") else {
+        panic!("the 24 partitions have two kinds of history")
+    };
+    assert!(leader_cut.title.contains("orders-0 "));
+    let (rows, table) = (&leader_cut.rows, report.rows("timeline.csv"));
+    for (row, column) in [(1, "lag_ms"), (2, "lag_messages")] {
+        for broker in ["1", "2", "3"] {
+            let samples = select(&table, &[("partition", "0"), ("replica", broker)]);
+            let lags = samples
+                .iter()
+                .filter(|it| it["leader"] != broker)
+                .filter_map(|it| number(it, "time_ms").zip(number(it, column)));
+            assert_eq!(
+                points(&rows[row], &format!("broker {broker}")),
+                lags.collect_vec()
+            );
+        }
+    }
+    assert!(
+        points(&rows[1], "broker 2")
+            .iter()
+            .all(|&(at, lag)| at < 30e3 && lag < 10e3)
+    );
+    assert!(rows[1].series.iter().any(|it| it.data == Data::Limit(10e3)));
+    let table = report.rows("isr_changes.csv");
+    for (name, change) in [("left", "shrink"), ("joined", "expand")] {
+        let changes = select(&table, &[("partition", "0"), ("change", change)]);
+        itertools::assert_equal(
+            points(&rows[0], name).iter().map(|it| Some(it.0)),
+            changes.iter().map(|it| number(it, "time_ms")),
+        );
+    }
+
+    let (rows, table) = (
+        &panels(&report, "overview")[0].rows,
+        report.rows("overview.csv"),
+    );
+    // Intervals last half a second.
+    for (row, name, column, factor) in [
+        (0, "offered", "records_offered", 2.0),
+        (0, "acknowledged", "records_acked", 2.0),
+        (1, "maximum", "produce_wait_max_ms", 1.0),
+        (1, "mean", "produce_wait_mean_ms", 1.0),
+        (2, "under-replicated", "under_replicated_partitions", 1.0),
+        (2, "not writable", "unavailable_partitions", 1.0),
+        (2, "offline", "offline_partitions", 1.0),
+    ] {
+        assert_steps(&points(&rows[row], name), &select(&table, &[]), |it| {
+            Some(factor * number(it, column)?)
+        });
+    }
+}
+
+#[test]
+fn the_lags_equal_their_table() {
+    let report = run(&library("mirror-lag-idle"));
+    let (rules, table) = (&panels(&report, "lag")[0].rows[1..], report.rows("lag.csv"));
+    assert_eq!(rules.len(), 5);
+    for row in rules {
+        let samples = select(&table, &[("rule", row.title.split(',').next().unwrap())]);
+        for name in ["reported", "true"] {
+            assert_steps(&points(row, name), &samples, |it| {
+                number(it, &format!("{name}_records"))
+            });
+        }
+    }
+}
+
+#[test]
+fn the_timestamps_equal_their_table() {
+    let report = run(&library("timestamps"));
+    let (row, table) = (
+        &panels(&report, "timestamps")[2].rows[0],
+        report.rows("timestamps.csv"),
+    );
+    for (name, outcome, column) in [
+        ("stored", "appended", "stored_ms"),
+        ("rejected, as sent", "rejected", "sent_ms"),
+    ] {
+        let records = select(&table, &[("topic", "two-limits"), ("outcome", outcome)]);
+        let expected = records.iter().map(|it| {
+            let [made, stamp] = ["made_ms", column].map(|column| number(it, column).unwrap());
+            (made - 1.6e12, stamp - made)
+        });
+        itertools::assert_equal(points(row, name), expected);
+    }
+}
+
+#[test]
+fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
+    let expect =
+        "[[expect]]\nthat = 'few'\ncells = 'every'\nmetric = 'records_appended'\nat.most = 400";
+    let plan = plan_of(
+        &format!("{}{expect}", crate::common::DEMO),
+        "demo",
+        &["post-4485"],
+        2,
+    );
+    let keys = [
+        "producer.producer.arrivals.mean=50ms,100ms",
+        "link.producer.latency=1ms,900ms",
+    ];
+    let report = run(&varied(plan, &keys));
+    let table = report.rows("cells.csv");
+    let means = select(&table, &[("metric", "records_appended")])
+        .into_iter()
+        .map(|it| number(it, "mean").unwrap())
+        .collect_vec();
+    let map = &panels(&report, "heat-map-records_appended")[0].rows[0];
+    assert_eq!(map.series.len(), 4);
+    for series in &map.series {
+        let Data::Cell {
+            at, value, text, ..
+        } = &series.data
+        else {
+            panic!("a map has only cells")
+        };
+        let mean = means[(2.0 * at.1 + at.0) as usize];
+        assert_eq!((*value, text.ends_with('*')), (Some(mean), mean > 400.0));
+    }
+    let lines = &panels(&report, "lines-records_appended")[0].rows[0];
+    itertools::assert_equal(
+        ["20", "10"]
+            .iter()
+            .flat_map(|rate| points(lines, rate))
+            .map(|it| it.1),
+        means,
+    );
+    assert!(lines.series.iter().any(|it| it.data == Data::Limit(400.0)));
+}
+
+#[test]
+fn the_lanes_of_logs_equal_their_table() {
+    let logs = isrlab_kafka::logs::Logs::read(&["tests/logs/recorded.log.gz".into()]).unwrap();
+    let files = BTreeMap::from_iter(isrlab_reports::document::logs_files(&logs));
+    let table: Vec<Record> = csv::Reader::from_reader(&files["isr_changes.csv"][..])
+        .deserialize()
+        .try_collect()
+        .unwrap();
+    let panel = &isrlab_reports::figure::observed(&logs).unwrap().panels[1];
+    assert_eq!(panel.title, "cr1x-0");
+    for (name, change) in [("left", "shrink"), ("joined", "expand")] {
+        let changes = select(
+            &table,
+            &[
+                ("topic", "cr1x"),
+                ("status", "confirmed"),
+                ("change", change),
+            ],
+        );
+        itertools::assert_equal(
+            points(&panel.rows[0], name).iter().map(|it| Some(it.0)),
+            changes.iter().map(|it| number(it, "time_ms")),
+        );
+    }
 }

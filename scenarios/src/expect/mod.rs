@@ -55,6 +55,17 @@ impl Expectation {
         self.metric
     }
 
+    /// Returns the lowest and the highest value that it allows for a metric of the whole cluster. An open end is infinite.
+    pub fn bounds(&self, metric: &str) -> Option<(f64, f64)> {
+        match &self.check {
+            Check::Metric(check) if check.metric.name == metric && check.topic.is_none() => Some((
+                check.min.map_or(f64::NEG_INFINITY, |it| it.as_f64()),
+                check.max.map_or(f64::INFINITY, |it| it.as_f64()),
+            )),
+            _ => None,
+        }
+    }
+
     /// Whether it selects sweep cells by conditions, so that it never applies to a replay.
     pub fn is_only_for_sweeps(&self) -> bool {
         matches!(self.cells, Cells::Where(_))

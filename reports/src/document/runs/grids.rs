@@ -74,7 +74,7 @@ pub fn sections(grid: &Grid<'_>) -> Vec<Section> {
         } else {
             format!(" ({metric})")
         };
-        blocks.push(Block::Gap);
+        blocks.push(Block::Rendered("\n".into(), maud::Markup::default()));
         blocks.extend(tables(
             grid,
             &format!("{}{interval}{name}", grid.title(metric)),

@@ -45,7 +45,7 @@ const ROWS_MAX: usize = 20;
 pub fn runs(
     results: &Results,
     details: &Details,
-    mut figures: Vec<Figure>,
+    figures: &[Figure],
     folder: Option<&Folder>,
 ) -> Document {
     let (plan, grid) = (&results.plan, Grid::new(results));
@@ -61,20 +61,14 @@ pub fn runs(
             && value("isr_shrinks") > 0.0
             && value("leader_changes") == 0.0
     });
-    figures.sort_by_key(|figure| match figure.name.as_str() {
-        "timeline" if !is_about_one_isr => 2,
-        "overview" => 1,
-        _ => 0,
-    });
-    let figures = figures.into_iter().flat_map(|figure| match plan.kind {
-        FolderKind::Replay => vec![
-            Block::Rendered(String::new(), maud::html! { h3 { (figure.title) } }),
-            Block::note(&figure.caption),
-            Block::Figure(figure.into()),
-        ],
-        _ => vec![Block::Image(figure.into())],
-    });
-    sections.push(Section::new("figures", "Figures", figures).html_only());
+    let figures = figures
+        .iter()
+        .sorted_by_key(|figure| match figure.name.as_str() {
+            "timeline" if !is_about_one_isr => 2,
+            "overview" => 1,
+            _ => 0,
+        });
+    sections.push(Section::new("figures", "Figures", figures.map(Block::from)));
     let of_worst_seed = non_empty([
         Section::new("backlog", "Backlog", lag::backlogs(details)),
         Section::new("lag", "Reported lag", lag::accuracy(details)),
@@ -105,17 +99,12 @@ pub fn runs(
                     .chain(caveats(plan).map(Block::Note)),
             )
         },
-        Section::new("metrics", "All metrics", all_metrics(&grid)).html_only(),
-        Section::new("reproduce", "Reproduce", reproduce(plan)).html_only(),
+        Section::new("metrics", "All metrics", all_metrics(&grid)),
+        Section::new("reproduce", "Reproduce", [Block::on_page(reproduce(plan))]),
     ]);
     sections.extend(folder.map(|folder| {
         let (path, files) = (folder.path().display(), folder.manifest.files.join(", "));
-        Section::new(
-            "files",
-            "",
-            [Block::Note(format!("Files in {path}: {files}"))],
-        )
-        .text_only()
+        Section::new("", "", [Block::Note(format!("Files in {path}: {files}"))])
     }));
     Document {
         kind: plan.kind.name(),
@@ -320,9 +309,9 @@ fn caveats(plan: &Plan) -> impl Iterator<Item = String> {
 
 fn reproduce(plan: &Plan) -> impl Iterator<Item = Block> {
     plan.scenario.about().split("\n\n").map(str::trim).map(Block::text).chain([
-        Block::Command { label: "All runs:", command: plan.command() },
+        Block::command("All runs:", &plan.command()),
         Block::Note(format!("Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads.")),
-        Block::collapsed("Scenario file", [Block::Preformatted(plan.scenario.source_text().to_owned())]),
+        Block::collapsed("Scenario file", [Block::command("", plan.scenario.source_text())]),
     ])
 }
 

@@ -158,23 +158,23 @@ pub fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
         ),
         Section::new("coverage", "Coverage", coverage(results)),
         Section::new(
-            "commands",
+            "",
             "Commands",
             commands
                 .into_iter()
-                .map(|(label, command)| Block::Command { label, command }),
-        )
-        .text_only(),
+                .map(|(label, command)| Block::command(label, &command)),
+        ),
         // The page must not depend on the name of its folder.
         Section::new(
             "examples",
             "Examples",
-            examples().map(|example| Block::Command {
-                label: "Watch it, from this folder:",
-                command: play_command(example.files[0].as_ref()),
-            }),
-        )
-        .html_only(),
+            [Block::on_page(examples().map(|example| {
+                Block::command(
+                    "Watch it, from this folder:",
+                    &play_command(example.files[0].as_ref()),
+                )
+            }))],
+        ),
     ]
 }
 

@@ -1,0 +1,234 @@
+//! The content of a figure, in data units. Times are milliseconds, and lengths are pixels (1/96 inch).
+
+use itertools::Itertools;
+
+use super::scale::Scale;
+
+pub const INK: &str = "#1b1f23";
+pub const GREY: &str = "#8c959f";
+pub const RED: &str = "#a3340a";
+// The colours of Okabe and Ito, which colour-blind readers can distinguish.
+pub const BLUE: &str = "#0072b2";
+pub const VERMILION: &str = "#d55e00";
+/// The style of a wide line behind others.
+pub const BEHIND: (&str, &str) = ("#f5c55f", "");
+/// A tint of [`BLUE`] for areas.
+pub const PALE_BLUE: &str = "#b5d8ee";
+/// The colour of each line, and its dashes for printing in grey.
+pub const LINES: [(&str, &str); 8] = [
+    (BLUE, ""),
+    (VERMILION, "6 2"),
+    ("#009e73", "2 1.5"),
+    ("#cc79a7", "6 2 2 2"),
+    ("#e69f00", "9 2"),
+    ("#56b4e9", "4 1 1 1"),
+    (INK, "1 2"),
+    (GREY, "3 3"),
+];
+
+/// x and y.
+pub type Point = (f64, f64);
+/// The start and the end of a range.
+pub type Span = (f64, f64);
+
+#[derive(Default)]
+pub struct Figure {
+    /// The stem of its file.
+    pub name: String,
+    /// A figure without a title is a compact strip for a page.
+    pub title: String,
+    pub x: Scale,
+    pub x_title: String,
+    pub x_range: Span,
+    /// Entries in addition to those of the named series. Only the kind of their data matters.
+    pub legend: Vec<Series>,
+    /// The maximum number of panels side by side; 0 is like 1.
+    pub columns: usize,
+    pub panels: Vec<Panel>,
+    /// Sentences.
+    pub caption: Vec<String>,
+}
+
+/// One run, partition or profile.
+#[derive(Default, PartialEq)]
+pub struct Panel {
+    pub title: String,
+    /// The result in a few words.
+    pub summary: String,
+    /// The name and the times of each fault. They are shaded in all rows.
+    pub faults: Vec<(String, Vec<Span>)>,
+    pub rows: Vec<Row>,
+}
+
+#[derive(PartialEq)]
+pub struct Row {
+    /// The quantity. All rows of a figure with the same title have the same y axis.
+    pub title: String,
+    /// Follows the title.
+    pub note: String,
+    pub height: f64,
+    pub y: Scale,
+    /// The y axis includes this range, besides the data.
+    pub includes: Span,
+    /// Higher values are cut off, so that they do not flatten the others.
+    pub cap: f64,
+    /// From back to front.
+    pub series: Vec<Series>,
+}
+
+#[derive(Clone, PartialEq)]
+pub struct Series {
+    /// Empty if it has no entry in a legend.
+    pub name: String,
+    /// `#rrggbb`.
+    pub colour: String,
+    pub data: Data,
+}
+
+#[derive(Clone, PartialEq)]
+pub enum Data {
+    /// The unbroken parts of a line, in ascending order of x. `dash` is an SVG dash array, or empty.
+    Line {
+        parts: Vec<Vec<Point>>,
+        width: f64,
+        dash: &'static str,
+    },
+    /// The area between two lines: x, low and high.
+    Band(Vec<(f64, f64, f64)>),
+    Points(Marker, Vec<Point>),
+    /// Rectangles: their range of y, and each one's range of x in ascending order.
+    Spans(Span, Vec<Span>),
+    /// A horizontal line.
+    Limit(f64),
+    /// A cell of a heat map.
+    Cell {
+        at: Point,
+        value: Option<f64>,
+        text: String,
+        is_dark: bool,
+    },
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Marker {
+    Dot,
+    Cross,
+    Down,
+    Up,
+}
+
+impl Row {
+    /// Leaves out the series without data.
+    pub(super) fn new(title: &str, y: Scale, series: impl IntoIterator<Item = Series>) -> Row {
+        let has_data = |series: &Series| match &series.data {
+            Data::Line { parts, .. } => !parts.is_empty(),
+            Data::Points(_, list) | Data::Spans(_, list) => !list.is_empty(),
+            _ => true,
+        };
+        Row {
+            title: title.into(),
+            note: String::new(),
+            height: match &y {
+                Scale::Named(lanes) => 15.0 * lanes.len() as f64,
+                _ => 60.0,
+            },
+            y,
+            includes: (0.0, 0.0),
+            cap: f64::INFINITY,
+            series: series.into_iter().filter(has_data).collect(),
+        }
+    }
+
+    /// Returns the smallest range of y that contains 0 and the data within a range of x.
+    pub(super) fn extent(&self, x: Span) -> Span {
+        extent(self.series.iter().flat_map(|series| {
+            match &series.data {
+                Data::Line { parts, .. } => parts
+                    .iter()
+                    .flat_map(|part| super::reduce::clipped(part, x))
+                    .map(|it| it.1)
+                    .collect(),
+                Data::Points(_, points) => points
+                    .iter()
+                    .filter(|it| (x.0..=x.1).contains(&it.0))
+                    .map(|it| it.1)
+                    .collect(),
+                Data::Band(band) => band.iter().flat_map(|it| [it.1, it.2]).collect(),
+                Data::Limit(y) => vec![*y],
+                Data::Spans(..) | Data::Cell { .. } => Vec::new(),
+            }
+        }))
+    }
+}
+
+/// The whole of an axis.
+pub const ALL: Span = (f64::MIN, f64::MAX);
+
+/// Returns the smallest range that contains 0 and the values.
+pub fn extent(values: impl IntoIterator<Item = f64>) -> Span {
+    values
+        .into_iter()
+        .fold((0.0, 0.0), |(low, high), it| (it.min(low), it.max(high)))
+}
+
+impl Series {
+    pub fn new(name: impl Into<String>, colour: &str, data: Data) -> Series {
+        Series {
+            name: name.into(),
+            colour: colour.into(),
+            data,
+        }
+    }
+
+    /// Creates a line with a colour and an SVG dash array. A y of `None` breaks it.
+    pub fn line(
+        name: impl Into<String>,
+        (colour, dash): (&str, &'static str),
+        points: impl IntoIterator<Item = (f64, Option<f64>)>,
+    ) -> Series {
+        let points = points.into_iter().map(|(x, y)| Some((x, y?))).collect_vec();
+        let parts = points
+            .split(Option::is_none)
+            .filter(|part| !part.is_empty());
+        let parts = parts
+            .map(|part| part.iter().flatten().copied().collect())
+            .collect();
+        Series::new(
+            name,
+            colour,
+            Data::Line {
+                parts,
+                width: 1.3,
+                dash,
+            },
+        )
+    }
+
+    /// Widens a line, so that it remains visible under an equal one.
+    pub fn wide(mut self) -> Series {
+        if let Data::Line { width, .. } = &mut self.data {
+            *width = 3.8;
+        }
+        self
+    }
+}
+
+/// Returns the corners of a line on which each value lasts until the next, and the last until `end`.
+pub fn steps(
+    values: impl Iterator<Item = (f64, Option<f64>)>,
+    end: f64,
+) -> impl Iterator<Item = (f64, Option<f64>)> {
+    let changes = values.dedup_by(|a, b| a.1 == b.1).chain([(end, None)]);
+    changes
+        .tuple_windows()
+        .flat_map(|((from, y), (to, _))| [(from, y), (to.max(from), y)])
+}
+
+/// Returns the ranges in which a step function is true.
+pub fn spans_where(states: impl Iterator<Item = (f64, bool)>, end: f64) -> Vec<Span> {
+    let changes = states.dedup_by(|a, b| a.1 == b.1).chain([(end, false)]);
+    changes
+        .tuple_windows()
+        .filter_map(|((from, is_true), (to, _))| is_true.then_some((from, to)))
+        .collect()
+}
