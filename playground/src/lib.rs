@@ -3,12 +3,11 @@
 //! [`page()`] returns the page. The page sends JSON requests, and [`respond`] handles them: behind the HTTP server
 //! of `isrlab play`, or in the browser as WebAssembly. The crate must not use files or start threads.
 
+mod about;
 mod edit;
-mod events;
 mod frames;
 mod page;
 mod playback;
-mod story;
 #[cfg(target_family = "wasm")]
 mod wasm;
 
@@ -16,14 +15,13 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use edit::{Edit, Outline, SETTING_TABLES};
-use frames::{Clip, FrameRecorder};
+use frames::Clip;
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Drawing, Span};
 use isrlab_reports::observer::{Details, ReplayObserver};
 use isrlab_reports::story::SENTENCE_WINDOW;
 use isrlab_runner::{Control, Plan, Progress, Results, RunError, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
-use isrlab_sim::cluster::Tee;
 use isrlab_sim::history::DELAY_THRESHOLD;
 use isrlab_sim::protocol::Profile;
 pub use page::{Backend, WORKER, page};
@@ -84,7 +82,7 @@ struct View {
 #[derive(Serialize)]
 struct RunResponse {
     title: String,
-    story: Vec<story::Step>,
+    story: Vec<about::Step>,
     /// A step can also describe the events of this many milliseconds after its time.
     step_window_ms: f64,
     duration_ms: f64,
@@ -239,19 +237,17 @@ fn run_scenario(
             .collect::<Result<_, _>>()?;
     }
     plan.threads = threads;
-    let (details, frames) = record(&plan, control)?;
+    let details = record(&plan, control)?;
     let recording = &details.recording;
     let results =
         Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
     let mut document = document::runs(&results, &details, &[], None);
     // The scenario's summary may not describe the edited text.
     document.verdict.findings.clear();
-    story::add_model_violation(&results, &mut document.verdict);
-    let is_shown = |section: &&Section| !["metrics", "reproduce"].contains(&section.id);
-    let runs = details.runs.iter().zip(&recording.runs).zip(frames);
-    let playbacks = runs.map(|((run, series), frames)| {
-        Playback::of(&plan.scenario.file().faults, &run.spec, series, frames)
-    });
+    about::add_model_violation(&results, &mut document.verdict);
+    let is_shown = |section: &&Section| !["metrics", "reproduce", "stories"].contains(&section.id);
+    let runs = details.runs.iter().zip(&recording.runs);
+    let playbacks = runs.map(|(run, series)| Playback::of(run.logged(&plan), &series.utilisation));
     let faults = details
         .runs
         .iter()
@@ -287,7 +283,7 @@ fn run_scenario(
             .collect(),
         title: plan.scenario.title().to_owned(),
         step_window_ms: ms(SENTENCE_WINDOW.as_nanos()),
-        story: story::steps(plan.scenario.about()),
+        story: about::steps(plan.scenario.about()),
         duration_ms: ms(recording.duration_ns),
         verdict: document.verdict.markup().into_string(),
         results: document
@@ -308,10 +304,7 @@ fn run_scenario(
 }
 
 /// Does the run of each profile.
-fn record(
-    plan: &Plan,
-    control: Control<'_>,
-) -> Result<(Details, Vec<FrameRecorder<'static>>), Error> {
+fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
     let (seed, done_ns) = (plan.seeds.first, AtomicU64::new(0));
     let virtual_ns = plan
         .scenario
@@ -320,12 +313,8 @@ fn record(
         .saturating_mul(plan.cells() as u64);
     let runs = parallel(plan.threads, plan.cells(), |number| {
         let (cell, mut last_ns) = (plan.prepare(number)?, 0);
-        let (mut frames, mut observer) = (
-            FrameRecorder::new(&cell.spec),
-            ReplayObserver::new(plan, &cell, seed, None, true),
-        );
-        let both = &mut Tee::new(&mut frames, &mut observer);
-        let run = isrlab_runner::run(&cell, seed, true, both, &mut |now| {
+        let mut observer = ReplayObserver::new(plan, &cell, seed, None, true);
+        let run = isrlab_runner::run(&cell, seed, true, &mut observer, &mut |now| {
             let step_ns = now
                 .as_nanos()
                 .saturating_sub(std::mem::replace(&mut last_ns, now.as_nanos()));
@@ -337,14 +326,12 @@ fn record(
             });
             !control.is_stopped()
         })?;
-        run.map(|run| Ok((observer.finish(run)?, frames)))
-            .transpose()
+        run.map(|run| observer.finish(run)).transpose()
     })?;
     if runs.len() < plan.cells() {
         return Err(Error::Stopped);
     }
-    let (runs, frames) = runs.into_iter().unzip();
-    Ok((Details::new(plan, runs), frames))
+    Ok(Details::new(plan, runs))
 }
 
 /// Returns whether only some runs have a violation, an ISR change or harmed records, or their longest
@@ -453,7 +440,7 @@ mod tests {
             event["summary"]
                 .as_str()
                 .unwrap()
-                .contains("leads orders-0")
+                .contains("is elected (orders-0")
         });
         let causes = leader.unwrap()["causes"]
             .as_array()

@@ -1,16 +1,21 @@
 //! The data from which the page draws the cluster at any time of a run (`web/cluster-state.js`).
 
-use isrlab_reports::recording::{LagLimit, PartitionRecording, RunRecording};
-use isrlab_runner::layout::Layout;
-use isrlab_scenarios::file::Fault;
+use std::cmp::Reverse;
+
+use isrlab_reports::human::capitalized;
+use isrlab_reports::narrator::{LoggedRun, Tone, blocks_only_acks_all, describe_outage, explain};
+use isrlab_reports::recording::UtilisationSeries;
+use isrlab_reports::run_log::PartitionHistory;
 use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
-use isrlab_sim::cluster::{ClusterSpec, Resource};
-use isrlab_sim::protocol::Acks;
+use isrlab_sim::cluster::{BrokerChangeKind, Change, ClusterSpec, Resource};
+use isrlab_sim::protocol::{Acks, IsrCriterion};
 use serde::Serialize;
 
-use crate::events::{Event, blocks_only_acks_all, broker_events, describe_outage, events};
-use crate::frames::{DrawnNode, FrameRecorder, Frames};
+use crate::frames::{DrawnNode, Frames};
 use crate::ms;
+
+/// The maximum number of partitions whose logs the page gets.
+const PARTITIONS_MAX: usize = 256;
 
 /// Start and end, in milliseconds.
 type Window = (f64, f64);
@@ -37,6 +42,15 @@ pub struct Playback {
     /// Large clusters only keep the logs of the partitions with the most changes.
     frames: Frames,
     events: Vec<Event>,
+}
+
+/// A step of the narrator.
+#[derive(Serialize)]
+struct Event {
+    at: f64,
+    summary: String,
+    causes: Vec<String>,
+    tone: Tone,
 }
 
 /// The records and failed attempts of all clients in one interval.
@@ -102,73 +116,98 @@ fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Window> {
 }
 
 impl Playback {
-    pub fn of(
-        written_faults: &[Fault],
-        spec: &ClusterSpec,
-        run: &RunRecording,
-        mut recorder: FrameRecorder<'_>,
-    ) -> Playback {
-        let layout = Layout::of(spec);
-        let recorded = Vec::from_iter(&run.partitions);
+    pub fn of(run: LoggedRun<'_>, utilisation: &[UtilisationSeries]) -> Playback {
+        let LoggedRun {
+            log, spec, summary, ..
+        } = run;
+        let histories = log.partitions(summary.duration_ns);
+        let mut kept = Vec::from_iter(0..histories.len());
+        kept.sort_by_key(|&index| Reverse(histories[index].changes()));
+        kept.truncate(PARTITIONS_MAX);
         let weak = spec
             .producers
             .iter()
             .filter(|it| it.settings.acks != Acks::All);
         let weak_topics = Vec::from_iter(weak.map(|it| &spec.topics[it.topic].name));
-        let partitions = layout.partitions.iter().zip(&recorded);
-        let partitions = partitions.map(|(name, partition)| Partition {
+        let partitions = log.layout.partitions.iter().zip(&histories).enumerate();
+        let partitions = partitions.map(|(index, (name, history))| Partition {
             name: name.to_string(),
             brokers: name.brokers.clone(),
-            history: History::of(partition, weak_topics.contains(&&name.topic)),
+            history: (history.changes() > 0
+                || !history.unwritable.is_empty()
+                || kept.contains(&index))
+            .then(|| History::of(history, weak_topics.contains(&&name.topic))),
         });
-        let is_kept = |index: usize| !recorded[index].samples.at.is_empty();
-        recorder.frames.logs.retain(|&index, _| is_kept(index));
-        recorder.frames.spreads.retain(|&index, _| is_kept(index));
-        let faults = spec.faults.iter().zip(&run.faults);
-        let faults = faults.map(|(fault, recorded)| (fault, windows_ms(&recorded.windows)));
+        let periods = log.fault_periods(spec.faults.len(), summary.duration_ns);
+        let faults = spec
+            .faults
+            .iter()
+            .zip(periods.iter().map(|it| windows_ms(it)));
+        let events = explain(run, None).into_iter().map(|step| Event {
+            at: ms(step.at.as_nanos()),
+            summary: capitalized(&step.text),
+            causes: step.causes,
+            tone: step.tone,
+        });
         let failovers = faults
             .clone()
             .filter(|(fault, _)| matches!(fault.kind, FaultKind::ControllerFailover { .. }));
-        let saturations = (run.utilisation.iter()).filter_map(|series| {
+        let saturations = utilisation.iter().filter_map(|series| {
             LinkState::of_resource(spec, &series.resource, windows_ms(&series.full_spans()))
         });
         let link_faults =
             faults.filter_map(|(fault, windows)| LinkState::of_fault(spec, fault, windows));
-        let traffic = run.overview.iter().map(|(_, totals)| Traffic {
+        let traffic = summary.history.overview.iter().map(|(_, totals)| Traffic {
             acknowledged: totals.acknowledged,
             errors: totals.errors,
             wait_max: ms(totals.wait_max.as_nanos()),
             consumed: totals.read,
         });
-        let losses = run.losses.iter();
+        let losses = summary.history.losses.iter();
         Playback {
             profile: spec.profile.name,
             has_zookeeper: spec.profile.controller.has_zookeeper(),
             session_timeout: ms(spec.replication.session_timeout(&spec.profile).as_nanos()),
-            lag_time_max: match run.limit {
-                LagLimit::Milliseconds(limit) => Some(limit),
-                LagLimit::Records(_) => None,
-            },
-            brokers: brokers(spec, run, &recorder),
+            lag_time_max: (spec.profile.criterion != IsrCriterion::MaxMessages)
+                .then(|| ms(spec.replication.replica_lag_time_max.as_nanos())),
+            brokers: brokers(run, &periods, utilisation),
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
             consumers: spec.consumers.iter().map(|it| it.name.clone()).collect(),
-            interval: ms(run.overview.interval.as_nanos()),
+            interval: ms(summary.history.overview.interval.as_nanos()),
             traffic: traffic.collect(),
             link_states: link_faults.chain(saturations).collect(),
             controller_outages: failovers.flat_map(|(_, windows)| windows).collect(),
             losses: losses
                 .map(|it| (ms(it.at.as_nanos()), it.partition, it.records))
                 .collect(),
-            events: events(written_faults, spec, run, &layout, &recorded),
-            frames: recorder.frames,
+            events: events.collect(),
+            frames: Frames::of_run(log, &kept),
         }
     }
 }
 
-fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>) -> Vec<Broker> {
-    let mut degradations = Vec::new();
-    for (index, (fault, recorded)) in spec.faults.iter().zip(&run.faults).enumerate() {
+/// `periods` has the occurrences of each fault.
+fn brokers(
+    run: LoggedRun<'_>,
+    periods: &[Vec<(u64, u64)>],
+    utilisation: &[UtilisationSeries],
+) -> Vec<Broker> {
+    use BrokerChangeKind::{Registered, Started, Unfenced};
+    let (mut changes, mut degradations) = (Vec::new(), Vec::new());
+    let mut periods = Vec::from_iter(periods.iter().map(|it| it.iter()));
+    for (at, change) in &run.log.changes {
+        if let Change::Broker(change) = change {
+            changes.push((ms(at.as_nanos()), change));
+        }
+        let Change::FaultStarted {
+            fault: index,
+            broker,
+        } = change
+        else {
+            continue;
+        };
+        let fault = &run.spec.faults[*index];
         let name = match fault.kind {
             FaultKind::SlowDisk { .. }
             | FaultKind::Degrade {
@@ -181,14 +220,12 @@ fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>)
             FaultKind::FetcherStall { .. } => "stalled fetcher",
             _ => continue,
         };
-        for (occurrence, &window) in recorded.windows.iter().enumerate() {
-            let resolved = recorder.fault_brokers.get(&index);
-            let resolved = resolved.and_then(|brokers| brokers.get(occurrence));
-            let brokers = resolved.into_iter().chain(&fault.brokers);
+        if let Some(&window) = periods[*index].next() {
+            let brokers = broker.iter().chain(&fault.brokers);
             degradations.extend(brokers.map(|&id| (id, window, name)));
         }
     }
-    for series in &run.utilisation {
+    for series in utilisation {
         let (end, name) = match &series.resource {
             Resource::Inbound(node) | Resource::Outbound(node) => {
                 (node.into(), "network saturated")
@@ -205,12 +242,12 @@ fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>)
             );
         }
     }
-    let changes = Vec::from_iter(broker_events(run));
-    let brokers = spec.brokers.iter().map(|broker| Broker {
+    let brokers = run.spec.brokers.iter().map(|broker| Broker {
         id: broker.id,
         rack: broker.rack.clone(),
-        changes: (changes.iter().filter(|it| it.1 == broker.id))
-            .map(|&&(at, _, change)| (ms(at), change))
+        changes: (changes.iter().filter(|it| it.1.broker == broker.id))
+            .skip_while(|it| matches!(it.1.kind, Started | Registered | Unfenced))
+            .map(|&(at, change)| (at, change.kind.name()))
             .collect(),
         degradations: (degradations.iter().filter(|it| it.0 == broker.id))
             .map(|&(_, (from, until), name)| (ms(from), ms(until), name))
@@ -220,35 +257,29 @@ fn brokers(spec: &ClusterSpec, run: &RunRecording, recorder: &FrameRecorder<'_>)
 }
 
 impl History {
-    /// Returns `None` if no replica was recorded.
-    fn of(partition: &PartitionRecording, has_weak_acks: bool) -> Option<History> {
-        let PartitionRecording {
-            samples,
-            timeline,
-            stale_leaders,
-            ..
-        } = partition;
-        let isr = samples
-            .replicas
+    fn of(history: &PartitionHistory, has_weak_acks: bool) -> History {
+        let isr = history
+            .isr
             .iter()
-            .map(|replica| Vec::from_iter(replica.isr.iter().map(|&(at, is_in)| (ms(at), is_in))));
-        let outages = timeline.unwritable.iter().map(|&(from, to, reason)| {
+            .map(|steps| Vec::from_iter(steps.iter().map(|&(at, is_in)| (ms(at), is_in))));
+        let outages = history.unwritable.iter().map(|&(from, to, reason)| {
             let is_partial = has_weak_acks && blocks_only_acks_all(reason);
             (ms(from), ms(to), describe_outage(reason), is_partial)
         });
-        (!samples.replicas.is_empty()).then(|| History {
-            leaders: timeline
+        History {
+            leaders: history
                 .leaders
                 .iter()
                 .map(|&(at, leader)| (ms(at), leader))
                 .collect(),
-            stale_leaders: stale_leaders
+            stale_leaders: history
+                .stale_leaders
                 .iter()
                 .map(|&(from, to, broker)| (ms(from), ms(to), broker))
                 .collect(),
             outages: outages.collect(),
             isr: isr.collect(),
-        })
+        }
     }
 }
 

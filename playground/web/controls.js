@@ -33,8 +33,8 @@ isrlab.controls = (() => {
   const brokers = (all, selectedId) =>
     all.map(({ id }) => option(id, id, { selected: id === selectedId }));
 
-  /** Returns a list for each chosen version. All but the first also offer `previousRun`. */
-  function versions([first, ...others], offered, previousRun) {
+  /** Returns a list for each chosen version. */
+  function versions([first, ...others], offered) {
     const list = (text, attributes, ...extra) =>
       h(
         "label",
@@ -48,12 +48,7 @@ isrlab.controls = (() => {
         ),
       );
     const comparison = (value) =>
-      list(
-        "and ",
-        { value, "aria-label": "compare with" },
-        option("", "no other"),
-        option(previousRun),
-      );
+      list("and ", { value, "aria-label": "compare with" }, option("", "no other"));
     return [list("Kafka ", { value: first }), others.map(comparison)];
   }
 
@@ -106,9 +101,7 @@ isrlab.controls = (() => {
     // Heartbeats start at random times, so the controller may act this many ms earlier or later.
     const TOLERANCE = 2000;
     const withoutDetails = ({ summary }) => summary.replace(/, after .*| \(.*/, "");
-    // Versions group partitions differently, so their names are not compared.
-    const PARTITIONS = /(,| and)? ([\w.-]+-\d+|[\d,]+ others?)/g;
-    const kind = (event) => (event.kind ??= withoutDetails(event).replace(PARTITIONS, ""));
+    const kind = (event) => (event.kind ??= withoutDetails(event));
     const similar = ({ events }, event) => events.filter((other) => kind(other) === kind(event));
     const firstUnmatched = ({ events }, other) =>
       events.find(

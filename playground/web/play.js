@@ -11,8 +11,6 @@
   const VERSIONS_MAX = 4;
   /** A larger cluster opens with one drawing, because two would not show all its brokers. */
   const SIDE_BY_SIDE_BROKERS_MAX = 4;
-  /** An entry in the lists of versions that compares with the run before the last change. */
-  const PREVIOUS_RUN = "before the last change";
   /** Times that differ by fewer milliseconds than this count as equal. */
   const EPSILON = 1e-6;
 
@@ -50,10 +48,6 @@
     isSideBySide: false,
     /** Start of a fault that was just added. */
     newFaultTime: null,
-    /** The first version's playback for the current scenario, and for the one before the edit. */
-    currentPlayback: null,
-    previousPlayback: null,
-    showsPreviousRun: false,
   };
 
   /** Renders into an element. A child that moves keeps the focus, and one that is removed passes it on. */
@@ -102,7 +96,6 @@
   function pushUndoStep() {
     const { name, text, originalText, isFromList, profiles } = state;
     if (text === undoStack.at(-1)?.text) return;
-    state.previousPlayback = state.currentPlayback;
     undoStack.push({ name, text, originalText, isFromList, profiles });
     redoStack.length = 0;
   }
@@ -132,9 +125,6 @@
       range: null,
       selectedFault: null,
       selectedBroker: null,
-      currentPlayback: null,
-      previousPlayback: null,
-      showsPreviousRun: false,
     });
     pause();
   }
@@ -198,12 +188,8 @@
     const elapsed = performance.now() - startedAt;
     // A playback remembers how to request its clips.
     for (const playback of response.playbacks)
-      playback.source = { text, profile: playback.profile, elapsed, end: response.duration_ms };
-    if (text === undoStack.at(-1)?.text) state.currentPlayback = response.playbacks[0];
+      playback.source = { text, profile: playback.profile, elapsed };
     state.profiles = response.playbacks.map(({ profile }) => profile);
-    if (state.showsPreviousRun && state.previousPlayback) {
-      response.playbacks.push({ ...state.previousPlayback, profile: PREVIOUS_RUN });
-    }
     await showRun(response);
   }
 
@@ -285,7 +271,6 @@
   async function showRun(response) {
     const { playbacks, duration_ms } = response;
     const isFirstRun = state.time === null;
-    const earlierProfiles = isFirstRun ? [] : state.run.playbacks.map(({ profile }) => profile);
     state.run = response;
     state.isRemovingFault &&= isRunQueued;
     if (isFirstRun)
@@ -318,14 +303,13 @@
       setTimeout(resolve, 100);
     });
     showEvents();
-    showTables(earlierProfiles);
+    $("results").innerHTML = response.results;
     showSlider();
   }
 
   function drawnPlaybacks() {
     const { playbacks } = state.run;
-    const isCurrent = ({ profile }) => profile !== PREVIOUS_RUN;
-    return state.isSideBySide ? playbacks : [playbacks.findLast(isCurrent)];
+    return state.isSideBySide ? playbacks : playbacks.slice(-1);
   }
 
   /** The width and height of each drawing. It is cached, because measuring forces a layout. */
@@ -353,8 +337,6 @@
     clips.moveTo(state.time, state.run.duration_ms, speed());
     const clusters = playbacks.map((it) => new ClusterState(it, time, clips.current(it)));
     const draw = (cluster) => {
-      const { profile, source } = cluster.playback;
-      if (time > source.end) return drawingBox(`${profile}: ended at ${seconds(source.end)}`);
       const layout = isrlab.layout.of(cluster, ...drawingSize, state.selectedBroker);
       clips.want(cluster.playback, layout, animation !== null);
       return drawingBox(drawing.heading(cluster), drawing.draw(cluster, layout, speed()));
@@ -374,27 +356,6 @@
     const scenario = state.name && state.text === state.originalText ? state.name : "mine.toml";
     const command = `isrlab replay ${scenario}${state.profiles.map((profile) => ` --profile ${profile}`).join("")}`;
     $("command").textContent = command;
-  }
-
-  /** Maps "version metric" to its cell in the first table, which has one row per version. */
-  function metricCells() {
-    const rows = $("results").querySelector("table")?.tBodies[0].rows ?? [];
-    const entries = ({ cells }) =>
-      [...cells].map((cell) => [`${cells[0].textContent} ${cell.dataset.head}`, cell]);
-    return new Map([...rows].flatMap(entries));
-  }
-
-  /** Shows the results, with the previous value of each number that has changed. */
-  function showTables(earlierProfiles) {
-    const earlierCells = metricCells();
-    $("results").innerHTML = state.run.results;
-    for (const [key, cell] of metricCells()) {
-      if (!earlierProfiles.includes(key.split(" ")[0]) || !cell.classList.contains("num")) continue;
-      // The table omits a column that is 0 in every row.
-      const earlier = earlierCells.get(key)?.firstChild.textContent ?? "0";
-      if (earlier !== cell.firstChild.textContent)
-        cell.append(el("small", { textContent: `was ${earlier}` }));
-    }
   }
 
   function showSlider() {
@@ -421,9 +382,9 @@
 
   /** Shows one list for each version in the run, and an empty one for adding a version. */
   function showVersions() {
-    const chosen = [...state.profiles, ...(state.showsPreviousRun ? [PREVIOUS_RUN] : []), ""];
+    const chosen = [...state.profiles, ""];
     const offered = [...(state.run.rules ?? []), ...state.options.profiles];
-    render("versions", controls.versions(chosen.slice(0, VERSIONS_MAX), offered, PREVIOUS_RUN));
+    render("versions", controls.versions(chosen.slice(0, VERSIONS_MAX), offered));
     $("side-by-side").checked = state.isSideBySide;
     $("side-by-side").disabled = state.run.playbacks.length < 2;
   }
@@ -431,7 +392,6 @@
   function runChosenVersions() {
     const lists = [...$("versions").querySelectorAll("select")];
     const names = new Set(lists.map(({ value }) => value).filter(Boolean));
-    state.showsPreviousRun = names.delete(PREVIOUS_RUN);
     state.profiles = undoStack.at(-1).profiles = [...names];
     state.isSideBySide = true;
     run();

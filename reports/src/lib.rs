@@ -11,7 +11,8 @@
 //! | [`document`] | results as text, HTML and JSON |
 //! | [`ci`] | results as JUnit XML and GitHub annotations |
 //! | [`human`] | numbers and lists formatted for people |
-//! | [`story`] | how a shrunk scenario fails, as sentences and as a sequence diagram |
+//! | [`narrator`] | the steps of a run in words, with their causes |
+//! | [`story`] | how a scenario fails, as sentences and as a sequence diagram |
 //! | [`fields`] | any event as a kind and named fields |
 //! | [`trace`] | every event in a part of one run |
 //!
@@ -29,6 +30,7 @@ pub mod figure;
 mod grid;
 mod group;
 pub mod human;
+pub mod narrator;
 pub mod observer;
 pub mod recording;
 pub mod run_log;

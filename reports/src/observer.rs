@@ -11,9 +11,11 @@ use isrlab_sim::cluster::{ClusterSpec, Event, Interest, Observer, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::RecordEvent;
 
+use crate::narrator::LoggedRun;
 use crate::recording::{
     BrokerEvent, Incident, IncidentRecorder, Recording, RunRecorder, RunRecording,
 };
+use crate::run_log::RunLog;
 use crate::table::{CsvFile, EventFiles, RunResults, RunTable, identity_fields};
 
 /// The rows of a table are written when they reach this size.
@@ -24,10 +26,23 @@ pub struct RunDetails {
     pub record: RunRecord,
     pub summary: RunSummary,
     pub spec: ClusterSpec,
+    pub log: RunLog,
     pub(crate) layout: Arc<Layout>,
     pub(crate) incidents: Vec<Incident>,
     pub(crate) broker_events: Vec<BrokerEvent>,
     recording: Option<RunRecording>,
+}
+
+impl RunDetails {
+    /// Returns the input of the narrator. The run must belong to `plan`.
+    pub fn logged<'a>(&'a self, plan: &'a Plan) -> LoggedRun<'a> {
+        LoggedRun {
+            log: &self.log,
+            spec: &self.spec,
+            faults: &plan.scenario.file().faults,
+            summary: &self.summary,
+        }
+    }
 }
 
 /// The runs of one seed under each profile. A sweep and a search have none.
@@ -69,6 +84,7 @@ pub struct ReplayObserver<'a> {
     /// The error that ended the writing of rows.
     error: Rc<OnceCell<RunError>>,
     incidents: IncidentRecorder,
+    log: RunLog,
     recorder: Option<RunRecorder>,
 }
 
@@ -103,6 +119,7 @@ impl<'a> ReplayObserver<'a> {
             tables,
             files,
             error: Rc::default(),
+            log: RunLog::new(layout.clone()).with_samples(plan.profiles.len()),
             incidents: IncidentRecorder::new(spec, layout),
             recorder,
         }
@@ -150,6 +167,7 @@ impl<'a> ReplayObserver<'a> {
             }
         }
         Ok(RunDetails {
+            log: self.log,
             spec: self.cell.spec.clone(),
             layout: self.cell.layout.clone(),
             incidents: incidents.incidents.clone(),
@@ -189,6 +207,9 @@ impl Observer for ReplayObserver<'_> {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if self.recorder.is_some() {
+            self.log.event(at, event);
+        }
         if let Event::Record(record) = event
             && !matches!(
                 record,

@@ -67,7 +67,7 @@ testBothBackends("a killed broker", async (open) => {
     writes: "✗ Producers cannot write",
   });
   // The session ends when the controller fences the broker, within its check interval of 1.125 s.
-  const fenced = page.locator("#events li", { hasText: "Broker 1: fenced" }).first();
+  const fenced = page.locator("#events li", { hasText: "Broker 1 is fenced" }).first();
   const fencedAt = (await fenced.getAttribute("data-at")) / 1000;
   const left = await secondsLeft(broker(page, 1), "session");
   expect(fencedAt - 35 - left).toBeGreaterThan(-0.1);
@@ -185,7 +185,7 @@ testBothBackends("requests move along links, and wait at a cut", async (open) =>
   // The first click pauses, so that the fault gets the time that the user saw.
   await inject(link(page, "1 to controller"), "Cut");
   await expect(button(page, "▶ Play")).toBeVisible();
-  await expectEvent(page, "Broker 1: fenced");
+  await expectEvent(page, "Broker 1 is fenced");
   await button(page, "▶ Play").click();
   await expect.poll(() => positions("heartbeat")).not.toBe("");
   await button(page, "❚❚ Pause").click();
@@ -214,7 +214,7 @@ test("the first screen has all parts, and none moves with the verdict", async ({
   const before = await boxes();
   for (const part of await parts.all()) await expect(part).toBeInViewport({ ratio: 0.99 });
   await breakBroker(page, 1, "Kill");
-  await expectEvent(page, "Broker 1: fenced");
+  await expectEvent(page, "Broker 1 is fenced");
   await inject(link(page, "2 to 3"), "Slow down");
   await expect(link(page, "2 to 3")).toHaveText("slow");
   await idle(page);
@@ -238,7 +238,7 @@ test("a large cluster shows the affected rack and brokers first", async ({ serve
   await expect(tiles).toHaveCount(100);
   await idle(page);
   await inject(button(page.locator(".tiles"), "39"), "Kill");
-  await expectEvent(page, "Broker 39: fenced");
+  await expectEvent(page, "Broker 39 is fenced");
   await expect(tiles.first()).toHaveText("39");
   await expect(page.locator(".tiles .rack > button").first()).toHaveText("rack c");
   await expectSeen(page.locator(".card .status").first(), "✗ stopped");
@@ -341,7 +341,7 @@ test("text that has not been run survives a click", async ({ serverUrl, open }) 
   await showTab(page, "Scenario");
   await editor.fill("# My draft");
   await breakBroker(page, 1, "Kill");
-  await expectEvent(page, "Broker 1: fenced");
+  await expectEvent(page, "Broker 1 is fenced");
   await expect(editor).toHaveValue("# My draft");
   await button(page, "Discard it").click();
   await expect(editor).toHaveValue(/kill-broker-1/);
@@ -352,11 +352,11 @@ test("text that has not been run survives a click", async ({ serverUrl, open }) 
 test("opening a scenario leaves nothing of the previous one", async ({ serverUrl, open }) => {
   const page = await open(serverUrl, LAPTOP);
   await breakBroker(page, 1, "Kill");
-  await expectEvent(page, "Broker 1: fenced");
-  await page.getByLabel("compare with").selectOption("before the last change");
+  await expectEvent(page, "Broker 1 is fenced");
+  await page.getByLabel("compare with").selectOption("kafka-3.9");
   await expect(page.locator("#drawings > div")).toHaveCount(2);
   await page.getByLabel("side by side").uncheck();
-  await expect(page.locator("#drawings .profile")).toHaveText("kafka-4.4");
+  await expect(page.locator("#drawings .profile")).toHaveText("kafka-3.9");
   await openScenario(page, "acks-one-loses");
   await expect(page.locator(".losses.good")).toHaveCount(0);
 
@@ -408,7 +408,7 @@ test("the clients' state is true for rare writes and for acks=1", async ({ serve
   for (const id of [2, 3]) {
     await idle(page);
     await breakBroker(page, id, "Kill");
-    await expectEvent(page, `Broker ${id}: fenced`);
+    await expectEvent(page, `Broker ${id} is fenced`);
   }
   await seek(page, 60);
   await expect(writes).toHaveText("! acks=all is blocked, acks=1 is not");
@@ -428,7 +428,7 @@ test("the focus survives when brokers move or a fault is deleted", async ({ serv
   const tile = button(page.locator(".tiles"), "17");
   await tile.press("Enter");
   await page.keyboard.press("Enter");
-  await expectEvent(page, "Broker 17: fenced");
+  await expectEvent(page, "Broker 17 is fenced");
   await expect(tile).toBeFocused();
   await button(page, "kill-broker-17").press("Delete");
   await expect(page.locator("#time")).toBeFocused();

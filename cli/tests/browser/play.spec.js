@@ -31,16 +31,16 @@ async function tour(page) {
   await test.step("producers survive the loss of one broker, but not of two", async () => {
     await expect(producers(page)).toContainText("Producers can write");
     await breakBroker(page, 1, "Kill");
-    await expectEvent(page, "Broker 1: fenced");
+    await expectEvent(page, "Broker 1 is fenced");
     await expect(producers(page)).toContainText("the leader is not running");
     await seek(page, 45);
     await expect(producers(page)).toContainText("Producers can write");
     await breakBroker(page, 2, "Kill");
-    await expectEvent(page, "Broker 2: fenced");
+    await expectEvent(page, "Broker 2 is fenced");
     await seek(page, 55);
     await expect(producers(page)).toContainText("the ISR is smaller than min.insync.replicas");
     await page.locator("#undo").click();
-    await expect(events).not.toContainText("Broker 2: fenced");
+    await expect(events).not.toContainText("Broker 2 is fenced");
   });
 
   await test.step("versions run side by side", async () => {
@@ -82,7 +82,7 @@ async function tour(page) {
     await expect(page.locator(".tiles button")).toHaveCount(40);
     await idle(page);
     await inject(button(page.locator(".tiles"), "37"), "Kill");
-    await expectEvent(page, "Broker 37: fenced");
+    await expectEvent(page, "Broker 37 is fenced");
     await seek(page, 60);
     await showTab(page, "Tables");
     await expect(page.locator("#replicas")).toContainText("30 replicas: 0 lead, 30 not in the ISR");
@@ -159,12 +159,12 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
   const page = await open(serverUrl);
   const bars = page.locator("#faults > *");
   await breakBroker(page, 1, "Kill");
-  await expect(page.locator("#results")).toContainText("was 0");
+  await expectEvent(page, "Broker 1 is fenced");
   await button(page, "End now").click();
   await expect(page.getByRole("alert")).toContainText("First move the slider");
   await seek(page, 50);
   await button(page, "End now").click();
-  await expectEvent(page, "50.000 s Broker 1: started");
+  await expectEvent(page, "50.000 s Broker 1 starts");
 
   await seek(page, 40);
   await breakBroker(page, 1, "Kill");
@@ -177,12 +177,12 @@ test("faults can be edited and shared", async ({ serverUrl, open }) => {
   await bars.scrollIntoViewIfNeeded();
   const { x, y, width } = await bars.boundingBox();
   await drag(page, x + 9, y + 9, width / 4);
-  await expectEvent(page, "55.000 s Broker 1: started");
+  await expectEvent(page, "55.000 s Broker 1 starts");
 
   await showTab(page, "Scenario");
   await button(page, "Copy a link").click();
   const url = await page.evaluate(() => location.href);
-  await expectEvent(await open(url), "55.000 s Broker 1: started");
+  await expectEvent(await open(url), "55.000 s Broker 1 starts");
   const damaged = await open(url.slice(0, -20));
   await expect(damaged.getByRole("alert")).toContainText("This link is damaged");
 });
@@ -192,11 +192,11 @@ test("edits understand any TOML syntax and keep comments", async ({ serverUrl, o
   const fault =
     "[[fault]]\nname = 'gc'\nkind = 'pause'\nbroker = 1\nat = '10s' # Early.\nfor = '60s'\n";
   await editScenario(page, { "[[topic]]": `${fault}\n[[topic]]` });
-  await expectEvent(page, "Broker 1: paused");
+  await expectEvent(page, "Broker 1 is paused");
   await button(page, "gc").click();
   await expect(page.locator("#fault").getByLabel("lasts")).toHaveValue("60s");
   await button(page, "gc").press("ArrowRight");
-  await expectEvent(page, "11.000 s Broker 1: paused");
+  await expectEvent(page, "11.000 s Broker 1 is paused");
   await expect(page.getByLabel("Scenario as TOML")).toHaveValue(/at = "11s" # Early.\nfor = '60s'/);
 });
 
@@ -239,21 +239,16 @@ test("every fault action makes a valid scenario", async ({ serverUrl, open }) =>
   expect(problems).toEqual([]);
 });
 
-test("a run can be compared with the one before, undone and played", async ({
-  serverUrl,
-  open,
-}) => {
+test("a run can be undone and played", async ({ serverUrl, open }) => {
   const page = await open(serverUrl);
   await breakBroker(page, 1, "Kill");
-  await expectEvent(page, "Broker 1: fenced");
-  await page.locator("#versions select").last().selectOption("before the last change");
-  await expect(page.locator("#difference")).toContainText("before the last change: never");
+  await expectEvent(page, "Broker 1 is fenced");
   await idle(page);
   await page.keyboard.press("Control+z");
   await expect(page.locator("#faults > *")).toHaveCount(0);
   await idle(page);
   await button(page, "Redo").click();
-  await expectEvent(page, "Broker 1: fenced");
+  await expectEvent(page, "Broker 1 is fenced");
   await seek(page, 0);
   await button(page, "Event ▶").click();
   await expect(page.locator("#now")).toHaveText("30.000 s");
@@ -302,7 +297,7 @@ async function benchmark(open, url, backend) {
       await page.waitForTimeout(1000);
       await button(broker(page, 1), "Break").click();
       samples.push(await timeClick(button(page.getByRole("dialog"), "Kill")));
-      await expectEvent(page, "Broker 1: fenced");
+      await expectEvent(page, "Broker 1 is fenced");
       await saveScreenshot(page, `${brokers} brokers`);
       await page.locator("#undo").click();
     }

@@ -1,4 +1,4 @@
-//! Findings open as stories in the playground.
+//! Stories of violations, in `replay` and in the playground.
 
 use std::sync::atomic::AtomicBool;
 
@@ -125,4 +125,51 @@ fn the_menu_has_the_bugs_of_kafka_4_4_as_stories() {
         let times = assert_is_story(opened["text"].as_str().unwrap(), "kafka-4.4", name);
         assert!(times.len() >= 7, "{times:?}");
     }
+}
+
+#[test]
+fn the_story_of_a_violation_has_the_step_that_went_wrong() {
+    for (scenario, steps) in [
+        (
+            "removed-replica-elected",
+            ["the ELR becomes {1,3}", "broker 1 is elected from the ELR"],
+        ),
+        (
+            "forgotten-proposal",
+            [
+                "At 27.1 s, a leader treats offset 0 as replicated",
+                "broker 2 starts epoch 1 at offset 0",
+            ],
+        ),
+        (
+            "renumbered-duplicates",
+            [
+                "broker 1 appends a retry of batch 2 of app at offset 3",
+                "after 4 retries, while the high watermark of broker 1 is 4",
+            ],
+        ),
+        (
+            "kafka-6361",
+            [
+                "At 70.001 s, the logs of brokers 2 and 1 begin to differ",
+                "offset 1 has epoch 1 on broker 2, and epoch 2 on broker 1",
+            ],
+        ),
+    ] {
+        let out = Lab::new()
+            .run(&["replay", scenario, "--no-files"])
+            .code(0)
+            .out;
+        let (_, story) = out.split_once("\nHow ").expect(&out);
+        assert!(story.lines().count() <= 16, "{story}");
+        let story = Vec::from_iter(story.split_whitespace()).join(" ");
+        assert!(steps.iter().all(|step| story.contains(step)), "{story}");
+    }
+}
+
+#[test]
+fn the_page_shows_a_change_that_has_no_sentence() {
+    let lab = Lab::new();
+    lab.run_line("isrlab replay cleared-elr --out a").code(0);
+    assert!(lab.read("a/report.html").contains("min-isr value=1"));
 }

@@ -12,6 +12,7 @@ use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::{Offset, TimeMs};
 
 use super::downsampler::Downsampler;
+use super::writes::{Write, WriteFilter};
 
 /// The maximum length of each list of events in a [`RunLog`].
 pub const EVENTS_MAX: usize = 500_000;
@@ -30,8 +31,9 @@ pub struct RunLog {
     pub samples: Vec<Downsampler<PartitionSample, 2>>,
     /// By broker id: the milliseconds since the controller last heard from it.
     pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
-    /// Only those that a [`Window`] selects.
-    pub records: Vec<(SimTime, RecordEvent)>,
+    /// Each with its partition. Empty in a log without samples.
+    pub writes: Vec<(SimTime, usize, Write)>,
+    write_filter: WriteFilter,
     /// Only those that a [`Window`] selects.
     pub messages: Vec<Message>,
     /// The samples that found another membership than the one before: time, partition, slot, and the new one.
@@ -50,13 +52,10 @@ pub struct RunLog {
 /// A part of a run that is recorded in detail. Sampling starts with it.
 pub struct Window {
     pub time: Range<SimTime>,
-    /// Selects the record events to keep.
-    pub records: Option<RecordFilter>,
     /// Returns the kind of a message that leaves its node at this time, or `None` to skip it.
-    pub messages: Option<MessageFilter>,
+    pub messages: MessageFilter,
 }
 
-type RecordFilter = Box<dyn FnMut(&RecordEvent) -> bool + Send + Sync>;
 type MessageFilter =
     Box<dyn FnMut(SimTime, &SentMessage<'_>) -> Option<&'static str> + Send + Sync>;
 
@@ -102,7 +101,7 @@ impl RunLog {
         }
     }
 
-    /// Also keeps samples. `runs` logs share one memory budget.
+    /// Also keeps samples and writes. `runs` logs share one memory budget.
     pub fn with_samples(mut self, runs: usize) -> Self {
         let partitions = &self.layout.partitions;
         let samples_max = (600_000 / (runs * partitions.len()).max(1)).clamp(30, 6_000);
@@ -110,6 +109,7 @@ impl RunLog {
             .iter()
             .map(|_| Downsampler::new(samples_max))
             .collect();
+        self.write_filter = WriteFilter::new(partitions.len());
         self.members = partitions
             .iter()
             .map(|it| vec![Some(true); it.brokers.len()])
@@ -118,7 +118,7 @@ impl RunLog {
         self
     }
 
-    /// Also keeps the records and messages that `window` selects.
+    /// Also keeps the messages that `window` selects.
     pub fn with_window(self, window: Window) -> Self {
         RunLog {
             window: Some(window),
@@ -135,17 +135,6 @@ impl RunLog {
     }
 
     fn add_record(&mut self, at: SimTime, record: &RecordEvent) {
-        if let Some(Window {
-            time,
-            records: Some(selects),
-            ..
-        }) = &mut self.window
-            && time.contains(&at)
-            && selects(record)
-            && self.has_room(at, self.records.len())
-        {
-            self.records.push((at, *record));
-        }
         let (batch, error, age_ns) = match *record {
             RecordEvent::Failed { batch, age_ns, .. } => (batch, None, age_ns),
             RecordEvent::AttemptFailed {
@@ -183,8 +172,7 @@ impl RunLog {
         self.in_flight.remove(&message.id);
         if let Some(Window {
             time,
-            messages: Some(kind_of),
-            ..
+            messages: kind_of,
         }) = &mut self.window
             && time.contains(&sent)
             && let Some(kind) = kind_of(sent, message)
@@ -231,13 +219,18 @@ impl Observer for RunLog {
         let window = self.window.as_ref();
         Interest {
             records: true,
-            messages: window.is_some_and(|it| it.messages.is_some()),
+            messages: window.is_some(),
             samples_from: window.map_or(SimTime::ZERO, |it| it.time.start),
             ..Interest::default()
         }
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Some((partition, write)) = self.write_filter.select(at, event)
+            && self.has_room(at, self.writes.len())
+        {
+            self.writes.push((at, partition as usize, write));
+        }
         match event {
             Event::Change(change) if self.has_room(at, self.changes.len()) => {
                 self.changes.push((at, change.clone()))

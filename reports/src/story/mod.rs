@@ -1,36 +1,33 @@
 //! Explains how a scenario fails, in sentences and as a sequence diagram.
 //!
-//! The story follows the partition of the violation. It lists the faults, and between them the
-//! changes of leader and ISR and the truncations.
+//! A story selects steps of the [narrator](crate::narrator) for the partition of a violation.
 
-mod fault;
-mod files;
-mod recorder;
 mod write;
 
-pub use fault::describe_fault;
-pub use files::ShrunkFiles;
+use std::cmp::Reverse;
+
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{Check, Finding, RunError, Violation};
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
+use isrlab_sim::cluster::{Change, ClusterSpec, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
-use recorder::Recorder;
-pub use write::write_shrunk;
+pub use write::{ShrunkFiles, write_shrunk};
 
 use crate::human::{self, capitalized, counted, listed};
+use crate::narrator::{Actor, Focus, LoggedRun, Step, Tone, Weight, explain};
 use crate::recording::{Episode, IncidentRecorder};
+use crate::run_log::RunLog;
 use crate::wording::evidence;
 
-/// Of the sentences between two faults, only the last ones are kept.
-const EFFECTS_MAX: usize = 4;
-
+/// The number of moments in a story. A moment is a series of steps within [`SENTENCE_WINDOW`].
+const MOMENTS_MAX: usize = 40;
+const SHORT_MOMENTS_MAX: usize = 6;
+const MOMENT_STEPS_MAX: usize = 12;
 const CLAUSES_MAX: usize = 3;
-
-/// Only the last paragraphs are kept.
-const PARAGRAPHS_MAX: usize = 20;
 
 /// Steps that are closer together share a sentence.
 pub const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
@@ -40,38 +37,10 @@ pub const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
 pub struct Story {
     /// One sentence that says what failed.
     pub headline: String,
-    /// One paragraph for each fault, with the events that followed. The last one gives the cause.
+    /// The first state, one paragraph for each moment, and the cause.
     pub paragraphs: Vec<String>,
     /// A sequence diagram in the syntax of Mermaid.
     pub diagram: String,
-}
-
-/// A column of the diagram.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Actor {
-    Controller,
-    Broker(i32),
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum StepKind {
-    Fault,
-    Election,
-    Isr,
-    /// A truncation, or a write to a replaced leader.
-    Loss,
-    Other,
-    /// Only the diagram shows it.
-    Detail,
-}
-
-struct Step {
-    at: SimTime,
-    kind: StepKind,
-    /// The diagram has an arrow between two actors, and otherwise a note over one or over all.
-    actors: Vec<Actor>,
-    /// A clause in lower case.
-    text: String,
 }
 
 /// Runs a cluster with a seed and an observer; `None` if the run does not reach its end.
@@ -105,22 +74,29 @@ impl Story {
             .flatten();
         let partition = (violation.map(|violation| violation.partition.as_str()))
             .or(wait.as_ref().map(|episode| episode.partition.as_str()));
-        let mut recorder = Recorder::new(scenario.file(), &spec, partition);
-        simulate(&spec, scenario.seed(), &mut recorder);
-        let (opening, mut steps) = (recorder.opening(), recorder.steps);
+        let mut log = RunLog::new(Layout::of(&spec).into()).with_samples(1);
+        let summary = simulate(&spec, scenario.seed(), &mut log)
+            .ok_or_else(|| RunError::refused("the run did not finish"))?;
+        let run = LoggedRun {
+            log: &log,
+            spec: &spec,
+            faults: &scenario.file().faults,
+            summary: &summary,
+        };
+        let partition = partition.unwrap_or_default();
+        let steps = steps_to(run, check, partition);
+        let (moments, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
         let (headline, ending) = match violation {
-            Some(violation) => {
-                drop_aftermath(&mut steps, check, violation);
-                describe_violation(check, violation)
-            }
+            Some(violation) => describe_violation(check, violation),
             None => describe_expectation(check, fails_without_faults, wait.as_ref()),
         };
-        let mut paragraphs = vec![opening];
-        paragraphs.extend(paragraphs_of(&steps));
+        let mut paragraphs = Vec::from_iter(opening(run, index_of(run, partition)));
+        paragraphs.extend((omitted > 0).then(|| "(Some earlier steps are left out.)".to_owned()));
+        paragraphs.extend(moments.iter().map(|moment| sentences_of(moment)));
         paragraphs.push(ending);
         let brokers = spec.brokers.iter().map(|broker| Actor::Broker(broker.id));
         Ok(Story {
-            diagram: diagram(&steps, brokers, &headline),
+            diagram: diagram(&moments.concat(), brokers, &headline),
             headline,
             paragraphs,
         })
@@ -139,17 +115,51 @@ impl Story {
     }
 }
 
-/// Drops the steps that follow the violation and the last fault. Those that complete a loss
-/// stay. A partition that does not recover has no aftermath.
-fn drop_aftermath(steps: &mut Vec<Step>, check: &Check, violation: &Violation) {
-    if check.name == isrlab_sim::properties::Property::Recovers.name() {
-        return;
-    }
-    let faults = steps.iter().filter(|step| step.kind == StepKind::Fault);
-    let end = (faults.map(|step| step.at)).fold(SimTime::from_nanos(violation.at_ns), Ord::max);
-    steps.retain(|step| {
-        step.at <= end + SENTENCE_WINDOW || matches!(step.kind, StepKind::Loss | StepKind::Detail)
+/// Returns the index of the partition with this name, or else 0.
+fn index_of(run: LoggedRun<'_>, partition: &str) -> usize {
+    let mut names = run.log.layout.partitions.iter();
+    names
+        .position(|name| name.to_string() == partition)
+        .unwrap_or(0)
+}
+
+/// Returns the steps of a partition that lead to a failed check.
+pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Vec<Step> {
+    // A partition that does not recover fails until the end.
+    let violation = check
+        .violation
+        .as_ref()
+        .filter(|_| check.name != Property::Recovers.name());
+    let at = SimTime::from_nanos(violation.map_or(run.summary.duration_ns, |it| it.at_ns));
+    let partition = index_of(run, partition);
+    // A loss is complete when a broker leads without the records.
+    let takeover = run.log.changes.iter().find(|(time, change)| {
+        check.name == Property::AcknowledgedIsKept.name()
+            && *time >= at
+            && matches!(change, Change::Role(it) if it.leads && it.partition == partition)
     });
+    let until = takeover.map_or(at, |it| it.0) + SENTENCE_WINDOW;
+    explain(run, Some(Focus { partition, until }))
+}
+
+/// Returns a few sentences with the main steps.
+pub(crate) fn short_story(steps: &[Step]) -> impl Iterator<Item = String> {
+    let (moments, _) = moments(steps, Weight::Major, SHORT_MOMENTS_MAX);
+    moments.into_iter().map(|moment| sentences_of(&moment))
+}
+
+/// Describes the partition at the start of the run.
+fn opening(run: LoggedRun<'_>, partition: usize) -> Option<String> {
+    let name = run.log.layout.partitions.get(partition)?;
+    let mut partitions = run.spec.topics.iter().flat_map(|topic| &topic.partitions);
+    Some(match &partitions.nth(partition)?.replicas[..] {
+        [only] => format!("Partition {name} has one replica, on broker {only}."),
+        all => format!(
+            "Partition {name} has replicas on brokers {}. Broker {} leads.",
+            listed(all),
+            all.first()?
+        ),
+    })
 }
 
 /// Returns the headline and the last paragraph.
@@ -165,14 +175,22 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
         0 => String::new(),
         records => format!(" for {}", counted(records, "record")),
     };
-    let allowance = (violation.allowed_by.as_ref())
-        .map_or(String::new(), |setting| format!(" {setting} allows this."));
+    let is_destroyed = [Cause::DiskLoss.name(), Cause::PowerLoss.name()].contains(&cause.as_str());
+    let allowance = match &violation.allowed_by {
+        Some(setting) => format!(" {setting} allows this."),
+        None if is_destroyed && property == Property::AcknowledgedIsKept.name() => " But fewer than min.insync.replicas copies were destroyed, so the records should have survived.".to_owned(),
+        None => String::new(),
+    };
+    // The checker finds different logs late. A step has the time at which they began to differ.
+    let first = match property == Property::LogsAgree.name() {
+        true => String::new(),
+        false => format!(", first at {}", time(SimTime::from_nanos(violation.at_ns))),
+    };
     (
         format!("{property} is violated{records} (cause: {cause})"),
         format!(
-            "So {partition} violates \"{}\"{records}, first at {}. {}{allowance}",
+            "So {partition} violates \"{}\"{records}{first}. {}{allowance}",
             check.sentence(),
-            time(SimTime::from_nanos(violation.at_ns)),
             check.explanation()
         ),
     )
@@ -214,42 +232,40 @@ fn describe_expectation(
     (headline, ending)
 }
 
-/// Splits the steps before each fault, and keeps the last parts. Also returns whether it dropped any.
-fn parts(steps: &[Step]) -> (Vec<&[Step]>, bool) {
-    let mut parts = (steps.chunk_by(|_, next| next.kind != StepKind::Fault)).collect_vec();
-    let dropped = parts.len().saturating_sub(PARAGRAPHS_MAX);
-    (parts.split_off(dropped), dropped > 0)
-}
-
-fn paragraphs_of(steps: &[Step]) -> Vec<String> {
-    let paragraph = |steps: &[Step]| {
-        let shown = steps.iter().filter(|step| step.kind != StepKind::Detail);
-        let shown = shown.collect_vec();
-        let moments = shown.chunk_by(|one, next| next.at - one.at < SENTENCE_WINDOW);
-        let mut sentences = moments.map(sentences_of).collect_vec();
-        if sentences.len() > EFFECTS_MAX + 2 {
-            let omitted = 1..sentences.len() - EFFECTS_MAX;
-            let note = format!("({} more changes follow.)", omitted.len());
-            sentences.splice(omitted, [note]);
+/// Groups the steps of at least `weight`. Keeps the groups with a key step and the latest others, up to `max` in all.
+/// Also returns the number of dropped groups.
+fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usize) {
+    let mut all: Vec<Vec<&Step>> = Vec::new();
+    let shown = steps.iter().filter(|step| step.weight >= weight);
+    for step in shown.dedup_by(|one, next| one.text == next.text && one.tone != Tone::Fault) {
+        match all.last_mut() {
+            Some(last)
+                if step.at - last[0].at < SENTENCE_WINDOW
+                    && last.len() < MOMENT_STEPS_MAX
+                    && (step.tone != Tone::Fault || step.at == last[0].at) =>
+            {
+                last.push(step)
+            }
+            _ => all.push(vec![step]),
         }
-        sentences.join(" ")
-    };
-    let (parts, is_cut) = parts(steps);
-    let note = is_cut.then(|| "(Earlier faults are left out.)".to_owned());
-    let paragraphs = parts.into_iter().map(paragraph);
-    (note.into_iter().chain(paragraphs))
-        .filter(|text| !text.is_empty())
-        .collect()
+    }
+    let omitted = all.len().saturating_sub(max);
+    let ranked = all
+        .into_iter()
+        .enumerate()
+        .sorted_by_key(|(index, moment)| {
+            let is_key = moment.iter().any(|step| step.weight == Weight::Key);
+            Reverse((is_key, *index))
+        });
+    let kept = ranked.take(max).sorted_by_key(|it| it.0);
+    (kept.map(|it| it.1).collect(), omitted)
 }
 
-/// Describes the steps of one moment. A fault gets its own sentence, and only the last ISR is named.
+/// Describes the steps of one moment. A fault or a key step gets its own sentence.
 fn sentences_of(moment: &[&Step]) -> String {
-    let last_isr = moment.iter().rposition(|step| step.kind == StepKind::Isr);
-    let (faults, effects): (Vec<_>, Vec<_>) = (moment.iter().enumerate())
-        .filter(|&(index, step)| step.kind != StepKind::Isr || Some(index) == last_isr)
-        .map(|(_, step)| *step)
-        .partition(|step| step.kind == StepKind::Fault);
-    let mut sentences = (faults.chunks(1).chain(effects.chunks(CLAUSES_MAX)))
+    let is_plain = |step: &Step| step.tone != Tone::Fault && step.weight < Weight::Key;
+    let mut sentences = (moment.chunk_by(|one, next| is_plain(one) && is_plain(next)))
+        .flat_map(|steps| steps.chunks(CLAUSES_MAX))
         .map(|steps| listed(steps.iter().map(|step| &step.text)) + ".");
     let first = format!(
         "At {}, {}",
@@ -260,7 +276,7 @@ fn sentences_of(moment: &[&Step]) -> String {
     [first].into_iter().chain(others).join(" ")
 }
 
-fn diagram(steps: &[Step], brokers: impl Iterator<Item = Actor>, headline: &str) -> String {
+fn diagram(steps: &[&Step], brokers: impl Iterator<Item = Actor>, headline: &str) -> String {
     let id = |actor: &Actor| match actor {
         Actor::Controller => "C".to_owned(),
         Actor::Broker(id) => format!("B{id}"),
@@ -274,7 +290,7 @@ fn diagram(steps: &[Step], brokers: impl Iterator<Item = Actor>, headline: &str)
         Actor::Controller => "participant C as controller".to_owned(),
         Actor::Broker(id) => format!("participant B{id} as broker {id}"),
     }));
-    for step in parts(steps).0.into_iter().flatten() {
+    for step in steps {
         let text = escaped(&format!("{}: {}", time(step.at), step.text));
         let narrow = textwrap::wrap(&text, 32).join("<br/>");
         let line = match &step.actors[..] {
@@ -285,8 +301,8 @@ fn diagram(steps: &[Step], brokers: impl Iterator<Item = Actor>, headline: &str)
                 textwrap::wrap(&text, 64).join("<br/>")
             ),
         };
-        lines.push(match step.kind {
-            StepKind::Fault => format!("rect rgba(213, 94, 0, 0.2)\n        {line}\n    end"),
+        lines.push(match step.tone {
+            Tone::Fault => format!("rect rgba(213, 94, 0, 0.2)\n        {line}\n    end"),
             _ => line,
         });
     }

@@ -1,13 +1,32 @@
 //! Writes a shrunk scenario and its story.
 
-use std::path::{Component, Path};
+use std::path::{Component, Path, PathBuf};
 
 use isrlab_runner::RunError;
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::shrink::Shrunk;
 use isrlab_scenarios::Scenario;
 
-use super::{ShrunkFiles, Story};
+use super::Story;
+
+/// The files of a shrunk scenario.
+#[derive(Clone, Debug)]
+pub struct ShrunkFiles {
+    /// The scenario, with the story in `about`.
+    pub scenario: PathBuf,
+    /// Markdown with the story, the sequence diagram and the scenario.
+    pub page: PathBuf,
+    pub story: Story,
+    /// The content of `scenario`.
+    pub toml: String,
+}
+
+impl ShrunkFiles {
+    /// Returns the path of the page that belongs to a scenario: `NAME.story.md` for `NAME.toml`.
+    pub fn page_of(scenario: &Path) -> PathBuf {
+        scenario.with_extension("story.md")
+    }
+}
 
 /// Writes the scenario to `path`, which should end in `.toml`, and its page beside it. With
 /// `expects_violations` the scenario expects them, so that its replay exits with 0.

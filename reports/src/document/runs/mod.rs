@@ -10,6 +10,7 @@ mod headline;
 mod incidents;
 mod lag;
 mod search;
+mod story;
 mod timestamps;
 
 use isrlab_runner::folder::{Folder, FolderKind};
@@ -99,6 +100,7 @@ pub fn runs(
                     .chain(caveats(plan).map(Block::Note)),
             )
         },
+        story::section(plan, details),
         Section::new("metrics", "All metrics", all_metrics(&grid)),
         Section::new("reproduce", "Reproduce", [Block::on_page(reproduce(plan))]),
     ]);

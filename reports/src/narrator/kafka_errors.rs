@@ -48,7 +48,6 @@ pub fn explain_controller_error(error: ControllerError) -> &'static str {
         }
         StaleBrokerEpoch => "The broker has registered again since it sent the request.",
         NotController => "The request reached a controller that has been replaced.",
-        NewLeaderElected => "The change completed a reassignment, which moved the leadership.",
         _ => "The request does not match the controller's state of the partition.",
     }
 }

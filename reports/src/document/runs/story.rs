@@ -1,0 +1,53 @@
+//! The stories of the violations in a replay.
+
+use std::cmp::Reverse;
+
+use isrlab_runner::{Check, CheckKind, Plan};
+use isrlab_sim::history::Cause;
+use itertools::Itertools;
+
+use crate::document::{Block, Item, Section, Status};
+use crate::human::{ms, time};
+use crate::observer::Details;
+use crate::story::{short_story, steps_to};
+
+/// The page has a whole story for each profile and cause. The terminal has the main steps of the worst violation,
+/// unless it is ordinary.
+pub fn section(plan: &Plan, details: &Details) -> Section {
+    let checks = details.runs.iter().flat_map(|run| {
+        let checks = run.record.checks.iter();
+        checks.filter_map(move |check| Some((run, check, check.violation.as_deref()?)))
+    });
+    let checks = checks
+        .sorted_by_key(|(_, check, _)| (is_ordinary(check), Reverse(check.status)))
+        .unique_by(|(run, check, _)| (run.spec.profile.name, &check.cause));
+    let mut blocks = Vec::new();
+    for (run, check, violation) in checks {
+        let steps = steps_to(run.logged(plan), check, &violation.partition);
+        let title = format!(
+            "How {} violates {} under {}",
+            violation.partition, check.name, run.spec.profile.name
+        );
+        if blocks.is_empty() && !is_ordinary(check) {
+            blocks.push(Block::Note(format!("{title}: the main steps")));
+            blocks.extend(short_story(&steps).map(Block::Text));
+        }
+        let items = steps.into_iter().map(|step| {
+            let text = format!("{}: {}", time(ms(step.at.as_nanos())), step.text);
+            Item::new(Status::Unmarked, text, step.causes)
+        });
+        blocks.push(Block::collapsed(
+            title + ": all steps",
+            [Block::items(items)],
+        ));
+    }
+    Section {
+        has_title_in_text: false,
+        ..Section::new("stories", "Stories", blocks)
+    }
+}
+
+/// Returns whether the settings allow a violation, and no defect of Kafka causes it.
+fn is_ordinary(check: &Check) -> bool {
+    check.kind == CheckKind::AllowedLoss && Cause::GENERAL.iter().any(|it| it.name() == check.cause)
+}

@@ -1,0 +1,471 @@
+//! Explains an event with a chain of causes that leads back to a fault. Times are nanoseconds.
+
+use std::collections::BTreeMap;
+
+use isrlab_scenarios::file::Fault;
+use isrlab_sim::cluster::BrokerChangeKind::{self, *};
+use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, Node, Operation};
+use isrlab_sim::cluster::{
+    Change, ClusterSpec, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
+    RunSummary, Unavailability,
+};
+use isrlab_sim::history::{Allowance, Removal};
+use isrlab_sim::protocol::{IsrCriterion, ProduceError};
+
+use super::kafka_errors::explain_produce_error;
+use crate::human::{count, counted, duration, ms, time};
+use crate::run_log::{Burst, PartitionHistory, RunLog};
+
+/// A finished run.
+#[derive(Clone, Copy)]
+pub struct LoggedRun<'a> {
+    pub log: &'a RunLog,
+    pub spec: &'a ClusterSpec,
+    /// The faults of `spec`, as the scenario wrote them.
+    pub faults: &'a [Fault],
+    pub summary: &'a RunSummary,
+}
+
+/// Each `of_*` method returns sentences, the immediate cause first.
+pub(super) struct Causes<'a> {
+    pub run: LoggedRun<'a>,
+    pub partitions: Vec<PartitionHistory>,
+    /// By fault: the start and the end of each occurrence, and the broker that it names.
+    occurrences: Vec<Vec<(u64, u64, Option<i32>)>>,
+    /// By partition, each with whether the new leader was in the ELR.
+    elections: Vec<Vec<(u64, &'a LeaderChange, bool)>>,
+    broker_changes: BTreeMap<i32, Vec<(u64, BrokerChangeKind)>>,
+}
+
+/// Returns the immediate cause, followed by the earlier causes that led to it.
+pub(super) fn because(immediate: impl Into<String>, earlier: Vec<String>) -> Vec<String> {
+    [vec![immediate.into()], earlier].concat()
+}
+
+impl<'a> Causes<'a> {
+    pub fn new(run: LoggedRun<'a>) -> Self {
+        let (end, count) = (run.summary.duration_ns, run.log.layout.partitions.len());
+        let mut causes = Causes {
+            run,
+            partitions: run.log.partitions(end),
+            occurrences: vec![Vec::new(); run.spec.faults.len()],
+            elections: vec![Vec::new(); count],
+            broker_changes: BTreeMap::new(),
+        };
+        let periods = run.log.fault_periods(run.spec.faults.len(), end);
+        let mut elrs: Vec<&[i32]> = vec![&[]; count];
+        for (at, change) in &run.log.changes {
+            let at = at.as_nanos();
+            match change {
+                &Change::FaultStarted { fault, broker } => {
+                    let (_, until) = periods[fault][causes.occurrences[fault].len()];
+                    causes.occurrences[fault].push((at, until, broker));
+                }
+                Change::Elr {
+                    partition, new_elr, ..
+                } => elrs[*partition] = new_elr,
+                Change::Election(it) => {
+                    let is_from_elr = it.to.is_some_and(|id| elrs[it.partition].contains(&id));
+                    causes.elections[it.partition].push((at, it, is_from_elr));
+                }
+                Change::Broker(it) => causes
+                    .broker_changes
+                    .entry(it.broker)
+                    .or_default()
+                    .push((at, it.kind)),
+                _ => {}
+            }
+        }
+        causes
+    }
+
+    pub fn is_from_elr(&self, election: &LeaderChange) -> bool {
+        self.elections[election.partition]
+            .iter()
+            .any(|it| it.2 && it.1 == election)
+    }
+
+    pub fn leader(&self, at: u64, partition: usize) -> Option<i32> {
+        let leaders = &self.partitions[partition].leaders;
+        leaders[..leaders.partition_point(|it| it.0 <= at)]
+            .last()?
+            .1
+    }
+
+    /// Returns the start, the end and the broker of a stale leadership at this time.
+    pub fn stale_leader(&self, at: u64, partition: usize) -> Option<(u64, u64, i32)> {
+        let mut periods = self.partitions[partition].stale_leaders.iter().copied();
+        periods.find(|it| (it.0..it.1).contains(&at))
+    }
+
+    /// Returns the broker's latest change of one of these kinds.
+    fn latest(
+        &self,
+        at: u64,
+        broker: i32,
+        kinds: &[BrokerChangeKind],
+    ) -> Option<(u64, BrokerChangeKind)> {
+        let mut changes = self.broker_changes.get(&broker)?.iter().copied();
+        changes.rfind(|(since, kind)| *since <= at && kinds.contains(kind))
+    }
+
+    /// Names the faults that affect a broker, if `selects` accepts their kind, start and end.
+    fn faults(&self, broker: i32, selects: impl Fn(&FaultKind, u64, u64) -> bool) -> Vec<String> {
+        let faults =
+            self.run
+                .spec
+                .faults
+                .iter()
+                .zip(&self.occurrences)
+                .filter(|(fault, occurrences)| {
+                    let affects = |named: Option<i32>| match &fault.kind {
+                        _ if named == Some(broker) || fault.brokers.contains(&broker) => true,
+                        FaultKind::LinkStall { link, .. }
+                        | FaultKind::LinkDelay { link, .. }
+                        | FaultKind::LinkLoss { link, .. } => link
+                            .client
+                            .as_ref()
+                            .is_none_or(|client| *client == LinkEnd::Broker(broker)),
+                        FaultKind::Partition { from, to, .. } => from
+                            .iter()
+                            .chain(to)
+                            .any(|node| *node == Node::Broker(broker)),
+                        _ => named.is_none() && fault.brokers.is_empty(),
+                    };
+                    occurrences.iter().any(|&(from, until, named)| {
+                        selects(&fault.kind, from, until) && affects(named)
+                    })
+                });
+        faults
+            .map(|(fault, _)| format!("The scenario has a fault at this time: \"{}\".", fault.name))
+            .collect()
+    }
+
+    /// Names the faults that have asked the broker's current process to shut down.
+    fn shutdowns(&self, at: u64, broker: i32) -> Vec<String> {
+        let started = self.latest(at, broker, &[Started]).map_or(0, |it| it.0);
+        self.faults(broker, |kind, from, _| {
+            matches!(kind, FaultKind::Shutdown { .. }) && (started..=at).contains(&from)
+        })
+    }
+
+    /// Names the faults that stop or pause a broker at this time.
+    fn of_failure(&self, at: u64, broker: i32) -> Vec<String> {
+        let direct = self.faults(broker, |kind, from, until| match kind {
+            FaultKind::Operation(Operation::Restart(_)) => (from..=until).contains(&at),
+            _ => from == at && kind.broker().is_some(),
+        });
+        [direct, self.shutdowns(at, broker)].concat()
+    }
+
+    /// Explains why a broker is down, paused or slow. Returns nothing for a healthy broker.
+    fn of_unresponsive(&self, at: u64, broker: i32) -> Vec<String> {
+        let (since, verb) = match self.latest(
+            at,
+            broker,
+            &[Stopped, Paused, ShuttingDown, Unfenced, Resumed],
+        ) {
+            Some((since, Stopped)) => (since, "stopped"),
+            Some((since, Paused)) => (since, "paused"),
+            Some((since, ShuttingDown)) => (since, "began to shut down"),
+            _ => return self.faults(broker, |_, from, until| (from..=until).contains(&at)),
+        };
+        because(
+            format!("Broker {broker} {verb} at {}.", time(ms(since))),
+            self.of_failure(since, broker),
+        )
+    }
+
+    /// Explains each unresponsive broker that has a replica of the partition.
+    fn of_replicas(&self, at: u64, partition: usize) -> Vec<String> {
+        let brokers = self.run.log.layout.partitions[partition].brokers.iter();
+        brokers
+            .flat_map(|&broker| self.of_unresponsive(at, broker))
+            .collect()
+    }
+
+    pub fn of_broker(&self, at: u64, broker: i32, kind: BrokerChangeKind) -> Vec<String> {
+        let ClusterSpec {
+            profile,
+            replication,
+            ..
+        } = self.run.spec;
+        let is_shutting_down = matches!(
+            self.latest(at, broker, &[ShuttingDown, Started]),
+            Some((_, ShuttingDown))
+        );
+        match kind {
+            Stopped | Paused | ShuttingDown => self.of_failure(at, broker),
+            RegistrationRefused => because(
+                "The session of its previous process has not ended yet.",
+                self.of_unresponsive(at, broker),
+            ),
+            Unfenced => vec![format!(
+                "The controller gets heartbeats from broker {broker} again. The broker may lead partitions and join ISRs."
+            )],
+            Fenced if is_shutting_down || !self.shutdowns(at, broker).is_empty() => because(
+                format!("Broker {broker} asked for a controlled shutdown."),
+                self.of_failure(at, broker),
+            ),
+            Fenced => {
+                let (coordinator, prefix) = match profile.controller.has_zookeeper() {
+                    true => ("ZooKeeper", "zookeeper"),
+                    false => ("The controller", "broker"),
+                };
+                let timeout = replication.session_timeout(profile);
+                let sentence = format!(
+                    "{coordinator} got no heartbeat from broker {broker} for {prefix}.session.timeout.ms ({timeout})."
+                );
+                because(sentence, self.of_unresponsive(at, broker))
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Explains why the controller takes a leadership or a place in the ISR from a broker.
+    fn of_controller(&self, at: u64, by: IsrAuthor, broker: i32) -> Vec<String> {
+        match by {
+            IsrAuthor::Controller("shutdown") => because(
+                format!("Broker {broker} is shutting down, and hands over its partitions first."),
+                self.of_failure(at, broker),
+            ),
+            IsrAuthor::REASSIGNMENT => vec!["A reassignment changed the replicas.".to_owned()],
+            IsrAuthor::PREFERRED_ELECTION => {
+                vec!["The controller ran an election of preferred leaders.".to_owned()]
+            }
+            _ => match self.latest(at, broker, &[Fenced, Unfenced]) {
+                Some((since, Fenced)) => because(
+                    format!(
+                        "The controller fenced broker {broker}: it may not lead or be in an ISR."
+                    ),
+                    self.of_broker(since, broker, Fenced),
+                ),
+                _ => self.of_unresponsive(at, broker),
+            },
+        }
+    }
+
+    pub fn of_election(&self, at: u64, election: &LeaderChange) -> Vec<String> {
+        let earlier = match election.by.zip(election.from) {
+            Some((by, from)) => self.of_controller(at, by, from),
+            None => self.of_replicas(at, election.partition),
+        };
+        let Some(to) = election.to else {
+            return because("No replica that may lead is available.", earlier);
+        };
+        let reason = match election.allowed_by {
+            Some(Allowance::RequestedUncleanElection) => {
+                "was not in the ISR. An operator requested an unclean election"
+            }
+            Some(_) => {
+                "was not in the ISR. No member of the ISR was available, and unclean.leader.election.enable is true"
+            }
+            None if self.is_from_elr(election) => {
+                "was not in the ISR, but it was an eligible leader replica (ELR)"
+            }
+            None if election.unclean => "was in neither the ISR nor the ELR",
+            None if election.from.is_none() => "is available again",
+            None => return [earlier, self.faults(to, |_, from, _| from == at)].concat(),
+        };
+        because(format!("Broker {to} {reason}."), earlier)
+    }
+
+    /// Names the partition's current leader, and explains its election.
+    pub fn of_leader(&self, at: u64, partition: usize) -> Vec<String> {
+        let Some(&(since, election, _)) = self.elections[partition].iter().rfind(|it| it.0 <= at)
+        else {
+            return self.of_replicas(at, partition);
+        };
+        let leader = election
+            .to
+            .map_or("No broker".to_owned(), |to| format!("Broker {to}"));
+        let name = &self.run.log.layout.partitions[partition];
+        because(
+            format!("{leader} has led {name} since {}.", time(ms(since))),
+            self.of_election(since, election),
+        )
+    }
+
+    pub fn of_removal(
+        &self,
+        at: u64,
+        partition: usize,
+        broker: i32,
+        reason: Removal,
+    ) -> Vec<String> {
+        match reason {
+            Removal::Truncation(_) => because(
+                "A follower removes records that its leader may not have.",
+                self.of_leader(at, partition),
+            ),
+            Removal::PowerLoss | Removal::DiskLoss => because(
+                "The records are not on its disk.",
+                self.of_unresponsive(at, broker),
+            ),
+            Removal::Reassignment | Removal::LastIsrMember => {
+                self.of_controller(at, IsrAuthor::REASSIGNMENT, broker)
+            }
+        }
+    }
+
+    pub fn of_outage(&self, at: u64, partition: usize, reason: Unavailability) -> Vec<String> {
+        match (reason, self.leader(at, partition)) {
+            (Unavailability::WaitsForFollower(broker), _) => because(
+                format!(
+                    "With acks=all a write waits for every member of the ISR, and the leader still counts broker {broker} as one."
+                ),
+                self.of_unresponsive(at, broker),
+            ),
+            (Unavailability::UnderMinIsr, _)
+                if self.run.spec.profile.high_watermark_frozen_below_min_isr =>
+            {
+                because(
+                    "In this version the high watermark does not advance while the ISR is too small. A request that waits for it blocks \
+                 its connection, so producers may get no error before request.timeout.ms.",
+                    self.of_replicas(at, partition),
+                )
+            }
+            (Unavailability::UnderMinIsr, _) | (_, None) => self.of_replicas(at, partition),
+            (_, Some(leader)) => self.of_unresponsive(at, leader),
+        }
+    }
+
+    /// Explains why the first batch of a burst failed.
+    pub fn of_burst(&self, burst: &Burst) -> Vec<String> {
+        let (at, partition) = (burst.from.as_nanos(), burst.partition);
+        let history = &self.partitions[partition];
+        let is = |error: ProduceError| {
+            burst
+                .error
+                .is_some_and(|name| name.starts_with(error.name()))
+        };
+        let is_under_min = is(ProduceError::NotEnoughReplicas);
+        let overlap = |from: u64, until: u64| {
+            until
+                .min(at)
+                .checked_sub(from.max(burst.created.as_nanos()))
+        };
+        let outages = history
+            .unwritable
+            .iter()
+            .filter(|it| overlap(it.0, it.1).is_some());
+        let outage = outages.max_by_key(|it| {
+            (
+                is_under_min && it.2 == Unavailability::UnderMinIsr,
+                overlap(it.0, it.1),
+            )
+        });
+        let stale = history
+            .stale_leaders
+            .iter()
+            .find(|it| overlap(it.0, it.1).is_some());
+        let earlier = match (stale, outage) {
+            _ if is(ProduceError::NotLeaderOrFollower) => self.of_leader(at, partition),
+            (Some(&(from, _, broker)), _) if !is_under_min => because(
+                format!("Broker {broker} still acted as the leader."),
+                self.of_leader(from, partition),
+            ),
+            (_, Some(&(from, _, reason))) => {
+                let (name, outage) = (
+                    &self.run.log.layout.partitions[partition],
+                    describe_outage(reason),
+                );
+                because(
+                    format!(
+                        "Producers could not write to {name} from {} on: {outage}.",
+                        time(ms(from))
+                    ),
+                    self.of_outage(from, partition, reason),
+                )
+            }
+            _ => self.of_replicas(at, partition),
+        };
+        because(explain_produce_error(burst.error), earlier)
+    }
+
+    pub fn of_isr_change(
+        &self,
+        at: u64,
+        change: &IsrChange,
+        replica: &IsrChangeReplica,
+    ) -> Vec<String> {
+        let ClusterSpec {
+            profile,
+            replication,
+            ..
+        } = self.run.spec;
+        let behind = change.leo.zip(replica.known_leo);
+        let records = behind.map_or("some records".to_owned(), |(leo, own)| {
+            counted(leo - own, "record")
+        });
+        let lag = replica
+            .since_caught_up_ms
+            .map_or("under this leader".to_owned(), |lag| {
+                format!("for {}", duration(lag as f64))
+            });
+        let limit = replication.replica_lag_time_max;
+        let default_ms = profile.rules().check_period(limit.as_millis() as i64) as f64;
+        let period = duration(
+            replication
+                .isr_check_period
+                .map_or(default_ms, |it| ms(it.as_nanos())),
+        );
+        let mut sentence = match replica.cause {
+            IsrCause::Controller if change.new_isr.contains(&replica.broker) => {
+                return self.of_leader(at, change.partition);
+            }
+            IsrCause::Controller => return self.of_controller(at, change.by, replica.broker),
+            IsrCause::Fetch => {
+                let offsets = replica.known_leo.zip(change.high_watermark);
+                return Vec::from_iter(offsets.map(|(leo, hw)| {
+                    format!(
+                        "It has fetched up to offset {}, and the high watermark was {}.",
+                        count(leo),
+                        count(hw)
+                    )
+                }));
+            }
+            IsrCause::Rule => format!(
+                "The rule {} removed it. It was {records} behind, and had not been caught up {lag}.",
+                profile.name
+            ),
+            IsrCause::LagMessages => format!(
+                "It was {records} behind; replica.lag.max.messages allows {}.",
+                count(replication.replica_lag_max_messages)
+            ),
+            IsrCause::LagTime => format!(
+                "It had not been caught up {lag}, and replica.lag.time.max.ms allows {limit}."
+            ),
+        };
+        sentence += &format!(" The leader checks every {period}.");
+        if replica.cause == IsrCause::LagTime && profile.criterion == IsrCriterion::Pre4485 {
+            sentence += &format!(
+                " In this version only a fetch that asks for the end of the leader's log counts as caught up. The \
+                 last fetch was {records} short of it. KAFKA-4485 changed this rule."
+            );
+        }
+        because(sentence, self.of_unresponsive(at, replica.broker))
+    }
+}
+
+/// Returns whether the leader still acknowledges writes with weaker `acks`.
+pub fn blocks_only_acks_all(reason: Unavailability) -> bool {
+    matches!(
+        reason,
+        Unavailability::UnderMinIsr | Unavailability::WaitsForFollower(_)
+    )
+}
+
+/// Returns a clause in lower case.
+pub fn describe_outage(reason: Unavailability) -> String {
+    match reason {
+        Unavailability::NoLeader => "no leader".to_owned(),
+        Unavailability::LeaderStopped => "the leader is not running".to_owned(),
+        Unavailability::LeaderPaused => "the leader is paused".to_owned(),
+        Unavailability::LeaderCutOff => "producers cannot reach the leader".to_owned(),
+        Unavailability::LeaderNotReady => "the new leader is not ready yet".to_owned(),
+        Unavailability::LeaderSlow => "the leader is slow".to_owned(),
+        Unavailability::UnderMinIsr => "the ISR is smaller than min.insync.replicas".to_owned(),
+        Unavailability::WaitsForFollower(broker) => format!("the leader waits for broker {broker}"),
+    }
+}

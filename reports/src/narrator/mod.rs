@@ -1,0 +1,114 @@
+//! Explains a run in words: [`explain`] turns its log into steps with their causes.
+//!
+//! A new kind of `Change` is shown with its fields. `sentences.rs` can give it a sentence.
+
+mod causes;
+mod fault;
+mod kafka_errors;
+mod sentences;
+mod step;
+
+use std::collections::BTreeMap;
+
+use causes::Causes;
+pub use causes::{LoggedRun, blocks_only_acks_all, describe_outage};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use itertools::Itertools;
+use step::Draft;
+pub use step::{Actor, Step, Tone, Weight};
+
+use crate::human::{counted, listed};
+
+const STEPS_MAX: usize = 1_000;
+/// The maximum number of partitions that one step names.
+const NAMES_MAX: usize = 4;
+/// In a cluster with more partitions, equal steps within [`MERGE_WINDOW`] become one.
+const SMALL_CLUSTER_PARTITIONS: usize = 12;
+const MERGE_WINDOW: SimDuration = SimDuration::from_secs(1);
+
+/// The part of a run that a story is about.
+#[derive(Clone, Copy, Debug)]
+pub struct Focus {
+    /// An index into the layout.
+    pub partition: usize,
+    /// Later steps are left out, unless the first step of [`Weight::Key`] is among them.
+    pub until: SimTime,
+}
+
+/// Returns the steps of a run in order of time.
+///
+/// With `focus` they are the last 1,000 steps of one partition, which they do not name. Otherwise they are the first
+/// 1,000 of the cluster, in less detail. If any are left out, a step says so.
+pub fn explain(run: LoggedRun<'_>, focus: Option<Focus>) -> Vec<Step> {
+    let causes = Causes::new(run);
+    let mut drafts = sentences::drafts(&causes, focus.map(|it| it.partition));
+    let note = |at, which| {
+        Draft::new(
+            at,
+            Weight::Key,
+            format!("{which} events are left out; isrlab trace shows them"),
+        )
+    };
+    drafts.extend(run.log.cut_at.map(|at| note(at, "later")));
+    drafts.sort_by_key(|it| it.step.at);
+    if let Some(Focus { until, .. }) = focus {
+        // A loss dates from an election. The replaced leader can cause it after that.
+        let mut keys = drafts.iter().filter(|it| it.step.weight == Weight::Key);
+        let until = keys.next().map_or(until, |it| until.max(it.step.at));
+        drafts.retain(|it| {
+            it.step.at <= until
+                || (it.step.weight == Weight::Key && it.step.at <= until + MERGE_WINDOW)
+        });
+        if let Some(last) = drafts.len().checked_sub(STEPS_MAX + 1) {
+            drafts.splice(..=last, [note(drafts[last].step.at, "earlier")]);
+        }
+    } else {
+        drafts = merge_partitions(drafts, run);
+        if let Some(at) = drafts.get(STEPS_MAX).map(|it| it.step.at) {
+            drafts.splice(STEPS_MAX.., [note(at, "later")]);
+        }
+    }
+    drafts.into_iter().map(Draft::finish).collect()
+}
+
+/// Merges equal steps of different partitions, and names those. The first one gives the causes.
+fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft<'a>> {
+    let all = &run.log.layout.partitions;
+    let mut groups: Vec<(Draft<'_>, Vec<usize>)> = Vec::new();
+    let mut latest = BTreeMap::<String, usize>::new();
+    for draft in drafts {
+        let is_close = |first: &Draft<'_>| {
+            first.step.at == draft.step.at
+                || (all.len() > SMALL_CLUSTER_PARTITIONS
+                    && draft.step.at - first.step.at < MERGE_WINDOW)
+        };
+        if let Some((&index, partition)) = latest.get(&draft.step.text).zip(draft.partition)
+            && is_close(&groups[index].0)
+            && !groups[index].1.contains(&partition)
+        {
+            groups[index].1.push(partition);
+        } else {
+            latest.insert(draft.step.text.clone(), groups.len());
+            let partitions = Vec::from_iter(draft.partition);
+            groups.push((draft, partitions));
+        }
+    }
+    let named = groups.into_iter().map(|(mut draft, partitions)| {
+        let names = partitions
+            .iter()
+            .sorted()
+            .take(NAMES_MAX)
+            .map(|&it| all[it].to_string());
+        let others =
+            (partitions.len() > NAMES_MAX).then(|| counted(partitions.len() - NAMES_MAX, "other"));
+        if partitions.len() > 1 {
+            draft.values.clear();
+        }
+        draft.values = [listed(names.chain(others)), draft.values]
+            .iter()
+            .filter(|it| !it.is_empty())
+            .join(": ");
+        draft
+    });
+    named.collect()
+}

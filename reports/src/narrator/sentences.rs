@@ -1,0 +1,618 @@
+//! The sentence for each kind of event.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use isrlab_scenarios::file::FaultKind;
+use isrlab_sim::cluster::{
+    BrokerChange, BrokerChangeKind, Change, IsrAuthor, IsrChangeKind, Truncation,
+};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::history::{Batch, Cause, Evidence, Removal};
+use isrlab_sim::properties::Property;
+use isrlab_sim::protocol::Acks;
+use isrlab_sim::protocol::controller::kraft::ControllerError;
+use itertools::Itertools;
+
+use super::causes::{Causes, LoggedRun, because, blocks_only_acks_all, describe_outage};
+use super::fault::describe_fault;
+use super::kafka_errors::explain_controller_error;
+use super::step::Actor::{Broker, Controller};
+use super::step::Weight::{Background, Key, Major, Minor};
+use super::step::{Draft, Tone, Weight};
+use crate::fields::{Field, describe};
+use crate::human::{counted, duration, listed, ms, plural, time};
+use crate::run_log::{Append, Burst, Write};
+
+/// Shorter outages are omitted, because every leader change causes one.
+const OUTAGE_MIN_NS: u64 = 20_000_000;
+/// Similar errors or retries that are closer together are one step.
+const REPEAT_GAP: SimDuration = SimDuration::from_secs(5);
+
+struct Narrator<'a> {
+    run: LoggedRun<'a>,
+    causes: &'a Causes<'a>,
+    focus: Option<usize>,
+    drafts: Vec<Draft<'a>>,
+    /// The partition that new steps are about.
+    partition: Option<usize>,
+    /// By partition and broker: the appends of [`Write::First`] that are not deleted yet.
+    appends: BTreeMap<(usize, i32), Vec<Append>>,
+    /// By broker, from its first failure on.
+    is_fenced: BTreeMap<i32, bool>,
+    /// The partitions and brokers of the elections that the broker has not acted on yet.
+    elected: BTreeSet<(usize, i32)>,
+    /// The partition, offset and start of each difference between logs. Each new leader reports it again.
+    differences: BTreeSet<(usize, i64, SimTime)>,
+}
+
+/// Returns the steps of one partition, or of all. Only those at equal times are in order.
+pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<usize>) -> Vec<Draft<'a>> {
+    let run = causes.run;
+    let mut narrator = Narrator {
+        run,
+        causes,
+        focus,
+        drafts: Vec::new(),
+        partition: None,
+        appends: BTreeMap::new(),
+        is_fenced: BTreeMap::new(),
+        elected: BTreeSet::new(),
+        differences: BTreeSet::new(),
+    };
+    for (_, partition, write) in &run.log.writes {
+        if let Write::First(append) = write {
+            narrator
+                .appends
+                .entry((*partition, append.broker))
+                .or_default()
+                .push(*append);
+        }
+    }
+    for (at, change) in &run.log.changes {
+        narrator.change(*at, change);
+    }
+    narrator.writes();
+    narrator.outages();
+    narrator.errors();
+    narrator.losses();
+    narrator.drafts.retain(|it| {
+        it.partition
+            .zip(focus)
+            .is_none_or(|(own, wanted)| own == wanted)
+    });
+    narrator.drafts
+}
+
+fn set(brokers: &[i32]) -> String {
+    format!("{{{}}}", brokers.iter().sorted().join(","))
+}
+
+impl<'a> Narrator<'a> {
+    fn add(&mut self, at: SimTime, weight: Weight, text: String) -> &mut Draft<'a> {
+        let (index, mut draft) = (self.drafts.len(), Draft::new(at, weight, text));
+        draft.partition = self.partition;
+        self.drafts.push(draft);
+        &mut self.drafts[index]
+    }
+
+    fn about(&mut self, partition: usize) -> &mut Self {
+        self.partition = Some(partition);
+        self
+    }
+
+    fn concerns(&self, broker: i32) -> bool {
+        self.focus
+            .is_none_or(|it| self.run.log.layout.partitions[it].brokers.contains(&broker))
+    }
+
+    /// Returns whether the partition violates one of the properties at any time.
+    fn violates(&self, partition: usize, properties: &[Property]) -> bool {
+        let mut all = self.run.summary.history.violations.iter();
+        all.any(|it| it.partition == partition && properties.contains(&it.property))
+    }
+
+    fn change(&mut self, at: SimTime, change: &'a Change) {
+        let (causes, ns) = (self.causes, at.as_nanos());
+        self.partition = None;
+        match *change {
+            Change::FaultStarted { fault, broker } => self.fault(at, fault, broker),
+            Change::FaultEnded { fault } => {
+                if let Some(fault) = self.run.faults.get(fault)
+                    && fault.length.is_some()
+                    && fault.every.is_none()
+                    && fault.kind != FaultKind::Pause
+                {
+                    self.add(at, Background, format!("the fault \"{}\" ends", fault.name));
+                }
+            }
+            Change::Broker(change) => self.broker(at, change),
+            Change::Election(ref it) => {
+                self.elected.extend(it.to.map(|id| (it.partition, id)));
+                let (text, tone) = match it.to {
+                    Some(id) if it.unclean => {
+                        (format!("broker {id} is elected uncleanly"), Tone::Bad)
+                    }
+                    Some(id) if causes.is_from_elr(it) => (
+                        format!("broker {id} is elected from the ELR"),
+                        Tone::Neutral,
+                    ),
+                    Some(id) => (format!("broker {id} is elected"), Tone::Neutral),
+                    None => ("no broker leads".to_owned(), Tone::Bad),
+                };
+                self.about(it.partition)
+                    .add(at, Major, text)
+                    .by([Controller])
+                    .by(it.to.map(Broker))
+                    .tone(tone)
+                    .because(move || causes.of_election(ns, it));
+            }
+            Change::Isr(ref it) => {
+                let (verb, tone) = match it.kind {
+                    IsrChangeKind::Shrink => ("leaves", Tone::Bad),
+                    IsrChangeKind::Expand => ("joins", Tone::Good),
+                };
+                let proposer = causes
+                    .leader(ns.saturating_sub(1), it.partition)
+                    .filter(|_| it.by == IsrAuthor::Leader);
+                for replica in &it.replicas {
+                    let draft = self.about(it.partition).add(
+                        at,
+                        Major,
+                        format!("broker {} {verb} the ISR", replica.broker),
+                    );
+                    draft
+                        .by(proposer.map(Broker))
+                        .by([Controller])
+                        .tone(tone)
+                        .because(move || causes.of_isr_change(ns, it, replica));
+                    if Some(replica) == it.replicas.last() {
+                        draft.values(format!("now {}", set(&it.new_isr)));
+                    }
+                }
+            }
+            Change::Elr {
+                partition,
+                ref new_elr,
+                ..
+            } => {
+                self.about(partition)
+                    .add(at, Major, format!("the ELR becomes {}", set(new_elr)))
+                    .by([Controller]);
+            }
+            Change::IsrProposed { .. } | Change::Role(_) if self.focus.is_none() => {}
+            Change::IsrProposed {
+                partition,
+                broker,
+                ref followers,
+            } => {
+                let text = format!(
+                    "broker {broker} proposes an ISR change for broker {}",
+                    listed(followers)
+                );
+                self.about(partition)
+                    .add(at, Background, text)
+                    .by([Broker(broker), Controller]);
+            }
+            Change::Role(it) => {
+                let is_new = it.leads && self.elected.remove(&(it.partition, it.broker));
+                let verb = match it.leo {
+                    _ if !it.leads => "stops leading".to_owned(),
+                    Some(leo) => format!("starts epoch {} at offset {leo}", it.leader_epoch),
+                    None => format!("starts epoch {}", it.leader_epoch),
+                };
+                let weight = if is_new { Major } else { Background };
+                self.about(it.partition)
+                    .add(at, weight, format!("broker {} {verb}", it.broker))
+                    .by([Broker(it.broker)]);
+            }
+            // The controller has made this change, and has moved the leadership with it.
+            Change::IsrRefused {
+                error: ControllerError::NewLeaderElected,
+                ..
+            } => {}
+            Change::IsrRefused {
+                partition,
+                broker,
+                error,
+            } => {
+                let is_replaced = causes.leader(ns, partition) != Some(broker);
+                self.about(partition)
+                    .add(
+                        at,
+                        Minor,
+                        format!("the ISR change of broker {broker} is refused with {error}"),
+                    )
+                    .by([Controller, Broker(broker)])
+                    .because(move || {
+                        let election = is_replaced.then(|| causes.of_leader(ns, partition));
+                        because(
+                            explain_controller_error(error),
+                            election.unwrap_or_default(),
+                        )
+                    });
+            }
+            Change::Reassigned {
+                partition,
+                ref added,
+                ref removed,
+            } => {
+                self.about(partition)
+                    .add(at, Major, "the reassignment completes".to_owned())
+                    .by([Controller])
+                    .values(format!("adds {}, removes {}", set(added), set(removed)));
+            }
+            Change::Truncation(Truncation {
+                partition,
+                broker,
+                from: Some(from),
+                to,
+                reason,
+            }) => {
+                let verb = match reason {
+                    Removal::PowerLoss | Removal::DiskLoss => "loses records",
+                    _ => "truncates its log",
+                };
+                self.about(partition)
+                    .add(at, Major, format!("broker {broker} {verb}"))
+                    .by([Broker(broker)])
+                    .values(format!("log end {from} → {to}"))
+                    .because(move || causes.of_removal(ns, partition, broker, reason));
+            }
+            Change::LogDeleted {
+                partition,
+                broker,
+                reason,
+            } => {
+                // Brokers also report this for a replica without records.
+                let appends = self.appends.entry((partition, broker)).or_default();
+                if appends.extract_if(.., |it| it.at <= at).count() > 0 {
+                    let verb = if reason == Removal::DiskLoss {
+                        "loses"
+                    } else {
+                        "deletes"
+                    };
+                    self.about(partition)
+                        .add(at, Major, format!("broker {broker} {verb} its replica"))
+                        .by([Broker(broker)])
+                        .because(move || causes.of_removal(ns, partition, broker, reason));
+                }
+            }
+            Change::LogsDiffer {
+                partition,
+                broker,
+                leader,
+                offset,
+                epoch,
+                epoch_on_leader,
+            } => {
+                // Logs are compared rarely. They have differed since the later one got this offset.
+                let appends = [broker, leader]
+                    .into_iter()
+                    .filter_map(|id| self.appends.get(&(partition, id)));
+                let of_offset = appends
+                    .flatten()
+                    .filter(|it| it.at <= at && (it.span.start..it.span.end).contains(&offset));
+                let since = of_offset.map(|it| it.at).max().unwrap_or(at);
+                if !self.differences.insert((partition, offset, since)) {
+                    return;
+                }
+                let weight = if self.violates(partition, &[Property::LogsAgree]) {
+                    Key
+                } else {
+                    Minor
+                };
+                self.about(partition).add(since, weight, format!("the logs of brokers {broker} and {leader} begin to differ"))
+                    .by([Broker(broker)])
+                    .values(format!("offset {offset} has epoch {epoch} on broker {broker}, and epoch {epoch_on_leader} on broker {leader}"));
+            }
+            // `outages` joins these periods.
+            Change::Unavailable(_) => {}
+            _ => {
+                let mut it = describe(change, &self.run.log.layout, Some(self.run.spec));
+                it.fields.retain(|(name, _)| name != "partition");
+                self.partition = it.partitions.first().copied();
+                self.add(
+                    at,
+                    Minor,
+                    format!("the run reports {} {:#}", it.kind, Field::Object(it.fields)),
+                );
+            }
+        }
+    }
+
+    fn fault(&mut self, at: SimTime, index: usize, broker: Option<i32>) {
+        use FaultKind::*;
+        let partition = self.run.log.layout.partitions.get(self.focus.unwrap_or(0));
+        let Some((fault, partition)) = self.run.faults.get(index).zip(partition) else {
+            return;
+        };
+        let has_own_step = matches!(fault.kind, Crash | Election | Pause | Shutdown);
+        if self.focus.is_none() && (has_own_step || fault.every.is_some()) {
+            return;
+        }
+        let weight = match fault.kind {
+            _ if broker.is_some_and(|id| !self.concerns(id)) => Background,
+            Crash | PowerLoss | DiskLoss | Reassignment | CancelReassignment | MinIsrChange
+            | PreferredElection | UncleanElection
+                if fault.topic.as_ref().is_none_or(|it| *it == partition.topic) =>
+            {
+                Major
+            }
+            _ => Minor,
+        };
+        self.add(at, weight, describe_fault(fault, broker, partition))
+            .by(broker.map(Broker))
+            .tone(Tone::Fault);
+    }
+
+    fn broker(&mut self, at: SimTime, BrokerChange { broker, kind }: BrokerChange) {
+        use BrokerChangeKind::*;
+        let was_fenced = self.is_fenced.get(&broker).copied();
+        let (verb, weight, tone) = match kind {
+            _ if !self.concerns(broker) => return,
+            // From Kafka 4.0 on, the controller fences a broker again when its session ends after a shutdown.
+            Fenced if was_fenced == Some(true) => return,
+            Started | Registered | Unfenced if was_fenced.is_none() => return,
+            Fenced => ("is fenced", Minor, Tone::Bad),
+            Unfenced => ("is unfenced", Minor, Tone::Good),
+            Halted => ("halts", Major, Tone::Bad),
+            Stopped => ("stops", Background, Tone::Bad),
+            Paused => ("is paused", Background, Tone::Bad),
+            Resumed => ("continues", Background, Tone::Good),
+            Started => ("starts", Background, Tone::Neutral),
+            Registered => ("registers", Background, Tone::Neutral),
+            RegistrationRefused => ("may not register yet", Background, Tone::Neutral),
+            ShuttingDown => ("begins to shut down", Background, Tone::Neutral),
+        };
+        self.is_fenced.insert(
+            broker,
+            kind == Fenced || (kind != Unfenced && was_fenced == Some(true)),
+        );
+        // The controller reports a fencing or unfencing after the elections that it causes.
+        let is_effect = |it: &&Draft<'_>| {
+            matches!(kind, Fenced | Unfenced) && it.step.at == at && it.partition.is_some()
+        };
+        let first = self.drafts.len() - self.drafts.iter().rev().take_while(is_effect).count();
+        let causes = self.causes;
+        self.add(at, weight, format!("broker {broker} {verb}"))
+            .by([Broker(broker)])
+            .tone(tone)
+            .because(move || causes.of_broker(at.as_nanos(), broker, kind));
+        self.drafts[first..].rotate_right(1);
+    }
+
+    /// Adds the retries and the evidence. A batch is named after the number of its first record.
+    fn writes(&mut self) {
+        let LoggedRun {
+            log, spec, summary, ..
+        } = self.run;
+        let producer = |batch: Batch| &spec.producers[batch.stream.producer as usize];
+        let name = |batch: Batch| format!("batch {} of {}", batch.first, producer(batch).name);
+        let mut latest = BTreeMap::new();
+        for &(at, partition, ref write) in &log.writes {
+            let mut is_new = |kind| {
+                latest
+                    .insert((partition, kind), at)
+                    .is_none_or(|last| at - last > REPEAT_GAP)
+            };
+            let mut violations = summary
+                .history
+                .violations
+                .iter()
+                .filter(|it| it.partition == partition);
+            let is_disordered =
+                self.violates(partition, &[Property::NoDuplicates, Property::NoReordering]);
+            let (weight, text) = match *write {
+                Write::Retried {
+                    batch,
+                    retries,
+                    ref appends,
+                    ref high_watermarks,
+                } => {
+                    let leader = self.causes.leader(at.as_nanos(), partition);
+                    let Some(leader) = leader.or(appends.last().map(|it| it.broker)) else {
+                        continue;
+                    };
+                    let hw = high_watermarks.get(&leader).copied().unwrap_or(0);
+                    let is_early = producer(batch).settings.acks == Acks::All
+                        && appends.iter().map(|it| it.span.end).min() > Some(hw)
+                        && violations
+                            .clone()
+                            .any(|it| it.property == Property::AcknowledgedIsKept);
+                    let is_violation = is_disordered
+                        && violations.any(|it| appends.iter().any(|append| append.at == it.at));
+                    let weight =
+                        if (is_violation && is_new("violation")) || (is_early && is_new("early")) {
+                            Key
+                        } else if self.focus.is_some() && is_new("retry") {
+                            Background
+                        } else {
+                            continue;
+                        };
+                    for (index, &Append { at, broker, span }) in appends.iter().enumerate() {
+                        let retry = if index > 0 { "a retry of " } else { "" };
+                        let text = format!(
+                            "broker {broker} appends {retry}{} at offset {}",
+                            name(batch),
+                            span.start
+                        );
+                        self.about(partition)
+                            .add(at, weight, text)
+                            .by([Broker(broker)]);
+                    }
+                    let (retries, only) = (
+                        plural(retries, "retry", "retries"),
+                        if is_early { "only " } else { "" },
+                    );
+                    (
+                        weight,
+                        format!(
+                            "{} is acknowledged after {retries}, while the high watermark of broker {leader} is {only}{hw}",
+                            name(batch)
+                        ),
+                    )
+                }
+                Write::Evidence(Evidence::AssumedReplicated {
+                    replica,
+                    span,
+                    cause,
+                }) if cause != Cause::Unknown && violations.any(|it| it.cause == cause) => (
+                    Key,
+                    format!(
+                        "a leader treats offset {} as replicated, although broker {} may lack it",
+                        span.start, replica.broker
+                    ),
+                ),
+                Write::Evidence(Evidence::Renumbered { batch })
+                    if is_disordered && is_new("renumbered") =>
+                {
+                    (Key, format!("{} gets new sequence numbers", name(batch)))
+                }
+                Write::Evidence(Evidence::SequenceUnchecked { batch })
+                    if is_disordered && is_new("unchecked") =>
+                {
+                    (
+                        Key,
+                        format!(
+                            "a leader without state of the producer accepts {}",
+                            name(batch)
+                        ),
+                    )
+                }
+                Write::Evidence(Evidence::LeaderEpochFell { stream })
+                    if is_disordered && is_new("fell") =>
+                {
+                    (
+                        Key,
+                        format!(
+                            "producer {} returns to a former leader",
+                            spec.producers[stream.producer as usize].name
+                        ),
+                    )
+                }
+                _ => continue,
+            };
+            self.about(partition).add(at, weight, text);
+        }
+    }
+
+    /// Adds the stale leaders, and the periods in which producers cannot write.
+    fn outages(&mut self) {
+        let (causes, at) = (self.causes, SimTime::from_nanos);
+        for (partition, history) in causes.partitions.iter().enumerate() {
+            self.about(partition);
+            for &(from, _, broker) in &history.stale_leaders {
+                self.add(
+                    at(from),
+                    Minor,
+                    format!("broker {broker} still acts as the leader"),
+                )
+                .by([Broker(broker)])
+                .tone(Tone::Bad)
+                .because(move || {
+                    because(
+                        "It has not received the controller's decision yet.",
+                        causes.of_leader(from, partition),
+                    )
+                });
+            }
+            // Adjacent periods form one outage. A new phase starts when the reason changes.
+            for phases in history.unwritable.chunk_by(|one, next| one.1 == next.0) {
+                for &(from, _, reason) in phases.iter().filter(|it| it.1 - it.0 >= OUTAGE_MIN_NS) {
+                    let acks = if blocks_only_acks_all(reason) {
+                        " with acks=all"
+                    } else {
+                        ""
+                    };
+                    self.add(
+                        at(from),
+                        Background,
+                        format!("producers cannot write{acks}: {}", describe_outage(reason)),
+                    )
+                    .tone(Tone::Bad)
+                    .because(move || causes.of_outage(from, partition, reason));
+                }
+                let (began, ended) = (phases[0].0, phases[phases.len() - 1].1);
+                if ended - began >= OUTAGE_MIN_NS && ended < self.run.summary.duration_ns {
+                    let (text, tone) = match causes.stale_leader(ended, partition) {
+                        Some(_) => (
+                            "the new leader is ready, but producers may still use the old one"
+                                .to_owned(),
+                            Tone::Neutral,
+                        ),
+                        None => (
+                            format!(
+                                "producers can write again, after {}",
+                                duration(ms(ended - began))
+                            ),
+                            Tone::Good,
+                        ),
+                    };
+                    self.add(at(ended), Background, text).tone(tone);
+                }
+            }
+        }
+    }
+
+    fn errors(&mut self) {
+        let (causes, mut merged) = (self.causes, Vec::<Burst>::new());
+        for burst in self
+            .run
+            .log
+            .bursts
+            .iter()
+            .filter(|it| self.focus.is_none_or(|wanted| wanted == it.partition))
+        {
+            match merged.iter_mut().rfind(|it| it.error == burst.error) {
+                Some(last) if burst.from <= last.until + REPEAT_GAP => {
+                    last.until = last.until.max(burst.until);
+                    last.count += burst.count;
+                }
+                _ => merged.push(*burst),
+            }
+        }
+        self.partition = None;
+        for burst in merged {
+            let outcome = burst
+                .error
+                .map_or("give up".to_owned(), |error| format!("get {error}"));
+            let mut batches = plural(burst.count, "batch", "batches");
+            if (burst.until - burst.from).as_nanos() >= OUTAGE_MIN_NS {
+                batches += &format!(" until {}", time(ms(burst.until.as_nanos())));
+            }
+            self.add(burst.from, Background, format!("producers {outcome}"))
+                .values(batches)
+                .tone(Tone::Bad)
+                .because(move || causes.of_burst(&burst));
+        }
+    }
+
+    fn losses(&mut self) {
+        let causes = self.causes;
+        for loss in &self.run.summary.history.losses {
+            let (ns, partition) = (loss.at.as_nanos(), loss.partition);
+            let records = counted(loss.records, "acknowledged record");
+            let name = &self.run.log.layout.partitions[partition];
+            let outcome = match (causes.stale_leader(ns, partition), loss.leader) {
+                (Some((_, until, broker)), _) => format!(
+                    "will be lost, including any that broker {broker} acknowledges until {}",
+                    time(ms(until))
+                ),
+                (_, Some(leader)) => format!("lost: broker {leader} leads without them"),
+                _ => "lost".to_owned(),
+            };
+            // The losses of different partitions are never merged.
+            self.partition = self.focus.and(Some(partition));
+            self.add(
+                loss.at,
+                Background,
+                format!("{records} of {name} {outcome}"),
+            )
+            .tone(Tone::Bad)
+            .because(move || {
+                let election = loss.leader.map(|_| causes.of_leader(ns, partition));
+                because(loss.cause.describe().1, election.unwrap_or_default())
+            });
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! One step of an explanation.
+
+use isrlab_sim::engine::SimTime;
+use itertools::Itertools;
+use serde::Serialize;
+
+/// An event of a run, in words.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Step {
+    pub at: SimTime,
+    /// A sender and a receiver, one node, or none for the whole cluster.
+    pub actors: Vec<Actor>,
+    /// A clause in lower case. Names of partitions and most numbers follow in parentheses.
+    pub text: String,
+    /// Sentences. The immediate cause comes first.
+    pub causes: Vec<String>,
+    pub weight: Weight,
+    pub tone: Tone,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Actor {
+    Controller,
+    Broker(i32),
+}
+
+/// A shorter story leaves out the lighter steps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Weight {
+    /// An effect on clients, or a routine step.
+    Background,
+    Minor,
+    /// It changes who leads, who may lead, or who has the records.
+    Major,
+    /// It shows a violation, or the step that went wrong.
+    Key,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Tone {
+    Good,
+    Bad,
+    Neutral,
+    /// The start of a fault.
+    #[serde(rename = "neutral")]
+    Fault,
+}
+
+/// A step that may still be merged or dropped. Finding causes takes time, so that comes last.
+pub(super) struct Draft<'a> {
+    pub step: Step,
+    pub partition: Option<usize>,
+    /// The part of the text that differs between partitions.
+    pub values: String,
+    causes: Box<dyn FnOnce() -> Vec<String> + 'a>,
+}
+
+impl<'a> Draft<'a> {
+    pub fn new(at: SimTime, weight: Weight, text: String) -> Self {
+        Draft {
+            step: Step {
+                at,
+                actors: Vec::new(),
+                text,
+                causes: Vec::new(),
+                weight,
+                tone: Tone::Neutral,
+            },
+            partition: None,
+            values: String::new(),
+            causes: Box::new(Vec::new),
+        }
+    }
+
+    pub fn by(&mut self, actors: impl IntoIterator<Item = Actor>) -> &mut Self {
+        self.step.actors.extend(actors);
+        self
+    }
+
+    pub fn tone(&mut self, tone: Tone) -> &mut Self {
+        self.step.tone = tone;
+        self
+    }
+
+    pub fn values(&mut self, values: String) -> &mut Self {
+        self.values = values;
+        self
+    }
+
+    pub fn because(&mut self, causes: impl FnOnce() -> Vec<String> + 'a) -> &mut Self {
+        self.causes = Box::new(causes);
+        self
+    }
+
+    pub fn finish(mut self) -> Step {
+        if !self.values.is_empty() {
+            self.step.text += &format!(" ({})", self.values);
+        }
+        self.step.causes = (self.causes)().into_iter().unique().collect();
+        self.step
+    }
+}

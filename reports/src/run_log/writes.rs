@@ -1,0 +1,141 @@
+//! Selects the few events about records that can explain a violation.
+
+use std::collections::BTreeMap;
+
+use isrlab_sim::cluster::{Change, Event};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::{Batch, Cause, Evidence, RecordEvent, Replica, Span};
+use isrlab_sim::protocol::Offset;
+
+/// Limits the unacknowledged appends of one producer and partition. With acks=0 no acknowledgement follows.
+const PENDING_MAX: usize = 32;
+
+/// Records that one replica appended.
+#[derive(Clone, Copy, Debug)]
+pub struct Append {
+    pub at: SimTime,
+    pub broker: i32,
+    pub span: Span,
+}
+
+/// A notable event about the records of a partition.
+#[derive(Clone, Debug)]
+pub enum Write {
+    /// A replica's first append in a term, or after an election or a truncation.
+    First(Append),
+    /// A batch was acknowledged after failed attempts.
+    Retried {
+        batch: Batch,
+        retries: u16,
+        /// Each time that a leader appended the batch.
+        appends: Vec<Append>,
+        /// By broker id.
+        high_watermarks: BTreeMap<i32, Offset>,
+    },
+    Evidence(Evidence),
+}
+
+#[derive(Clone, Default)]
+struct PartitionState {
+    /// By broker id: its last append since the last election.
+    last_spans: BTreeMap<i32, Span>,
+    high_watermarks: BTreeMap<i32, Offset>,
+    /// By producer.
+    pending: BTreeMap<u32, Vec<(Batch, Append)>>,
+    /// The `AssumedReplicated` events since the last ISR change. They repeat with each commit.
+    assumed: Vec<(i32, Cause)>,
+}
+
+#[derive(Default)]
+pub(super) struct WriteFilter(Vec<PartitionState>);
+
+impl WriteFilter {
+    pub fn new(partitions: usize) -> Self {
+        WriteFilter(vec![PartitionState::default(); partitions])
+    }
+
+    fn state(&mut self, partition: u32) -> Option<&mut PartitionState> {
+        self.0.get_mut(partition as usize)
+    }
+
+    fn append(
+        &mut self,
+        at: SimTime,
+        replica: Replica,
+        span: Span,
+        batch: Option<Batch>,
+    ) -> Option<(u32, Write)> {
+        let Replica { partition, broker } = replica;
+        let (state, append) = (self.state(partition)?, Append { at, broker, span });
+        if let Some(batch) = batch {
+            let pending = state.pending.entry(batch.stream.producer).or_default();
+            if pending.len() == PENDING_MAX {
+                pending.drain(..PENDING_MAX / 2);
+            }
+            pending.push((batch, append));
+        }
+        let last = state.last_spans.insert(broker, span);
+        last.is_none_or(|last| (last.term, last.end) != (span.term, span.start))
+            .then_some((partition, Write::First(append)))
+    }
+
+    /// Takes every event of a run. Returns the notable ones, with their partition.
+    pub fn select(&mut self, at: SimTime, event: &Event<'_>) -> Option<(u32, Write)> {
+        match *event {
+            Event::Record(RecordEvent::Appended {
+                replica,
+                span,
+                batch,
+            }) => return self.append(at, replica, span, Some(batch)),
+            Event::Record(RecordEvent::Replicated { replica, span }) => {
+                return self.append(at, replica, span, None);
+            }
+            Event::Record(RecordEvent::HighWatermark {
+                replica, offset, ..
+            }) => {
+                self.state(replica.partition)?
+                    .high_watermarks
+                    .insert(replica.broker, offset);
+            }
+            Event::Record(RecordEvent::Acknowledged { batch, retries }) => {
+                let state = self.state(batch.stream.partition)?;
+                let pending = state.pending.get_mut(&batch.stream.producer)?;
+                let own = pending.extract_if(.., |it| it.0 == batch);
+                if retries > 0 {
+                    let appends = own.map(|it| it.1).collect();
+                    let high_watermarks = state.high_watermarks.clone();
+                    return Some((
+                        batch.stream.partition,
+                        Write::Retried {
+                            batch,
+                            retries,
+                            appends,
+                            high_watermarks,
+                        },
+                    ));
+                }
+                own.for_each(drop);
+            }
+            Event::Evidence(evidence @ Evidence::AssumedReplicated { replica, cause, .. }) => {
+                let assumed = &mut self.state(replica.partition)?.assumed;
+                if !assumed.contains(&(replica.broker, cause)) {
+                    assumed.push((replica.broker, cause));
+                    return Some((replica.partition, Write::Evidence(evidence)));
+                }
+            }
+            Event::Evidence(
+                evidence @ (Evidence::LeaderEpochFell { stream }
+                | Evidence::Renumbered {
+                    batch: Batch { stream, .. },
+                }
+                | Evidence::SequenceUnchecked {
+                    batch: Batch { stream, .. },
+                }),
+            ) => return Some((stream.partition, Write::Evidence(evidence))),
+            Event::Change(Change::Election(it)) => self.0.get_mut(it.partition)?.last_spans.clear(),
+            Event::Change(Change::Isr(ref it)) => self.0.get_mut(it.partition)?.assumed.clear(),
+            _ => {}
+        }
+        None
+    }
+}
