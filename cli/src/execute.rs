@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 
 use clap::Args;
-use isrlab_reports::observer::{Details, ReplayObserver, RunDetails};
+use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::table::{EventFiles, RunTables, write_checks};
 use isrlab_reports::{document, figure, human};
 use isrlab_runner::folder::{Folder, FolderKind, Manifest, REPORT_FILE};
@@ -14,6 +14,7 @@ use isrlab_runner::{
     Cell, Control, ExitCode, Parts, Plan, Results, RunError, Seeds, dask, parallel, run_unobserved,
 };
 use isrlab_scenarios::Scenario;
+use isrlab_sim::cluster::{NoObserver, Observer, Tee};
 use isrlab_sim::engine::SimTime;
 use serde_json::json;
 
@@ -104,7 +105,7 @@ impl RunOptions {
         if let Some(folder) = &mut folder {
             examples::save(&mut results, folder, shrinks, &|line| self.note(line))?;
             write_checks(folder, &results)?;
-            figures = figure::figures(&results, &details.recording);
+            figures = figure::figures(&results, &details);
             for (name, svg) in figures.iter().map(figure::Figure::svg_file) {
                 folder.write(&name, svg.as_bytes())?;
             }
@@ -129,6 +130,7 @@ impl RunOptions {
             document.data["scenario"] = plan.scenario.name().into();
             document.data["version"] = isrlab_runner::VERSION.into();
             document.data["command"] = results.plan.command().into();
+            document.data["event_limit_reached_ns"] = json!(details.cut_at());
             document.data["folder"] =
                 json!(folder.map(|folder| folder.path().display().to_string()));
         }
@@ -210,7 +212,7 @@ impl RunOptions {
             ));
         }
         let is_replay = plan.kind == FolderKind::Replay;
-        let events = (is_replay && folder.is_some()).then(|| EventFiles::new(plan, &path));
+        let events = (is_replay && folder.is_some()).then_some(EventFiles { plan, parts: &path });
         // The first seed is often the only one. Its details are kept, so that it need not run again.
         let kept = Mutex::new(BTreeMap::new());
         let kept = || kept.lock().expect("no thread has panicked");
@@ -255,7 +257,7 @@ impl RunOptions {
                 |run| Ok(Some(run)),
             )
         })?;
-        Ok((results, Details::new(plan, runs)))
+        Ok((results, Details { runs }))
     }
 }
 
@@ -264,16 +266,23 @@ fn observe(
     plan: &Plan,
     cell: &Cell,
     seed: u64,
-    files: Option<&EventFiles>,
+    files: Option<&EventFiles<'_>>,
     is_drawn: bool,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<RunDetails>, RunError> {
-    let mut observer = ReplayObserver::new(plan, cell, seed, files, is_drawn);
-    let has_failed = observer.has_failed();
-    let keep_going = &mut |now| !has_failed() && keep_going(now);
-    let run = isrlab_runner::run(cell, seed, true, &mut observer, keep_going)?;
-    observer.written()?;
-    run.map(|run| observer.finish(run)).transpose()
+    let mut log = RunLog::new(cell.layout.clone());
+    if is_drawn {
+        log = log.with_samples(cell.spec.duration, plan.profiles.len());
+    }
+    let run = |rows: &mut dyn Observer, has_failed: &dyn Fn() -> bool| {
+        let keep_going = &mut |now| !has_failed() && keep_going(now);
+        let run = isrlab_runner::run(cell, seed, true, &mut Tee::new(&mut log, rows), keep_going)?;
+        Ok(run.map(|run| RunDetails::new(cell, run, log)))
+    };
+    match files {
+        Some(files) => files.write(cell, seed, run),
+        None => run(&mut NoObserver, &|| false),
+    }
 }
 
 /// `isrlab worker` reads a plan and a part, one line each, and prints the continued part.

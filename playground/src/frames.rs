@@ -126,7 +126,7 @@ impl Clip {
             })
         };
         let mut log = RunLog::new(layout.into())
-            .with_samples(1)
+            .with_samples(spec.duration, 1)
             .with_window(Window {
                 time: SimTime::from_nanos(from)..SimTime::from_nanos(until),
                 messages: Box::new(select),

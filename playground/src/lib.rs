@@ -18,7 +18,7 @@ use edit::{Edit, Outline, SETTING_TABLES};
 use frames::Clip;
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Drawing, Span};
-use isrlab_reports::observer::{Details, ReplayObserver};
+use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::story::SENTENCE_WINDOW;
 use isrlab_runner::{Control, Plan, Progress, Results, RunError, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
@@ -238,7 +238,6 @@ fn run_scenario(
     }
     plan.threads = threads;
     let details = record(&plan, control)?;
-    let recording = &details.recording;
     let results =
         Results::of::<Error>(&plan, details.runs.iter().map(|run| Ok(run.record.clone())))?;
     let mut document = document::runs(&results, &details, &[], None);
@@ -246,22 +245,21 @@ fn run_scenario(
     document.verdict.findings.clear();
     about::add_model_violation(&results, &mut document.verdict);
     let is_shown = |section: &&Section| !["metrics", "reproduce", "stories"].contains(&section.id);
-    let runs = details.runs.iter().zip(&recording.runs);
-    let playbacks = runs.map(|(run, series)| Playback::of(run.logged(&plan), &series.utilisation));
+    let playbacks = details
+        .runs
+        .iter()
+        .map(|run| Playback::of(run.logged(&plan)));
     let faults = details
         .runs
         .iter()
         .flat_map(|run| &run.summary.exercised.faults);
     let spec = plan.scenario.cluster_spec(&plan.profiles[0])?;
-    let recorded = recording.runs.iter().take(1).flat_map(|run| &run.faults);
-    let repetitions = recorded
-        .clone()
-        .take(spec.faults.len())
-        .flat_map(|fault| fault.windows.iter().skip(1));
+    let recorded = details.runs.iter().take(1).flat_map(|run| &run.faults);
+    let repetitions = recorded.clone().flat_map(|periods| periods.iter().skip(1));
     let fault_starts_ms = recorded
         .zip(&spec.faults)
         .filter(|(_, fault)| !fault.can_repeat())
-        .filter_map(|(fault, _)| Some((fault.name.clone(), ms(fault.windows.first()?.0))))
+        .filter_map(|(periods, fault)| Some((fault.name.clone(), ms(periods.first()?.0))))
         .collect();
     let mut rules = Vec::new();
     for own in plan.scenario.rules() {
@@ -270,7 +268,7 @@ fn run_scenario(
     }
     rules.sort_unstable();
     rules.dedup();
-    let figures = figure::figures(&results, recording).into_iter();
+    let figures = figure::figures(&results, &details).into_iter();
     Ok(RunResponse {
         results_differ: !rules.is_empty() || results_differ(&details),
         rules,
@@ -284,7 +282,7 @@ fn run_scenario(
         title: plan.scenario.title().to_owned(),
         step_window_ms: ms(SENTENCE_WINDOW.as_nanos()),
         story: about::steps(plan.scenario.about()),
-        duration_ms: ms(recording.duration_ns),
+        duration_ms: ms(spec.duration.as_nanos()),
         verdict: document.verdict.markup().into_string(),
         results: document
             .sections
@@ -299,7 +297,7 @@ fn run_scenario(
                 (it.name, it.title, drawing)
             })
             .collect(),
-        slider: figure::slider(recording).draw(view.slider_width / SLIDER_ZOOM, (0.0, f64::MAX)),
+        slider: figure::slider(&details).draw(view.slider_width / SLIDER_ZOOM, (0.0, f64::MAX)),
     })
 }
 
@@ -313,8 +311,9 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
         .saturating_mul(plan.cells() as u64);
     let runs = parallel(plan.threads, plan.cells(), |number| {
         let (cell, mut last_ns) = (plan.prepare(number)?, 0);
-        let mut observer = ReplayObserver::new(plan, &cell, seed, None, true);
-        let run = isrlab_runner::run(&cell, seed, true, &mut observer, &mut |now| {
+        let mut log =
+            RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len());
+        let run = isrlab_runner::run(&cell, seed, true, &mut log, &mut |now| {
             let step_ns = now
                 .as_nanos()
                 .saturating_sub(std::mem::replace(&mut last_ns, now.as_nanos()));
@@ -326,43 +325,44 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
             });
             !control.is_stopped()
         })?;
-        run.map(|run| observer.finish(run)).transpose()
+        Ok(run.map(|run| RunDetails::new(&cell, run, log)))
     })?;
     if runs.len() < plan.cells() {
         return Err(Error::Stopped);
     }
-    Ok(Details::new(plan, runs))
+    Ok(Details { runs })
 }
 
 /// Returns whether only some runs have a violation, an ISR change or harmed records, or their longest
 /// waits differ by more than a factor of two.
 fn results_differ(details: &Details) -> bool {
-    let results = details
-        .runs
-        .iter()
-        .zip(&details.recording.runs)
-        .map(|(cell, run)| {
-            let waits = run.overview.iter().map(|(_, totals)| totals.wait_max);
-            let wait = waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos();
-            let harm = ["records_lost", "records_duplicated", "records_failed"]
-                .map(|name| cell.record.value(name) > Some(0.0));
-            let isr = (
-                run.changes.is_empty(),
-                cell.summary.history.health.unhealthy,
-            );
+    let results = details.runs.iter().map(|run| {
+        let waits = run
+            .summary
+            .history
+            .overview
+            .iter()
+            .map(|(_, totals)| totals.wait_max);
+        let wait = waits.fold(DELAY_THRESHOLD, Ord::max).as_nanos();
+        let harm = ["records_lost", "records_duplicated", "records_failed"]
+            .map(|name| run.record.value(name) > Some(0.0));
+        let isr = (
+            run.summary.isr_shrinks + run.summary.isr_expands == 0,
+            run.summary.history.health.unhealthy,
+        );
+        (
             (
-                (
-                    cell.record
-                        .checks
-                        .iter()
-                        .flat_map(|it| &it.violation)
-                        .count(),
-                    isr,
-                    harm,
-                ),
-                wait,
-            )
-        });
+                run.record
+                    .checks
+                    .iter()
+                    .flat_map(|it| &it.violation)
+                    .count(),
+                isr,
+                harm,
+            ),
+            wait,
+        )
+    });
     let results = Vec::from_iter(results);
     let differs =
         |(kind, wait): &(_, u64)| results.iter().any(|it| it.0 != *kind || it.1 / 2 > *wait);

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 
 use isrlab_reports::human::capitalized;
 use isrlab_reports::narrator::{LoggedRun, Tone, blocks_only_acks_all, describe_outage, explain};
-use isrlab_reports::recording::UtilisationSeries;
 use isrlab_reports::run_log::PartitionHistory;
 use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
 use isrlab_sim::cluster::{BrokerChangeKind, Change, ClusterSpec, Resource};
@@ -116,7 +115,7 @@ fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Window> {
 }
 
 impl Playback {
-    pub fn of(run: LoggedRun<'_>, utilisation: &[UtilisationSeries]) -> Playback {
+    pub fn of(run: LoggedRun<'_>) -> Playback {
         let LoggedRun {
             log, spec, summary, ..
         } = run;
@@ -152,7 +151,7 @@ impl Playback {
         let failovers = faults
             .clone()
             .filter(|(fault, _)| matches!(fault.kind, FaultKind::ControllerFailover { .. }));
-        let saturations = utilisation.iter().filter_map(|series| {
+        let saturations = log.series.utilisation().into_iter().filter_map(|series| {
             LinkState::of_resource(spec, &series.resource, windows_ms(&series.full_spans()))
         });
         let link_faults =
@@ -170,7 +169,7 @@ impl Playback {
             session_timeout: ms(spec.replication.session_timeout(&spec.profile).as_nanos()),
             lag_time_max: (spec.profile.criterion != IsrCriterion::MaxMessages)
                 .then(|| ms(spec.replication.replica_lag_time_max.as_nanos())),
-            brokers: brokers(run, &periods, utilisation),
+            brokers: brokers(run, &periods),
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
             consumers: spec.consumers.iter().map(|it| it.name.clone()).collect(),
@@ -188,11 +187,7 @@ impl Playback {
 }
 
 /// `periods` has the occurrences of each fault.
-fn brokers(
-    run: LoggedRun<'_>,
-    periods: &[Vec<(u64, u64)>],
-    utilisation: &[UtilisationSeries],
-) -> Vec<Broker> {
+fn brokers(run: LoggedRun<'_>, periods: &[Vec<(u64, u64)>]) -> Vec<Broker> {
     use BrokerChangeKind::{Registered, Started, Unfenced};
     let (mut changes, mut degradations) = (Vec::new(), Vec::new());
     let mut periods = Vec::from_iter(periods.iter().map(|it| it.iter()));
@@ -225,7 +220,7 @@ fn brokers(
             degradations.extend(brokers.map(|&id| (id, window, name)));
         }
     }
-    for series in utilisation {
+    for series in run.log.series.utilisation() {
         let (end, name) = match &series.resource {
             Resource::Inbound(node) | Resource::Outbound(node) => {
                 (node.into(), "network saturated")

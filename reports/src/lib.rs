@@ -4,9 +4,8 @@
 //!
 //! | module | content |
 //! |---|---|
-//! | [`observer`] | the events of a replay, for its tables and figures |
-//! | [`recording`] | the time series and incidents of one run |
-//! | [`table`] | CSV files, one source file per table |
+//! | [`run_log`] | the changes and samples of one run, and its incidents |
+//! | [`table`] | CSV files, one struct per table |
 //! | [`figure`] | figures, one source file per figure |
 //! | [`document`] | results as text, HTML and JSON |
 //! | [`ci`] | results as JUnit XML and GitHub annotations |
@@ -31,8 +30,6 @@ mod grid;
 mod group;
 pub mod human;
 pub mod narrator;
-pub mod observer;
-pub mod recording;
 pub mod run_log;
 pub mod story;
 pub mod table;

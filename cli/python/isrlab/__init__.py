@@ -4,7 +4,7 @@
 >>> result = isrlab.replay("broker-killed", profile=["kafka-3.9", "kafka-4.4"])
 >>> result.held
 True
->>> result.table("leadership")  # a pandas data frame
+>>> result.table("events").query("event == 'election'")  # a pandas data frame
 
 Options have the names of the command line, with underscores: `--min-insync-replicas 2` is
 `min_insync_replicas=2`. A list repeats an option, a dictionary gives `KEY=VALUE`, and True sets a flag.
@@ -98,7 +98,7 @@ class Result:
         if into == "pandas":
             import pandas
 
-            return pandas.read_csv(file)
+            return pandas.read_csv(file, low_memory=False)
         if into == "polars":
             import polars
 

@@ -9,21 +9,18 @@ fn a_library_scenario_holds_and_writes_its_folder() {
     let got = got.out_has("Replicas left the ISR and came back under pre-4485");
     got.out_has("Files in isrlab-out/kafka-4485-stall");
     let wanted = [
-        "brokers.csv",
         "checks.csv",
+        "events.csv",
         "incidents.csv",
         "isr_changes.csv",
-        "leadership.csv",
         "manifest.json",
         "overview.csv",
         "overview.svg",
         "plan.json",
-        "produce_latency.csv",
         "report.html",
         "summary.csv",
         "timeline.csv",
         "timeline.svg",
-        "truncations.csv",
     ];
     let names = lab.names("isrlab-out/kafka-4485-stall");
     assert_eq!(names, wanted);

@@ -36,11 +36,11 @@ impl Observer for Follower<'_> {
             Event::Step(step) => {
                 let Some(wanted) = self.schedule.events.get(self.next) else {
                     self.differences
-                        .push(format!("a step too many: {:?} at {}", step.kind, step.at));
+                        .push(format!("a step too many: {:?} at {at}", step.kind));
                     return;
                 };
                 let found = snapshot(&self.schedule.setting, step, &wanted.after);
-                let same_time = step.at == SimTime::from_nanos(1_000 * wanted.micros);
+                let same_time = at == SimTime::from_nanos(1_000 * wanted.micros);
                 if !same_time || !is_event(step.kind, wanted) || found != wanted.after {
                     self.differences.push(format!(
                         "step {}: {step:?} gives {found:?}, not {wanted:?}",

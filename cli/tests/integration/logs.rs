@@ -16,19 +16,24 @@ fn logs_fill_the_tables_of_a_replay() {
     for (table, row) in [
         (
             "isr_changes",
-            "149714,views,23,shrink,3,1;2;3,1;2,,563,562,562,,leader,confirmed",
+            "149714.000000,views,23,shrink,3,1;2;3,1;2,,563,562,562,,leader,confirmed",
         ),
-        ("leadership", "0,loss,0,2,3,2,4,,"),
-        ("truncations", "1630,loss,0,1,11825,11663,162"),
-        ("brokers", "180000,2,fenced"),
+        ("events", "0.000000,election,loss,0,2,3,2,4"),
+        ("events", "1630.000000,truncation,loss,0,1,11825,11663"),
+        ("events", "180000.000000,broker-fenced,2"),
     ] {
         let [found, simulated] =
             ["found", "simulated"].map(|folder| lab.read(&format!("{folder}/{table}.csv")));
         assert_eq!(found.lines().next(), simulated.lines().next());
-        assert_eq!(
-            found.lines().nth(1).unwrap(),
-            format!("logs,observed,,{row}")
-        );
+        // An event fills few of the columns.
+        let mut rows = found.lines().map(|line| {
+            let fields = line
+                .strip_prefix("logs,observed,,")
+                .unwrap_or("")
+                .split(',');
+            Vec::from_iter(fields.filter(|it| table != "events" || !it.is_empty())).join(",")
+        });
+        assert!(rows.any(|it| it == row), "no {row} in\n{found}");
     }
     assert!(lab.read("found/timeline.svg").contains("views-23"));
     // The same again replaces the folder; a replay does not.

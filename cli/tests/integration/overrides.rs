@@ -91,7 +91,7 @@ fn the_manifest_makes_the_folder_again() {
     for name in [
         "summary.csv",
         "timeline.csv",
-        "produce_latency.csv",
+        "events.csv",
         "isr_changes.csv",
     ] {
         let (a, b) = (

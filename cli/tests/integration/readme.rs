@@ -4,7 +4,7 @@ use std::path::Path;
 
 use isrlab_reports::document;
 use isrlab_reports::figure::{self, Series};
-use isrlab_reports::observer::Details;
+use isrlab_reports::run_log::Details;
 use isrlab_runner::folder::FolderKind;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
 use snapbox::{Data, assert_data_eq, file};
@@ -121,7 +121,7 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let details = Details::default();
     let output = document::runs(&results, &details, &[], None).text();
     assert_shows("docs/guides/sweep.md", &[&output]);
-    let mut figures = figure::figures(&results, &details.recording).into_iter();
+    let mut figures = figure::figures(&results, &details).into_iter();
     let mut map = figures.find(|it| it.name == "heat-map-regions").unwrap();
 
     // The scenario lists the rates from the top row down, and the round trips from the left.

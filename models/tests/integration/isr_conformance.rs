@@ -219,9 +219,9 @@ impl Observer for Conformance {
         }
     }
 
-    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
         if let Event::Step(seen) = event {
-            while self.tick < seen.at.as_millis() {
+            while self.tick < at.as_millis() {
                 self.take(Action::Tick);
                 self.tick += 1;
             }

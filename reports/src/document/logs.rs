@@ -28,7 +28,7 @@ pub fn logs(logs: &Logs) -> Document {
 
 /// Returns the name and content of each file of the result folder.
 pub fn logs_files(logs: &Logs) -> Vec<(String, Vec<u8>)> {
-    let mut files = crate::table::observed(logs);
+    let mut files = crate::table::logs_tables(logs);
     let mut page = View::new(logs, PAGE_ROWS_MAX).document();
     if let Some(figure) = observed(logs) {
         let (name, svg) = figure.svg_file();

@@ -2,51 +2,57 @@
 //!
 //! The *true lag* is the number of records still to be replicated or delivered.
 
+use isrlab_sim::cluster::LagCounts;
 use itertools::Itertools;
 
 use super::model::{ALL, BEHIND, Data, Figure, LINES, Row, Series, extent, spans_where, steps};
 use super::replay;
 use super::scale::Scale;
 use crate::human::{ms, share};
-use crate::recording::{LagSeries, Recording};
+use crate::run_log::{Details, LagSeries};
 
 /// A rule gets an axis of its own if the range of all rules is over this many times its range.
 const OWN_AXIS_RATIO: f64 = 8.0;
 
-pub fn figure(recording: &Recording) -> Option<Figure> {
-    let first = recording.runs.first()?;
-    let names = first
-        .lags
-        .iter()
-        .map(|it| format!("{} on {}", it.actor, it.partition));
+pub fn figure(details: &Details) -> Option<Figure> {
+    let first = details.runs.first()?;
+    let names = first.log.series.lags.iter().map(|it| {
+        format!(
+            "{} on {}",
+            it.actor, first.log.layout.partitions[it.partition]
+        )
+    });
     replay::figure(
-        recording,
+        details,
         ("lag", "reported and true lag"),
         names.collect(),
-        first.lags_total,
+        first.summary.lag.readers.len(),
         |run, index| {
-            let lag = run.lags.get(index)?;
+            let lag = run.log.series.lags.get(index)?;
             Some(replay::panel(
                 run,
                 Some(&lag.actor),
                 String::new(),
-                rows(lag)?,
+                rows(lag, &run.summary.lag.readers.get(&lag.actor)?.rules)?,
             ))
         },
     )
 }
 
-fn rows(lag: &LagSeries) -> Option<Vec<Row>> {
-    let end = ms(lag.points.last()?.at_ns);
-    let truth = lag
-        .points
-        .iter()
-        .map(|it| (ms(it.at_ns), Some(it.true_lag as f64)));
+fn rows(lag: &LagSeries, rules: &[(String, LagCounts)]) -> Option<Vec<Row>> {
+    // Each rule may keep other points.
+    let points = lag.rules.values().flat_map(|it| it.iter());
+    let end = ms(points.clone().map(|it| it.at_ns).max()?);
+    let truth = points
+        .clone()
+        .map(|it| (it.at_ns, it.true_lag))
+        .sorted()
+        .dedup();
+    let truth = truth.map(|it| (ms(it.0), Some(it.1 as f64)));
     let truth = Series::line("true", BEHIND, steps(truth, end)).wide();
     let all = extent(
-        lag.points
-            .iter()
-            .flat_map(|it| it.reported.iter().flatten().chain([&it.true_lag]))
+        points
+            .flat_map(|it| it.reported.iter().chain([&it.true_lag]))
             .map(|&it| it as f64),
     );
     // A rule that is far off makes the true lag too small to read, so that has a row of its own.
@@ -55,13 +61,12 @@ fn rows(lag: &LagSeries) -> Option<Vec<Row>> {
         Scale::Count,
         [truth.clone()],
     )];
-    for (rule, (name, counts)) in lag.rules.iter().enumerate() {
-        let reported = lag.points.iter().map(|it| {
-            (
-                ms(it.at_ns),
-                it.reported.get(rule).and_then(|&lag| Some(lag? as f64)),
-            )
-        });
+    for (name, counts) in rules {
+        let reported = lag
+            .rules
+            .get(name)?
+            .iter()
+            .map(|it| (ms(it.at_ns), it.reported.map(|lag| lag as f64)));
         let unknown = spans_where(reported.clone().map(|it| (it.0, it.1.is_none())), end);
         let series = [
             Series::new("no lag reported", "#dcecf7", Data::Spans(ALL, unknown)),

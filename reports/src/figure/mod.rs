@@ -24,10 +24,10 @@ pub use overview::slider;
 pub use scale::Scale;
 
 use crate::grid::Grid;
-use crate::recording::Recording;
+use crate::run_log::Details;
 
-/// Builds the figures that have data: those of the recording, and those over the varied keys.
-pub fn figures(results: &Results, recording: &Recording) -> Vec<Figure> {
+/// Builds the figures that have data: those over time, and those over the varied keys.
+pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
     let plan = &results.plan;
     let over_time = [
         overview::figure,
@@ -35,13 +35,13 @@ pub fn figures(results: &Results, recording: &Recording) -> Vec<Figure> {
         lag::figure,
         timestamps::figure,
     ];
-    let over_time = over_time.iter().filter(|_| !recording.runs.is_empty());
-    let mut figures = Vec::from_iter(over_time.filter_map(|figure| figure(recording)));
+    let over_time = over_time.iter().filter(|_| !details.runs.is_empty());
+    let mut figures = Vec::from_iter(over_time.filter_map(|figure| figure(details)));
     let mut seeds = crate::human::seeds(plan.seeds.first, plan.seeds.count);
     if !figures.is_empty() && plan.seeds.count > 1 {
         seeds = format!(
             "seed {} (the worst of {})",
-            recording.seed, plan.seeds.count
+            details.runs[0].record.seed, plan.seeds.count
         );
     }
     figures.extend(sweep::figures(&Grid::new(results)));

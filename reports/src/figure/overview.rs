@@ -13,7 +13,7 @@ use super::model::{
 use super::replay;
 use super::scale::Scale;
 use crate::human::{counted, duration, ms};
-use crate::recording::{Recording, RunRecording};
+use crate::run_log::{Details, RunDetails};
 
 const THROUGHPUT: &str = "records per second";
 const LATENCY: &str = "produce latency of the records offered at that time";
@@ -21,15 +21,15 @@ const PARTITIONS: &str = "unhealthy partitions";
 /// The maximum number of resources whose utilisation is drawn.
 const RESOURCES_MAX: usize = 4;
 
-pub fn figure(recording: &Recording) -> Option<Figure> {
+pub fn figure(details: &Details) -> Option<Figure> {
     let texts = ("overview", "throughput, latency and partitions");
-    let mut figure = replay::figure(recording, texts, vec![String::new()], 1, |run, _| {
+    let mut figure = replay::figure(details, texts, vec![String::new()], 1, |run, _| {
         Some(panel(run))
     })?;
     for title in [THROUGHPUT, LATENCY, PARTITIONS] {
         figure.omit_if_zero(title);
     }
-    let interval = ms(recording.runs[0].overview.interval.as_nanos());
+    let interval = ms(details.runs[0].summary.history.overview.interval.as_nanos());
     figure
         .caption
         .push(format!("Intervals of {}.", duration(interval)));
@@ -38,20 +38,22 @@ pub fn figure(recording: &Recording) -> Option<Figure> {
 
 /// `value` gets each interval and its length in seconds.
 fn line(
-    run: &RunRecording,
+    run: &RunDetails,
     name: &str,
     style: (&str, &'static str),
     value: fn(&Interval, f64) -> Option<f64>,
 ) -> Series {
     let values = run
+        .summary
+        .history
         .overview
         .iter()
         .map(|(time, it)| (ms(time.start), value(&it, ms(time.end - time.start) / 1e3)));
-    Series::line(name, style, steps(values, ms(run.end_ns)))
+    Series::line(name, style, steps(values, ms(run.summary.duration_ns)))
 }
 
 /// A backlog is acknowledged in one burst, so the axis ends at `cap` times the offered rate.
-fn throughput(runs: &[(&RunRecording, String)], cap: f64) -> Row {
+fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     let offered = runs.first().map(|(run, _)| {
         line(run, "offered", BEHIND, |it, seconds| {
             Some(it.offered as f64 / seconds)
@@ -62,6 +64,8 @@ fn throughput(runs: &[(&RunRecording, String)], cap: f64) -> Row {
     let (rate, mut series) = (offered.extent(ALL).1, offered.series);
     for ((run, name), style) in runs.iter().zip([0, 6, 2, 3]) {
         let lost = run
+            .summary
+            .history
             .overview
             .iter()
             .filter(|it| it.1.lost > 0)
@@ -83,7 +87,7 @@ fn throughput(runs: &[(&RunRecording, String)], cap: f64) -> Row {
     }
 }
 
-fn panel(run: &RunRecording) -> Panel {
+fn panel(run: &RunDetails) -> Panel {
     let latencies = [
         line(run, "maximum", BEHIND, |it, _| {
             it.wait_mean().map(|_| ms(it.wait_max.as_nanos()))
@@ -115,7 +119,14 @@ fn panel(run: &RunRecording) -> Panel {
         Row::new(PARTITIONS, Scale::Count, partitions),
     ];
     rows.extend(utilisation(run));
-    let summary = match run.losses.iter().map(|loss| loss.records).sum::<u64>() {
+    let summary = match run
+        .summary
+        .history
+        .losses
+        .iter()
+        .map(|loss| loss.records)
+        .sum::<u64>()
+    {
         0 => String::new(),
         lost => counted(lost, "acknowledged record") + " lost",
     };
@@ -123,14 +134,15 @@ fn panel(run: &RunRecording) -> Panel {
 }
 
 /// Draws the fullest resources; `None` if the machines have no limits.
-fn utilisation(run: &RunRecording) -> Option<Row> {
-    let note = match run.utilisation.len() {
+fn utilisation(run: &RunDetails) -> Option<Row> {
+    let resources = run.log.series.utilisation();
+    let note = match resources.len() {
         0 => return None,
         1..=RESOURCES_MAX => String::new(),
         total => format!(" of the {RESOURCES_MAX} fullest of {total} resources"),
     };
     let styles: [_; RESOURCES_MAX] = [BEHIND, LINES[0], LINES[2], LINES[3]];
-    let lines = run.utilisation.iter().zip(styles).map(|(series, style)| {
+    let lines = resources.iter().zip(styles).map(|(series, style)| {
         let name = match &series.resource {
             Resource::Inbound(node) => format!("{node} in"),
             Resource::Outbound(node) => format!("{node} out"),
@@ -143,7 +155,7 @@ fn utilisation(run: &RunRecording) -> Option<Row> {
             .into_iter()
             .chain(series.points.iter().map(|it| ms(it.0)));
         let shares = starts.zip(series.points.iter().map(|it| Some(it.1)));
-        let line = Series::line(name, style, steps(shares, ms(run.end_ns)));
+        let line = Series::line(name, style, steps(shares, ms(run.summary.duration_ns)));
         if style == BEHIND { line.wide() } else { line }
     });
     Some(Row {
@@ -154,7 +166,7 @@ fn utilisation(run: &RunRecording) -> Option<Row> {
 }
 
 /// Builds the strip behind the playground's time slider: the throughput and the state of the cluster, for up to four profiles.
-pub fn slider(recording: &Recording) -> Figure {
+pub fn slider(details: &Details) -> Figure {
     const STATES: [(&str, &str); 4] = [
         ("healthy", PALE_BLUE),
         ("under-replicated", BEHIND.0),
@@ -171,17 +183,31 @@ pub fn slider(recording: &Recording) -> Figure {
         holds.iter().rposition(|&holds| holds)
     };
     let (mut runs, mut series) = (Vec::new(), Vec::new());
-    for (lane, (run, profile)) in recording.runs.iter().zip(&recording.profiles).enumerate() {
-        runs.push((run, format!("acknowledged/s, {profile}")));
+    for (lane, run) in details.runs.iter().enumerate() {
+        runs.push((run, format!("acknowledged/s, {}", run.spec.profile.name)));
         series.extend(STATES.iter().enumerate().map(|(index, (name, colour))| {
             let states = run
+                .summary
+                .history
                 .overview
                 .iter()
                 .map(|(time, it)| (ms(time.start), state(&it) == Some(index)));
-            bars(name, colour, lane, 0.8, spans_where(states, ms(run.end_ns)))
+            bars(
+                name,
+                colour,
+                lane,
+                0.8,
+                spans_where(states, ms(run.summary.duration_ns)),
+            )
         }));
     }
-    let lanes = Row::new("", Scale::categories(recording.profiles.clone()), series);
+    let profiles = Vec::from_iter(
+        details
+            .runs
+            .iter()
+            .map(|run| run.spec.profile.name.to_owned()),
+    );
+    let lanes = Row::new("", Scale::categories(profiles), series);
     let lanes = Row {
         height: lanes.height.min(44.0),
         ..lanes
@@ -192,7 +218,7 @@ pub fn slider(recording: &Recording) -> Figure {
         ..throughput(&runs, 1.5)
     };
     Figure {
-        x_range: (0.0, ms(recording.duration_ns.max(1))),
+        x_range: (0.0, ms(replay::duration_ns(details))),
         panels: vec![Panel {
             rows: vec![rates, lanes],
             ..Panel::default()

@@ -1,33 +1,52 @@
 //! Rows over virtual time: the form that all figures of a replay have.
 
+use isrlab_sim::cluster::ClusterSpec;
+use isrlab_sim::cluster::spec::FaultKind;
+use isrlab_sim::engine::SimTime;
 use itertools::Itertools;
 
 use super::model::{Figure, Panel, Row};
 use crate::group::grouped;
 use crate::human::{counted, ms};
-use crate::recording::{Recording, RunRecording};
+use crate::run_log::{Details, RunDetails};
 
 /// A figure has more panels only if its first subject needs them.
 pub const PANELS_MAX: usize = 6;
 
 /// Creates a panel with the faults of the whole cluster, and those of the mirror or share group `actor`.
-pub fn panel(run: &RunRecording, actor: Option<&str>, summary: String, rows: Vec<Row>) -> Panel {
-    let faults = run.faults.iter().filter(|it| {
-        !it.windows.is_empty() && (it.actor.is_none() || it.actor.as_deref() == actor)
-    });
-    let faults = faults.map(|fault| {
-        let name = match fault.count {
-            ..=1 => fault.name.clone(),
-            count => format!("{} ({count}×)", fault.name),
-        };
+pub fn panel(run: &RunDetails, actor: Option<&str>, summary: String, rows: Vec<Row>) -> Panel {
+    let periods = run
+        .spec
+        .faults
+        .iter()
+        .zip(&run.faults)
+        .filter(|(fault, _)| match fault.kind {
+            FaultKind::ShareWrites { group, .. } => {
+                actor == Some(&run.spec.lag.share_groups[group].name)
+            }
+            _ => true,
+        });
+    let periods = periods.map(|(fault, periods)| (fault.name.as_str(), periods.clone()));
+    let moments = scripted(&run.spec, actor).into_iter().map(|(name, times)| {
+        let times = times.into_iter().map(SimTime::as_nanos).sorted();
         (
             name,
-            fault
-                .windows
-                .iter()
-                .map(|it| (ms(it.0), ms(it.1)))
+            times
+                .filter(|&at| at <= run.summary.duration_ns)
+                .map(|at| (at, at))
                 .collect(),
         )
+    });
+    let faults = periods.chain(moments).filter_map(|(name, periods)| {
+        let name = match periods.len() {
+            0 => return None,
+            1 => name.to_owned(),
+            count => format!("{name} ({count}×)"),
+        };
+        Some((
+            name,
+            periods.iter().map(|it| (ms(it.0), ms(it.1))).collect(),
+        ))
     });
     Panel {
         title: String::new(),
@@ -37,21 +56,54 @@ pub fn panel(run: &RunRecording, actor: Option<&str>, summary: String, rows: Vec
     }
 }
 
+/// Returns the events that the scenario schedules for a mirror or share group.
+fn scripted(spec: &ClusterSpec, actor: Option<&str>) -> Vec<(&'static str, Vec<SimTime>)> {
+    let times = |list: &[(SimTime, i64)]| list.iter().map(|it| it.0).collect();
+    if let Some(mirror) = spec.lag.mirrors.iter().find(|it| actor == Some(&it.name)) {
+        vec![
+            ("task restarts", mirror.restarts.clone()),
+            ("source recreated", Vec::from_iter(mirror.source_recreated)),
+        ]
+    } else if let Some(group) = spec
+        .lag
+        .share_groups
+        .iter()
+        .find(|it| actor == Some(&it.name))
+    {
+        vec![
+            ("fail-over", group.fail_overs.clone()),
+            ("log start moves", times(&group.log_starts)),
+            ("offset altered", times(&group.alterations)),
+        ]
+    } else {
+        Vec::new()
+    }
+}
+
+/// Returns the planned length of the runs in nanoseconds, at least 1.
+pub fn duration_ns(details: &Details) -> u64 {
+    details
+        .runs
+        .iter()
+        .map(|run| run.spec.duration.as_nanos())
+        .fold(1, Ord::max)
+}
+
 /// Builds a figure with a panel for each subject, such as a partition, in each run. Equal panels are merged.
 ///
 /// `subjects` has their names, the most important first. `panel` gets an index into it. `total` counts those
 /// without a name too. Returns `None` without panels.
 pub fn figure(
-    recording: &Recording,
+    details: &Details,
     (name, title): (&str, &str),
     subjects: Vec<String>,
     total: usize,
-    panel: impl Fn(&RunRecording, usize) -> Option<Panel>,
+    panel: impl Fn(&RunDetails, usize) -> Option<Panel>,
 ) -> Option<Figure> {
     let subjects = subjects.into_iter().enumerate().map(|(index, name)| {
-        let runs = recording.runs.iter().zip(&recording.profiles);
+        let runs = details.runs.iter();
         (
-            grouped(runs.filter_map(|(run, profile)| Some((panel(run, index)?, profile)))),
+            grouped(runs.filter_map(|run| Some((panel(run, index)?, run.spec.profile.name)))),
             name,
         )
     });
@@ -65,7 +117,7 @@ pub fn figure(
             Panel {
                 title: profiles
                     .into_iter()
-                    .chain(&names)
+                    .chain(names.iter().map(String::as_str))
                     .filter(|it| !it.is_empty())
                     .join(", "),
                 ..panel
@@ -76,7 +128,7 @@ pub fn figure(
         name: name.into(),
         title: title.into(),
         x_title: "virtual time".into(),
-        x_range: (0.0, ms(recording.duration_ns.max(1))),
+        x_range: (0.0, ms(duration_ns(details))),
         panels,
         caption: Vec::from_iter((omitted > 0).then(|| {
             format!(

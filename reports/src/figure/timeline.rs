@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use isrlab_sim::cluster::ReplicaSample;
+use isrlab_sim::protocol::IsrCriterion;
 use itertools::Itertools;
 
 use super::lanes::{Lane, lanes};
@@ -10,57 +12,57 @@ use super::replay::{self, PANELS_MAX};
 use super::scale::Scale;
 use crate::group::grouped;
 use crate::human::{self, counted, ms};
-use crate::recording::{LagLimit, PartitionRecording, Recording, ReplicaSeries, RunRecording};
+use crate::run_log::{Details, RunDetails};
 
 const RECORD_LAG: &str = "records behind the leader";
 /// The axis of a lag ends at this multiple of its limit, so that the limit stays visible.
 const LIMIT_MULTIPLE_MAX: f64 = 8.0;
 
 /// Draws one of each group of similar partitions that something happened to, or else the partition with the highest lag.
-pub fn figure(recording: &Recording) -> Option<Figure> {
-    let in_runs = |index: usize| recording.runs.iter().map(move |run| &run.partitions[index]);
+pub fn figure(details: &Details) -> Option<Figure> {
+    let in_runs = |index: usize| details.runs.iter().map(move |run| &run.partitions[index]);
     let events = |index| {
         in_runs(index)
-            .map(|it| it.changes() + it.timeline.unwritable.len() as u64)
+            .map(|it| it.changes() + it.unwritable.len() as u64)
             .sum::<u64>()
     };
-    let total = recording.partitions.len();
+    let log = &details.runs.first()?.log;
+    let total = log.layout.partitions.len();
     let affected = (0..total).filter(|&index| events(index) > 0).count();
     // A scenario about mirrors, share groups or timestamps needs no timeline if nothing happened.
-    if affected == 0
-        && recording
-            .runs
-            .iter()
-            .any(|run| run.lags_total + run.timestamps_total > 0)
-    {
+    if affected == 0 && log.series.lags.len() + log.series.timestamps.len() > 0 {
         return None;
     }
     let ranked = (0..total).sorted_by_cached_key(|&index| {
-        let lags = in_runs(index)
-            .flat_map(|it| &it.samples.replicas)
-            .flat_map(|it| &it.lag_messages);
+        let samples = details
+            .runs
+            .iter()
+            .flat_map(|run| run.log.samples[index].iter());
+        let lags = samples
+            .flat_map(|it| &it.replicas)
+            .map(|it| it.lag_messages);
         Reverse((
             events(index),
-            lags.max().map(|&lag| lag.max(0).checked_ilog2()),
+            lags.max().map(|lag| lag.max(0).checked_ilog2()),
         ))
     });
     let similar = grouped(ranked.take(affected.max(1)).map(|index| {
         let histories = in_runs(index).map(|it| {
             let first = it
                 .first_shrink_ns
-                .map(|at| at / (recording.duration_ns / 10).max(1));
+                .map(|at| at / (replay::duration_ns(details) / 10).max(1));
             (
                 it.shrinks,
                 it.expands,
-                it.elections,
-                it.timeline.unwritable.len(),
+                it.leaders.len(),
+                it.unwritable.len(),
                 first,
             )
         });
         (histories.collect_vec(), index)
     }));
     let names = similar.iter().take(PANELS_MAX).map(|(_, indexes)| {
-        match (&recording.partitions[indexes[0]], indexes.len() - 1) {
+        match (&log.layout.partitions[indexes[0]], indexes.len() - 1) {
             _ if total == 1 => String::new(),
             (name, 0) => name.to_string(),
             (name, others) => format!("{name} (similar: {})", counted(others, "more partition")),
@@ -68,11 +70,11 @@ pub fn figure(recording: &Recording) -> Option<Figure> {
     });
     let texts = ("timeline", "leaders, ISR and follower lag");
     let mut figure = replay::figure(
-        recording,
+        details,
         texts,
         names.collect(),
         similar.len(),
-        |run, group| panel(run, &run.partitions[similar[group].1[0]]),
+        |run, group| panel(run, similar[group].1[0]),
     )?;
     if total > 1 {
         figure.caption.insert(0, format!("{affected} of {total} partitions changed their ISR or leader, or were not writable."));
@@ -81,52 +83,48 @@ pub fn figure(recording: &Recording) -> Option<Figure> {
     Some(figure)
 }
 
-fn panel(run: &RunRecording, partition: &PartitionRecording) -> Option<Panel> {
-    let PartitionRecording {
-        samples, timeline, ..
-    } = partition;
-    samples.replicas.first()?;
-    let sampled = || {
-        samples
-            .at
-            .iter()
-            .zip(&samples.leader)
-            .map(|(&at, &leader)| (ms(at), Some(leader)))
-    };
-    // Only a simulated controller reports each leader change.
-    let leaders = match timeline.leaders.len() {
-        ..=1 if !samples.at.is_empty() => sampled().collect_vec(),
-        _ => timeline.leaders.iter().map(|it| (ms(it.0), it.1)).collect(),
-    };
-    let replicas = samples.replicas.iter().map(|replica| Lane {
-        broker: replica.broker,
-        isr: replica.isr.iter().map(|it| (ms(it.0), it.1)).collect(),
-        stale: partition
-            .stale_leaders
-            .iter()
-            .filter(|it| it.2 == replica.broker)
-            .map(|it| (ms(it.0), ms(it.1)))
-            .collect(),
-    });
-    let unwritable = timeline.unwritable.iter().map(|it| (ms(it.0), ms(it.1)));
+fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
+    let (partition, samples) = (&run.partitions[index], run.log.samples.get(index)?);
+    let brokers = &run.log.layout.partitions[index].brokers;
+    let leaders = partition
+        .leaders
+        .iter()
+        .map(|it| (ms(it.0), it.1))
+        .collect_vec();
+    let replicas = brokers
+        .iter()
+        .zip(&partition.isr)
+        .map(|(&broker, isr)| Lane {
+            broker,
+            isr: isr.iter().map(|it| (ms(it.0), it.1)).collect(),
+            stale: partition
+                .stale_leaders
+                .iter()
+                .filter(|it| it.2 == broker)
+                .map(|it| (ms(it.0), ms(it.1)))
+                .collect(),
+        });
+    let unwritable = partition.unwritable.iter().map(|it| (ms(it.0), ms(it.1)));
     let mut rows = vec![lanes(
         replicas,
         &leaders,
         unwritable.collect(),
-        ms(run.end_ns),
+        ms(run.summary.duration_ns),
     )];
-    let followers = |title, scale, lag: fn(&ReplicaSeries, usize) -> Option<i64>| {
-        let lines = samples.replicas.iter().map(|replica| {
-            let lags = sampled().enumerate().map(|(index, (at, leader))| {
+    let followers = |title, scale, lag: fn(&ReplicaSample) -> Option<i64>| {
+        let lines = brokers.iter().enumerate().map(|(slot, &broker)| {
+            let lags = samples.iter().map(|sample| {
+                let follower = sample
+                    .replicas
+                    .get(slot)
+                    .filter(|_| sample.leader != broker);
                 (
-                    at,
-                    lag(replica, index)
-                        .filter(|_| leader != Some(replica.broker))
-                        .map(|lag| lag as f64),
+                    ms(sample.at.as_nanos()),
+                    follower.and_then(lag).map(|lag| lag as f64),
                 )
             });
-            let style = LINES[(replica.broker as usize).wrapping_sub(1) % LINES.len()];
-            Series::line(format!("broker {}", replica.broker), style, lags)
+            let style = LINES[(broker as usize).wrapping_sub(1) % LINES.len()];
+            Series::line(format!("broker {broker}"), style, lags)
         });
         Row::new(title, scale, lines)
     };
@@ -140,27 +138,22 @@ fn panel(run: &RunRecording, partition: &PartitionRecording) -> Option<Panel> {
             ..row
         }
     };
-    let records = followers(RECORD_LAG, Scale::Count, |it, index| {
-        Some(it.lag_messages[index])
-    });
+    let records = followers(RECORD_LAG, Scale::Count, |it| Some(it.lag_messages));
     let records = Row {
         includes: (0.0, 4.0),
         ..records
     };
-    match run.limit {
-        LagLimit::Milliseconds(limit) => {
-            let times = followers("time since caught up", Scale::Time, |it, index| {
-                it.lag_ms[index]
-            });
-            rows.extend([limited(times, "replica.lag.time.max.ms", limit), records]);
-        }
+    let settings = &run.spec.replication;
+    let records_max = settings.replica_lag_max_messages as f64;
+    if !matches!(run.spec.profile.criterion, IsrCriterion::MaxMessages) {
+        let times = followers("time since caught up", Scale::Time, |it| it.lag_ms);
+        let limit = ms(settings.replica_lag_time_max.as_nanos());
+        rows.extend([limited(times, "replica.lag.time.max.ms", limit), records]);
+    } else if records_max > 4.0 * records.extent(ALL).1 {
         // A limit far above all lags would flatten them.
-        LagLimit::Records(limit) if limit as f64 > 4.0 * records.extent(ALL).1 => {
-            rows.push(records)
-        }
-        LagLimit::Records(limit) => {
-            rows.push(limited(records, "replica.lag.max.messages", limit as f64))
-        }
+        rows.push(records);
+    } else {
+        rows.push(limited(records, "replica.lag.max.messages", records_max));
     }
     rows.retain(|row| !row.series.is_empty());
     let summary = partition

@@ -1,21 +1,23 @@
 //! The difference between each record's timestamp and its true creation time.
 
+use isrlab_sim::protocol::timestamp::TimestampType;
+
 use super::model::{BLUE, Data, Figure, INK, Marker, Row, Series, VERMILION, extent};
 use super::replay;
 use super::scale::Scale;
 use crate::human::{count, counted, ms};
-use crate::recording::Recording;
+use crate::run_log::Details;
 
 /// Larger differences get a logarithmic axis, on which both a second and a year are visible.
 const LINEAR_MS_MAX: f64 = 600_000.0;
 
-pub fn figure(recording: &Recording) -> Option<Figure> {
-    let first = recording.runs.first()?;
-    let all = recording
+pub fn figure(details: &Details) -> Option<Figure> {
+    let first = details.runs.first()?;
+    let all = details
         .runs
         .iter()
-        .flat_map(|run| &run.timestamps)
-        .flat_map(|it| &it.points);
+        .flat_map(|run| run.log.series.timestamps.values())
+        .flat_map(|it| it.points.iter());
     let (low, high) = extent(all.filter_map(|it| Some(it.error_ms? as f64)));
     let (scale, height) = if high.max(-low) > LINEAR_MS_MAX {
         (Scale::LogTime(1e3), 130.0)
@@ -24,15 +26,31 @@ pub fn figure(recording: &Recording) -> Option<Figure> {
     };
     // Limits far beyond the data would flatten it.
     let near = low - (high - low) / 2.0..=high + (high - low) / 2.0;
-    let names = first.timestamps.iter().map(|it| it.partition.clone());
+    let checked = Vec::from_iter(first.log.series.timestamps.keys().copied());
+    let names = checked
+        .iter()
+        .map(|&it| first.log.layout.partitions[it].to_string());
+    let topics = first
+        .spec
+        .topics
+        .iter()
+        .filter(|it| it.timestamps.is_some());
     let texts = ("timestamps", "stored and true record times");
     let figure = replay::figure(
-        recording,
+        details,
         texts,
         names.collect(),
-        first.timestamps_total,
+        topics.map(|it| it.partitions.len()).sum(),
         |run, index| {
-            let records = run.timestamps.get(index).filter(|it| it.total > 0)?;
+            let records = run.log.series.timestamps.get(&checked[index])?;
+            let topic = &run.log.layout.partitions[checked[index]].topic;
+            let policy = run
+                .spec
+                .topics
+                .iter()
+                .find(|it| it.name == *topic)?
+                .timestamps
+                .as_ref()?;
             let points = |marker, is_rejected| {
                 let points = records
                     .points
@@ -45,11 +63,14 @@ pub fn figure(recording: &Recording) -> Option<Figure> {
                         .collect(),
                 )
             };
-            let limits = records
-                .limits
-                .iter()
-                .map(|&it| it as f64)
-                .filter(|it| near.contains(it));
+            let limits = [
+                (policy.limits.before_max, -1.0),
+                (policy.limits.after_max, 1.0),
+            ]
+            .into_iter()
+            .filter(|it| policy.timestamp_type == TimestampType::CreateTime && it.0 < i64::MAX)
+            .map(|(limit, sign)| sign * limit as f64)
+            .filter(|it| near.contains(it));
             let series = limits
                 .map(|it| Series::new("limits around the leader's clock", INK, Data::Limit(it)))
                 .chain([
@@ -57,10 +78,9 @@ pub fn figure(recording: &Recording) -> Option<Figure> {
                     Series::new("rejected, as sent", VERMILION, points(Marker::Cross, true)),
                 ]);
             let row = Row::new("stored (or sent) minus true time", scale.clone(), series);
-            let stored = counted(records.total - records.rejected, "record");
+            let stored = counted(records.points.total() - records.rejected, "record");
             let summary = format!(
-                "{}: {stored} stored, {} rejected",
-                records.policy,
+                "{policy}: {stored} stored, {} rejected",
                 count(records.rejected)
             );
             Some(replay::panel(

@@ -12,12 +12,14 @@ use std::collections::BTreeMap;
 
 use causes::Causes;
 pub use causes::{LoggedRun, blocks_only_acks_all, describe_outage};
+use isrlab_runner::Plan;
 use isrlab_sim::engine::{SimDuration, SimTime};
 use itertools::Itertools;
 use step::Draft;
 pub use step::{Actor, Step, Tone, Weight};
 
 use crate::human::{counted, listed};
+use crate::run_log::RunDetails;
 
 const STEPS_MAX: usize = 1_000;
 /// The maximum number of partitions that one step names.
@@ -111,4 +113,16 @@ fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft
         draft
     });
     named.collect()
+}
+
+impl RunDetails {
+    /// Returns the input of the narrator. The run must belong to `plan`.
+    pub fn logged<'a>(&'a self, plan: &'a Plan) -> LoggedRun<'a> {
+        LoggedRun {
+            log: &self.log,
+            spec: &self.spec,
+            faults: &plan.scenario.file().faults,
+            summary: &self.summary,
+        }
+    }
 }

@@ -12,6 +12,7 @@ use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::{Offset, TimeMs};
 
 use super::downsampler::Downsampler;
+use super::series::Series;
 use super::writes::{Write, WriteFilter};
 
 /// The maximum length of each list of events in a [`RunLog`].
@@ -29,6 +30,7 @@ pub struct RunLog {
     pub cut_at: Option<SimTime>,
     /// By partition. Downsampling keeps the highest lags.
     pub samples: Vec<Downsampler<PartitionSample, 2>>,
+    pub series: Series,
     /// By broker id: the milliseconds since the controller last heard from it.
     pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
     /// Each with its partition. Empty in a log without samples.
@@ -40,8 +42,6 @@ pub struct RunLog {
     pub(super) memberships: Vec<(SimTime, usize, usize, Option<bool>)>,
     /// The latest membership, by partition and slot.
     members: Vec<Vec<Option<bool>>>,
-    /// The number of points that a series keeps.
-    points_max: usize,
     window: Option<Window>,
     /// Indexes into `bursts`, by partition and error.
     latest_bursts: BTreeMap<(usize, Option<&'static str>), usize>,
@@ -101,8 +101,9 @@ impl RunLog {
         }
     }
 
-    /// Also keeps samples and writes. `runs` logs share one memory budget.
-    pub fn with_samples(mut self, runs: usize) -> Self {
+    /// Also keeps the samples and writes of a run of this length. `runs` logs share one memory budget.
+    pub fn with_samples(mut self, duration: SimDuration, runs: usize) -> Self {
+        self.series.interval_ns = duration.as_nanos() / 240;
         let partitions = &self.layout.partitions;
         let samples_max = (600_000 / (runs * partitions.len()).max(1)).clamp(30, 6_000);
         self.samples = partitions
@@ -114,7 +115,7 @@ impl RunLog {
             .iter()
             .map(|it| vec![Some(true); it.brokers.len()])
             .collect();
-        self.points_max = (150_000 / runs.max(1)).clamp(600, 6_000);
+        self.series.points_max = (150_000 / runs.max(1)).clamp(600, 6_000);
         self
     }
 
@@ -244,11 +245,16 @@ impl Observer for RunLog {
             }
             _ if self.samples.is_empty() => {}
             Event::Sample(sample) => self.add_sample(at, sample),
+            Event::Lag(sample) => self.series.add_lag(at.as_nanos(), sample),
+            Event::Timestamps(check) => self.series.add_timestamps(check),
+            Event::Utilisation(sample) if at > SimTime::ZERO => {
+                self.series.add_utilisation(at.as_nanos(), sample)
+            }
             &Event::Session { broker, silent_ms } => {
                 let series = self
                     .sessions
                     .entry(broker)
-                    .or_insert_with(|| Downsampler::new(self.points_max));
+                    .or_insert_with(|| Downsampler::new(self.series.points_max));
                 series.push([Some(silent_ms as f64)], || (at, silent_ms));
             }
             _ => {}

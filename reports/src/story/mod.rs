@@ -19,8 +19,7 @@ pub use write::{ShrunkFiles, write_shrunk};
 
 use crate::human::{self, capitalized, counted, listed};
 use crate::narrator::{Actor, Focus, LoggedRun, Step, Tone, Weight, explain};
-use crate::recording::{Episode, IncidentRecorder};
-use crate::run_log::RunLog;
+use crate::run_log::{Episode, RunLog};
 use crate::wording::evidence;
 
 /// The number of moments in a story. A moment is a series of steps within [`SENTENCE_WINDOW`].
@@ -74,7 +73,7 @@ impl Story {
             .flatten();
         let partition = (violation.map(|violation| violation.partition.as_str()))
             .or(wait.as_ref().map(|episode| episode.partition.as_str()));
-        let mut log = RunLog::new(Layout::of(&spec).into()).with_samples(1);
+        let mut log = RunLog::new(Layout::of(&spec).into()).with_samples(spec.duration, 1);
         let summary = simulate(&spec, scenario.seed(), &mut log)
             .ok_or_else(|| RunError::refused("the run did not finish"))?;
         let run = LoggedRun {
@@ -198,10 +197,9 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
 
 /// Returns the episode in which a record waited longest; `None` if no record was delayed.
 fn longest_wait(spec: &ClusterSpec, seed: u64, simulate: Simulate) -> Option<Episode> {
-    let layout = Layout::of(spec);
-    let mut recorder = IncidentRecorder::new(spec, &layout);
-    let summary = simulate(spec, seed, &mut recorder)?;
-    let incidents = recorder.finish(&layout, &summary.history).incidents;
+    let mut log = RunLog::new(Layout::of(spec).into());
+    let summary = simulate(spec, seed, &mut log)?;
+    let incidents = log.incidents(spec, &summary);
     (incidents.into_iter().flat_map(|incident| incident.episodes))
         .filter(|episode| episode.impact.wait_ns > 0)
         .max_by_key(|episode| episode.impact.wait_ns)

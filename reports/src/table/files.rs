@@ -1,97 +1,155 @@
 //! Writes the CSV files of a plan. A file appears only when it is complete.
 
+use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
-use std::io::{self, Read};
+use std::collections::btree_map::Entry;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, open_member};
-use isrlab_runner::{Plan, Results, RunError, RunRecord};
+use isrlab_runner::stats::{Moments, Quantiles};
+use isrlab_runner::{Cell, Plan, Results, RunError, RunRecord};
+use isrlab_sim::cluster::{Event, Observer};
+use isrlab_sim::engine::SimTime;
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::cells::{Cells, MetricStats};
-use super::checks::Checks;
-use super::summary::Summary;
-use super::{
-    Column, EVENT_TABLES, EventTable, Rows, Table, Writer, columns_of, identity_columns,
-    identity_fields, omitted_columns,
-};
+use super::format::{Table, writer};
+use super::plan::{identity_columns, identity_fields, omitted_columns};
+use super::results::{CellRow, CheckRow, SummaryRow};
+use super::run::{Rows, tables, write_end, write_event};
+use crate::run_log::RunDetails;
 
-pub(crate) struct CsvFile {
+struct CsvFile {
     path: PathBuf,
-    file: AtomicFile,
-    pub bytes: u64,
+    writer: csv::Writer<AtomicFile>,
+}
+
+fn failed(path: &Path, source: io::Error) -> RunError {
+    RunError::results("write", path, source)
 }
 
 impl CsvFile {
-    pub fn create(path: PathBuf) -> Result<Self, RunError> {
+    fn create(path: PathBuf) -> Result<Self, RunError> {
         Ok(CsvFile {
-            file: AtomicFile::create(&path)?,
+            writer: writer(AtomicFile::create(&path)?),
             path,
-            bytes: 0,
         })
     }
 
-    fn with_header(folder: &mut Folder, name: &str, columns: &[Column]) -> Result<Self, RunError> {
-        let mut file = CsvFile::create(folder.add(&format!("{name}.csv"))?)?;
-        file.append(&Rows::header(columns)[..]).map(|()| file)
+    fn with_header(
+        folder: &mut Folder,
+        plan: &Plan,
+        table: &Table,
+        has_seed: bool,
+    ) -> Result<Self, RunError> {
+        let axes = (plan.kind == FolderKind::Sweep).then_some(plan.axes.as_slice());
+        let mut file = CsvFile::create(folder.add(&format!("{}.csv", table.name))?)?;
+        file.push(table.header(&identity_columns(axes, has_seed)))
+            .map(|()| file)
     }
 
-    pub fn append(&mut self, mut rows: impl Read) -> Result<(), RunError> {
-        io::copy(&mut rows, &mut self.file)
-            .map(|bytes| self.bytes += bytes)
-            .map_err(|source| RunError::results("write", &self.path, source))
+    fn push(&mut self, row: impl Serialize) -> Result<(), RunError> {
+        self.writer
+            .serialize(row)
+            .map_err(|error| match error.into_kind() {
+                csv::ErrorKind::Io(source) => failed(&self.path, source),
+                other => failed(&self.path, io::Error::other(format!("{other:?}"))),
+            })
     }
 
-    pub fn commit(self) -> Result<(), RunError> {
-        self.file.commit()
+    fn into_file(self) -> Result<AtomicFile, RunError> {
+        self.writer
+            .into_inner()
+            .map_err(|error| failed(&self.path, error.into_error()))
     }
 }
 
 /// The event tables of a replay. Each run writes its rows beside its part, so they survive an interrupt.
-pub struct EventFiles {
-    pub(crate) tables: Vec<&'static EventTable>,
-    folder: PathBuf,
+pub struct EventFiles<'a> {
+    pub plan: &'a Plan,
+    /// The folder of the plan's parts.
+    pub parts: &'a Path,
 }
 
-impl EventFiles {
-    /// `parts` is the folder of the plan's parts.
-    pub fn new(plan: &Plan, parts: &Path) -> Self {
-        let cells = plan.corner_cells();
-        let tables = EVENT_TABLES
-            .iter()
-            .filter(|table| cells.iter().any(|cell| (table.applies)(&cell.spec)));
-        EventFiles {
-            tables: tables.collect(),
-            folder: parts.to_owned(),
+/// Returns the name of the file with the rows of one run. It exists only if there are any.
+fn part_name(table: &str, cell: usize, seed: u64) -> String {
+    format!("{table}-{cell}-{seed}.csv")
+}
+
+impl EventFiles<'_> {
+    /// Writes the rows of one run, unless `run` returns `None`.
+    ///
+    /// `run` gets the observer that writes them, and a test of whether writing has failed. It should stop then.
+    ///
+    /// # Errors
+    /// If `run` fails, or a file cannot be written.
+    pub fn write(
+        &self,
+        cell: &Cell,
+        seed: u64,
+        run: impl FnOnce(&mut dyn Observer, &dyn Fn() -> bool) -> Result<Option<RunDetails>, RunError>,
+    ) -> Result<Option<RunDetails>, RunError> {
+        let error = OnceCell::new();
+        let mut rows = RunRows {
+            cell,
+            seed,
+            identity: identity_fields(self.plan, Some(cell.number), Some(seed)),
+            parts: self.parts,
+            files: BTreeMap::new(),
+            error: &error,
+        };
+        let mut run = run(&mut rows, &|| error.get().is_some())?;
+        if let Some(run) = run.as_mut().filter(|_| error.get().is_none()) {
+            write_end(&mut rows, run)?;
+            for (table, file) in rows.files {
+                let path = file.path.clone();
+                file.into_file()?.commit()?;
+                let bytes = path
+                    .metadata()
+                    .map_err(|source| failed(&path, source))?
+                    .len();
+                run.record
+                    .files
+                    .push((part_name(&table, cell.number, seed), bytes));
+            }
         }
-    }
-
-    /// Returns the file with the rows of one run. It exists only if there are any.
-    pub(crate) fn path(&self, table: &EventTable, cell: usize, seed: u64) -> PathBuf {
-        self.folder
-            .join(format!("{}-{cell}-{seed}.csv", table.name))
+        error.into_inner().map_or(Ok(run), Err)
     }
 }
 
-struct TableFile<T: Table>(Writer<T>, CsvFile);
+struct RunRows<'a> {
+    cell: &'a Cell,
+    seed: u64,
+    identity: Vec<String>,
+    parts: &'a Path,
+    /// By table.
+    files: BTreeMap<Cow<'static, str>, CsvFile>,
+    error: &'a OnceCell<RunError>,
+}
 
-impl<T: Table> TableFile<T> {
-    fn create(
-        folder: &mut Folder,
-        plan: &Plan,
-        has_seed: bool,
-        omitted: &[String],
-    ) -> Result<Self, RunError> {
-        let axes = (plan.kind == FolderKind::Sweep).then_some(plan.axes.as_slice());
-        let columns = columns_of::<T>(identity_columns(axes, has_seed), omitted);
-        Ok(TableFile(
-            Writer::new(omitted),
-            CsvFile::with_header(folder, T::NAME, &columns)?,
-        ))
+impl Rows for RunRows<'_> {
+    fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError> {
+        let file = match self.files.entry(Row::schema_name()) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                let name = part_name(entry.key(), self.cell.number, self.seed);
+                entry.insert(CsvFile::create(self.parts.join(name))?)
+            }
+        };
+        file.push((&self.identity, row))
     }
+}
 
-    fn push(&mut self, identity: &[String], row: &T::Row<'_>) -> Result<(), RunError> {
-        self.0.push_of(identity, row);
-        self.1.append(&self.0.rows().take()[..])
+impl Observer for RunRows<'_> {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        let cell = self.cell;
+        if self.error.get().is_none()
+            && let Err(error) = write_event(self, cell, at, event)
+        {
+            self.error.get_or_init(|| error);
+        }
     }
 }
 
@@ -99,12 +157,13 @@ impl<T: Table> TableFile<T> {
 pub struct RunTables<'a> {
     plan: &'a Plan,
     omitted: Vec<String>,
-    summary: TableFile<Summary>,
+    summary: CsvFile,
     /// `None` in a replay of one seed.
-    cells: Option<TableFile<Cells>>,
+    cells: Option<CsvFile>,
     /// The current cell, and its metrics so far.
-    current: (usize, BTreeMap<&'static str, MetricStats>),
-    events: Vec<(&'a EventFiles, &'static EventTable, CsvFile)>,
+    current: (usize, BTreeMap<&'static str, (Moments, Quantiles)>),
+    /// For each event table: the folder of its parts, its name, its path and its file.
+    events: Vec<(&'a Path, String, PathBuf, AtomicFile)>,
 }
 
 impl<'a> RunTables<'a> {
@@ -113,47 +172,58 @@ impl<'a> RunTables<'a> {
     pub fn create(
         folder: &mut Folder,
         plan: &'a Plan,
-        events: Option<&'a EventFiles>,
+        files: Option<&EventFiles<'a>>,
     ) -> Result<Self, RunError> {
         let omitted = omitted_columns(plan);
+        let mut create =
+            |table: &Table, has_seed| CsvFile::with_header(folder, plan, table, has_seed);
+        let summary = create(&SummaryRow::table(&omitted), true)?;
         let has_cells = plan.kind == FolderKind::Sweep || plan.seeds.count > 1;
-        let tables = events
-            .into_iter()
-            .flat_map(|files| files.tables.iter().map(move |&table| (files, table)));
+        let cells = has_cells
+            .then(|| create(&Table::of::<CellRow>(), false))
+            .transpose()?;
+        let mut events = Vec::new();
+        if let Some(files) = files {
+            let corners = plan.corner_cells();
+            for table in tables(|has| corners.iter().any(|cell| has(&cell.spec))) {
+                let file = create(&table, true)?;
+                events.push((
+                    files.parts,
+                    table.name,
+                    file.path.clone(),
+                    file.into_file()?,
+                ));
+            }
+        }
         Ok(RunTables {
             plan,
-            summary: TableFile::create(folder, plan, true, &omitted)?,
-            cells: has_cells
-                .then(|| TableFile::create(folder, plan, false, &[]))
-                .transpose()?,
-            current: Default::default(),
-            events: tables
-                .map(|(files, table)| {
-                    Ok((
-                        files,
-                        table,
-                        CsvFile::with_header(folder, table.name, &(table.columns)())?,
-                    ))
-                })
-                .collect::<Result<_, RunError>>()?,
             omitted,
+            summary,
+            cells,
+            current: Default::default(),
+            events,
         })
     }
 
     /// Adds the next run of the plan.
     pub fn add(&mut self, record: &RunRecord) -> Result<(), RunError> {
         let identity = identity_fields(self.plan, Some(record.cell), Some(record.seed));
-        self.summary
-            .push(&identity, &(record, record.outcome(self.plan.strict)))?;
+        let row = SummaryRow::new(record, record.outcome(self.plan.strict), &self.omitted);
+        self.summary.push((identity, row))?;
         if record.cell != self.current.0 {
             self.start_cell(record.cell)?;
         }
-        record
-            .values()
-            .for_each(|(name, value)| self.current.1.entry(name).or_default().add(value));
-        for (files, table, file) in &mut self.events {
-            open_member(&files.path(table, record.cell, record.seed))?
-                .map_or(Ok(()), |rows| file.append(rows))?;
+        for (name, value) in record.values() {
+            let (moments, quantiles) = self.current.1.entry(name).or_default();
+            moments.add(value);
+            quantiles.add(value);
+        }
+        for (parts, table, path, file) in &mut self.events {
+            if let Some(mut rows) =
+                open_member(&parts.join(part_name(table, record.cell, record.seed)))?
+            {
+                io::copy(&mut rows, file).map_err(|source| failed(path, source))?;
+            }
         }
         Ok(())
     }
@@ -161,23 +231,25 @@ impl<'a> RunTables<'a> {
     /// Writes the statistics of the current cell, and starts the next one.
     fn start_cell(&mut self, next: usize) -> Result<(), RunError> {
         let (cell, mut metrics) = std::mem::replace(&mut self.current, (next, BTreeMap::new()));
+        let Some(file) = &mut self.cells else {
+            return Ok(());
+        };
         let identity = identity_fields(self.plan, Some(cell), None);
         metrics.retain(|name, _| !self.omitted.iter().any(|omitted| omitted == name));
-        match &mut self.cells {
-            Some(file) => metrics
-                .into_iter()
-                .try_for_each(|row| file.push(&identity, &row)),
-            None => Ok(()),
-        }
+        metrics
+            .iter()
+            .try_for_each(|(name, stats)| file.push((&identity, CellRow::new(name, stats))))
     }
 
     pub fn commit(mut self) -> Result<(), RunError> {
         self.start_cell(0)?;
-        let events = self.events.into_iter().map(|(.., file)| file);
-        events
-            .chain([self.summary.1])
-            .chain(self.cells.map(|cells| cells.1))
-            .try_for_each(CsvFile::commit)
+        self.events
+            .into_iter()
+            .try_for_each(|(.., file)| file.commit())?;
+        [self.summary]
+            .into_iter()
+            .chain(self.cells)
+            .try_for_each(|file| file.into_file()?.commit())
     }
 }
 
@@ -186,9 +258,13 @@ impl<'a> RunTables<'a> {
 /// # Errors
 /// If the file cannot be written.
 pub fn write_checks(folder: &mut Folder, results: &Results) -> Result<(), RunError> {
-    let mut file = TableFile::<Checks>::create(folder, &results.plan, false, &[])?;
+    let mut file =
+        CsvFile::with_header(folder, &results.plan, &Table::of::<CheckRow<'_>>(), false)?;
     for total in &results.checks {
-        file.push(&identity_fields(&results.plan, total.cell, None), total)?;
+        file.push((
+            identity_fields(&results.plan, total.cell, None),
+            CheckRow::new(total),
+        ))?;
     }
-    file.1.commit()
+    file.into_file()?.commit()
 }

@@ -3,11 +3,23 @@
 use isrlab_runner::Plan;
 use isrlab_runner::folder::FolderKind;
 use isrlab_scenarios::Axis;
-use isrlab_sim::cluster::METRICS;
+use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric};
 
-use super::summary::is_unused;
+use super::format::Column;
 
-/// Returns the values of the [`identity_columns`](super::identity_columns) of a run, a cell, or the whole command.
+/// Returns the leading columns of every table, which identify the run or the cell of a sweep.
+pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
+    let cell = "The cell, counted from 0. The profile varies fastest, then the last varied key.";
+    let profile = "The Kafka version or ISR rule, such as `kafka-0.10.1` or `pre-4485`.";
+    (sweep.map(|_| ("cell", cell)).into_iter())
+        .chain([("scenario", "The scenario."), ("profile", profile)])
+        .chain(has_seed.then_some(("seed", "The seed of the run.")))
+        .chain(sweep.into_iter().flatten().map(|axis| (axis.column(), "")))
+        .map(|(name, doc)| (name.into(), doc.into()))
+        .collect()
+}
+
+/// Returns the values of the [`identity_columns`] of a run, a cell, or the whole command.
 pub fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64>) -> Vec<String> {
     let (number, of_cell) = (cell.unwrap_or(0), |text: &str| {
         cell.map_or("", |_| text).to_owned()
@@ -39,4 +51,31 @@ pub fn omitted_columns(plan: &Plan) -> Vec<String> {
         .chain(plan.axes.iter().map(Axis::column))
         .map(str::to_owned)
         .collect()
+}
+
+/// Returns whether a metric is about a component that the cluster does not have.
+fn is_unused(metric: &Metric, spec: &ClusterSpec) -> bool {
+    let (has_mirrors, has_share_groups) = (
+        !spec.lag.mirrors.is_empty(),
+        !spec.lag.share_groups.is_empty(),
+    );
+    let has_timestamps = spec.topics.iter().any(|topic| topic.timestamps.is_some());
+    let has_consumers = !spec.consumers.is_empty();
+    let parts = [
+        ("records_read", has_consumers),
+        ("records_missed", has_consumers),
+        ("consumer_", has_consumers),
+        ("mirror_", has_mirrors),
+        ("share_", has_share_groups),
+        ("lag_", has_mirrors || has_share_groups),
+        ("timestamp_", has_timestamps),
+        ("log_append_time_", has_timestamps),
+        ("utilisation_", spec.has_limits()),
+        ("network_full_", spec.has_limits()),
+        ("disk_full_", spec.has_limits()),
+        ("throttled_", spec.has_limits()),
+    ];
+    parts
+        .iter()
+        .any(|(prefix, exists)| !exists && metric.name.starts_with(prefix))
 }

@@ -2,10 +2,11 @@
 
 use isrlab_runner::SHARES;
 
-use super::cells::Cells;
-use super::checks::Checks;
-use super::summary::Summary;
-use super::{Column, EVENT_TABLES, Table, columns_of, identity_columns};
+use super::events::kinds;
+use super::format::{Column, Table};
+use super::plan::identity_columns;
+use super::results::{CellRow, CheckRow, SummaryRow};
+use super::run::tables;
 
 const INTRODUCTION: &str = "\
 # CSV files
@@ -26,25 +27,21 @@ Every file begins with these columns. Only a sweep has `cell`, and after these a
 
 /// Generates `docs/reference/csv.md`.
 pub fn csv_reference() -> String {
-    let identity = identity_columns(None, true).len();
     let mut page = INTRODUCTION.to_owned() + &markdown_table(&identity_columns(Some(&[]), true));
-    let events = EVENT_TABLES.iter().map(|table| {
-        (
-            table.name,
-            table.row,
-            table.note,
-            (table.columns)().split_off(identity),
-        )
-    });
-    for (name, row, note, columns) in events.chain([
-        describe::<Summary>(),
-        describe::<Checks>(),
-        describe::<Cells>(),
-    ]) {
-        page += &format!(
-            "\n## {name}.csv\n\nOne row is {row}. {note}\n\n{}",
-            markdown_table(&columns)
-        );
+    let results = [
+        SummaryRow::table(&[]),
+        Table::of::<CheckRow<'_>>(),
+        Table::of::<CellRow>(),
+    ];
+    for Table {
+        name,
+        doc,
+        mut columns,
+    } in tables(|_| true).into_iter().chain(results)
+    {
+        // The fields of events are described below.
+        columns.retain(|column| name != "events" || !column.1.is_empty());
+        page += &format!("\n## {name}.csv\n\n{doc}\n\n{}", markdown_table(&columns));
     }
     page += "\nA share is the fraction of runs in which something happened:\n\n";
     page.extend(
@@ -52,18 +49,20 @@ pub fn csv_reference() -> String {
             .iter()
             .map(|share| format!("- `{}`: {}\n", share.name, share.doc)),
     );
+    page += "\n## Events\n\nThese are the events of `events.csv`, with their fields. `None` is an empty field.\n\n";
+    for Table { name, doc, columns } in kinds() {
+        page += &format!("- **`{name}`**: {doc}\n");
+        for (name, doc) in columns {
+            page += format!("  - `{name}`: {doc}").trim_end_matches(": ");
+            page += "\n";
+        }
+    }
     page
 }
 
-fn describe<T: Table>() -> (&'static str, &'static str, &'static str, Vec<Column>) {
-    (T::NAME, T::ROW, T::NOTE, columns_of::<T>(Vec::new(), &[]))
-}
-
 fn markdown_table(columns: &[Column]) -> String {
-    let rows = columns.iter().map(
-        |Column {
-             name, unit, doc, ..
-         }| format!("| `{name}` | {unit} | {doc} |\n"),
-    );
-    "| column | unit or values | meaning |\n|---|---|---|\n".to_owned() + &rows.collect::<String>()
+    let rows = columns
+        .iter()
+        .map(|(name, doc)| format!("| `{name}` | {doc} |\n"));
+    "| column | meaning |\n|---|---|\n".to_owned() + &rows.collect::<String>()
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use isrlab_reports::document::{self, Document};
 use isrlab_reports::figure;
-use isrlab_reports::observer::{Details, ReplayObserver};
+use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::table::{EventFiles, RunTables, write_checks};
 use isrlab_runner::folder::{Folder, FolderKind, Manifest};
 use isrlab_runner::{
@@ -15,7 +15,7 @@ use isrlab_runner::{
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::cluster::{
     Change, ClusterSpec, Event, Exercised, IsrAuthor, IsrCause, IsrChange, IsrChangeKind,
-    IsrChangeReplica, NoObserver, Observer, ReplicaSample, RunSummary, Sample,
+    IsrChangeReplica, NoObserver, Observer, ReplicaSample, RunSummary, Sample, Tee,
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Cause, Findings, LatencyQuantiles, Violation};
@@ -148,16 +148,20 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
     let (lab, stop) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
     let mut folder = Folder::claim(lab.path(), Manifest::of(plan), false).unwrap();
     let (path, observed) = (folder.parts().unwrap(), Mutex::new(Vec::new()));
-    let events = (plan.kind == FolderKind::Replay).then(|| EventFiles::new(plan, &path));
+    let events = (plan.kind == FolderKind::Replay).then_some(EventFiles { plan, parts: &path });
     let mut parts = Parts::open(plan, &path, control(&stop)).unwrap();
     let ran = parts.run(&|cell, seed, _| {
-        if events.is_none() {
+        let Some(events) = &events else {
             return Ok(Some(run(cell, seed, &mut NoObserver).record));
-        }
-        let mut observer = ReplayObserver::new(plan, cell, seed, events.as_ref(), true);
-        let run = run(cell, seed, &mut observer);
-        let record = run.record.clone();
-        observed.lock().unwrap().push(observer.finish(run)?);
+        };
+        let mut log =
+            RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len());
+        let details = events.write(cell, seed, |rows, _| {
+            let run = run(cell, seed, &mut Tee::new(&mut log, rows));
+            Ok(Some(RunDetails::new(cell, run, log)))
+        })?;
+        let record = details.as_ref().unwrap().record.clone();
+        observed.lock().unwrap().extend(details);
         Ok(Some(record))
     });
     ran.unwrap();
@@ -168,8 +172,8 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
     let mut observed = observed.into_inner().unwrap();
     observed.retain(|run| run.record.seed == results.worst_cell().unwrap().worst_seed);
     observed.sort_by_key(|run| run.record.cell);
-    let details = Details::new(plan, observed);
-    let figures = figure::figures(&results, &details.recording);
+    let details = Details { runs: observed };
+    let figures = figure::figures(&results, &details);
     for (name, svg) in figures.iter().map(figure::Figure::svg_file) {
         std::fs::write(folder.file(&name), svg).unwrap();
     }
@@ -238,7 +242,6 @@ pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
     observer.event(
         at,
         &Event::Sample(Sample {
-            at,
             partition: 0,
             leader: 1,
             leo: 2_000,

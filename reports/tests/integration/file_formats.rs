@@ -2,13 +2,17 @@
 
 use std::path::Path;
 
-use isrlab_reports::table::{Column, EVENT_TABLES, csv_reference};
+use isrlab_reports::run_log::EVENTS_MAX;
+use isrlab_reports::table::csv_reference;
 use isrlab_runner::VERSION;
 use isrlab_runner::folder::Manifest;
+use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, Change};
+use isrlab_sim::engine::SimTime;
+use itertools::Itertools;
 use snapbox::data::DataFormat;
 use snapbox::{Data, assert_data_eq, file};
 
-use crate::common::{DEMO, plan, plan_of, scripted, short_run};
+use crate::common::{DEMO, assert_has, plan, plan_of, scripted, short_run};
 
 #[test]
 fn each_file_is_as_recorded() {
@@ -42,6 +46,7 @@ fn special_characters_survive() {
     let report = scripted(&plan, |_, _, observer| short_run(observer));
     for file in [
         "isr_changes.csv",
+        "events.csv",
         "timeline.csv",
         "summary.csv",
         "checks.csv",
@@ -63,21 +68,38 @@ fn the_column_reference_is_up_to_date() {
 
 #[test]
 fn column_names_are_unique_and_described() {
-    for table in &EVENT_TABLES {
-        let columns = (table.columns)();
-        for (
-            index,
-            Column {
-                name, unit, doc, ..
-            },
-        ) in columns.iter().enumerate()
-        {
+    for table in csv_reference().split("\n## ") {
+        let rows = table.lines().filter(|line| line.starts_with("| `"));
+        assert!(
+            rows.clone().map(|row| row.split('|').nth(1)).all_unique(),
+            "{table}"
+        );
+        for row in rows {
             assert!(
-                columns[..index].iter().all(|other| other.name != *name),
-                "{name}"
+                row.ends_with(". |") && row.matches('|').count() == 3,
+                "{row}"
             );
-            assert!(doc.ends_with('.') && !unit.is_empty(), "{name}");
-            assert!(!doc.contains('|'), "{name} would break the reference");
         }
+    }
+}
+
+#[test]
+fn the_limit_of_the_log_is_reported_and_cuts_no_changes_from_the_tables() {
+    let report = scripted(&plan(&["pre-4485"], 1), |_, _, observer| {
+        let event = Change::Broker(BrokerChange {
+            broker: 1,
+            kind: BrokerChangeKind::Registered,
+        })
+        .into();
+        (0..EVENTS_MAX).for_each(|_| observer.event(SimTime::ZERO, &event));
+        short_run(observer)
+    });
+    assert_eq!(report.rows("isr_changes.csv").len(), 2);
+    assert_eq!(
+        report.read("events.csv").lines().count(),
+        1 + EVENTS_MAX + 2
+    );
+    for text in [report.document.text(), report.document.page()] {
+        assert_has(&text, &["events in memory was reached at 20.000 s"]);
     }
 }

@@ -304,7 +304,7 @@ impl Observer for Recording {
             }
             Event::Sample(sample) => {
                 self.samples.push(Snapshot {
-                    at: sample.at,
+                    at,
                     leader: sample.leader,
                     leo: sample.leo,
                     high_watermark: sample.high_watermark,

@@ -129,7 +129,7 @@ impl Observer for ExpectationObserver {
                 }
             }
             Event::Sample(sample) => {
-                for (index, subject) in self.probes.get(&sample.at).into_iter().flatten() {
+                for (index, subject) in self.probes.get(&at).into_iter().flatten() {
                     if matches!(subject, Subject::Partition(partition) if partition.index == sample.partition)
                     {
                         self.states.insert(*index, state::of_partition(sample));
@@ -137,7 +137,7 @@ impl Observer for ExpectationObserver {
                 }
             }
             Event::Lag(sample) => {
-                for (index, subject) in self.probes.get(&sample.at).into_iter().flatten() {
+                for (index, subject) in self.probes.get(&at).into_iter().flatten() {
                     let Subject::Lag { actor, rule } = subject else {
                         continue;
                     };

@@ -167,9 +167,9 @@ fn unknown_offsets_decide_nothing() {
 struct FirstFailure(fn(&Sample<'_>) -> bool, Option<SimTime>);
 
 impl Observer for FirstFailure {
-    fn event(&mut self, _: SimTime, event: &Event<'_>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
         if let Event::Sample(sample) = event {
-            self.1 = self.1.or((!self.0(sample)).then_some(sample.at));
+            self.1 = self.1.or((!self.0(sample)).then_some(at));
         }
     }
 }

@@ -386,8 +386,6 @@ pub enum StepKind {
 /// One step of a partition's leader.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Step<'a> {
-    #[serde(skip)]
-    pub at: SimTime,
     /// The broker's clock, in milliseconds since the Unix epoch.
     pub clock_ms: TimeMs,
     pub partition: usize,
@@ -400,8 +398,6 @@ pub struct Step<'a> {
 /// One partition at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Sample<'a> {
-    #[serde(skip)]
-    pub at: SimTime,
     pub partition: usize,
     /// The leader's `broker.id`; −1 if the partition has no leader.
     pub leader: i32,
@@ -444,8 +440,6 @@ pub struct ReplicaSample {
 /// A batch whose timestamps were checked.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct TimestampCheck<'a> {
-    #[serde(skip)]
-    pub at: SimTime,
     pub partition: usize,
     /// The policy of its topic.
     #[serde(skip)]

@@ -1,5 +1,6 @@
 //! The rare events of a cluster. A field is optional if the logs of a real broker may lack it.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::cause::Allowance;
@@ -10,7 +11,7 @@ use crate::protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
 use crate::protocol::profile::Defect;
 
 /// A change of a partition, a broker or a fault. Lists of brokers are in the order of the assignment.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Change {
     /// A change of several members is one event.
@@ -25,6 +26,7 @@ pub enum Change {
     IsrRefused {
         partition: usize,
         broker: i32,
+        #[schemars(with = "String")]
         error: ControllerError,
     },
     /// The controller changed the eligible leader replicas (KIP-966).
@@ -51,6 +53,7 @@ pub enum Change {
     LogDeleted {
         partition: usize,
         broker: i32,
+        #[schemars(with = "String")]
         reason: Removal,
     },
     /// `offset` is the first at which `broker` and the latest leader have different records. Logs
@@ -73,34 +76,39 @@ pub enum Change {
         fault: usize,
         broker: Option<i32>,
     },
+    /// The period of a fault is over.
     FaultEnded {
         fault: usize,
     },
 }
 
 /// The controller changed the leader of a partition.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LeaderChange {
     pub partition: usize,
     /// The former leader; `None` if the partition had none.
+    #[serde(rename = "old_leader")]
     pub from: Option<i32>,
+    #[serde(rename = "new_leader")]
     pub to: Option<i32>,
     pub leader_epoch: Option<i32>,
     pub partition_epoch: Option<i32>,
     /// The new leader's log may lack committed records.
     pub unclean: bool,
+    #[schemars(with = "String")]
     pub by: Option<IsrAuthor>,
     /// The user's choice that allowed an unclean election.
     #[serde(skip)]
     pub allowed_by: Option<Allowance>,
     /// Only this defect made the new leader eligible.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "String")]
     pub defect: Option<Defect>,
 }
 
 /// A broker starts or stops acting as the leader of a partition. Two brokers can do so at the same
 /// time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LocalRoleChange {
     pub partition: usize,
     pub broker: i32,
@@ -114,25 +122,30 @@ pub struct LocalRoleChange {
 }
 
 /// A step in the lifecycle of a broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct BrokerChange {
     pub broker: i32,
+    /// `stopped`, `halted`, `started`, `registration-refused`, `registered`, `fenced`, `unfenced`,
+    /// `shutting-down`, `paused` or `resumed`.
+    #[schemars(with = "String")]
     pub kind: BrokerChangeKind,
 }
 
 /// A period in which a partition could not be written with acks=all, for one reason.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Unavailable {
     pub partition: usize,
     #[serde(rename = "from_ns")]
+    #[schemars(with = "u64")]
     pub from: SimTime,
     #[serde(rename = "until_ns")]
+    #[schemars(with = "u64")]
     pub until: SimTime,
     pub reason: Unavailability,
 }
 
 /// Why a partition cannot be written with acks=all.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Unavailability {
     /// The controller found no replica that may lead.
@@ -169,18 +182,21 @@ impl std::fmt::Display for Unavailability {
 }
 
 /// A log lost its last records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Truncation {
     pub partition: usize,
     pub broker: i32,
     /// The log end offset before.
+    #[serde(rename = "old_leo")]
     pub from: Option<Offset>,
     /// The log end offset now.
+    #[serde(rename = "new_leo")]
     pub to: Offset,
+    #[schemars(with = "String")]
     pub reason: Removal,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum IsrChangeKind {
     /// Members were removed.
@@ -200,7 +216,7 @@ impl IsrChangeKind {
 }
 
 /// Why a replica left or joined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum IsrCause {
     /// It had not been caught up for longer than `replica.lag.time.max.ms`.
@@ -229,7 +245,7 @@ impl IsrCause {
 }
 
 /// One replica that left or joined in an ISR change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct IsrChangeReplica {
     pub broker: i32,
     pub cause: IsrCause,
@@ -241,9 +257,10 @@ pub struct IsrChangeReplica {
 }
 
 /// One ISR change of one partition.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct IsrChange {
     pub partition: usize,
+    /// `shrink` or `expand`.
     pub kind: IsrChangeKind,
     pub replicas: Vec<IsrChangeReplica>,
     pub old_isr: Vec<i32>,
@@ -253,5 +270,6 @@ pub struct IsrChange {
     /// The high watermark after the change.
     #[serde(rename = "hw")]
     pub high_watermark: Option<Offset>,
+    #[schemars(with = "String")]
     pub by: IsrAuthor,
 }

@@ -10,7 +10,7 @@ use itertools::Itertools;
 use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human::{self, bytes, counted, duration, ms};
-use crate::observer::{Details, RunDetails};
+use crate::run_log::{Details, RunDetails};
 
 /// Faster replication gets a warning. This is the capacity of a 10 Gbit/s network card.
 const PLAUSIBLE_BYTES_PER_S: f64 = 1.25e9;
@@ -123,7 +123,7 @@ fn catch_up(run: &RunDetails) -> Option<String> {
 
 /// Names the topics whose records were delayed while only replicas of other topics were out of sync.
 fn bystanders(run: &RunDetails) -> Option<String> {
-    let topic = |partition: usize| &run.layout.partitions[partition].topic;
+    let topic = |partition: usize| &run.log.layout.partitions[partition].topic;
     let recovering = BTreeSet::from_iter(
         run.summary
             .catch_up

@@ -7,8 +7,7 @@ use itertools::Itertools;
 use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human::{self, ms};
-use crate::observer::Details;
-use crate::recording::{DURING_FAULT, Episode, Impact, Incident};
+use crate::run_log::{DURING_FAULT, Details, EVENTS_MAX, Episode, Impact, Incident};
 
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
@@ -40,11 +39,12 @@ pub fn blocks(details: &Details) -> Vec<Block> {
             clauses.clear();
         }
         let halted = run
-            .broker_events
-            .iter()
+            .log
+            .broker_events()
+            .into_iter()
             .filter(|(.., change)| *change == "halted");
         clauses.extend(halted.map(|(at, broker, _)| {
-            let at = human::moment(ms(*at));
+            let at = human::moment(ms(at));
             format!("broker {broker} halted at {at} and stayed down (KAFKA-3410)")
         }));
         let errors =
@@ -63,6 +63,13 @@ pub fn blocks(details: &Details) -> Vec<Block> {
             )
         }));
         Vec::from_iter((!clauses.is_empty()).then(|| clauses.join("; ")))
+    }));
+    blocks.extend(details.cut_at().map(|at| {
+        Block::Note(format!(
+            "The limit of {} events in memory was reached at {}. Later changes are missing from incidents and \
+             figures. Metrics, checks, events.csv and isr_changes.csv are complete.",
+            human::count(EVENTS_MAX), human::moment(ms(at.as_nanos()))
+        ))
     }));
     blocks
 }

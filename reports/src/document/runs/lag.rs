@@ -10,7 +10,7 @@ use itertools::Itertools;
 use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human::{self, count, ms};
-use crate::observer::{Details, RunDetails};
+use crate::run_log::{Details, RunDetails};
 
 /// From 1 s on it rounds to 100 ms, because samples and predictions are not exact to the millisecond.
 fn time(at: SimTime) -> String {

@@ -23,7 +23,7 @@ use crate::figure::Figure;
 use crate::grid::{Estimate, Grid};
 use crate::group::grouped;
 use crate::human::{self, counted, ms};
-use crate::observer::{Details, RunDetails};
+use crate::run_log::{Details, RunDetails};
 use crate::wording;
 
 /// The metrics that the table of results has besides those of harms and expectations, unless they are 0.
@@ -57,7 +57,7 @@ pub fn runs(
     };
     let is_about_one_isr = details.runs.iter().any(|run| {
         let value = |metric| run.record.value(metric).unwrap_or(0.0);
-        run.layout.partitions.len() == 1
+        run.log.layout.partitions.len() == 1
             && !run.spec.has_limits()
             && value("isr_shrinks") > 0.0
             && value("leader_changes") == 0.0
@@ -81,10 +81,10 @@ pub fn runs(
         ),
         Section::new("incidents", "Incidents", incidents::blocks(details)),
     ]);
-    if plan.seeds.count > 1 && !of_worst_seed.is_empty() {
+    if plan.seeds.count > 1 && !details.runs.is_empty() && !of_worst_seed.is_empty() {
         let note = format!(
             "The details below are those of the worst seed, {}.",
-            details.recording.seed
+            details.runs[0].record.seed
         );
         sections[0].blocks.push(Block::Note(note));
     }

@@ -8,7 +8,7 @@ use itertools::Itertools;
 
 use crate::document::{Block, Item, Section, Status};
 use crate::human::{ms, time};
-use crate::observer::Details;
+use crate::run_log::Details;
 use crate::story::{short_story, steps_to};
 
 /// The page has a whole story for each profile and cause. The terminal has the main steps of the worst violation,

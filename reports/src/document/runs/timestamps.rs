@@ -9,7 +9,7 @@ use itertools::Itertools;
 
 use crate::document::{Block, Cell};
 use crate::human;
-use crate::observer::Details;
+use crate::run_log::Details;
 
 /// The units that a producer may use by mistake. Each factor converts milliseconds to that unit.
 const UNITS: [(&str, f64); 3] = [

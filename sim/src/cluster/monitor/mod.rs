@@ -613,7 +613,6 @@ impl Monitor {
             _ => return,
         };
         out.emit(observer::Event::Step(Step {
-            at: now,
             clock_ms: clock_ms(now),
             partition: partition.index(),
             kind,

@@ -570,7 +570,6 @@ impl Monitor {
             observer.emit(
                 at,
                 Event::Sample(Sample {
-                    at,
                     partition,
                     leader,
                     leo,

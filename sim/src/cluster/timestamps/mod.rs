@@ -371,7 +371,6 @@ impl Timestamps {
         observer.emit(
             at,
             Event::Timestamps(TimestampCheck {
-                at,
                 partition: request.partition.index(),
                 policy,
                 broker_clock,

@@ -157,7 +157,6 @@ impl Observer for Log {
             Event::Sample(sample) => {
                 let held = sample.replicas.iter().map(|replica| replica.leo).collect();
                 let Sample {
-                    at,
                     leader,
                     leo,
                     high_watermark,

@@ -1,0 +1,48 @@
+//! Finished runs with their logs.
+
+use isrlab_runner::{Cell, Run, RunRecord};
+use isrlab_sim::cluster::{ClusterSpec, RunSummary};
+use isrlab_sim::engine::SimTime;
+
+use super::incidents::Incident;
+use super::log::RunLog;
+use super::partition::PartitionHistory;
+
+/// One finished run, its log, and the views that several readers need.
+pub struct RunDetails {
+    pub record: RunRecord,
+    pub summary: RunSummary,
+    pub spec: ClusterSpec,
+    pub log: RunLog,
+    pub partitions: Vec<PartitionHistory>,
+    pub incidents: Vec<Incident>,
+    /// By fault: the start and end of each occurrence, in nanoseconds.
+    pub faults: Vec<Vec<(u64, u64)>>,
+}
+
+impl RunDetails {
+    pub fn new(cell: &Cell, Run { record, summary }: Run, log: RunLog) -> Self {
+        RunDetails {
+            partitions: log.partitions(summary.duration_ns),
+            incidents: log.incidents(&cell.spec, &summary),
+            faults: log.fault_periods(cell.spec.faults.len(), summary.duration_ns),
+            spec: cell.spec.clone(),
+            record,
+            summary,
+            log,
+        }
+    }
+}
+
+/// The runs of one seed under each profile, with samples. A sweep and a search have none.
+#[derive(Default)]
+pub struct Details {
+    pub runs: Vec<RunDetails>,
+}
+
+impl Details {
+    /// Returns the earliest time at which a log reached its limit.
+    pub fn cut_at(&self) -> Option<SimTime> {
+        self.runs.iter().filter_map(|run| run.log.cut_at).min()
+    }
+}

@@ -1,0 +1,336 @@
+//! Incidents: the periods in which clients were affected or leaders changed, with the reasons.
+//!
+//! The history checker finds waits and losses. The brokers report the reasons.
+//!
+//! An *episode* is a period in which one partition affected clients or changed its leader. An
+//! *incident* is a group of episodes that are close in time.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use isrlab_sim::cluster::{
+    BrokerChange, BrokerChangeKind, Change, ClusterSpec, Resource, RunSummary,
+};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::DELAY_THRESHOLD;
+use itertools::Itertools;
+
+use super::log::{BURST_GAP, RunLog};
+use super::partition::PartitionHistory;
+
+/// Episodes that are closer together than this form one incident.
+const INCIDENT_GAP_NS: u64 = 10_000_000_000;
+/// Events of a partition that are closer together than this form one episode.
+const EPISODE_GAP_NS: u64 = BURST_GAP.as_nanos();
+/// Broker events up to this long before an incident belong to it, because a session may take that long to expire.
+const LOOKBACK_NS: u64 = 30_000_000_000;
+/// The maximum number of incidents. The last one includes all later episodes, so totals are right.
+const INCIDENTS_MAX: usize = 20;
+const BUFFER_FULL: &str = "buffer.memory full";
+/// The start of a reason that ends with the name of a fault.
+pub const DURING_FAULT: &str = "during fault ";
+
+/// Time in nanoseconds, broker id, and the name of a [`BrokerChangeKind`].
+pub type BrokerEvent = (u64, i32, &'static str);
+
+/// Episodes that follow each other closely.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Incident {
+    /// The broker events that may have caused it.
+    pub events: Vec<BrokerEvent>,
+    /// Sorted by start time; never empty.
+    pub episodes: Vec<Episode>,
+}
+
+/// A period in which one partition had waits, errors, losses, duplicates, outages or elections. A
+/// gap of more than one second ends it.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Episode {
+    pub partition: String,
+    /// The leader at the start, then each new one; `None` for no leader.
+    pub leaders: Vec<Option<i32>>,
+    pub impact: Impact,
+}
+
+/// The effect of one or more episodes on clients. Times are nanoseconds.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Impact {
+    pub time: Range<u64>,
+    /// The longest uninterrupted time in which one partition could not commit.
+    pub unavailable_ns: u64,
+    /// The longest wait of a record; 0 if none was delayed.
+    pub wait_ns: u64,
+    /// The reasons for the unavailability and the waits, in the order in which they began.
+    pub reasons: Vec<String>,
+    /// Failed attempts to send a batch, by Kafka's name for the error.
+    pub errors: BTreeMap<&'static str, u64>,
+    /// The number of lost acknowledged records, by the name of the cause.
+    pub lost: BTreeMap<&'static str, u64>,
+    /// The number of records that were appended twice.
+    pub duplicated: u64,
+}
+
+impl Impact {
+    fn during(from: SimTime, until: SimTime) -> Self {
+        Impact {
+            time: from.as_nanos()..until.as_nanos(),
+            ..Impact::default()
+        }
+    }
+
+    fn add(&mut self, other: &Impact) {
+        self.time = self.time.start.min(other.time.start)..self.time.end.max(other.time.end);
+        self.unavailable_ns = self.unavailable_ns.max(other.unavailable_ns);
+        self.wait_ns = self.wait_ns.max(other.wait_ns);
+        other
+            .reasons
+            .iter()
+            .for_each(|reason| self.add_reason(reason));
+        other
+            .errors
+            .iter()
+            .for_each(|(name, count)| *self.errors.entry(name).or_default() += count);
+        other
+            .lost
+            .iter()
+            .for_each(|(cause, count)| *self.lost.entry(cause).or_default() += count);
+        self.duplicated += other.duplicated;
+    }
+
+    fn add_reason(&mut self, reason: &str) {
+        if !self.reasons.iter().any(|other| other == reason) {
+            self.reasons.push(reason.to_owned());
+        }
+    }
+
+    /// Combines the impacts of episodes.
+    pub fn of<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Impact {
+        let mut impacts = episodes.into_iter().map(|episode| &episode.impact);
+        let mut sum = impacts.next().cloned().unwrap_or_default();
+        impacts.for_each(|impact| sum.add(impact));
+        sum
+    }
+}
+
+impl RunLog {
+    /// Returns the events of each broker, from its first failure on.
+    pub fn broker_events(&self) -> Vec<BrokerEvent> {
+        use BrokerChangeKind::{Fenced, Paused, ShuttingDown, Stopped};
+        let (mut failed, mut events) = (BTreeSet::new(), Vec::new());
+        for (at, change) in &self.changes {
+            if let &Change::Broker(BrokerChange { broker, kind }) = change {
+                failed.extend(
+                    matches!(kind, Fenced | Paused | ShuttingDown | Stopped).then_some(broker),
+                );
+                events.extend(failed.contains(&broker).then_some((
+                    at.as_nanos(),
+                    broker,
+                    kind.name(),
+                )));
+            }
+        }
+        events
+    }
+
+    /// Returns the produce errors, waits, losses and duplicates of each partition.
+    fn impacts(&self, summary: &RunSummary) -> Vec<Vec<Impact>> {
+        let (findings, mut impacts) = (
+            &summary.history,
+            vec![Vec::new(); self.layout.partitions.len()],
+        );
+        for burst in &self.bursts {
+            impacts[burst.partition].extend(burst.error.map(|error| Impact {
+                errors: [(error, burst.count)].into(),
+                ..Impact::during(burst.from, burst.until)
+            }));
+        }
+        for stall in &findings.stalls {
+            let reasons = stall
+                .was_blocked
+                .then(|| BUFFER_FULL.to_owned())
+                .into_iter()
+                .collect();
+            let wait_ns = stall.wait_max.as_nanos();
+            impacts[stall.partition].push(Impact {
+                wait_ns,
+                reasons,
+                ..Impact::during(stall.from, stall.until)
+            });
+        }
+        for loss in &findings.losses {
+            let lost = [(loss.cause.name(), loss.records)].into();
+            impacts[loss.partition].push(Impact {
+                lost,
+                ..Impact::during(loss.at, loss.at)
+            });
+        }
+        for duplicate in &findings.duplicates {
+            impacts[duplicate.partition].push(Impact {
+                duplicated: duplicate.records,
+                ..Impact::during(duplicate.at, duplicate.at)
+            });
+        }
+        impacts
+    }
+
+    /// Combines the log of a finished run with the history checker's findings.
+    pub fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
+        let faults = self.fault_periods(spec.faults.len(), summary.duration_ns);
+        let partitions = self.partitions(summary.duration_ns);
+        let mut episodes = Vec::new();
+        for ((impacts, history), name) in self
+            .impacts(summary)
+            .into_iter()
+            .zip(&partitions)
+            .zip(&self.layout.partitions)
+        {
+            episodes.extend(episodes_of(&name.to_string(), history, impacts));
+        }
+        episodes
+            .iter_mut()
+            .for_each(|episode| explain(episode, spec, summary, &faults));
+        episodes.sort_by_key(|episode| episode.impact.time.start);
+        if let Some(last) = episodes.last_mut().filter(|_| self.cut_at.is_some()) {
+            last.impact.add_reason("event limit reached");
+        }
+        let (mut incidents, mut until): (Vec<Incident>, u64) = (Vec::new(), 0);
+        for episode in episodes {
+            let is_new = episode.impact.time.start > until + INCIDENT_GAP_NS
+                && incidents.len() < INCIDENTS_MAX;
+            if is_new || incidents.is_empty() {
+                incidents.push(Incident::default());
+            }
+            until = until.max(episode.impact.time.end);
+            incidents
+                .last_mut()
+                .expect("there is one now")
+                .episodes
+                .push(episode);
+        }
+        let (events, mut previous_end_ns) = (self.broker_events(), 0);
+        for incident in &mut incidents {
+            let time = Impact::of(&incident.episodes).time;
+            incident.events = events_of(&events, &time, previous_end_ns);
+            previous_end_ns = time.end;
+        }
+        incidents
+    }
+}
+
+/// Returns the first event of each kind for each broker involved in the incident during `time`.
+/// Events from before the end of the previous incident are ignored.
+fn events_of(all: &[BrokerEvent], time: &Range<u64>, previous_end_ns: u64) -> Vec<BrokerEvent> {
+    let begin = time.start.saturating_sub(LOOKBACK_NS).max(previous_end_ns);
+    let mut events: Vec<BrokerEvent> = Vec::new();
+    for &(at, broker, change) in all
+        .iter()
+        .filter(|(at, ..)| (begin..=time.end).contains(at))
+    {
+        // A broker that recovered before the incident is not involved.
+        if at < time.start && matches!(change, "unfenced" | "resumed") {
+            events.retain(|other| other.1 != broker);
+        } else if !events
+            .iter()
+            .any(|other| (other.1, other.2) == (broker, change))
+        {
+            events.push((at, broker, change));
+        }
+    }
+    events
+}
+
+/// Merges the impacts on one partition with its outages and elections.
+fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>) -> Vec<Episode> {
+    for outage in history.unwritable.chunk_by(|one, next| one.1 == next.0) {
+        let time = outage[0].0..outage[outage.len() - 1].1;
+        let unavailable_ns = time.end - time.start;
+        // Ignore reasons that lasted less than 1 % of the outage, such as a new leader learning of its election.
+        let significant = outage
+            .iter()
+            .filter(|(from, to, _)| (to - from) * 100 >= unavailable_ns);
+        let mut impact = Impact {
+            time,
+            unavailable_ns,
+            ..Impact::default()
+        };
+        significant.for_each(|(.., reason)| impact.add_reason(&reason.to_string()));
+        impacts.push(impact);
+    }
+    impacts.extend(history.leaders[1..].iter().map(|&(at, _)| Impact {
+        time: at..at,
+        ..Impact::default()
+    }));
+    impacts.sort_by_key(|impact| (impact.time.start, impact.wait_ns));
+    impacts.dedup_by(|next, impact| {
+        let is_close = next.time.start <= impact.time.end + EPISODE_GAP_NS;
+        if is_close {
+            impact.add(next);
+        }
+        is_close
+    });
+    let episode = |impact: Impact| {
+        let first = history
+            .leaders
+            .partition_point(|(at, _)| *at < impact.time.start)
+            .max(1)
+            - 1;
+        let leaders = history.leaders[first..]
+            .iter()
+            .take_while(|(at, _)| *at <= impact.time.end);
+        Episode {
+            partition: name.into(),
+            leaders: leaders.map(|it| it.1).collect(),
+            impact,
+        }
+    };
+    impacts.into_iter().map(episode).collect()
+}
+
+/// Adds a reason for a loss, and for a wait that is longer than the partition was unavailable.
+fn explain(
+    episode: &mut Episode,
+    spec: &ClusterSpec,
+    summary: &RunSummary,
+    faults: &[Vec<(u64, u64)>],
+) {
+    let impact = &mut episode.impact;
+    let threshold = DELAY_THRESHOLD.as_nanos();
+    let has_long_wait = impact.wait_ns > impact.unavailable_ns + threshold;
+    let has_only_loss =
+        !impact.lost.is_empty() && impact.wait_ns.max(impact.unavailable_ns) < threshold;
+    if has_long_wait && episode.leaders.len() > 1 {
+        impact.add_reason("producer waited for the old leader");
+    } else if has_only_loss
+        || has_long_wait && impact.reasons.iter().all(|reason| reason == BUFFER_FULL)
+    {
+        let overlaps =
+            |&(from, until): &(u64, u64)| from <= impact.time.end && impact.time.start <= until;
+        let active = spec
+            .faults
+            .iter()
+            .zip(faults)
+            .filter(|it| it.1.iter().any(overlaps));
+        let faults = active
+            .map(|it| format!("{DURING_FAULT}{}", it.0.name))
+            .collect_vec();
+        let full = summary.resources.iter().filter(|it| {
+            let time = it.first_full.zip(it.last_full);
+            has_long_wait && time.is_some_and(|it| overlaps(&(it.0.as_nanos(), it.1.as_nanos())))
+        });
+        let full = full
+            .rev()
+            .max_by_key(|it| it.full_ns)
+            .map(|it| match &it.resource {
+                disk @ Resource::Disk(_) => format!("while {disk} was saturated"),
+                other => format!("while {other} was full"),
+            });
+        // A full buffer or a brief election is an effect of the fault, so name only the fault.
+        if has_only_loss && !faults.is_empty() {
+            impact.reasons.clear();
+        }
+        impact.reasons.splice(0..0, full.into_iter().chain(faults));
+        impact.reasons.extend(
+            (has_long_wait && impact.reasons.is_empty()).then(|| "reason unknown".to_owned()),
+        );
+    }
+}

@@ -1,0 +1,196 @@
+//! The samples of mirrors, share groups, record timestamps and resources.
+
+use std::collections::BTreeMap;
+
+use isrlab_sim::cluster::clock::ClockSpec;
+use isrlab_sim::cluster::{BatchOutcome, FULL, LagSample, Resource, TimestampCheck, Utilisation};
+use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
+use itertools::Itertools;
+
+use super::downsampler::Downsampler;
+
+const LAGS_MAX: usize = 16;
+const TIMESTAMPS_MAX: usize = 6;
+/// In a shorter interval, a single response looks like a full resource.
+const INTERVAL_NS_MIN: u64 = 1_000_000_000;
+
+/// The series that are not about replicas. Times are nanoseconds.
+#[derive(Default)]
+pub struct Series {
+    /// The first 16 mirrors and share groups.
+    pub lags: Vec<LagSeries>,
+    /// The first 6 partitions with checked timestamps, by index.
+    pub timestamps: BTreeMap<usize, TimestampSeries>,
+    /// In the order in which each sampling time reports the resources.
+    resources: Vec<UtilisationSeries>,
+    /// The time of the latest sample of a resource, and its index.
+    latest: (u64, usize),
+    /// Utilisation is averaged over this time, rounded up to seconds.
+    pub(super) interval_ns: u64,
+    /// The number of points that a series keeps.
+    pub(super) points_max: usize,
+}
+
+/// The lag of one mirror or share group.
+pub struct LagSeries {
+    pub actor: String,
+    pub partition: usize,
+    /// By the name of the rule. Downsampling keeps the largest backlog, overestimate and underestimate.
+    pub rules: BTreeMap<String, Downsampler<LagPoint, 3>>,
+}
+
+/// Lags in records.
+pub struct LagPoint {
+    pub at_ns: u64,
+    pub true_lag: i64,
+    pub reported: Option<i64>,
+}
+
+/// The records of one partition.
+pub struct TimestampSeries {
+    /// Downsampling keeps the largest error in each direction, and a rejected record.
+    pub points: Downsampler<TimestampPoint, 3>,
+    /// The number of rejected records before downsampling.
+    pub rejected: u64,
+}
+
+/// One record.
+pub struct TimestampPoint {
+    pub created_ns: u64,
+    /// The timestamp as stored, or as sent if it was rejected, minus the true time. `None` without a timestamp.
+    pub error_ms: Option<i64>,
+    pub is_rejected: bool,
+}
+
+/// The utilisation of one resource over time.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UtilisationSeries {
+    pub resource: Resource,
+    /// The end of each interval in nanoseconds, and the mean share of the capacity that was used in it.
+    pub points: Vec<(u64, f64)>,
+    /// The sum and the number of the samples in the last interval.
+    last: (f64, f64),
+}
+
+impl UtilisationSeries {
+    /// Returns the intervals in which the resource was at least 90 % used, in nanoseconds.
+    pub fn full_spans(&self) -> Vec<(u64, u64)> {
+        let starts = [0].into_iter().chain(self.points.iter().map(|it| it.0));
+        let full = starts.zip(&self.points).filter(|(_, it)| it.1 >= FULL);
+        full.map(|(from, it)| (from, it.0))
+            .coalesce(|one, next| {
+                if one.1 == next.0 {
+                    Ok((one.0, next.1))
+                } else {
+                    Err((one, next))
+                }
+            })
+            .collect()
+    }
+}
+
+impl Series {
+    pub(super) fn add_lag(&mut self, at_ns: u64, sample: &LagSample<'_>) {
+        let &LagSample {
+            actor,
+            partition,
+            truth,
+            reported,
+            ..
+        } = sample;
+        if self.lags.len() < LAGS_MAX && self.lags.iter().all(|it| it.actor != actor) {
+            self.lags.push(LagSeries {
+                actor: actor.into(),
+                partition,
+                rules: BTreeMap::new(),
+            });
+        }
+        if let Some(lag) = self.lags.iter_mut().find(|it| it.actor == actor) {
+            let points = lag
+                .rules
+                .entry(sample.rule.into())
+                .or_insert_with(|| Downsampler::new(self.points_max));
+            let error = reported.map(|reported| (reported - truth) as f64);
+            points.push([Some(truth as f64), error, error.map(|it| -it)], || {
+                LagPoint {
+                    at_ns,
+                    true_lag: truth,
+                    reported,
+                }
+            });
+        }
+    }
+
+    pub(super) fn add_timestamps(&mut self, check: &TimestampCheck<'_>) {
+        let empty = TimestampSeries {
+            points: Downsampler::new(self.points_max),
+            rejected: 0,
+        };
+        let series = self.timestamps.entry(check.partition).or_insert(empty);
+        for (record, &created) in check.batch.records.iter().zip(check.created) {
+            let error = |timestamp: i64| {
+                (timestamp != NO_TIMESTAMP)
+                    .then(|| timestamp.saturating_sub(ClockSpec::default().read_ms(created)))
+            };
+            let (error_ms, is_rejected) = match check.outcome {
+                BatchOutcome::Appended(stored) => (error(stored.timestamp(record)), false),
+                BatchOutcome::Rejected(_) => (error(record.timestamp), true),
+            };
+            series.rejected += u64::from(is_rejected);
+            let score = error_ms.or(error(record.timestamp)).map(|ms| ms as f64);
+            let scores = [score, score.map(|ms| -ms), is_rejected.then_some(1.0)];
+            series.points.push(scores, || TimestampPoint {
+                created_ns: created.as_nanos(),
+                error_ms,
+                is_rejected,
+            });
+        }
+        if self.timestamps.len() > TIMESTAMPS_MAX {
+            self.timestamps.pop_last();
+        }
+    }
+
+    /// A sample covers the time before `end_ns`, which must not be 0.
+    pub(super) fn add_utilisation(&mut self, end_ns: u64, sample: &Utilisation<'_>) {
+        let index = if self.latest.0 == end_ns {
+            self.latest.1 + 1
+        } else {
+            0
+        };
+        self.latest = (end_ns, index);
+        if index == self.resources.len() {
+            self.resources.push(UtilisationSeries {
+                resource: sample.resource.clone(),
+                points: Vec::new(),
+                last: (0.0, 0.0),
+            });
+        }
+        let UtilisationSeries { points, last, .. } = &mut self.resources[index];
+        let interval =
+            |ns: u64| ns.div_ceil(self.interval_ns.max(1).next_multiple_of(INTERVAL_NS_MIN));
+        *last = match points.pop_if(|point| interval(point.0) == interval(end_ns)) {
+            Some(_) => (last.0 + sample.share, last.1 + 1.0),
+            None => (sample.share, 1.0),
+        };
+        points.push((end_ns, last.0 / last.1));
+    }
+
+    /// Returns the resources that can have a limit, the fullest first.
+    pub fn utilisation(&self) -> Vec<&UtilisationSeries> {
+        // The high power ranks a short time at the limit above a long time at half of it.
+        let ranked = self.resources.iter().map(|series| {
+            (
+                series
+                    .points
+                    .iter()
+                    .map(|it| libm::pow(it.1, 8.0))
+                    .sum::<f64>(),
+                series,
+            )
+        });
+        ranked
+            .sorted_by(|a, b| b.0.total_cmp(&a.0))
+            .map(|it| it.1)
+            .collect()
+    }
+}

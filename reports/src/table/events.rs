@@ -1,0 +1,98 @@
+//! `events.csv`. Its columns and its reference follow from the definition of [`Change`].
+
+use std::sync::LazyLock;
+
+use isrlab_sim::cluster::Change;
+use itertools::Itertools;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::format::{Millis, Place, Table, columns, doc, schema};
+
+/// One row is one change of a partition, a broker or a fault. Each field of [an event](#events) is a further column,
+/// which is empty for the other events. Lists are written as `1;2;3`. In pandas,
+/// `events.query("event == 'election'").dropna(axis=1, how="all")` is the table of elections.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "events")]
+pub struct EventRow<'a> {
+    /// Virtual time of the change.
+    time_ms: Option<Millis>,
+    /// The name of the event, followed by its `kind` if it has one: `election`, `isr-shrink`, `broker-fenced`.
+    event: String,
+    /// The topic, if the event is about a partition.
+    topic: Option<&'a str>,
+    /// The partition of the topic, from 0.
+    partition: Option<usize>,
+    #[schemars(skip)]
+    fields: Vec<String>,
+}
+
+/// The fields of all events, except those that [`EventRow`] has.
+static FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let names = kinds()
+        .into_iter()
+        .flat_map(|kind| kind.columns)
+        .map(|column| column.0);
+    names
+        .filter(|name| name != "partition" && name != "kind")
+        .unique()
+        .collect()
+});
+
+/// Describes each variant of [`Change`].
+pub fn kinds() -> Vec<Table> {
+    let schema = schema::<Change>();
+    let variants = schema["oneOf"].as_array().into_iter().flatten();
+    Vec::from_iter(variants.filter_map(|variant| {
+        let (name, content) = variant["properties"].as_object()?.iter().next()?;
+        let doc = format!("{} {}", doc(content), doc(variant))
+            .trim()
+            .to_owned();
+        Some(Table {
+            name: name.clone(),
+            doc,
+            columns: columns(content),
+        })
+    }))
+}
+
+impl<'a> EventRow<'a> {
+    pub fn table() -> Table {
+        let mut table = Table::of::<Self>();
+        table
+            .columns
+            .extend(FIELDS.iter().map(|name| (name.clone(), String::new())));
+        table
+    }
+
+    /// `fields` is the content of a serialised [`Change`] with this `name`.
+    pub fn new(
+        time_ms: Option<Millis>,
+        place: Option<Place<'a>>,
+        name: &str,
+        fields: &Value,
+    ) -> Self {
+        EventRow {
+            time_ms,
+            event: [name].into_iter().chain(fields["kind"].as_str()).join("-"),
+            topic: place.map(|it| it.topic),
+            partition: place.map(|it| it.partition),
+            fields: FIELDS.iter().map(|name| text(&fields[name])).collect(),
+        }
+    }
+}
+
+/// Formats a value as one field.
+pub fn text(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(text).join(";"),
+        Value::Object(fields) => fields
+            .iter()
+            .map(|(name, value)| format!("{name}={}", text(value)))
+            .join(" "),
+        other => other.to_string(),
+    }
+}

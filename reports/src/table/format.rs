@@ -1,0 +1,164 @@
+//! The format of tables and of their values.
+
+use std::fmt::{self, Display};
+use std::io::Write;
+
+use isrlab_sim::engine::SimTime;
+use schemars::JsonSchema;
+use schemars::generate::SchemaSettings;
+use serde::{Serialize, Serializer};
+use serde_json::Value;
+
+/// A name and its documentation.
+pub type Column = (String, String);
+
+/// The definition of a table, without the identity.
+pub struct Table {
+    /// The file stem.
+    pub name: String,
+    pub doc: String,
+    pub columns: Vec<Column>,
+}
+
+impl Table {
+    pub fn of<Row: JsonSchema>() -> Self {
+        let schema = schema::<Row>();
+        Table {
+            name: Row::schema_name().into(),
+            doc: doc(&schema),
+            columns: columns(&schema),
+        }
+    }
+
+    pub fn header<'a>(&'a self, identity: &'a [Column]) -> Vec<&'a String> {
+        identity
+            .iter()
+            .chain(&self.columns)
+            .map(|column| &column.0)
+            .collect()
+    }
+}
+
+pub fn schema<T: JsonSchema>() -> Value {
+    let settings = SchemaSettings::default()
+        .for_serialize()
+        .with(|it| it.inline_subschemas = true);
+    settings
+        .into_generator()
+        .into_root_schema_for::<T>()
+        .to_value()
+}
+
+pub fn doc(schema: &Value) -> String {
+    schema["description"]
+        .as_str()
+        .unwrap_or("")
+        .replace('\n', " ")
+}
+
+/// Returns the fields of a struct in the order of their declaration. Those that may be skipped come last.
+pub fn columns(schema: &Value) -> Vec<Column> {
+    let fields = schema["properties"].as_object().into_iter().flatten();
+    let mut columns = Vec::from_iter(fields.map(|(name, field)| (name.clone(), doc(field))));
+    let required = schema["required"].as_array().into_iter().flatten();
+    columns.sort_by_key(|(name, _)| required.clone().take_while(|it| *it != name).count());
+    columns
+}
+
+/// Writes the format of RFC 4180. Nested structs, tuples and lists are flattened.
+pub fn writer<W: Write>(target: W) -> csv::Writer<W> {
+    csv::WriterBuilder::new()
+        .has_headers(false)
+        .terminator(csv::Terminator::CRLF)
+        .buffer_capacity(32 * 1024)
+        .from_writer(target)
+}
+
+// Rows flatten it only in their schema, because `csv` flattens structs itself and rejects `serde(flatten)`.
+#[derive(Clone, Copy, Serialize, JsonSchema)]
+pub struct Place<'a> {
+    /// The topic.
+    pub topic: &'a str,
+    /// The partition of the topic, from 0.
+    pub partition: usize,
+}
+
+/// Nanoseconds, written as milliseconds with six decimals.
+#[derive(Clone, Copy, JsonSchema)]
+pub struct Millis(pub u64);
+
+impl Display for Millis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{:06}", self.0 / 1_000_000, self.0 % 1_000_000)
+    }
+}
+
+/// A statistic, written with at most nine significant digits so that it is the same on every machine.
+#[derive(Clone, Copy, JsonSchema)]
+pub struct Digits(pub f64);
+
+impl Display for Digits {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0 == 0.0 || !self.0.is_finite() {
+            return f.write_str("0");
+        }
+        let rounded: f64 = format!("{:.8e}", self.0).parse().map_err(|_| fmt::Error)?;
+        write!(f, "{rounded}")
+    }
+}
+
+impl From<SimTime> for Millis {
+    fn from(time: SimTime) -> Self {
+        Millis(time.as_nanos())
+    }
+}
+
+impl Serialize for Millis {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl Serialize for Digits {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn special_characters_are_quoted() {
+        let mut rows = writer(Vec::new());
+        rows.serialize(["plain", "a,b", "say \"hi\"", "two\nlines", "日本", ""])
+            .unwrap();
+        assert_eq!(
+            String::from_utf8(rows.into_inner().unwrap()).unwrap(),
+            "plain,\"a,b\",\"say \"\"hi\"\"\",\"two\nlines\",日本,\r\n"
+        );
+    }
+
+    #[test]
+    fn milliseconds_keep_every_nanosecond() {
+        assert_eq!(Millis(20_030_000_000).to_string(), "20030.000000");
+        assert_eq!(Millis(1).to_string(), "0.000001");
+        assert_eq!(Millis(u64::MAX).to_string(), "18446744073709.551615");
+    }
+
+    #[test]
+    fn statistics_have_nine_digits() {
+        for (value, wanted) in [
+            (0.0, "0"),
+            (-0.0, "0"),
+            (0.1 + 0.2, "0.3"),
+            (1.0 / 3.0, "0.333333333"),
+            (123_456_789_012.0, "123456789000"),
+            (-2.5, "-2.5"),
+            (20_030.0, "20030"),
+        ] {
+            assert_eq!(Digits(value).to_string(), wanted);
+        }
+    }
+}

@@ -1,0 +1,429 @@
+//! The tables of one run. Rows are written as their events arrive, so no limit cuts them short.
+
+use isrlab_runner::{Cell, RunError};
+use isrlab_sim::cluster::clock::ClockSpec;
+use isrlab_sim::cluster::{BatchOutcome, Change, ClusterSpec, Event, LagParts, TimestampCheck};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
+use itertools::Itertools;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::json;
+
+use super::events::EventRow;
+use super::format::{Digits, Millis, Place, Table};
+use crate::run_log::{Impact, RunDetails};
+
+/// Returns the tables of a run. `any` tests whether a cluster of the plan has a feature.
+pub fn tables(any: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Table> {
+    let mut tables = vec![
+        Table::of::<OverviewRow>(),
+        Table::of::<IncidentRow>(),
+        EventRow::table(),
+        Table::of::<IsrRow<'_>>(),
+        Table::of::<TimelineRow<'_>>(),
+    ];
+    tables.extend(
+        any(|spec| spec.topics.iter().any(|it| it.timestamps.is_some()))
+            .then(Table::of::<TimestampRow<'_>>),
+    );
+    tables.extend(
+        any(|spec| spec.lag.mirrors.len() + spec.lag.share_groups.len() > 0)
+            .then(Table::of::<LagRow<'_>>),
+    );
+    tables.extend(any(ClusterSpec::has_shared_limits).then(Table::of::<UtilisationRow>));
+    tables
+}
+
+/// One row is all clients and partitions in one interval. A run has at most 300 rows. `overview.svg` draws them.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "overview")]
+struct OverviewRow {
+    /// Virtual time at which the interval begins.
+    time_ms: Millis,
+    /// The length of the interval.
+    length_ms: Millis,
+    /// Records that applications passed to producers.
+    records_offered: u64,
+    /// Records that were acknowledged.
+    records_acked: u64,
+    /// Records that failed.
+    records_failed: u64,
+    /// Acknowledged records, at the time of the election or fault that lost them.
+    records_lost: u64,
+    /// Records that consumers received.
+    records_read: u64,
+    /// Mean wait of the records that were offered in the interval, whatever their outcome.
+    produce_wait_mean_ms: Option<Millis>,
+    /// The longest wait of these records.
+    produce_wait_max_ms: Option<Millis>,
+    /// Highest number of under-replicated partitions.
+    under_replicated_partitions: u32,
+    /// Highest number of partitions without a leader.
+    offline_partitions: u32,
+    /// Highest number of partitions that a failure kept from committing.
+    unavailable_partitions: u32,
+}
+
+/// One row is one incident: a period in which records waited, failed or were lost, or leaders changed. An incident
+/// ends after 10 quiet seconds. A run has at most 20 rows: the last one also covers all later incidents.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "incidents")]
+struct IncidentRow {
+    /// Virtual time at which it began.
+    from_ms: Millis,
+    /// Virtual time at which it ended.
+    until_ms: Millis,
+    /// The ids of the brokers that stopped, paused or were fenced.
+    brokers: String,
+    /// Number of partitions that it affected.
+    partitions: usize,
+    /// The longest time for which one of these partitions could not commit.
+    unavailable_max_ms: Millis,
+    /// The longest wait of a record; 0 if none waited for more than a second.
+    produce_wait_max_ms: Millis,
+    /// The reasons for the unavailability and the waits. With `event limit reached`, the run had too many changes to
+    /// keep in memory, and its later outages, elections and errors may be missing.
+    reasons: String,
+    /// Failed attempts to send a batch to these partitions.
+    produce_errors: u64,
+    /// Kafka's names for these errors.
+    produce_error_names: String,
+    /// Acknowledged records that are not in the final log.
+    records_lost: u64,
+    /// The causes of the losses, such as `unclean-election` or a defect of Kafka.
+    loss_causes: String,
+    /// Records that were appended twice.
+    records_duplicated: u64,
+}
+
+/// One row is one replica that left an ISR or joined it. A check that removes two replicas writes two rows.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "isr_changes")]
+pub struct IsrRow<'a> {
+    /// Virtual time of the change.
+    pub time_ms: Option<Millis>,
+    #[schemars(flatten)]
+    pub place: Place<'a>,
+    /// `shrink`: the replica left. `expand`: it joined.
+    pub change: &'a str,
+    /// The broker id of the replica that left or joined.
+    pub replica: i32,
+    /// The ISR before the change, such as `1;2;3`, in the order of the assignment.
+    pub old_isr: String,
+    /// The ISR after the change.
+    pub new_isr: String,
+    /// `lag-time`: not caught up for longer than `replica.lag.time.max.ms`. `lag-messages`: more than
+    /// `replica.lag.max.messages` behind. `rule`: a custom ISR rule removed it. `fetch`: a fetch showed that it may
+    /// join. `controller`: the controller decided it.
+    pub cause: &'a str,
+    /// The leader's log end offset.
+    pub leo: Option<i64>,
+    /// The high watermark after the change.
+    pub hw: Option<i64>,
+    /// The replica's log end offset as the leader knows it. Empty if the leader does not know it.
+    pub replica_leo: Option<i64>,
+    /// Time since the replica was last caught up, as the leader knows it. For `max-messages`: since its last fetch.
+    /// Empty if it has never been caught up under this leader.
+    pub since_caught_up_ms: Option<i64>,
+    /// `leader`, or the controller's operation, such as `fence`, `unfence`, `register`, `shutdown` or `reassign`.
+    pub by: String,
+    /// Always `confirmed` in a simulation. `isrlab logs` also has
+    /// [`written`, `proposed` and `refused`](../guides/logs.md#isr-changes).
+    pub status: String,
+}
+
+/// One row is one replica of one partition, the leader included, every `sample.every`.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "timeline")]
+struct TimelineRow<'a> {
+    /// Virtual time of the sample. Events at exactly that time come after it.
+    time_ms: &'a str,
+    #[schemars(flatten)]
+    place: Place<'a>,
+    /// The leader's broker id; −1 if there is none.
+    leader: i32,
+    /// The leader's log end offset.
+    leo: i64,
+    /// The leader's high watermark.
+    hw: i64,
+    /// Number of ISR members, the leader included.
+    isr_size: usize,
+    /// The broker id of the replica that the following columns describe.
+    replica: i32,
+    /// The end offset of the replica's own log.
+    replica_leo: i64,
+    /// The replica's log end offset as the leader knows it. Empty if the leader does not know it.
+    replica_known_leo: Option<i64>,
+    /// Records that the leader has and the replica does not.
+    lag_messages: i64,
+    /// Time since the replica was last caught up, as the leader knows it; 0 for the leader. Empty if it has never
+    /// been caught up under this leader.
+    lag_ms: Option<i64>,
+    /// Whether the replica is in the ISR: `true` or `false`.
+    in_isr: bool,
+}
+
+/// One row is one record of a batch whose timestamps a leader checked. Clocks and timestamps are milliseconds
+/// since 1970. Only scenarios with a timestamp policy for a topic have this file.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "timestamps")]
+struct TimestampRow<'a> {
+    /// Virtual time at which the leader handled the batch.
+    time_ms: Millis,
+    #[schemars(flatten)]
+    place: Place<'a>,
+    /// The record's offset. Empty if its batch was rejected.
+    offset: Option<i64>,
+    /// The topic's timestamp rules, `message.timestamp.type` and limits.
+    policy: &'a str,
+    /// When the record was created, by a correct clock.
+    made_ms: i64,
+    /// The time on the leader's clock.
+    broker_clock_ms: i64,
+    /// The timestamp that the producer sent. Empty for none (−1).
+    sent_ms: Option<i64>,
+    /// The timestamp that a consumer reads. Empty if none was stored.
+    stored_ms: Option<i64>,
+    /// A batch is `appended` or `rejected` as a whole, including its valid records.
+    outcome: &'a str,
+    /// Kafka's name for the error in the response. Empty if there was none.
+    error: Option<&'a str>,
+    /// Why this record is invalid: `out-of-range`, `marked-log-append-time` or `negative`. Empty if it is valid.
+    fault: Option<&'a str>,
+}
+
+/// One row is the lag of one mirror by one rule, or of one share group, every `sample.every`. Only scenarios with
+/// mirrors or share groups have this file.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "lag")]
+struct LagRow<'a> {
+    /// Virtual time of the sample.
+    time_ms: Millis,
+    #[schemars(flatten)]
+    place: Place<'a>,
+    /// The mirror or share group that reads the partition.
+    actor: &'a str,
+    /// The rule that computes the lag.
+    rule: &'a str,
+    /// The reported lag. Empty if unknown.
+    reported_records: Option<i64>,
+    /// Records still to be replicated or delivered.
+    true_records: i64,
+    /// Reported minus true lag. Empty if unknown.
+    error_records: Option<i64>,
+    /// Age of the end offset that the rule uses. Empty if it has none.
+    end_age_ms: Option<i64>,
+    /// Age of the progress that the rule uses: a mirror's last callback, or a share group's last summary. Empty if
+    /// it has none.
+    progress_age_ms: Option<i64>,
+    /// `exact`; `stale` if the lag differs only because its inputs are old; `wrong`; or `unknown`.
+    accuracy: &'a str,
+    /// Records copied, accepted or rejected since time 0.
+    processed_records: u64,
+    /// The start offset in the group coordinator's last response. Empty if there is none, and for a mirror.
+    start_offset: Option<i64>,
+}
+
+/// One row is one network card, disk or link between racks since the previous sample. Samples come every
+/// `sample.every`, or about 300 times if that is more often (but then at most once a second). Only scenarios whose
+/// machines have limits have this file. `overview.svg` draws the fullest resources.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "utilisation")]
+struct UtilisationRow {
+    /// Virtual time of the sample.
+    time_ms: Millis,
+    /// The resource, such as `the inbound network of broker 3`.
+    resource: String,
+    /// Mean rate since the previous sample.
+    used_bytes_per_s: u64,
+    /// The capacity. A fault can lower it. Empty while there is no limit.
+    capacity_bytes_per_s: Option<u64>,
+    /// The part of the capacity that was used, from 0 to 1.
+    used_share: Digits,
+}
+
+/// Adds each row to the table of its type.
+pub trait Rows {
+    fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError>;
+}
+
+pub fn write_event(
+    rows: &mut impl Rows,
+    cell: &Cell,
+    at: SimTime,
+    event: &Event<'_>,
+) -> Result<(), RunError> {
+    let time_ms = Millis::from(at);
+    let place = |index: usize| {
+        let name = &cell.layout.partitions[index];
+        Place {
+            topic: &name.topic,
+            partition: name.number,
+        }
+    };
+    let known = |offset: i64| (offset >= 0).then_some(offset);
+    match event {
+        Event::Change(change) => {
+            for (name, fields) in json!(change).as_object_mut().into_iter().flatten() {
+                if let Some(fault) = fields["fault"].as_u64() {
+                    fields["fault"] = json!(cell.spec.faults[fault as usize].name);
+                }
+                let place = fields["partition"]
+                    .as_u64()
+                    .map(|index| place(index as usize));
+                rows.push(EventRow::new(Some(time_ms), place, name, fields))?;
+            }
+            let Change::Isr(change) = change else {
+                return Ok(());
+            };
+            change.replicas.iter().try_for_each(|replica| {
+                rows.push(IsrRow {
+                    time_ms: Some(time_ms),
+                    place: place(change.partition),
+                    change: change.kind.name(),
+                    replica: replica.broker,
+                    old_isr: change.old_isr.iter().join(";"),
+                    new_isr: change.new_isr.iter().join(";"),
+                    cause: replica.cause.name(),
+                    leo: change.leo,
+                    hw: change.high_watermark,
+                    replica_leo: replica.known_leo,
+                    since_caught_up_ms: replica.since_caught_up_ms,
+                    by: change.by.name().into(),
+                    status: "confirmed".into(),
+                })
+            })
+        }
+        Event::Sample(sample) => {
+            let time_ms = &time_ms.to_string();
+            let mut assigned = sample.replicas.iter().filter(|it| it.is_assigned);
+            assigned.try_for_each(|replica| {
+                rows.push(TimelineRow {
+                    time_ms,
+                    place: place(sample.partition),
+                    leader: sample.leader,
+                    leo: sample.leo,
+                    hw: sample.high_watermark,
+                    isr_size: sample.isr_size,
+                    replica: replica.broker,
+                    replica_leo: replica.leo,
+                    replica_known_leo: known(replica.known_leo),
+                    lag_messages: replica.lag_messages,
+                    lag_ms: replica.lag_ms,
+                    in_isr: replica.in_isr,
+                })
+            })
+        }
+        Event::Lag(lag) => rows.push(LagRow {
+            time_ms,
+            place: place(lag.partition),
+            actor: lag.actor,
+            rule: lag.rule,
+            reported_records: lag.reported,
+            true_records: lag.truth,
+            error_records: lag.reported.map(|reported| reported - lag.truth),
+            end_age_ms: lag.end_age_ms,
+            progress_age_ms: lag.progress_age_ms,
+            accuracy: lag.accuracy().name(),
+            processed_records: lag.processed,
+            start_offset: match lag.parts {
+                LagParts::Share { described, .. } => {
+                    described.and_then(|it| known(it.start_offset))
+                }
+                LagParts::Mirror { .. } => None,
+            },
+        }),
+        Event::Utilisation(used) => rows.push(UtilisationRow {
+            time_ms,
+            resource: used.resource.to_string(),
+            used_bytes_per_s: used.bytes_per_s.round() as u64,
+            capacity_bytes_per_s: used.capacity,
+            used_share: Digits(used.share),
+        }),
+        Event::Timestamps(check) => write_timestamps(rows, time_ms, place(check.partition), check),
+        _ => Ok(()),
+    }
+}
+
+fn write_timestamps(
+    rows: &mut impl Rows,
+    time_ms: Millis,
+    place: Place<'_>,
+    check: &TimestampCheck<'_>,
+) -> Result<(), RunError> {
+    let (outcome, stored, error) = match check.outcome {
+        BatchOutcome::Appended(stored) => ("appended", Some(stored), None),
+        BatchOutcome::Rejected(error) => ("rejected", None, Some(error)),
+    };
+    let policy = &check.policy.to_string();
+    let if_set = |timestamp: i64| (timestamp != NO_TIMESTAMP).then_some(timestamp);
+    for (index, record) in check.batch.records.iter().enumerate() {
+        let invalid = error.and_then(|error| error.records.iter().find(|it| it.index == index));
+        rows.push(TimestampRow {
+            time_ms,
+            place,
+            offset: stored.map(|it| it.base_offset + index as i64),
+            policy,
+            made_ms: ClockSpec::default().read_ms(check.created[index]),
+            broker_clock_ms: check.broker_clock,
+            sent_ms: if_set(record.timestamp),
+            stored_ms: stored.and_then(|it| if_set(it.timestamp(record))),
+            outcome,
+            error: error.map(|it| it.produce_error().name()),
+            fault: invalid.map(|it| match it.fault {
+                RecordFault::OutOfRange => "out-of-range",
+                RecordFault::MarkedLogAppendTime => "marked-log-append-time",
+                RecordFault::Negative => "negative",
+            }),
+        })?;
+    }
+    Ok(())
+}
+
+/// Writes the rows that need the whole run.
+pub fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
+    for (time, it) in run.summary.history.overview.iter() {
+        rows.push(OverviewRow {
+            time_ms: Millis(time.start),
+            length_ms: Millis(time.end - time.start),
+            records_offered: it.offered,
+            records_acked: it.acknowledged,
+            records_failed: it.failed,
+            records_lost: it.lost,
+            records_read: it.read,
+            produce_wait_mean_ms: it.wait_mean().map(|wait| Millis(wait.as_nanos())),
+            produce_wait_max_ms: (it.offered > 0).then(|| Millis(it.wait_max.as_nanos())),
+            under_replicated_partitions: it.partitions.under_replicated,
+            offline_partitions: it.partitions.offline,
+            unavailable_partitions: it.partitions.unavailable,
+        })?;
+    }
+    run.incidents.iter().try_for_each(|incident| {
+        let impact = Impact::of(&incident.episodes);
+        rows.push(IncidentRow {
+            from_ms: Millis(impact.time.start),
+            until_ms: Millis(impact.time.end),
+            brokers: incident
+                .events
+                .iter()
+                .map(|it| it.1)
+                .sorted()
+                .dedup()
+                .join(";"),
+            partitions: incident
+                .episodes
+                .iter()
+                .unique_by(|it| &it.partition)
+                .count(),
+            unavailable_max_ms: Millis(impact.unavailable_ns),
+            produce_wait_max_ms: Millis(impact.wait_ns),
+            reasons: impact.reasons.join(";"),
+            produce_errors: impact.errors.values().sum(),
+            produce_error_names: impact.errors.keys().join(";"),
+            records_lost: impact.lost.values().sum(),
+            loss_causes: impact.lost.keys().join(";"),
+            records_duplicated: impact.duplicated,
+        })
+    })
+}
