@@ -112,6 +112,7 @@ fn replay() {
             "checks",
             "search",
             "folder",
+            "event_limit_reached_ns",
         ],
     );
     let cell = &json["cells"][0];
