@@ -67,12 +67,6 @@ impl Story {
             RunError::refused(format!("the run does not have the finding {finding}"))
         })?;
         let violation = check.violation.as_deref();
-        let wait = violation
-            .is_none()
-            .then(|| longest_wait(&spec, scenario.seed(), simulate))
-            .flatten();
-        let partition = (violation.map(|violation| violation.partition.as_str()))
-            .or(wait.as_ref().map(|episode| episode.partition.as_str()));
         let mut log = RunLog::new(Layout::of(&spec).into()).with_samples(spec.duration, 1);
         let summary = simulate(&spec, scenario.seed(), &mut log)
             .ok_or_else(|| RunError::refused("the run did not finish"))?;
@@ -82,7 +76,15 @@ impl Story {
             faults: &scenario.file().faults,
             summary: &summary,
         };
-        let partition = partition.unwrap_or_default();
+        // A failed expectation names no partition, so the story follows the longest wait.
+        let incidents = log.incidents(&spec, &summary).into_iter();
+        let wait = incidents
+            .flat_map(|incident| incident.episodes)
+            .filter(|episode| episode.impact.wait_ns > 0)
+            .max_by_key(|episode| episode.impact.wait_ns);
+        let partition = (violation.map(|violation| violation.partition.as_str()))
+            .or(wait.as_ref().map(|episode| episode.partition.as_str()))
+            .unwrap_or_default();
         let steps = steps_to(run, check, partition);
         let (moments, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
         let (headline, ending) = match violation {
@@ -124,20 +126,25 @@ fn index_of(run: LoggedRun<'_>, partition: &str) -> usize {
 
 /// Returns the steps of a partition that lead to a failed check.
 pub(crate) fn steps_to(run: LoggedRun<'_>, check: &Check, partition: &str) -> Vec<Step> {
-    // A partition that does not recover fails until the end.
-    let violation = check
+    let (partition, end) = (
+        index_of(run, partition),
+        SimTime::from_nanos(run.summary.duration_ns),
+    );
+    let last = match check
         .violation
         .as_ref()
-        .filter(|_| check.name != Property::Recovers.name());
-    let at = SimTime::from_nanos(violation.map_or(run.summary.duration_ns, |it| it.at_ns));
-    let partition = index_of(run, partition);
-    // A loss is complete when a broker leads without the records.
-    let takeover = run.log.changes.iter().find(|(time, change)| {
-        check.name == Property::AcknowledgedIsKept.name()
-            && *time >= at
-            && matches!(change, Change::Role(it) if it.leads && it.partition == partition)
-    });
-    let until = takeover.map_or(at, |it| it.0) + SENTENCE_WINDOW;
+        .map(|it| SimTime::from_nanos(it.at_ns))
+    {
+        // A loss is complete when a broker leads without the records.
+        Some(at) if check.name == Property::AcknowledgedIsKept.name() => {
+            let mut later = run.log.changes.iter().filter(|it| it.0 >= at);
+            let takeover = later.find(|it| matches!(it.1, Change::Role(role) if role.leads && role.partition == partition));
+            takeover.map_or(end, |it| it.0)
+        }
+        Some(at) if check.name != Property::Recovers.name() => at,
+        _ => end,
+    };
+    let until = last + SENTENCE_WINDOW;
     explain(run, Some(Focus { partition, until }))
 }
 
@@ -193,16 +200,6 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
             check.explanation()
         ),
     )
-}
-
-/// Returns the episode in which a record waited longest; `None` if no record was delayed.
-fn longest_wait(spec: &ClusterSpec, seed: u64, simulate: Simulate) -> Option<Episode> {
-    let mut log = RunLog::new(Layout::of(spec).into());
-    let summary = simulate(spec, seed, &mut log)?;
-    let incidents = log.incidents(spec, &summary);
-    (incidents.into_iter().flat_map(|incident| incident.episodes))
-        .filter(|episode| episode.impact.wait_ns > 0)
-        .max_by_key(|episode| episode.impact.wait_ns)
 }
 
 fn describe_expectation(

@@ -9,6 +9,7 @@ mod folders;
 mod fuzz;
 mod lag;
 mod logs;
+mod narrator;
 mod parts;
 mod results;
 mod sweep;
