@@ -15,8 +15,11 @@ impl Observer for IsrLog {
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         if let Event::Change(Change::Isr(change)) = event {
             for replica in &change.replicas {
-                let (broker, cause) = (replica.broker, replica.cause.name());
-                println!("{}: {:?}, broker {broker}, cause {cause}", at, change.kind);
+                let (broker, cause) = (replica.broker, replica.cause);
+                println!(
+                    "{}: {:?}, broker {broker}, cause {cause:?}",
+                    at, change.kind
+                );
             }
             self.kinds.push(change.kind);
         }

@@ -161,6 +161,7 @@ impl Run<'_> {
             None => return Ok(()),
         };
         tracer.add_violations(&run);
+        let missing = Vec::from_iter(filter.kinds.iter().filter(|it| !tracer.kinds.contains(*it)));
         let kinds = Vec::from_iter(tracer.kinds).join(", ");
         if let Some(failure) = run
             .history
@@ -174,6 +175,9 @@ impl Run<'_> {
             );
         }
         if !is_empty {
+            for kind in missing {
+                output::note(&format!("note: no event matches --kind {kind}"));
+            }
             return Ok(());
         }
         let (from, to, noun) = (
@@ -288,7 +292,11 @@ fn write(
     filter: &Filter,
 ) -> Result<(), ExitCode> {
     let (from, to) = filter.window.clone().into_inner();
-    run.spec.duration = to - SimTime::ZERO;
+    // The end of a run closes all open periods, so an early end must be outside the window.
+    run.spec.duration = run
+        .spec
+        .duration
+        .min(to - SimTime::ZERO + SimDuration::from_nanos(1));
     let path = args.out.as_deref().filter(|path| *path != Path::new("-"));
     let mut file = path
         .map(AtomicFile::create)

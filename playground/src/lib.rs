@@ -245,18 +245,19 @@ fn run_scenario(
     document.verdict.findings.clear();
     about::add_model_violation(&results, &mut document.verdict);
     let is_shown = |section: &&Section| !["metrics", "reproduce", "stories"].contains(&section.id);
-    let playbacks = details
-        .runs
-        .iter()
-        .map(|run| Playback::of(run.logged(&plan)));
+    let playbacks = details.runs.iter().map(|run| Playback::of(run, &plan));
     let faults = details
         .runs
         .iter()
         .flat_map(|run| &run.summary.exercised.faults);
-    let spec = plan.scenario.cluster_spec(&plan.profiles[0])?;
-    let recorded = details.runs.iter().take(1).flat_map(|run| &run.faults);
-    let repetitions = recorded.clone().flat_map(|periods| periods.iter().skip(1));
-    let fault_starts_ms = recorded
+    let RunDetails {
+        spec,
+        faults: periods,
+        ..
+    } = &details.runs[0];
+    let repetitions = periods.iter().flat_map(|it| it.iter().skip(1));
+    let fault_starts_ms = periods
+        .iter()
         .zip(&spec.faults)
         .filter(|(_, fault)| !fault.can_repeat())
         .filter_map(|(periods, fault)| Some((fault.name.clone(), ms(periods.first()?.0))))

@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 
 use isrlab_reports::human::capitalized;
-use isrlab_reports::narrator::{LoggedRun, Tone, blocks_only_acks_all, describe_outage, explain};
-use isrlab_reports::run_log::PartitionHistory;
+use isrlab_reports::narrator::{Tone, blocks_only_acks_all, describe_outage, explain};
+use isrlab_reports::run_log::{PartitionHistory, RunDetails};
+use isrlab_runner::Plan;
 use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
 use isrlab_sim::cluster::{BrokerChangeKind, Change, ClusterSpec, Resource};
 use isrlab_sim::protocol::{Acks, IsrCriterion};
@@ -115,11 +116,8 @@ fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Window> {
 }
 
 impl Playback {
-    pub fn of(run: LoggedRun<'_>) -> Playback {
-        let LoggedRun {
-            log, spec, summary, ..
-        } = run;
-        let histories = log.partitions(summary.duration_ns);
+    pub fn of(run: &RunDetails, plan: &Plan) -> Playback {
+        let (log, spec, summary, histories) = (&run.log, &run.spec, &run.summary, &run.partitions);
         let mut kept = Vec::from_iter(0..histories.len());
         kept.sort_by_key(|&index| Reverse(histories[index].changes()));
         kept.truncate(PARTITIONS_MAX);
@@ -128,7 +126,7 @@ impl Playback {
             .iter()
             .filter(|it| it.settings.acks != Acks::All);
         let weak_topics = Vec::from_iter(weak.map(|it| &spec.topics[it.topic].name));
-        let partitions = log.layout.partitions.iter().zip(&histories).enumerate();
+        let partitions = log.layout.partitions.iter().zip(histories).enumerate();
         let partitions = partitions.map(|(index, (name, history))| Partition {
             name: name.to_string(),
             brokers: name.brokers.clone(),
@@ -137,17 +135,18 @@ impl Playback {
                 || kept.contains(&index))
             .then(|| History::of(history, weak_topics.contains(&&name.topic))),
         });
-        let periods = log.fault_periods(spec.faults.len(), summary.duration_ns);
         let faults = spec
             .faults
             .iter()
-            .zip(periods.iter().map(|it| windows_ms(it)));
-        let events = explain(run, None).into_iter().map(|step| Event {
-            at: ms(step.at.as_nanos()),
-            summary: capitalized(&step.text),
-            causes: step.causes,
-            tone: step.tone,
-        });
+            .zip(run.faults.iter().map(|it| windows_ms(it)));
+        let events = explain(run.logged(plan), None)
+            .into_iter()
+            .map(|step| Event {
+                at: ms(step.at.as_nanos()),
+                summary: capitalized(&step.text),
+                causes: step.causes,
+                tone: step.tone,
+            });
         let failovers = faults
             .clone()
             .filter(|(fault, _)| matches!(fault.kind, FaultKind::ControllerFailover { .. }));
@@ -169,7 +168,7 @@ impl Playback {
             session_timeout: ms(spec.replication.session_timeout(&spec.profile).as_nanos()),
             lag_time_max: (spec.profile.criterion != IsrCriterion::MaxMessages)
                 .then(|| ms(spec.replication.replica_lag_time_max.as_nanos())),
-            brokers: brokers(run, &periods),
+            brokers: brokers(run),
             partitions: partitions.collect(),
             producers: spec.producers.iter().map(|it| it.name.clone()).collect(),
             consumers: spec.consumers.iter().map(|it| it.name.clone()).collect(),
@@ -186,11 +185,10 @@ impl Playback {
     }
 }
 
-/// `periods` has the occurrences of each fault.
-fn brokers(run: LoggedRun<'_>, periods: &[Vec<(u64, u64)>]) -> Vec<Broker> {
+fn brokers(run: &RunDetails) -> Vec<Broker> {
     use BrokerChangeKind::{Registered, Started, Unfenced};
     let (mut changes, mut degradations) = (Vec::new(), Vec::new());
-    let mut periods = Vec::from_iter(periods.iter().map(|it| it.iter()));
+    let mut periods = Vec::from_iter(run.faults.iter().map(|it| it.iter()));
     for (at, change) in &run.log.changes {
         if let Change::Broker(change) = change {
             changes.push((ms(at.as_nanos()), change));

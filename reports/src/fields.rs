@@ -57,7 +57,7 @@ pub fn describe(
         spec,
         found: Description::default(),
     };
-    let (mut kind, mut fields) = match json.unwrap_or(Field::Scalar(Value::Null)) {
+    let (mut kind, mut fields) = match json.expect("an event has only string keys") {
         Field::Object(mut variant) if variant.len() == 1 => {
             let (kind, content) = variant.remove(0);
             (kind, namer.flatten(vec![("value".to_owned(), content)]))
@@ -85,16 +85,30 @@ impl Namer<'_> {
         let mut flat = Vec::new();
         for (name, field) in fields {
             match (name.as_str(), self.resolve(&name, field)) {
+                // The only reason with a value is `waits-for-follower`.
+                ("reason", Field::Object(variant)) => {
+                    for (reason, follower) in variant {
+                        flat.push((name.clone(), Field::Scalar(reason.into())));
+                        flat.push(("follower".to_owned(), follower));
+                    }
+                }
                 (_, Field::Object(inner)) => flat.extend(inner),
                 ("Ok", field) => flat.push(("value".to_owned(), field)),
                 ("Err", field) => flat.push(("error".to_owned(), field)),
                 (_, field) => flat.push((name, field)),
             }
         }
-        // A replica and a batch both name their partition.
-        flat.into_iter()
-            .unique_by(|(name, _)| name.clone())
-            .collect()
+        // A replica and a batch both name their partition. Only such exact repetitions are dropped.
+        let mut unique: Vec<(String, Field)> = Vec::new();
+        for mut field in flat {
+            if !unique.contains(&field) {
+                while unique.iter().any(|it| it.0 == field.0) {
+                    field.0.insert_str(0, "other_");
+                }
+                unique.push(field);
+            }
+        }
+        unique
     }
 
     fn resolve(&mut self, name: &str, field: Field) -> Field {

@@ -5,8 +5,11 @@ use std::ops::RangeInclusive;
 
 use isrlab_runner::layout::Layout;
 use isrlab_scenarios::printable::one_line;
-use isrlab_sim::cluster::spec::Node;
-use isrlab_sim::cluster::{Change, ClusterSpec, Event, Interest, IsrAuthor, Observer, RunSummary};
+use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, Node};
+use isrlab_sim::cluster::{
+    BrokerChangeKind, Change, ClusterSpec, Event, Interest, IsrAuthor, Observer, RunSummary,
+    StepKind,
+};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Evidence, RecordEvent};
 use serde::Serialize;
@@ -26,6 +29,7 @@ pub struct Filter {
     pub only_changes: bool,
     /// Partition indexes. The changes of brokers and faults match every partition.
     pub partitions: Vec<usize>,
+    /// A change that names no broker matches every broker.
     pub brokers: Vec<i32>,
     pub kinds: Vec<String>,
 }
@@ -52,6 +56,10 @@ pub struct Tracer<'a> {
     layout: Layout,
     filter: &'a Filter,
     on_line: &'a mut dyn FnMut(Line),
+    /// The filter can match only changes and violations.
+    only_changes: bool,
+    /// By fault: the broker that it named when it last started.
+    fault_brokers: Vec<Option<i32>>,
     /// The kinds of the events that matched all other parts of the filter.
     pub kinds: BTreeSet<String>,
 }
@@ -67,6 +75,9 @@ impl<'a> Tracer<'a> {
             layout: Layout::of(spec),
             filter,
             on_line,
+            only_changes: filter.only_changes
+                || !filter.kinds.is_empty() && filter.kinds.iter().all(|kind| is_change(kind)),
+            fault_brokers: vec![None; spec.faults.len()],
             kinds: BTreeSet::new(),
         }
     }
@@ -74,14 +85,23 @@ impl<'a> Tracer<'a> {
     /// Adds the violations that began in the window. They come last, because they depend on the whole history.
     pub fn add_violations(&mut self, run: &RunSummary) {
         let properties = run.history.violations.iter().map(|it| {
-let fields = json!({"partition": it.partition, "name": it.property, "cause": it.cause, "records": it.records});
-(it.at, fields)
-});
+            let fields = json!({
+                "partition": it.partition,
+                "name": it.property,
+                "cause": it.cause,
+                "records": it.records,
+            });
+            (it.at, fields)
+        });
         let invariants = run.invariants.iter().filter_map(|result| {
-let it = result.violation.as_ref()?;
-let fields = json!({"partition": it.partition, "name": result.name, "state": format!("{}; {}", it.event, it.state)});
-Some((it.at, fields))
-});
+            let it = result.violation.as_ref()?;
+            let fields = json!({
+                "partition": it.partition,
+                "name": result.name,
+                "state": format!("{}; {}", it.event, it.state),
+            });
+            Some((it.at, fields))
+        });
         let mut violations = Vec::from_iter(properties.chain(invariants));
         violations.retain(|(at, _)| self.filter.window.contains(at));
         violations.sort_by_key(|(at, _)| *at);
@@ -121,8 +141,11 @@ Some((it.at, fields))
 
 impl Observer for Tracer<'_> {
     fn interest(&self) -> Interest {
-        if self.filter.only_changes {
-            Interest::default()
+        if self.only_changes {
+            Interest {
+                divergence: true,
+                ..Interest::default()
+            }
         } else {
             Interest {
                 states: false,
@@ -133,27 +156,58 @@ impl Observer for Tracer<'_> {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        if let Event::Change(Change::FaultStarted { fault, broker }) = *event {
+            self.fault_brokers[fault] = broker;
+        }
         let is_change = matches!(event, Event::Change(_));
-        if !self.filter.window.contains(&at) || self.filter.only_changes && !is_change {
+        if !self.filter.window.contains(&at) || self.only_changes && !is_change {
             return;
         }
         match event {
             // Other lines already show these.
-            Event::Step(_)
-            | Event::Evidence(Evidence::FinalLog { .. } | Evidence::StatusChanged { .. }) => {}
+            Event::Step(step) if !matches!(step.kind, StepKind::Fetched { .. }) => {}
+            Event::Evidence(
+                Evidence::FaultApplied {
+                    has_effect: true, ..
+                }
+                | Evidence::FinalLog { .. }
+                | Evidence::StatusChanged { .. },
+            ) => {}
             Event::Record(RecordEvent::HighWatermark { from, offset, .. })
                 if *from == Some(*offset) => {}
-            Event::MessageSent { message, .. } | Event::MessageArrived(message) => {
+            Event::MessageSent { message, .. } | Event::MessageArrived { message, .. } => {
                 let mut description = self.describe(message.body);
-                for node in [message.from, message.to] {
-                    if let Node::Broker(id) = node {
-                        description.brokers.push(*id);
+                let ends = [message.from, message.to].map(|node| match node {
+                    Node::Broker(id) => Some(*id),
+                    _ => None,
+                });
+                description.brokers.extend(ends.iter().flatten());
+                // An incremental fetch also serves the partitions that it does not list.
+                if description.partitions.is_empty() || description.kind == "Fetch" {
+                    let shared = self.filter.partitions.iter().filter(|&&index| {
+                        let hosts = &self.layout.partitions[index].brokers;
+                        ends.iter().flatten().all(|id| hosts.contains(id))
+                    });
+                    description.partitions.extend(shared);
+                }
+                let mut add = |name: &str, value| {
+                    description
+                        .fields
+                        .push((name.to_owned(), Field::Scalar(value)))
+                };
+                match *event {
+                    Event::MessageSent { departs, .. } if departs != at => {
+                        add("departs_ms", json!(departs.as_nanos() as f64 / 1e6))
                     }
+                    Event::MessageArrived {
+                        is_deferred: true, ..
+                    } => add("deferred", json!(true)),
+                    _ => {}
                 }
                 let place = Place::Message {
                     from: message.from.clone(),
                     to: message.to.clone(),
-                    has_arrived: matches!(event, Event::MessageArrived(_)),
+                    has_arrived: matches!(event, Event::MessageArrived { .. }),
                 };
                 self.select(at, place, description);
             }
@@ -162,13 +216,47 @@ impl Observer for Tracer<'_> {
                 if is_change && description.partitions.is_empty() {
                     description.partitions.clone_from(&self.filter.partitions);
                 }
-                if let Event::Change(Change::Election(it)) = event {
-                    description.brokers.extend(it.from.into_iter().chain(it.to));
+                let brokers = &mut description.brokers;
+                match event {
+                    Event::Change(Change::Election(it)) => {
+                        brokers.extend(it.from.into_iter().chain(it.to))
+                    }
+                    Event::Change(Change::Isr(it)) if it.by == IsrAuthor::Leader => {
+                        brokers.insert(0, it.leader)
+                    }
+                    Event::Change(
+                        Change::FaultStarted { fault, .. } | Change::FaultEnded { fault },
+                    ) => {
+                        brokers.extend(self.fault_brokers[*fault]);
+                        if let FaultKind::LinkStall { link, .. }
+                        | FaultKind::LinkDelay { link, .. }
+                        | FaultKind::LinkLoss { link, .. } = &self.spec.faults[*fault].kind
+                            && let Some(LinkEnd::Broker(id)) = link.client
+                        {
+                            brokers.push(id);
+                        }
+                    }
+                    _ => {}
                 }
-                self.select(at, Place::At(subject(event, &description)), description);
+                let place = Place::At(subject(event, &description));
+                if is_change && description.brokers.is_empty() {
+                    description.brokers.clone_from(&self.filter.brokers);
+                }
+                self.select(at, place, description);
             }
         }
     }
+}
+
+/// Returns whether the lines of this kind are changes or violations.
+fn is_change(kind: &str) -> bool {
+    let schema = schemars::schema_for!(Change).to_value();
+    let mut variants = schema["oneOf"].as_array().into_iter().flatten();
+    matches!(kind, "violation" | "isr-shrink" | "isr-expand")
+        || kind
+            .strip_prefix("broker-")
+            .is_some_and(|it| BrokerChangeKind::NAMES.contains(&it))
+        || variants.any(|it| it["required"][0] == kind)
 }
 
 /// Returns the node in whose column an event is marked.

@@ -1,5 +1,7 @@
 //! `isrlab logs`, and the settings of real brokers.
 
+use std::collections::BTreeMap;
+
 use crate::common::*;
 
 #[test]
@@ -13,27 +15,42 @@ fn logs_fill_the_tables_of_a_replay() {
     lab.write("server.log", cases.concat());
     lab.run_line("isrlab logs server.log --out found").code(0);
     lab.run_line("isrlab replay broker-killed --duration 30s --out simulated");
-    for (table, row) in [
+    for (table, columns, row) in [
         (
             "isr_changes",
-            "149714.000000,views,23,shrink,3,1;2;3,1;2,,563,562,562,,leader,confirmed",
+            "time_ms,topic,partition,change,replica,old_isr,new_isr,leo,hw,replica_leo,by,status",
+            "149714.000000,views,23,shrink,3,1;2;3,1;2,563,562,562,leader,confirmed",
         ),
-        ("events", "0.000000,election,loss,0,2,3,2,4"),
-        ("events", "1630.000000,truncation,loss,0,1,11825,11663"),
-        ("events", "180000.000000,broker-fenced,2"),
+        (
+            "events",
+            "time_ms,event,topic,partition,replicas,old_isr,new_isr,leo,hw,by",
+            "149714.000000,isr-shrink,views,23,broker=3,1;2;3,1;2,563,562,leader",
+        ),
+        (
+            "events",
+            "time_ms,event,topic,partition,old_leader,new_leader,leader_epoch,partition_epoch",
+            "0.000000,election,loss,0,2,3,2,4",
+        ),
+        (
+            "events",
+            "time_ms,event,topic,partition,broker,old_leo,new_leo,records",
+            "1630.000000,truncation,loss,0,1,11825,11663,162",
+        ),
+        (
+            "events",
+            "time_ms,event,broker",
+            "180000.000000,broker-fenced,2",
+        ),
     ] {
         let [found, simulated] =
             ["found", "simulated"].map(|folder| lab.read(&format!("{folder}/{table}.csv")));
         assert_eq!(found.lines().next(), simulated.lines().next());
-        // An event fills few of the columns.
-        let mut rows = found.lines().map(|line| {
-            let fields = line
-                .strip_prefix("logs,observed,,")
-                .unwrap_or("")
-                .split(',');
-            Vec::from_iter(fields.filter(|it| table != "events" || !it.is_empty())).join(",")
-        });
-        assert!(rows.any(|it| it == row), "no {row} in\n{found}");
+        // All other columns are empty.
+        let fields = BTreeMap::from_iter(columns.split(',').zip(row.split(',')));
+        let header = found.lines().next().unwrap().split(',').skip(3);
+        let row = Vec::from_iter(header.map(|name| *fields.get(name).unwrap_or(&"")));
+        let row = format!("logs,observed,,{}", row.join(","));
+        assert!(found.lines().any(|it| it == row), "no {row} in\n{found}");
     }
     assert!(lab.read("found/timeline.svg").contains("views-23"));
     // The same again replaces the folder; a replay does not.

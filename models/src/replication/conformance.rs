@@ -6,8 +6,8 @@ use isrlab_sim::cluster::spec::{
     PartitionStart, ProducerSpec, RecordedArrival, ReplicationSettings, TopicSpec,
 };
 use isrlab_sim::cluster::{
-    BrokerChangeKind, Change, ClusterSpec, Decision, Event, Interest, IsrChangeKind, Observer,
-    RunOptions, Truncation,
+    BrokerChangeKind, Change, ClusterSpec, Event, Interest, IsrChangeKind, Observer, RunOptions,
+    Step, StepKind, Truncation,
 };
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::history::RecordEvent;
@@ -230,7 +230,7 @@ impl Observer for ModelObserver {
             Event::Change(Change::Role(change)) if change.leads => {
                 self.compare(
                     "log end",
-                    change.leo.unwrap(),
+                    change.leo,
                     self.replica(change.broker).end_offset,
                 );
                 let (replica, epoch) = (
@@ -245,11 +245,15 @@ impl Observer for ModelObserver {
                 (span.start..span.end).for_each(|_| self.take(Action::Write { leader }));
             }
             // The response takes no time, and its high watermark is the one before this fetch.
-            &Event::Decision(Decision::FetchRead {
-                broker,
-                follower: id,
-                offset,
-                records,
+            &Event::Step(Step {
+                kind:
+                    StepKind::Fetched {
+                        broker,
+                        follower: id,
+                        offset,
+                        records,
+                        ..
+                    },
                 ..
             }) => {
                 let (follower, leader) = (self.replica(id), self.replica(broker));
@@ -263,7 +267,7 @@ impl Observer for ModelObserver {
             }
             &Event::Change(Change::Truncation(Truncation {
                 broker, from, to, ..
-            })) if Some(to) < from => {
+            })) if to < from => {
                 self.truncations += 1;
                 let is_ahead =
                     |observer: &Self| Offset::from(observer.replica(broker).end_offset) > to;

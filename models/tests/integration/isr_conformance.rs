@@ -232,6 +232,7 @@ impl Observer for Conformance {
                     slot,
                     offset,
                     records,
+                    ..
                 } => {
                     self.actual_leo[slot - 1] = offset + records;
                     Action::Fetch(slot as u8)

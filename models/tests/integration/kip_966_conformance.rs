@@ -278,7 +278,7 @@ impl Observer for Recorder {
             }
             Event::Change(Change::Election(change)) => {
                 (self.snapshot.leader, self.snapshot.leader_epoch) =
-                    (change.to.unwrap_or(0), change.leader_epoch.unwrap());
+                    (change.to.unwrap_or(0), change.leader_epoch);
             }
             Event::Change(Change::Isr(change)) => {
                 self.snapshot.isr = change.new_isr.iter().map(|id| 1 << id).sum();

@@ -27,6 +27,8 @@ const LINE_HEIGHT: f64 = 14.0;
 /// The width of the symbol in front of a legend's text.
 const SYMBOL_WIDTH: f64 = 25.0;
 const FAULT_COLOUR: &str = "#e6e8eb";
+/// The maximum number of lines for the names of faults.
+const FAULT_LINES_MAX: usize = 4;
 const LIMIT_DASH: &str = "4 3";
 
 /// An SVG document, and the place of its x axis.
@@ -123,6 +125,10 @@ impl Figure {
             ..sheet.scene
         };
         let svg = SvgBackend::new().with_pretty(true).render_scene(&scene);
+        // These attributes have no effect.
+        let svg = svg
+            .replace(r#" stroke="none" stroke-width="0""#, "")
+            .replace(r#" fill-opacity="1""#, "");
         let stretch = if is_strip {
             " preserveAspectRatio=\"none\""
         } else {
@@ -231,15 +237,15 @@ impl Sheet<'_> {
         }
     }
 
-    /// Writes texts in one line, each centred on its position. Returns how many were left out for lack of room.
-    fn labels(&mut self, labels: Vec<(f64, &String)>) -> usize {
-        let (mut free, mut omitted) = (0.0, 0);
+    /// Writes texts in one line, each centred on its position. Returns those that had no room.
+    fn labels<'a>(&mut self, labels: Vec<(f64, &'a String)>) -> Vec<(f64, &'a String)> {
+        let (mut free, mut omitted) = (0.0, Vec::new());
         self.y += LINE_HEIGHT;
         for (x, text) in labels {
             let half = text_width(text) / 2.0;
             let x = x.max(half).min(self.width - half);
             if x - half < free {
-                omitted += 1;
+                omitted.push((x, text));
                 continue;
             }
             self.text(
@@ -338,21 +344,18 @@ impl Sheet<'_> {
             let first = spans.iter().find(|it| it.1 >= from && it.0 <= to)?;
             Some((self.x_of(first.0.max(from)), name))
         });
-        let mut free = 0.0_f64;
-        let names = Vec::from_iter(
-            names
-                .sorted_by(|a, b| a.0.total_cmp(&b.0))
-                .map(|(x, name)| {
-                    let start = free.max(x);
-                    free = start + text_width(name) + 6.0;
-                    (start + text_width(name) / 2.0, name)
-                }),
-        );
-        if !names.is_empty()
-            && let omitted @ 1.. = self.labels(names)
-        {
+        let mut names = names
+            .sorted_by(|a, b| a.0.total_cmp(&b.0))
+            .map(|(x, name)| (x + text_width(name) / 2.0, name))
+            .collect_vec();
+        for _ in 0..FAULT_LINES_MAX {
+            if !names.is_empty() {
+                names = self.labels(names);
+            }
+        }
+        if !names.is_empty() {
             self.paragraph(
-                &format!("and {}", human::counted(omitted, "more fault")),
+                &format!("and {}", human::counted(names.len(), "more fault")),
                 FONT_SIZE,
             );
         }
@@ -473,13 +476,19 @@ impl Sheet<'_> {
             if let Data::Cell {
                 at, text, is_dark, ..
             } = &series.data
-                && texts_fit
+                && (texts_fit || text.ends_with('*'))
                 && !text.is_empty()
             {
-                let at = (self.x_of(at.0), top + (at.1 + 0.5) * cell_height + 3.0);
+                // The mark of a violation is always drawn.
+                let (text, baseline) = if texts_fit {
+                    (text.as_str(), 3.0)
+                } else {
+                    ("*", 5.0)
+                };
+                let at = (self.x_of(at.0), top + (at.1 + 0.5) * cell_height + baseline);
                 self.text(
                     at,
-                    text.clone(),
+                    text.into(),
                     FONT_SIZE - 1,
                     TextAnchor::Middle,
                     if *is_dark { "white" } else { INK },

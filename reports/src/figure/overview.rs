@@ -62,7 +62,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     });
     let offered = Row::new("", Scale::Count, offered);
     let (rate, mut series) = (offered.extent(ALL).1, offered.series);
-    for ((run, name), style) in runs.iter().zip([0, 6, 2, 3]) {
+    for ((run, name), style) in runs.iter().zip([0, 6, 2, 3, 1, 5, 7].into_iter().cycle()) {
         let lost = run
             .summary
             .history
@@ -165,7 +165,7 @@ fn utilisation(run: &RunDetails) -> Option<Row> {
     })
 }
 
-/// Builds the strip behind the playground's time slider: the throughput and the state of the cluster, for up to four profiles.
+/// Builds the strip behind the playground's time slider: the throughput and the state of the cluster, for each profile.
 pub fn slider(details: &Details) -> Figure {
     const STATES: [(&str, &str); 4] = [
         ("healthy", PALE_BLUE),

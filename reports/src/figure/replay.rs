@@ -7,7 +7,7 @@ use itertools::Itertools;
 
 use super::model::{Figure, Panel, Row};
 use crate::group::grouped;
-use crate::human::{counted, ms};
+use crate::human::{counted, moment, ms};
 use crate::run_log::{Details, RunDetails};
 
 /// A figure has more panels only if its first subject needs them.
@@ -112,7 +112,7 @@ pub fn figure(
         if !panels.is_empty() && panels.len() + runs.len() > PANELS_MAX {
             break;
         }
-        omitted -= names.len();
+        omitted = omitted.saturating_sub(names.len());
         panels.extend(runs.into_iter().map(|(panel, profiles)| {
             Panel {
                 title: profiles
@@ -124,18 +124,21 @@ pub fn figure(
             }
         }));
     }
+    let omitted = (omitted > 0).then(|| {
+        let panels = counted(omitted, "more panel");
+        format!("Not shown: {panels} of each run; see {name}.csv.")
+    });
+    let cut = details.cut_at().map(|at| {
+        let at = moment(ms(at.as_nanos()));
+        format!("Incomplete: changes and faults after {at} are only in events.csv.")
+    });
     (!panels.is_empty()).then(|| Figure {
         name: name.into(),
         title: title.into(),
         x_title: "virtual time".into(),
         x_range: (0.0, ms(duration_ns(details))),
         panels,
-        caption: Vec::from_iter((omitted > 0).then(|| {
-            format!(
-                "Not shown: {} of each run; see {name}.csv.",
-                counted(omitted, "more panel")
-            )
-        })),
+        caption: omitted.into_iter().chain(cut).collect(),
         ..Figure::default()
     })
 }

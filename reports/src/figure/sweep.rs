@@ -172,12 +172,18 @@ impl<'a> MetricPlot<'a> {
             .dedup()
     }
 
-    fn figure(mut self, kind: &str, across: &Quantity, mut panels: Vec<Panel>) -> Figure {
-        if panels.len() > PANELS_MAX {
-            self.notes.push(format!(
-                "{} more panels are in cells.csv.",
-                panels.split_off(PANELS_MAX).len()
-            ));
+    /// `skipped` counts the panels that were not built.
+    fn figure(
+        mut self,
+        kind: &str,
+        across: &Quantity,
+        panels: Vec<Panel>,
+        skipped: usize,
+    ) -> Figure {
+        let (panels, omitted) = spread(panels, PANELS_MAX);
+        if let omitted @ 1.. = omitted + skipped {
+            self.notes
+                .push(format!("{omitted} more panels are in cells.csv."));
         }
         Figure {
             name: format!("{kind}-{}", self.metric),
@@ -200,21 +206,23 @@ impl<'a> MetricPlot<'a> {
             Scale::categories(order.iter().map(|&it| key.values[it].clone()))
         };
         let height = (220.0 / rows.len() as f64).clamp(5.0, 30.0) * rows.len() as f64;
+        let (combinations, skipped) = combinations(other_keys);
+        let skipped = skipped * self.groups.len();
         let maps = self
             .groups
             .iter()
-            .cartesian_product(combinations(other_keys))
+            .cartesian_product(&combinations)
             .map(|(group, fixed)| {
                 let cells = rows
                     .iter()
                     .enumerate()
                     .cartesian_product(columns.iter().enumerate());
                 let cells = cells.map(|((y, &row), (x, &column))| {
-                    self.cell((x as f64, y as f64), group.at(&fixed, &[row, column]).value)
+                    self.cell((x as f64, y as f64), group.at(fixed, &[row, column]).value)
                 });
                 let settings = other_keys
                     .iter()
-                    .zip(&fixed)
+                    .zip(fixed)
                     .map(|(key, &value)| format!(", {} {}", key.title, key.values[value]))
                     .join("");
                 (
@@ -241,7 +249,7 @@ impl<'a> MetricPlot<'a> {
             legend: [0.0, 0.25, 0.5, 0.75, 1.0]
                 .map(|share| swatch(&(self.format)(low + (high - low) * share), share))
                 .into(),
-            ..self.figure("heat-map", across, panels)
+            ..self.figure("heat-map", across, panels, skipped)
         })
     }
 
@@ -286,6 +294,7 @@ impl<'a> MetricPlot<'a> {
                 human::listed(other_keys.iter().map(|it| &it.title))
             );
         }
+        let (combinations, skipped) = combinations(other_keys);
         let (mut panels, mut omitted) = (Vec::new(), 0);
         for groups in self.groups.chunks(if other_keys.is_empty() {
             LINES.len()
@@ -293,29 +302,27 @@ impl<'a> MetricPlot<'a> {
             1
         }) {
             // Equal lines are drawn once.
-            let lines = grouped(
-                groups
-                    .iter()
-                    .cartesian_product(combinations(other_keys))
-                    .map(|(group, fixed)| {
-                        let name = match groups.len() {
-                            1 => other_keys
-                                .iter()
-                                .zip(&fixed)
-                                .map(|(key, &value)| &key.values[value])
-                                .join("; "),
-                            _ => group.names.clone(),
-                        };
-                        (
-                            order
-                                .iter()
-                                .map(|&value| group.at(&fixed, &[value]))
-                                .collect_vec(),
-                            name,
-                        )
-                    }),
-            );
-            omitted += lines.len().saturating_sub(LINES.len());
+            let lines = grouped(groups.iter().cartesian_product(&combinations).map(
+                |(group, fixed)| {
+                    let name = match groups.len() {
+                        1 => other_keys
+                            .iter()
+                            .zip(fixed)
+                            .map(|(key, &value)| &key.values[value])
+                            .join("; "),
+                        _ => group.names.clone(),
+                    };
+                    (
+                        order
+                            .iter()
+                            .map(|&value| group.at(fixed, &[value]))
+                            .collect_vec(),
+                        name,
+                    )
+                },
+            ));
+            let (lines, more) = spread(lines, LINES.len());
+            omitted += more + skipped;
             let series = lines
                 .iter()
                 .zip(LINES)
@@ -368,7 +375,7 @@ impl<'a> MetricPlot<'a> {
             ),
             x_range: (first - padding, last + padding),
             columns: 2,
-            ..self.figure("lines", across, panels)
+            ..self.figure("lines", across, panels, 0)
         })
     }
 }
@@ -395,14 +402,22 @@ fn panel(title: String, row: Row) -> Panel {
     }
 }
 
-/// Returns the combinations of the keys' value indexes, up to `10 * PANELS_MAX` of them.
+/// Returns a [`spread`] of the combinations of the keys' value indexes.
 /// Without keys there is one combination, which is empty.
-fn combinations(keys: &[Quantity]) -> Vec<Vec<usize>> {
-    keys.iter()
-        .map(Quantity::ascending)
-        .multi_cartesian_product()
-        .take(10 * PANELS_MAX)
-        .collect()
+fn combinations(keys: &[Quantity]) -> (Vec<Vec<usize>>, usize) {
+    let values = keys.iter().map(Quantity::ascending);
+    spread(values.multi_cartesian_product().collect(), 10 * PANELS_MAX)
+}
+
+/// Returns up to `max` evenly spaced items, including both ends, and the number of the others.
+fn spread<T>(items: Vec<T>, max: usize) -> (Vec<T>, usize) {
+    let total = items.len();
+    let bucket = |index: usize| index * (max - 1) / (total - 1);
+    let kept = items
+        .into_iter()
+        .enumerate()
+        .dedup_by(|a, b| bucket(a.0) == bucket(b.0));
+    (kept.map(|it| it.1).collect(), total.saturating_sub(max))
 }
 
 /// Returns the x of each value in ascending order, and whether it is a logarithm. It is if the values span

@@ -1,6 +1,7 @@
 //! The timeline of partitions: their leaders, their ISR, and the lag of their followers.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use isrlab_sim::cluster::ReplicaSample;
 use isrlab_sim::protocol::IsrCriterion;
@@ -10,7 +11,6 @@ use super::lanes::{Lane, lanes};
 use super::model::{ALL, Data, Figure, INK, LINES, Panel, Row, Series};
 use super::replay::{self, PANELS_MAX};
 use super::scale::Scale;
-use crate::group::grouped;
 use crate::human::{self, counted, ms};
 use crate::run_log::{Details, RunDetails};
 
@@ -25,6 +25,18 @@ pub fn figure(details: &Details) -> Option<Figure> {
         in_runs(index)
             .map(|it| it.changes() + it.unwritable.len() as u64)
             .sum::<u64>()
+    };
+    // For each run: whether records were lost, and the magnitude of the time without writes.
+    let harms = |index: usize| {
+        details.runs.iter().map(move |run| {
+            let mut losses = run.summary.history.losses.iter();
+            let outages = run.partitions[index].unwritable.iter();
+            let outage_ns: u64 = outages.map(|it| it.1 - it.0).sum();
+            (
+                losses.any(|it| it.partition == index),
+                (outage_ns / 1_000_000_000).checked_ilog2(),
+            )
+        })
     };
     let log = &details.runs.first()?.log;
     let total = log.layout.partitions.len();
@@ -42,11 +54,15 @@ pub fn figure(details: &Details) -> Option<Figure> {
             .flat_map(|it| &it.replicas)
             .map(|it| it.lag_messages);
         Reverse((
+            events(index) > 0,
+            harms(index).max(),
             events(index),
             lags.max().map(|lag| lag.max(0).checked_ilog2()),
         ))
     });
-    let similar = grouped(ranked.take(affected.max(1)).map(|index| {
+    // For each group: the rank and index of its first partition, and its size.
+    let mut groups = BTreeMap::new();
+    for (rank, index) in ranked.take(affected.max(1)).enumerate() {
         let histories = in_runs(index).map(|it| {
             let first = it
                 .first_shrink_ns
@@ -59,10 +75,12 @@ pub fn figure(details: &Details) -> Option<Figure> {
                 first,
             )
         });
-        (histories.collect_vec(), index)
-    }));
-    let names = similar.iter().take(PANELS_MAX).map(|(_, indexes)| {
-        match (&log.layout.partitions[indexes[0]], indexes.len() - 1) {
+        let key = histories.zip(harms(index)).collect_vec();
+        groups.entry(key).or_insert((rank, index, 0_usize)).2 += 1;
+    }
+    let similar = groups.into_values().sorted().collect_vec();
+    let names = similar.iter().take(PANELS_MAX).map(|&(_, index, size)| {
+        match (&log.layout.partitions[index], size - 1) {
             _ if total == 1 => String::new(),
             (name, 0) => name.to_string(),
             (name, others) => format!("{name} (similar: {})", counted(others, "more partition")),
@@ -74,10 +92,15 @@ pub fn figure(details: &Details) -> Option<Figure> {
         texts,
         names.collect(),
         similar.len(),
-        |run, group| panel(run, similar[group].1[0]),
+        |run, group| panel(run, similar[group].1),
     )?;
     if total > 1 {
         figure.caption.insert(0, format!("{affected} of {total} partitions changed their ISR or leader, or were not writable."));
+    }
+    let mut samples = details.runs.iter().flat_map(|run| &run.log.samples);
+    if samples.any(|it| it.total() > it.iter().count() as u64) {
+        let note = "Lags are downsampled, keeping their peaks; timeline.csv has all samples.";
+        figure.caption.push(note.into());
     }
     figure.omit_if_zero(RECORD_LAG);
     Some(figure)

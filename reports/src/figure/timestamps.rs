@@ -1,6 +1,7 @@
 //! The difference between each record's timestamp and its true creation time.
 
 use isrlab_sim::protocol::timestamp::TimestampType;
+use itertools::Itertools;
 
 use super::model::{BLUE, Data, Figure, INK, Marker, Row, Series, VERMILION, extent};
 use super::replay;
@@ -13,11 +14,11 @@ const LINEAR_MS_MAX: f64 = 600_000.0;
 
 pub fn figure(details: &Details) -> Option<Figure> {
     let first = details.runs.first()?;
-    let all = details
+    let series = details
         .runs
         .iter()
-        .flat_map(|run| run.log.series.timestamps.values())
-        .flat_map(|it| it.points.iter());
+        .flat_map(|run| &run.log.series.timestamps);
+    let all = series.clone().flat_map(|it| it.1.points.iter());
     let (low, high) = extent(all.filter_map(|it| Some(it.error_ms? as f64)));
     let (scale, height) = if high.max(-low) > LINEAR_MS_MAX {
         (Scale::LogTime(1e3), 130.0)
@@ -26,7 +27,7 @@ pub fn figure(details: &Details) -> Option<Figure> {
     };
     // Limits far beyond the data would flatten it.
     let near = low - (high - low) / 2.0..=high + (high - low) / 2.0;
-    let checked = Vec::from_iter(first.log.series.timestamps.keys().copied());
+    let checked = series.map(|it| *it.0).sorted().dedup().collect_vec();
     let names = checked
         .iter()
         .map(|&it| first.log.layout.partitions[it].to_string());

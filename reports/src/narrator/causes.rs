@@ -42,6 +42,18 @@ pub(super) fn because(immediate: impl Into<String>, earlier: Vec<String>) -> Vec
     [vec![immediate.into()], earlier].concat()
 }
 
+/// Returns the items up to and including a time. They must be in order of time.
+fn up_to<T>(items: &[T], at: u64, time: impl Fn(&T) -> u64) -> &[T] {
+    &items[..items.partition_point(|it| time(it) <= at)]
+}
+
+/// Returns whether a broker is on `side` of a network partition, unless that only cuts off other brokers.
+fn cuts_off(broker: i32, side: &[Node], other: &[Node]) -> bool {
+    side.contains(&Node::Broker(broker))
+        && !(side.contains(&Node::Controller)
+            && other.iter().any(|it| matches!(it, Node::Broker(_))))
+}
+
 impl<'a> Causes<'a> {
     pub fn new(run: LoggedRun<'a>) -> Self {
         let (end, count) = (run.summary.duration_ns, run.log.layout.partitions.len());
@@ -79,17 +91,17 @@ impl<'a> Causes<'a> {
         causes
     }
 
-    pub fn is_from_elr(&self, election: &LeaderChange) -> bool {
-        self.elections[election.partition]
+    pub fn is_from_elr(&self, at: u64, election: &LeaderChange) -> bool {
+        let earlier = up_to(&self.elections[election.partition], at, |it| it.0);
+        earlier
             .iter()
-            .any(|it| it.2 && it.1 == election)
+            .rfind(|it| it.1 == election)
+            .is_some_and(|it| it.2)
     }
 
     pub fn leader(&self, at: u64, partition: usize) -> Option<i32> {
         let leaders = &self.partitions[partition].leaders;
-        leaders[..leaders.partition_point(|it| it.0 <= at)]
-            .last()?
-            .1
+        up_to(leaders, at, |it| it.0).last()?.1
     }
 
     /// Returns the start, the end and the broker of a stale leadership at this time.
@@ -99,14 +111,14 @@ impl<'a> Causes<'a> {
     }
 
     /// Returns the broker's latest change of one of these kinds.
-    fn latest(
+    pub fn latest(
         &self,
         at: u64,
         broker: i32,
         kinds: &[BrokerChangeKind],
     ) -> Option<(u64, BrokerChangeKind)> {
-        let mut changes = self.broker_changes.get(&broker)?.iter().copied();
-        changes.rfind(|(since, kind)| *since <= at && kinds.contains(kind))
+        let changes = up_to(self.broker_changes.get(&broker)?, at, |it| it.0);
+        changes.iter().copied().rfind(|it| kinds.contains(&it.1))
     }
 
     /// Names the faults that affect a broker, if `selects` accepts their kind, start and end.
@@ -126,10 +138,9 @@ impl<'a> Causes<'a> {
                             .client
                             .as_ref()
                             .is_none_or(|client| *client == LinkEnd::Broker(broker)),
-                        FaultKind::Partition { from, to, .. } => from
-                            .iter()
-                            .chain(to)
-                            .any(|node| *node == Node::Broker(broker)),
+                        FaultKind::Partition { from, to, .. } => {
+                            cuts_off(broker, from, to) || cuts_off(broker, to, from)
+                        }
                         _ => named.is_none() && fault.brokers.is_empty(),
                     };
                     occurrences.iter().any(|&(from, until, named)| {
@@ -194,24 +205,25 @@ impl<'a> Causes<'a> {
             self.latest(at, broker, &[ShuttingDown, Started]),
             Some((_, ShuttingDown))
         );
+        let (coordinator, prefix) = match profile.controller.has_zookeeper() {
+            true => ("ZooKeeper", "zookeeper"),
+            false => ("The controller", "broker"),
+        };
         match kind {
+            Halted => vec!["Its log is longer than its leader's (KAFKA-3410).".to_owned()],
             Stopped | Paused | ShuttingDown => self.of_failure(at, broker),
             RegistrationRefused => because(
                 "The session of its previous process has not ended yet.",
                 self.of_unresponsive(at, broker),
             ),
             Unfenced => vec![format!(
-                "The controller gets heartbeats from broker {broker} again. The broker may lead partitions and join ISRs."
+                "{coordinator} gets heartbeats from broker {broker} again. The broker may lead partitions and join ISRs."
             )],
             Fenced if is_shutting_down || !self.shutdowns(at, broker).is_empty() => because(
                 format!("Broker {broker} asked for a controlled shutdown."),
                 self.of_failure(at, broker),
             ),
             Fenced => {
-                let (coordinator, prefix) = match profile.controller.has_zookeeper() {
-                    true => ("ZooKeeper", "zookeeper"),
-                    false => ("The controller", "broker"),
-                };
                 let timeout = replication.session_timeout(profile);
                 let sentence = format!(
                     "{coordinator} got no heartbeat from broker {broker} for {prefix}.session.timeout.ms ({timeout})."
@@ -248,7 +260,10 @@ impl<'a> Causes<'a> {
     pub fn of_election(&self, at: u64, election: &LeaderChange) -> Vec<String> {
         let earlier = match election.by.zip(election.from) {
             Some((by, from)) => self.of_controller(at, by, from),
-            None => self.of_replicas(at, election.partition),
+            // The new leader may have been down until this moment.
+            None => [at.saturating_sub(1), at]
+                .map(|at| self.of_replicas(at, election.partition))
+                .concat(),
         };
         let Some(to) = election.to else {
             return because("No replica that may lead is available.", earlier);
@@ -260,7 +275,7 @@ impl<'a> Causes<'a> {
             Some(_) => {
                 "was not in the ISR. No member of the ISR was available, and unclean.leader.election.enable is true"
             }
-            None if self.is_from_elr(election) => {
+            None if self.is_from_elr(at, election) => {
                 "was not in the ISR, but it was an eligible leader replica (ELR)"
             }
             None if election.unclean => "was in neither the ISR nor the ELR",
@@ -272,7 +287,7 @@ impl<'a> Causes<'a> {
 
     /// Names the partition's current leader, and explains its election.
     pub fn of_leader(&self, at: u64, partition: usize) -> Vec<String> {
-        let Some(&(since, election, _)) = self.elections[partition].iter().rfind(|it| it.0 <= at)
+        let Some(&(since, election, _)) = up_to(&self.elections[partition], at, |it| it.0).last()
         else {
             return self.of_replicas(at, partition);
         };
@@ -310,11 +325,16 @@ impl<'a> Causes<'a> {
 
     pub fn of_outage(&self, at: u64, partition: usize, reason: Unavailability) -> Vec<String> {
         match (reason, self.leader(at, partition)) {
-            (Unavailability::WaitsForFollower(broker), _) => because(
+            (Unavailability::WaitsForFollower(broker), leader) => because(
                 format!(
                     "With acks=all a write waits for every member of the ISR, and the leader still counts broker {broker} as one."
                 ),
-                self.of_unresponsive(at, broker),
+                [broker]
+                    .into_iter()
+                    .chain(leader)
+                    .map(|id| self.of_unresponsive(at, id))
+                    .find(|it| !it.is_empty())
+                    .unwrap_or_default(),
             ),
             (Unavailability::UnderMinIsr, _)
                 if self.run.spec.profile.high_watermark_frozen_below_min_isr =>
@@ -326,6 +346,11 @@ impl<'a> Causes<'a> {
                 )
             }
             (Unavailability::UnderMinIsr, _) | (_, None) => self.of_replicas(at, partition),
+            // An unfenced broker may not have finished starting.
+            (Unavailability::LeaderStopped, Some(leader)) => {
+                let stop = self.latest(at, leader, &[Stopped]);
+                self.of_unresponsive(stop.map_or(at, |it| it.0), leader)
+            }
             (_, Some(leader)) => self.of_unresponsive(at, leader),
         }
     }
@@ -394,9 +419,9 @@ impl<'a> Causes<'a> {
             replication,
             ..
         } = self.run.spec;
-        let behind = change.leo.zip(replica.known_leo);
-        let records = behind.map_or("some records".to_owned(), |(leo, own)| {
-            counted(leo - own, "record")
+        let behind = replica.known_leo.map(|own| change.leo - own);
+        let records = behind.map_or("some records".to_owned(), |behind| {
+            counted(behind, "record")
         });
         let lag = replica
             .since_caught_up_ms
@@ -416,12 +441,11 @@ impl<'a> Causes<'a> {
             }
             IsrCause::Controller => return self.of_controller(at, change.by, replica.broker),
             IsrCause::Fetch => {
-                let offsets = replica.known_leo.zip(change.high_watermark);
-                return Vec::from_iter(offsets.map(|(leo, hw)| {
+                return Vec::from_iter(replica.known_leo.map(|leo| {
                     format!(
                         "It has fetched up to offset {}, and the high watermark was {}.",
                         count(leo),
-                        count(hw)
+                        count(change.high_watermark)
                     )
                 }));
             }

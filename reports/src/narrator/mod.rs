@@ -8,7 +8,7 @@ mod kafka_errors;
 mod sentences;
 mod step;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use causes::Causes;
 pub use causes::{LoggedRun, blocks_only_acks_all, describe_outage};
@@ -39,8 +39,8 @@ pub struct Focus {
 
 /// Returns the steps of a run in order of time.
 ///
-/// With `focus` they are the last 1,000 steps of one partition, which they do not name. Otherwise they are the first
-/// 1,000 of the cluster, in less detail. If any are left out, a step says so.
+/// With `focus` they are the last 1,000 steps of one partition, which they do not name, and its earlier key steps.
+/// Otherwise they are the first 1,000 of the cluster, in less detail. If any are left out, a step says so.
 pub fn explain(run: LoggedRun<'_>, focus: Option<Focus>) -> Vec<Step> {
     let causes = Causes::new(run);
     let mut drafts = sentences::drafts(&causes, focus.map(|it| it.partition));
@@ -55,14 +55,21 @@ pub fn explain(run: LoggedRun<'_>, focus: Option<Focus>) -> Vec<Step> {
     drafts.sort_by_key(|it| it.step.at);
     if let Some(Focus { until, .. }) = focus {
         // A loss dates from an election. The replaced leader can cause it after that.
-        let mut keys = drafts.iter().filter(|it| it.step.weight == Weight::Key);
+        let mut keys = drafts
+            .iter()
+            .filter(|it| it.step.weight == Weight::Key && it.partition.is_some());
         let until = keys.next().map_or(until, |it| until.max(it.step.at));
         drafts.retain(|it| {
             it.step.at <= until
                 || (it.step.weight == Weight::Key && it.step.at <= until + MERGE_WINDOW)
         });
         if let Some(last) = drafts.len().checked_sub(STEPS_MAX + 1) {
-            drafts.splice(..=last, [note(drafts[last].step.at, "earlier")]);
+            let note = note(drafts[last].step.at, "some earlier");
+            let keys = drafts
+                .drain(..=last)
+                .filter(|it| it.step.weight == Weight::Key);
+            let kept = keys.take(STEPS_MAX).chain([note]).collect_vec();
+            drafts.splice(..0, kept);
         }
     } else {
         drafts = merge_partitions(drafts, run);
@@ -76,7 +83,7 @@ pub fn explain(run: LoggedRun<'_>, focus: Option<Focus>) -> Vec<Step> {
 /// Merges equal steps of different partitions, and names those. The first one gives the causes.
 fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft<'a>> {
     let all = &run.log.layout.partitions;
-    let mut groups: Vec<(Draft<'_>, Vec<usize>)> = Vec::new();
+    let mut groups: Vec<(Draft<'_>, BTreeSet<usize>)> = Vec::new();
     let mut latest = BTreeMap::<String, usize>::new();
     for draft in drafts {
         let is_close = |first: &Draft<'_>| {
@@ -88,17 +95,16 @@ fn merge_partitions<'a>(drafts: Vec<Draft<'a>>, run: LoggedRun<'_>) -> Vec<Draft
             && is_close(&groups[index].0)
             && !groups[index].1.contains(&partition)
         {
-            groups[index].1.push(partition);
+            groups[index].1.insert(partition);
         } else {
             latest.insert(draft.step.text.clone(), groups.len());
-            let partitions = Vec::from_iter(draft.partition);
+            let partitions = BTreeSet::from_iter(draft.partition);
             groups.push((draft, partitions));
         }
     }
     let named = groups.into_iter().map(|(mut draft, partitions)| {
         let names = partitions
             .iter()
-            .sorted()
             .take(NAMES_MAX)
             .map(|&it| all[it].to_string());
         let others =

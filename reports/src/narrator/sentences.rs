@@ -17,7 +17,7 @@ use super::causes::{Causes, LoggedRun, because, blocks_only_acks_all, describe_o
 use super::fault::describe_fault;
 use super::kafka_errors::explain_controller_error;
 use super::step::Actor::{Broker, Controller};
-use super::step::Weight::{Background, Key, Major, Minor};
+use super::step::Weight::{Background, Key, Major, Minor, Process};
 use super::step::{Draft, Tone, Weight};
 use crate::fields::{Field, describe};
 use crate::human::{counted, duration, listed, ms, plural, time};
@@ -27,6 +27,8 @@ use crate::run_log::{Append, Burst, Write};
 const OUTAGE_MIN_NS: u64 = 20_000_000;
 /// Similar errors or retries that are closer together are one step.
 const REPEAT_GAP: SimDuration = SimDuration::from_secs(5);
+/// An ISR change that comes later than this after its proposal also has the time of the proposal.
+const PROPOSAL_DELAY: SimDuration = SimDuration::from_millis(100);
 
 struct Narrator<'a> {
     run: LoggedRun<'a>,
@@ -43,6 +45,8 @@ struct Narrator<'a> {
     elected: BTreeSet<(usize, i32)>,
     /// The partition, offset and start of each difference between logs. Each new leader reports it again.
     differences: BTreeSet<(usize, i64, SimTime)>,
+    /// By partition, leader and follower: the time of the latest proposal that has not taken effect.
+    proposals: BTreeMap<(usize, i32, i32), SimTime>,
 }
 
 /// Returns the steps of one partition, or of all. Only those at equal times are in order.
@@ -58,6 +62,7 @@ pub(super) fn drafts<'a>(causes: &'a Causes<'a>, focus: Option<usize>) -> Vec<Dr
         is_fenced: BTreeMap::new(),
         elected: BTreeSet::new(),
         differences: BTreeSet::new(),
+        proposals: BTreeMap::new(),
     };
     for (_, partition, write) in &run.log.writes {
         if let Write::First(append) = write {
@@ -105,12 +110,6 @@ impl<'a> Narrator<'a> {
             .is_none_or(|it| self.run.log.layout.partitions[it].brokers.contains(&broker))
     }
 
-    /// Returns whether the partition violates one of the properties at any time.
-    fn violates(&self, partition: usize, properties: &[Property]) -> bool {
-        let mut all = self.run.summary.history.violations.iter();
-        all.any(|it| it.partition == partition && properties.contains(&it.property))
-    }
-
     fn change(&mut self, at: SimTime, change: &'a Change) {
         let (causes, ns) = (self.causes, at.as_nanos());
         self.partition = None;
@@ -132,7 +131,7 @@ impl<'a> Narrator<'a> {
                     Some(id) if it.unclean => {
                         (format!("broker {id} is elected uncleanly"), Tone::Bad)
                     }
-                    Some(id) if causes.is_from_elr(it) => (
+                    Some(id) if causes.is_from_elr(ns, it) => (
                         format!("broker {id} is elected from the ELR"),
                         Tone::Neutral,
                     ),
@@ -155,6 +154,10 @@ impl<'a> Narrator<'a> {
                     .leader(ns.saturating_sub(1), it.partition)
                     .filter(|_| it.by == IsrAuthor::Leader);
                 for replica in &it.replicas {
+                    let proposed = proposer
+                        .and_then(|id| self.proposals.remove(&(it.partition, id, replica.broker)))
+                        .filter(|&since| at - since > PROPOSAL_DELAY)
+                        .map(|since| format!(", proposed at {}", time(ms(since.as_nanos()))));
                     let draft = self.about(it.partition).add(
                         at,
                         Major,
@@ -166,7 +169,11 @@ impl<'a> Narrator<'a> {
                         .tone(tone)
                         .because(move || causes.of_isr_change(ns, it, replica));
                     if Some(replica) == it.replicas.last() {
-                        draft.values(format!("now {}", set(&it.new_isr)));
+                        draft.values(format!(
+                            "now {}{}",
+                            set(&it.new_isr),
+                            proposed.unwrap_or_default()
+                        ));
                     }
                 }
             }
@@ -185,6 +192,8 @@ impl<'a> Narrator<'a> {
                 broker,
                 ref followers,
             } => {
+                self.proposals
+                    .extend(followers.iter().map(|&id| ((partition, broker, id), at)));
                 let text = format!(
                     "broker {broker} proposes an ISR change for broker {}",
                     listed(followers)
@@ -195,10 +204,10 @@ impl<'a> Narrator<'a> {
             }
             Change::Role(it) => {
                 let is_new = it.leads && self.elected.remove(&(it.partition, it.broker));
-                let verb = match it.leo {
-                    _ if !it.leads => "stops leading".to_owned(),
-                    Some(leo) => format!("starts epoch {} at offset {leo}", it.leader_epoch),
-                    None => format!("starts epoch {}", it.leader_epoch),
+                let verb = if it.leads {
+                    format!("starts epoch {} at offset {}", it.leader_epoch, it.leo)
+                } else {
+                    "stops leading".to_owned()
                 };
                 let weight = if is_new { Major } else { Background };
                 self.about(it.partition)
@@ -244,7 +253,7 @@ impl<'a> Narrator<'a> {
             Change::Truncation(Truncation {
                 partition,
                 broker,
-                from: Some(from),
+                from,
                 to,
                 reason,
             }) => {
@@ -296,7 +305,10 @@ impl<'a> Narrator<'a> {
                 if !self.differences.insert((partition, offset, since)) {
                     return;
                 }
-                let weight = if self.violates(partition, &[Property::LogsAgree]) {
+                let mut violations = self.run.summary.history.violations.iter();
+                let weight = if violations
+                    .any(|it| it.partition == partition && it.property == Property::LogsAgree)
+                {
                     Key
                 } else {
                     Minor
@@ -348,7 +360,15 @@ impl<'a> Narrator<'a> {
     fn broker(&mut self, at: SimTime, BrokerChange { broker, kind }: BrokerChange) {
         use BrokerChangeKind::*;
         let was_fenced = self.is_fenced.get(&broker).copied();
+        let previous = || {
+            self.causes.latest(
+                at.as_nanos().saturating_sub(1),
+                broker,
+                &[Started, RegistrationRefused],
+            )
+        };
         let (verb, weight, tone) = match kind {
+            RegistrationRefused if previous().is_some_and(|it| it.1 == kind) => return,
             _ if !self.concerns(broker) => return,
             // From Kafka 4.0 on, the controller fences a broker again when its session ends after a shutdown.
             Fenced if was_fenced == Some(true) => return,
@@ -356,10 +376,10 @@ impl<'a> Narrator<'a> {
             Fenced => ("is fenced", Minor, Tone::Bad),
             Unfenced => ("is unfenced", Minor, Tone::Good),
             Halted => ("halts", Major, Tone::Bad),
-            Stopped => ("stops", Background, Tone::Bad),
+            Stopped => ("stops", Process, Tone::Bad),
             Paused => ("is paused", Background, Tone::Bad),
-            Resumed => ("continues", Background, Tone::Good),
-            Started => ("starts", Background, Tone::Neutral),
+            Resumed => ("continues", Process, Tone::Good),
+            Started => ("starts", Process, Tone::Neutral),
             Registered => ("registers", Background, Tone::Neutral),
             RegistrationRefused => ("may not register yet", Background, Tone::Neutral),
             ShuttingDown => ("begins to shut down", Background, Tone::Neutral),
@@ -389,19 +409,20 @@ impl<'a> Narrator<'a> {
         let producer = |batch: Batch| &spec.producers[batch.stream.producer as usize];
         let name = |batch: Batch| format!("batch {} of {}", batch.first, producer(batch).name);
         let mut latest = BTreeMap::new();
+        let mut by_partition = vec![Vec::new(); log.layout.partitions.len()];
+        for violation in &summary.history.violations {
+            by_partition[violation.partition].push(violation);
+        }
         for &(at, partition, ref write) in &log.writes {
             let mut is_new = |kind| {
                 latest
                     .insert((partition, kind), at)
                     .is_none_or(|last| at - last > REPEAT_GAP)
             };
-            let mut violations = summary
-                .history
-                .violations
-                .iter()
-                .filter(|it| it.partition == partition);
-            let is_disordered =
-                self.violates(partition, &[Property::NoDuplicates, Property::NoReordering]);
+            let mut violations = by_partition[partition].iter();
+            let is_disordered = violations
+                .clone()
+                .any(|it| matches!(it.property, Property::NoDuplicates | Property::NoReordering));
             let (weight, text) = match *write {
                 Write::Retried {
                     batch,
@@ -409,7 +430,13 @@ impl<'a> Narrator<'a> {
                     ref appends,
                     ref high_watermarks,
                 } => {
-                    let leader = self.causes.leader(at.as_nanos(), partition);
+                    // A broker that committed the batch may have been replaced before its response arrived.
+                    let committed = appends
+                        .iter()
+                        .rfind(|it| high_watermarks.get(&it.broker) >= Some(&it.span.end));
+                    let leader = committed
+                        .map(|it| it.broker)
+                        .or(self.causes.leader(at.as_nanos(), partition));
                     let Some(leader) = leader.or(appends.last().map(|it| it.broker)) else {
                         continue;
                     };

@@ -29,6 +29,8 @@ pub enum Actor {
 pub enum Weight {
     /// An effect on clients, or a routine step.
     Background,
+    /// A broker stops, starts or continues.
+    Process,
     Minor,
     /// It changes who leads, who may lead, or who has the records.
     Major,

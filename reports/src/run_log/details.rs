@@ -22,10 +22,12 @@ pub struct RunDetails {
 
 impl RunDetails {
     pub fn new(cell: &Cell, Run { record, summary }: Run, log: RunLog) -> Self {
+        let partitions = log.partitions(summary.duration_ns);
+        let faults = log.fault_periods(cell.spec.faults.len(), summary.duration_ns);
         RunDetails {
-            partitions: log.partitions(summary.duration_ns),
-            incidents: log.incidents(&cell.spec, &summary),
-            faults: log.fault_periods(cell.spec.faults.len(), summary.duration_ns),
+            incidents: log.incidents_from(&cell.spec, &summary, &partitions, &faults),
+            partitions,
+            faults,
             spec: cell.spec.clone(),
             record,
             summary,
@@ -41,8 +43,11 @@ pub struct Details {
 }
 
 impl Details {
-    /// Returns the earliest time at which a log reached its limit.
+    /// Returns the earliest time from which incidents and figures are incomplete.
     pub fn cut_at(&self) -> Option<SimTime> {
-        self.runs.iter().filter_map(|run| run.log.cut_at).min()
+        self.runs
+            .iter()
+            .filter_map(|run| run.log.changes_cut_at)
+            .min()
     }
 }

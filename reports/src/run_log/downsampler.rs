@@ -3,6 +3,8 @@
 //! A *score* is a number that the caller gives for each point, such as a lag. Points are numbered
 //! by their position in the input, from 0.
 
+use std::collections::BTreeSet;
+
 /// Keeps about `capacity` points of a series of unknown length. The series is divided into buckets of equal length.
 /// Each bucket keeps its first point, and the highest point by each of the `SCORES` scores.
 pub struct Downsampler<T, const SCORES: usize> {
@@ -11,36 +13,8 @@ pub struct Downsampler<T, const SCORES: usize> {
     bucket_length: u64,
     /// The number of input points so far.
     seen: u64,
-    buckets: Vec<Bucket<SCORES>>,
-    /// The kept points with their numbers in the series, in order.
-    points: Vec<(u64, T)>,
-}
-
-#[derive(Clone, Copy)]
-struct Bucket<const SCORES: usize> {
-    /// The number of the bucket's first point in the series, from 0.
-    first: u64,
-    /// The highest value of each score, and the number of its point.
-    highest: [Option<(f64, u64)>; SCORES],
-}
-
-impl<const SCORES: usize> Bucket<SCORES> {
-    fn keeps(&self, number: u64) -> bool {
-        self.first == number
-            || self
-                .highest
-                .iter()
-                .flatten()
-                .any(|(_, highest)| *highest == number)
-    }
-    /// Keeps each candidate whose score is the highest so far.
-    fn offer(&mut self, candidates: [Option<(f64, u64)>; SCORES]) {
-        for (highest, candidate) in self.highest.iter_mut().zip(candidates) {
-            if candidate.is_some_and(|(score, _)| highest.is_none_or(|(best, _)| score > best)) {
-                *highest = candidate;
-            }
-        }
-    }
+    /// The kept points in order, with their numbers and scores.
+    points: Vec<(u64, T, [Option<f64>; SCORES])>,
 }
 
 impl<T, const SCORES: usize> Downsampler<T, SCORES> {
@@ -49,7 +23,6 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
             capacity,
             bucket_length: 1,
             seen: 0,
-            buckets: Vec::new(),
             points: Vec::new(),
         }
     }
@@ -59,65 +32,44 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
         let number = self.seen;
         self.seen += 1;
         let buckets_max = (self.capacity / (1 + SCORES)).max(2);
-        if self.buckets.len()
-            >= if self.bucket_length == 1 {
-                self.capacity
-            } else {
-                buckets_max
-            }
+        while number >= self.capacity as u64
+            && number.div_ceil(self.bucket_length) >= buckets_max as u64
         {
-            while self.buckets.len() >= buckets_max {
-                self.halve();
-            }
+            self.bucket_length *= 2;
+            self.prune(0);
         }
-        if number.is_multiple_of(self.bucket_length) {
-            self.buckets.push(Bucket {
-                first: number,
-                highest: [None; SCORES],
-            });
-        }
-        let bucket = self
-            .buckets
-            .last_mut()
-            .expect("the first point opened a bucket");
-        bucket.offer(scores.map(|score| Some((score?, number))));
-        if bucket.keeps(number) {
-            let start = self
-                .points
-                .partition_point(|(other, _)| *other < bucket.first);
-            self.points
-                .extract_if(start.., |(other, _)| !bucket.keeps(*other))
-                .for_each(drop);
-            self.points.push((number, point()));
+        let first = number - number % self.bucket_length;
+        let start = self.points.partition_point(|it| it.0 < first);
+        let is_highest = |score: usize| {
+            self.points[start..]
+                .iter()
+                .all(|it| scores[score] > it.2[score])
+        };
+        if number == first || (0..SCORES).any(is_highest) {
+            self.points.push((number, point(), scores));
+            self.prune(start);
         }
     }
 
-    /// Merges neighbouring buckets.
-    fn halve(&mut self) {
-        self.bucket_length *= 2;
-        let merged = self.buckets.chunks(2).map(|pair| {
-            let mut bucket = pair[0];
-            pair[1..]
-                .iter()
-                .for_each(|second| bucket.offer(second.highest));
-            bucket
-        });
-        self.buckets = merged.collect();
-        let mut buckets = self.buckets.iter().peekable();
-        self.points.retain(|(number, _)| {
-            while buckets
-                .peek()
-                .is_some_and(|bucket| bucket.first + self.bucket_length <= *number)
-            {
-                buckets.next();
-            }
-            buckets.peek().is_some_and(|bucket| bucket.keeps(*number))
-        });
+    /// Drops the points that their bucket no longer keeps, from the bucket at index `start` of `points` on.
+    fn prune(&mut self, start: usize) {
+        let (length, mut kept) = (self.bucket_length, BTreeSet::new());
+        for bucket in self.points[start..].chunk_by(|a, b| a.0 / length == b.0 / length) {
+            let highest = (0..SCORES).filter_map(|score| {
+                bucket
+                    .iter()
+                    .reduce(|a, b| if b.2[score] > a.2[score] { b } else { a })
+            });
+            kept.extend(highest.chain(bucket.first()).map(|it| it.0));
+        }
+        self.points
+            .extract_if(start.., |it| !kept.contains(&it.0))
+            .for_each(drop);
     }
 
     /// Returns the kept points in order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &T> + Clone {
-        self.points.iter().map(|(_, point)| point)
+        self.points.iter().map(|it| &it.1)
     }
 
     /// Returns the first point of each bucket. Series of equal length and capacity return the same positions.
@@ -126,7 +78,7 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
             .points
             .iter()
             .filter(|it| it.0.is_multiple_of(self.bucket_length));
-        firsts.map(|(_, point)| point)
+        firsts.map(|it| &it.1)
     }
 
     /// Returns the length of the series before downsampling.

@@ -13,7 +13,7 @@ use isrlab_sim::cluster::{
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::DELAY_THRESHOLD;
-use itertools::Itertools;
+use itertools::{Itertools, izip};
 
 use super::log::{BURST_GAP, RunLog};
 use super::partition::PartitionHistory;
@@ -176,21 +176,35 @@ impl RunLog {
     /// Combines the log of a finished run with the history checker's findings.
     pub fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
         let faults = self.fault_periods(spec.faults.len(), summary.duration_ns);
-        let partitions = self.partitions(summary.duration_ns);
+        self.incidents_from(
+            spec,
+            summary,
+            &self.partitions(summary.duration_ns),
+            &faults,
+        )
+    }
+
+    pub(super) fn incidents_from(
+        &self,
+        spec: &ClusterSpec,
+        summary: &RunSummary,
+        partitions: &[PartitionHistory],
+        faults: &[Vec<(u64, u64)>],
+    ) -> Vec<Incident> {
         let mut episodes = Vec::new();
-        for ((impacts, history), name) in self
-            .impacts(summary)
-            .into_iter()
-            .zip(&partitions)
-            .zip(&self.layout.partitions)
+        for (impacts, history, name) in
+            izip!(self.impacts(summary), partitions, &self.layout.partitions)
         {
             episodes.extend(episodes_of(&name.to_string(), history, impacts));
         }
         episodes
             .iter_mut()
-            .for_each(|episode| explain(episode, spec, summary, &faults));
+            .for_each(|episode| explain(episode, spec, summary, faults));
         episodes.sort_by_key(|episode| episode.impact.time.start);
-        if let Some(last) = episodes.last_mut().filter(|_| self.cut_at.is_some()) {
+        if let Some(last) = episodes
+            .last_mut()
+            .filter(|_| self.changes_cut_at.is_some())
+        {
             last.impact.add_reason("event limit reached");
         }
         let (mut incidents, mut until): (Vec<Incident>, u64) = (Vec::new(), 0);

@@ -16,6 +16,7 @@ use super::series::Series;
 use super::writes::{Write, WriteFilter};
 
 /// The maximum length of each list of events in a [`RunLog`].
+/// Logs that share a memory budget divide it, but each gets at least a fifth.
 pub const EVENTS_MAX: usize = 500_000;
 /// Errors that are closer together than this form one burst.
 pub(super) const BURST_GAP: SimDuration = SimDuration::from_secs(1);
@@ -28,6 +29,10 @@ pub struct RunLog {
     pub bursts: Vec<Burst>,
     /// The time of the first event that did not fit; see [`EVENTS_MAX`].
     pub cut_at: Option<SimTime>,
+    /// Like `cut_at`, but ignores `writes`, which no incident or figure needs.
+    pub(super) changes_cut_at: Option<SimTime>,
+    /// The number of logs that share the memory budget; 0 is like 1.
+    runs: usize,
     /// By partition. Downsampling keeps the highest lags.
     pub samples: Vec<Downsampler<PartitionSample, 2>>,
     pub series: Series,
@@ -103,6 +108,7 @@ impl RunLog {
 
     /// Also keeps the samples and writes of a run of this length. `runs` logs share one memory budget.
     pub fn with_samples(mut self, duration: SimDuration, runs: usize) -> Self {
+        self.runs = runs;
         self.series.interval_ns = duration.as_nanos() / 240;
         let partitions = &self.layout.partitions;
         let samples_max = (600_000 / (runs * partitions.len()).max(1)).clamp(30, 6_000);
@@ -127,12 +133,17 @@ impl RunLog {
         }
     }
 
+    fn events_max(&self) -> usize {
+        EVENTS_MAX / self.runs.clamp(1, 5)
+    }
+
     /// Returns whether a list of this length may grow. If not, the log is cut.
     fn has_room(&mut self, at: SimTime, length: usize) -> bool {
-        if length >= EVENTS_MAX {
+        if length >= self.events_max() {
+            self.changes_cut_at.get_or_insert(at);
             self.cut_at.get_or_insert(at);
         }
-        length < EVENTS_MAX
+        length < self.events_max()
     }
 
     fn add_record(&mut self, at: SimTime, record: &RecordEvent) {
@@ -220,6 +231,7 @@ impl Observer for RunLog {
         let window = self.window.as_ref();
         Interest {
             records: true,
+            divergence: true,
             messages: window.is_some(),
             samples_from: window.map_or(SimTime::ZERO, |it| it.time.start),
             ..Interest::default()
@@ -227,10 +239,12 @@ impl Observer for RunLog {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        if let Some((partition, write)) = self.write_filter.select(at, event)
-            && self.has_room(at, self.writes.len())
-        {
-            self.writes.push((at, partition as usize, write));
+        if let Some((partition, write)) = self.write_filter.select(at, event) {
+            if self.writes.len() < self.events_max() {
+                self.writes.push((at, partition as usize, write));
+            } else {
+                self.cut_at.get_or_insert(at);
+            }
         }
         match event {
             Event::Change(change) if self.has_room(at, self.changes.len()) => {
@@ -238,7 +252,7 @@ impl Observer for RunLog {
             }
             Event::Record(record) => self.add_record(at, record),
             Event::MessageSent { message, departs } => self.add_message(*departs, message),
-            Event::MessageArrived(message) => {
+            Event::MessageArrived { message, .. } => {
                 if let Some(index) = self.in_flight.remove(&message.id) {
                     self.messages[index].arrived = Some(at);
                 }

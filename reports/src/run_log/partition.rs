@@ -75,15 +75,15 @@ impl RunLog {
             match change {
                 Change::Isr(change) => {
                     let history = &mut all[change.partition];
-                    let has_joined = change.kind == IsrChangeKind::Expand;
                     for (isr, &broker) in
                         history.isr.iter_mut().zip(&names[change.partition].brokers)
                     {
-                        if change.replicas.iter().any(|it| it.broker == broker) {
-                            isr.push((at, Some(has_joined)));
+                        let is_in = change.new_isr.contains(&broker);
+                        if is_in || change.old_isr.contains(&broker) {
+                            isr.push((at, Some(is_in)));
                         }
                     }
-                    if has_joined {
+                    if change.kind == IsrChangeKind::Expand {
                         history.expands += change.replicas.len() as u64;
                     } else {
                         history.shrinks += change.replicas.len() as u64;
@@ -91,8 +91,15 @@ impl RunLog {
                     }
                 }
                 Change::Election(change) => {
-                    all[change.partition].leaders.push((at, change.to));
-                    all[change.partition].update_acting(at, |_| true);
+                    let history = &mut all[change.partition];
+                    history.leaders.push((at, change.to));
+                    history.update_acting(at, |_| true);
+                    // A leader from outside the ISR joins it without an expand.
+                    for (isr, &broker) in
+                        history.isr.iter_mut().zip(&names[change.partition].brokers)
+                    {
+                        isr.extend((change.to == Some(broker)).then_some((at, Some(true))));
+                    }
                 }
                 Change::Role(role) => {
                     let history = &mut all[role.partition];

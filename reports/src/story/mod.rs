@@ -77,8 +77,10 @@ impl Story {
             summary: &summary,
         };
         // A failed expectation names no partition, so the story follows the longest wait.
-        let incidents = log.incidents(&spec, &summary).into_iter();
+        let incidents = violation.is_none().then(|| log.incidents(&spec, &summary));
         let wait = incidents
+            .into_iter()
+            .flatten()
             .flat_map(|incident| incident.episodes)
             .filter(|episode| episode.impact.wait_ns > 0)
             .max_by_key(|episode| episode.impact.wait_ns);
@@ -86,6 +88,7 @@ impl Story {
             .or(wait.as_ref().map(|episode| episode.partition.as_str()))
             .unwrap_or_default();
         let steps = steps_to(run, check, partition);
+        let (drawn, _) = moments(&steps, Weight::Process, 2 * MOMENTS_MAX);
         let (moments, omitted) = moments(&steps, Weight::Minor, MOMENTS_MAX);
         let (headline, ending) = match violation {
             Some(violation) => describe_violation(check, violation),
@@ -97,7 +100,7 @@ impl Story {
         paragraphs.push(ending);
         let brokers = spec.brokers.iter().map(|broker| Actor::Broker(broker.id));
         Ok(Story {
-            diagram: diagram(&moments.concat(), brokers, &headline),
+            diagram: diagram(&drawn.concat(), brokers, &headline),
             headline,
             paragraphs,
         })

@@ -49,10 +49,20 @@ pub fn kinds() -> Vec<Table> {
         let doc = format!("{} {}", doc(content), doc(variant))
             .trim()
             .to_owned();
+        let mut columns = columns(content);
+        for column in &mut columns {
+            if let Some(stem) = column.0.strip_suffix("_ns") {
+                *column = (format!("{stem}_ms"), "Virtual time in milliseconds.".into());
+            }
+        }
+        if name == "truncation" {
+            let doc = "The number of removed offsets: `old_leo` minus `new_leo`.";
+            columns.push(("records".into(), doc.into()));
+        }
         Some(Table {
             name: name.clone(),
             doc,
-            columns: columns(content),
+            columns,
         })
     }))
 }
@@ -78,9 +88,30 @@ impl<'a> EventRow<'a> {
             event: [name].into_iter().chain(fields["kind"].as_str()).join("-"),
             topic: place.map(|it| it.topic),
             partition: place.map(|it| it.partition),
-            fields: FIELDS.iter().map(|name| text(&fields[name])).collect(),
+            fields: FIELDS.iter().map(|name| field(fields, name)).collect(),
         }
     }
+}
+
+/// Formats one column of an event, including those that [`kinds`] derives.
+fn field(fields: &Value, name: &str) -> String {
+    let derived = || match name {
+        "records" => {
+            let records = fields["old_leo"]
+                .as_u64()?
+                .checked_sub(fields["new_leo"].as_u64()?)?;
+            Some(records.to_string())
+        }
+        _ => {
+            let stem = name.strip_suffix("_ms")?;
+            Some(Millis(fields[format!("{stem}_ns")].as_u64()?).to_string())
+        }
+    };
+    fields
+        .get(name)
+        .map(text)
+        .or_else(derived)
+        .unwrap_or_default()
 }
 
 /// Formats a value as one field.
@@ -94,5 +125,14 @@ pub fn text(value: &Value) -> String {
             .map(|(name, value)| format!("{name}={}", text(value)))
             .join(" "),
         other => other.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_truncation_has_its_size() {
+        let fields = serde_json::json!({ "old_leo": 10, "new_leo": 7 });
+        assert_eq!(super::field(&fields, "records"), "3");
     }
 }

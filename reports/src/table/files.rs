@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, open_member};
 use isrlab_runner::stats::{Moments, Quantiles};
 use isrlab_runner::{Cell, Plan, Results, RunError, RunRecord};
-use isrlab_sim::cluster::{Event, Observer};
+use isrlab_sim::cluster::{Event, Interest, Observer};
 use isrlab_sim::engine::SimTime;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -143,6 +143,13 @@ impl Rows for RunRows<'_> {
 }
 
 impl Observer for RunRows<'_> {
+    fn interest(&self) -> Interest {
+        Interest {
+            divergence: true,
+            ..Interest::default()
+        }
+    }
+
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         let cell = self.cell;
         if self.error.get().is_none()

@@ -3,6 +3,7 @@
 //! A line may lack its time, its broker or the new leader, so it cannot always become a `Change`.
 
 use isrlab_kafka::logs::{Logs, NO_LEADER, Name};
+use isrlab_sim::cluster::IsrChangeKind;
 use itertools::Itertools;
 use serde::Serialize;
 use serde_json::json;
@@ -26,7 +27,13 @@ pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     let partition = |index: usize| place(&history.partitions[index].name);
     let (mut changes, mut events) = (Vec::new(), Vec::new());
     for it in &history.changes {
-        let kind = |has_joined| if has_joined { "expand" } else { "shrink" };
+        let kind = |has_joined| {
+            if has_joined {
+                IsrChangeKind::Expand
+            } else {
+                IsrChangeKind::Shrink
+            }
+        };
         changes.extend(it.replicas().map(|(replica, has_joined)| {
             IsrRow {
                 time_ms: time(it.at),
@@ -35,7 +42,7 @@ pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
                 replica,
                 old_isr: it.old_isr.iter().join(";"),
                 new_isr: it.new_isr.iter().join(";"),
-                cause: "",
+                cause: None,
                 leo: it.offsets.leo,
                 hw: it.offsets.high_watermark,
                 replica_leo: it
@@ -49,12 +56,26 @@ pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
                 status: text(&json!(it.status)),
             }
         }));
+        let applied = it.replicas().filter(|_| it.status.is_applied());
+        for (has_joined, replicas) in &applied.chunk_by(|it| it.1) {
+            let fields = json!({
+                "kind": kind(has_joined),
+                "replicas": replicas.map(|it| json!({ "broker": it.0 })).collect_vec(),
+                "old_isr": it.old_isr,
+                "new_isr": it.new_isr,
+                "leo": it.offsets.leo,
+                "hw": it.offsets.high_watermark,
+                "by": it.author,
+            });
+            events.push((it.at, Some(partition(it.partition)), "isr", fields));
+        }
     }
     for it in &history.elections {
         let leader = |id| (id != NO_LEADER).then_some(id);
         let fields = json!({
             "old_leader": it.from.and_then(leader),
-            "new_leader": it.to.map_or(json!("unknown"), |id| json!(leader(id))),
+            "new_leader": it.to.and_then(leader),
+            "reason": it.to.is_none().then_some("new-leader-unknown"),
             "leader_epoch": it.leader_epoch,
             "partition_epoch": it.partition_epoch,
             "unclean": it.is_unclean.then_some(true),

@@ -16,6 +16,8 @@ const INTRODUCTION: &str = "\
 - The format is RFC 4180: comma, double quotes where needed, CR LF, UTF-8, one header line.
 - An empty field means that there is no value.
 - All times are virtual and start at 0 with the run. Columns ending in `_ms` are in milliseconds.
+- Offsets (`leo`, `hw`, `offset`) and their differences count records. Sizes are in bytes, and `_per_s` is per second.
+- Leaders, followers, replicas and the members of an ISR or ELR are broker ids.
 - Rows are sorted by ISR rule or version, then by seed, then by time.
 - The files appear when the command ends. After an interrupt they have the finished runs.
 

@@ -2,7 +2,9 @@
 
 use isrlab_runner::{Cell, RunError};
 use isrlab_sim::cluster::clock::ClockSpec;
-use isrlab_sim::cluster::{BatchOutcome, Change, ClusterSpec, Event, LagParts, TimestampCheck};
+use isrlab_sim::cluster::{
+    BatchOutcome, Change, ClusterSpec, Event, IsrCause, IsrChangeKind, LagParts, TimestampCheck,
+};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use itertools::Itertools;
@@ -106,7 +108,8 @@ pub struct IsrRow<'a> {
     #[schemars(flatten)]
     pub place: Place<'a>,
     /// `shrink`: the replica left. `expand`: it joined.
-    pub change: &'a str,
+    #[schemars(with = "String")]
+    pub change: IsrChangeKind,
     /// The broker id of the replica that left or joined.
     pub replica: i32,
     /// The ISR before the change, such as `1;2;3`, in the order of the assignment.
@@ -116,7 +119,8 @@ pub struct IsrRow<'a> {
     /// `lag-time`: not caught up for longer than `replica.lag.time.max.ms`. `lag-messages`: more than
     /// `replica.lag.max.messages` behind. `rule`: a custom ISR rule removed it. `fetch`: a fetch showed that it may
     /// join. `controller`: the controller decided it.
-    pub cause: &'a str,
+    #[schemars(with = "String")]
+    pub cause: Option<IsrCause>,
     /// The leader's log end offset.
     pub leo: Option<i64>,
     /// The high watermark after the change.
@@ -281,13 +285,13 @@ pub fn write_event(
                 rows.push(IsrRow {
                     time_ms: Some(time_ms),
                     place: place(change.partition),
-                    change: change.kind.name(),
+                    change: change.kind,
                     replica: replica.broker,
                     old_isr: change.old_isr.iter().join(";"),
                     new_isr: change.new_isr.iter().join(";"),
-                    cause: replica.cause.name(),
-                    leo: change.leo,
-                    hw: change.high_watermark,
+                    cause: Some(replica.cause),
+                    leo: Some(change.leo),
+                    hw: Some(change.high_watermark),
                     replica_leo: replica.known_leo,
                     since_caught_up_ms: replica.since_caught_up_ms,
                     by: change.by.name().into(),

@@ -218,8 +218,9 @@ pub fn change(kind: IsrChangeKind) -> Event<'static> {
         }],
         old_isr: if is_shrink { all() } else { without() },
         new_isr: if is_shrink { without() } else { all() },
-        leo: Some(2_000),
-        high_watermark: Some(1_999),
+        leader: 1,
+        leo: 2_000,
+        high_watermark: 1_999,
         by: IsrAuthor::Leader,
     }))
 }

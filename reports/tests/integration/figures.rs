@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use isrlab_reports::figure::{Data, Panel, Point, Row};
-use isrlab_runner::VERSION;
 use itertools::Itertools;
-use snapbox::{assert_data_eq, file};
 
 use crate::common::{Report, library, plan_of, run, varied};
 
@@ -14,16 +12,6 @@ fn assert_well_formed(svg: &str) {
     assert!(svg.starts_with("<svg ") && svg.ends_with("</svg>\n"));
     assert_eq!(svg.matches("<g ").count(), svg.matches("</g>").count());
     assert!(!svg.contains("NaN") && !svg.contains("inf"), "{svg}");
-}
-
-#[test]
-fn the_timeline_is_drawn_as_recorded() {
-    let svg = run(&library("kafka-4485-stall")).read("timeline.svg");
-    assert_well_formed(&svg);
-    assert_data_eq!(
-        svg.replace(VERSION, "VERSION"),
-        file!["../golden/timeline.svg"].raw()
-    );
 }
 
 #[test]
@@ -276,4 +264,73 @@ fn the_lanes_of_logs_equal_their_table() {
             changes.iter().map(|it| number(it, "time_ms")),
         );
     }
+}
+
+/// Broker 1 is elected from outside the ISR, between two samples.
+#[test]
+fn the_lanes_equal_the_events() {
+    let text = include_str!("../../../cli/tests/cases/removed-replica-is-elected.toml");
+    let text = format!("sample.every = '20s'\n{text}");
+    let report = run(&plan_of(&text, "demo", &["kafka-4.4"], 1));
+    let (row, table) = (
+        &panels(&report, "timeline")[0].rows[0],
+        report.rows("events.csv"),
+    );
+    let bars = |name: &str, lane: f64| {
+        let named = row.series.iter().filter(|it| it.name == name);
+        Vec::from_iter(named.flat_map(|it| match &it.data {
+            Data::Spans(y, spans) if (y.0..y.1).contains(&lane) => spans.clone(),
+            _ => Vec::new(),
+        }))
+    };
+    for election in select(&table, &[("event", "election")]) {
+        let at = number(election, "time_ms").unwrap();
+        if let Some(leader) = number(election, "new_leader") {
+            assert!(bars("leads", leader - 1.0).iter().any(|it| it.0 == at));
+            let isr = bars("in the ISR", leader - 1.0);
+            assert!(isr.iter().any(|it| (it.0..it.1).contains(&at)), "{at}");
+        }
+    }
+    let outages = select(&table, &[("event", "unavailable")]).into_iter();
+    let outages = outages.filter_map(|it| number(it, "from_ms").zip(number(it, "until_ms")));
+    assert_eq!(bars("", 4.0), outages.collect_vec());
+}
+
+#[test]
+fn the_utilisation_equals_its_table() {
+    let report = run(&crate::capacity::plan(&[]));
+    let table = report.rows("utilisation.csv");
+    let samples = select(&table, &[("resource", "the inbound network of broker 3")]);
+    let line = points(
+        panels(&report, "overview")[0].rows.last().unwrap(),
+        "broker 3 in",
+    );
+    assert!(!line.is_empty());
+    for step in line.chunks(2) {
+        let shares = Vec::from_iter(samples.iter().filter_map(|it| {
+            let at = number(it, "time_ms")?;
+            number(it, "used_share").filter(|_| step[0].0 < at && at <= step[1].0)
+        }));
+        let mean = shares.iter().sum::<f64>() / shares.len() as f64;
+        assert!((mean - step[0].1).abs() < 1e-6, "{mean} {step:?}");
+    }
+    // The ten faults start together, so their names do too.
+    let svg = report.read("overview.svg");
+    let names = svg.lines().filter(|it| it.contains(">move-"));
+    assert!(names.map(|it| it.split('"').nth(1)).all_equal());
+    assert!(svg.contains(">and 6 more faults<"));
+}
+
+#[test]
+fn a_dense_sweep_shows_its_violations_and_counts_what_it_omits() {
+    let text = "title = 't'\nduration = '1s'\nbrokers = 1\n[[topic]]\nname = 'a'\nreplicas = [1]\n\
+        [[producer]]\nname = 'p'\narrivals = { kind = 'constant', rate = '1/s' }\n\
+        [[expect]]\nthat = 'few'\ncells = 'every'\nmetric = 'records_appended'\nat.most = 400";
+    let rates = (1..=130).map(|it| format!("{}/s", 5 * it)).join(",");
+    let rates = format!("producer.p.arrivals.rate={rates}");
+    let plan = plan_of(text, "demo", &["post-4485"], 1);
+    let report = run(&varied(plan, &[&rates, "link.producer.latency=1ms,2ms"]));
+    assert!(report.read("heat-map-records_appended.svg").contains(">*<"));
+    let svg = report.read("lines-records_appended.svg");
+    assert!(svg.contains("122 more lines") && svg.contains(">650"));
 }

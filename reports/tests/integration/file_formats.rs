@@ -99,6 +99,7 @@ fn the_limit_of_the_log_is_reported_and_cuts_no_changes_from_the_tables() {
         report.read("events.csv").lines().count(),
         1 + EVENTS_MAX + 2
     );
+    assert_has(&report.read("timeline.svg"), &["Incomplete:"]);
     for text in [report.document.text(), report.document.page()] {
         assert_has(&text, &["events in memory was reached at 20.000 s"]);
     }

@@ -336,7 +336,8 @@ fn leader_changes_are_found_in_the_lines_of_one_node() {
     let tables = document::logs_files(&read_lines(&[&role("Leader", 5), &role("Follower", 6)]));
     let (_, csv) = tables.iter().find(|it| it.0 == "events.csv").unwrap();
     let csv = String::from_utf8_lossy(csv);
-    assert!(csv.contains(",election,t,0,") && csv.contains(",1,unknown,6,"));
+    assert!(csv.contains(",election,t,0,") && csv.contains(",1,,6,"));
+    assert!(csv.contains(",new-leader-unknown,"));
     let late = "INFO UNCLEAN partition change for t-0 with topic ID a: leader: 3 -> 1, leaderEpoch: 0 -> 1, partitionEpoch: 3 -> 4";
     assert_eq!(
         facts(&read_lines(&[&format!("{UPDATED}0"), late])),

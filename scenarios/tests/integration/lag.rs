@@ -64,9 +64,9 @@ fn a_mirror_is_sampled_once_for_each_rule() {
     #[derive(Default)]
     struct Samples(Vec<(String, Option<i64>, i64, Option<i64>)>);
     impl Observer for Samples {
-        fn event(&mut self, _: SimTime, event: &Event<'_>) {
+        fn event(&mut self, at: SimTime, event: &Event<'_>) {
             if let Event::Lag(sample) = event
-                && sample.at.as_millis() == 1_050
+                && at.as_millis() == 1_050
             {
                 self.0.push((
                     sample.rule.to_owned(),

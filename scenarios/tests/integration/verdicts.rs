@@ -33,8 +33,9 @@ fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -
         replicas: brokers.iter().map(replica).collect(),
         old_isr: vec![1, 2, 3],
         new_isr: vec![1],
-        leo: None,
-        high_watermark: None,
+        leader: 1,
+        leo: 0,
+        high_watermark: 0,
         by: IsrAuthor::Leader,
     };
     (SimTime::from_millis(millis), Change::Isr(change).into())

@@ -37,13 +37,15 @@ impl dyn Observer + '_ {
 pub struct Interest {
     /// [`Event::Record`].
     pub records: bool,
-    /// [`Event::Step`] and [`Event::Decision`].
+    /// [`Event::Step`] and [`Event::IsrCheck`].
     pub leaders: bool,
     /// With `leaders`: also the fetches that change no offset. Large clusters have very many.
     pub idle_fetches: bool,
     /// [`Event::States`].
     pub states: bool,
-    /// [`Event::MessageSent`] and [`Event::MessageArrived`].
+    /// [`Change::LogsDiffer`], which needs a comparison of the logs.
+    pub divergence: bool,
+    /// [`Event::MessageSent`], [`Event::MessageArrived`], [`Event::Mirror`] and [`Event::Share`].
     pub messages: bool,
     /// [`Event::Scheduled`].
     pub scheduler: bool,
@@ -57,6 +59,7 @@ impl Interest {
         leaders: true,
         idle_fetches: true,
         states: true,
+        divergence: true,
         messages: true,
         scheduler: true,
         samples_from: SimTime::ZERO,
@@ -89,7 +92,35 @@ pub enum Event<'a> {
     },
     /// A leader appended or rejected a batch of a topic with a timestamp policy.
     Timestamps(TimestampCheck<'a>),
-    Step(Step<'a>),
+    /// The periodic ISR check of the leader `broker` evaluated a follower in the ISR.
+    IsrCheck {
+        partition: usize,
+        broker: i32,
+        follower: i32,
+        lag_messages: Offset,
+        /// As in [`StepKind::Fetched`].
+        lag_ms: Option<TimeMs>,
+        /// `replica.lag.time.max.ms`; `None` under a custom ISR rule.
+        limit_ms: Option<TimeMs>,
+        out_of_sync: bool,
+    },
+    /// A mirror takes a step.
+    Mirror {
+        kind: &'static str,
+        actor: &'a str,
+        partition: usize,
+    },
+    /// A share group takes a step.
+    Share {
+        kind: &'static str,
+        actor: &'a str,
+        partition: usize,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        member: Option<u32>,
+        /// The first and the last offset of an acknowledgement.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        offsets: Option<(Offset, Offset)>,
+    },
     /// The state of each replica, by slot, after a step that may have changed a role, an ISR or a
     /// broker, or that truncated a log.
     States {
@@ -101,9 +132,14 @@ pub enum Event<'a> {
         message: SentMessage<'a>,
         departs: SimTime,
     },
-    /// A message reached its destination, which may be stopped. Some messages never arrive. At a
-    /// paused broker it arrives again when the pause ends.
-    MessageArrived(SentMessage<'a>),
+    /// A message reached its destination, which may be stopped. Some messages never arrive.
+    ///
+    /// A `Closed` or `Withdraw` that bypasses the network is reported only if a pause delays it.
+    MessageArrived {
+        message: SentMessage<'a>,
+        /// The broker is paused. The message arrives again when the pause ends.
+        is_deferred: bool,
+    },
     /// The scheduler runs its next event. They are numbered from 1.
     Scheduled {
         number: u64,
@@ -115,7 +151,7 @@ pub enum Event<'a> {
     #[serde(untagged)]
     Evidence(Evidence),
     #[serde(untagged)]
-    Decision(Decision),
+    Step(Step<'a>),
 }
 
 impl From<Change> for Event<'_> {
@@ -137,39 +173,6 @@ impl From<Evidence> for Event<'_> {
     fn from(event: Evidence) -> Self {
         Event::Evidence(event)
     }
-}
-
-/// How the leader `broker` judges a follower.
-///
-/// `lag_ms` is the time since the follower was last caught up (with `max-messages`: since its last
-/// fetch). It is `None` if it never was under this leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Decision {
-    /// The leader read a partition for a fetch. `leo` and `hw` are its own, before the fetch.
-    FetchRead {
-        partition: usize,
-        broker: i32,
-        follower: i32,
-        offset: Offset,
-        records: Offset,
-        leo: Offset,
-        hw: Offset,
-        /// The follower's last caught-up time advanced, or is the present.
-        caught_up: bool,
-        lag_ms: Option<TimeMs>,
-    },
-    /// The periodic ISR check evaluated a follower in the ISR.
-    IsrCheck {
-        partition: usize,
-        broker: i32,
-        follower: i32,
-        lag_messages: Offset,
-        lag_ms: Option<TimeMs>,
-        /// `replica.lag.time.max.ms`; `None` under a custom ISR rule.
-        limit_ms: Option<TimeMs>,
-        out_of_sync: bool,
-    },
 }
 
 /// An event that contradicts earlier ones violates a self-check.
@@ -221,6 +224,7 @@ impl<A: Observer> Observer for Tee<'_, A> {
             leaders: a.leaders || b.leaders,
             idle_fetches: a.idle_fetches || b.idle_fetches,
             states: a.states || b.states,
+            divergence: a.divergence || b.divergence,
             messages: a.messages || b.messages,
             scheduler: a.scheduler || b.scheduler,
             samples_from: a.samples_from.max(b.samples_from),
@@ -248,8 +252,6 @@ pub struct SentMessage<'a> {
 /// The lag of a mirror or share group at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct LagSample<'a> {
-    #[serde(skip)]
-    pub at: SimTime,
     /// The partition that the mirror or share group reads.
     pub partition: usize,
     /// The mirror's or group's name.
@@ -372,12 +374,24 @@ impl Observer for NoObserver {
 pub enum StepKind {
     /// It appended records.
     Appended { records: Offset },
-    /// It updated its state of a follower from a fetch.
+    /// The leader `broker` read a partition for a fetch. `leo` and `hw` are its own, before the fetch.
+    #[serde(rename = "fetch-read")]
     Fetched {
+        partition: usize,
+        broker: i32,
+        follower: i32,
+        #[serde(skip)]
         slot: ReplicaSlot,
         offset: Offset,
         /// The number of records available when the fetch was first read, before any wait.
         records: Offset,
+        leo: Offset,
+        hw: Offset,
+        /// The follower's last caught-up time advanced, or is the present.
+        caught_up: bool,
+        /// The time since the follower was last caught up (with `max-messages`: since its last
+        /// fetch). `None` if it never was under this leader.
+        lag_ms: Option<TimeMs>,
     },
     /// It ran the ISR check.
     Checked,
@@ -385,10 +399,11 @@ pub enum StepKind {
 
 /// One step of a partition's leader.
 #[derive(Clone, Copy, Debug, Serialize)]
+#[serde(transparent)]
 pub struct Step<'a> {
     /// The broker's clock, in milliseconds since the Unix epoch.
+    #[serde(skip)]
     pub clock_ms: TimeMs,
-    pub partition: usize,
     pub kind: StepKind,
     /// The leader after the step.
     #[serde(skip)]

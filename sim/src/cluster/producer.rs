@@ -467,7 +467,7 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         );
     }
 
-    fn retries(&mut self, _: &ProducerBatch, _: SimTime) {
+    fn retries(&mut self) {
         self.stats().request_retries += 1;
     }
 

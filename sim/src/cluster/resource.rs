@@ -91,8 +91,6 @@ pub struct ResourceUsage {
 /// The mean use of a card, a disk or a link between racks since the previous sample.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Utilisation<'a> {
-    #[serde(skip)]
-    pub at: SimTime,
     pub resource: &'a Resource,
     pub bytes_per_s: f64,
     /// Bytes per second at `at`; `None` while it has no limit.

@@ -1,4 +1,4 @@
-//! The rare events of a cluster. A field is optional if the logs of a real broker may lack it.
+//! The rare events of a cluster.
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -91,8 +91,8 @@ pub struct LeaderChange {
     pub from: Option<i32>,
     #[serde(rename = "new_leader")]
     pub to: Option<i32>,
-    pub leader_epoch: Option<i32>,
-    pub partition_epoch: Option<i32>,
+    pub leader_epoch: i32,
+    pub partition_epoch: i32,
     /// The new leader's log may lack committed records.
     pub unclean: bool,
     #[schemars(with = "String")]
@@ -115,7 +115,7 @@ pub struct LocalRoleChange {
     pub leads: bool,
     pub leader_epoch: i32,
     /// Its log end offset. A new leader's epoch starts there.
-    pub leo: Option<Offset>,
+    pub leo: Offset,
     /// The broker does not accept connections yet.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_starting: bool,
@@ -188,7 +188,7 @@ pub struct Truncation {
     pub broker: i32,
     /// The log end offset before.
     #[serde(rename = "old_leo")]
-    pub from: Option<Offset>,
+    pub from: Offset,
     /// The log end offset now.
     #[serde(rename = "new_leo")]
     pub to: Offset,
@@ -203,16 +203,6 @@ pub enum IsrChangeKind {
     Shrink,
     /// A replica joined.
     Expand,
-}
-
-impl IsrChangeKind {
-    /// `shrink` or `expand`.
-    pub fn name(self) -> &'static str {
-        match self {
-            IsrChangeKind::Shrink => "shrink",
-            IsrChangeKind::Expand => "expand",
-        }
-    }
 }
 
 /// Why a replica left or joined.
@@ -231,19 +221,6 @@ pub enum IsrCause {
     Controller,
 }
 
-impl IsrCause {
-    /// `lag-time`, `lag-messages`, `rule`, `fetch` or `controller`.
-    pub fn name(self) -> &'static str {
-        match self {
-            IsrCause::LagTime => "lag-time",
-            IsrCause::LagMessages => "lag-messages",
-            IsrCause::Rule => "rule",
-            IsrCause::Fetch => "fetch",
-            IsrCause::Controller => "controller",
-        }
-    }
-}
-
 /// One replica that left or joined in an ISR change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct IsrChangeReplica {
@@ -260,16 +237,19 @@ pub struct IsrChangeReplica {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct IsrChange {
     pub partition: usize,
+    /// The broker that became the leader last.
+    #[serde(skip)]
+    pub leader: i32,
     /// `shrink` or `expand`.
     pub kind: IsrChangeKind,
     pub replicas: Vec<IsrChangeReplica>,
     pub old_isr: Vec<i32>,
     pub new_isr: Vec<i32>,
     /// The leader's log end offset.
-    pub leo: Option<Offset>,
+    pub leo: Offset,
     /// The high watermark after the change.
     #[serde(rename = "hw")]
-    pub high_watermark: Option<Offset>,
+    pub high_watermark: Offset,
     #[schemars(with = "String")]
     pub by: IsrAuthor,
 }

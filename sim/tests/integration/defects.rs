@@ -97,7 +97,7 @@ impl Observer for TraceTimes {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
-            Event::Change(Change::Truncation(it)) if it.broker == 1 && Some(it.to) < it.from => {
+            Event::Change(Change::Truncation(it)) if it.broker == 1 && it.to < it.from => {
                 self.truncations.push(at)
             }
             &Event::Record(RecordEvent::HighWatermark {

@@ -459,7 +459,7 @@ fn a_power_loss_drops_the_end_of_the_log() {
         .truncated
         .iter()
         .take(6)
-        .map(|cut| cut.from.unwrap() - cut.to)
+        .map(|cut| cut.from - cut.to)
         .collect();
     assert_eq!(lost, [100; 6]);
     assert_eq!(
@@ -485,7 +485,7 @@ fn a_broker_with_an_empty_disk_copies_everything() {
             .truncated
             .iter()
             .take(6)
-            .all(|cut| cut.to == 0 && cut.from.unwrap() >= 1_499)
+            .all(|cut| cut.to == 0 && cut.from >= 1_499)
     );
     assert_eq!(recorder.isr.last().unwrap().new_isr.len(), 3);
 }

@@ -22,7 +22,7 @@ impl Observer for Recorder {
         match event {
             Event::Change(Change::Truncation(cut)) => {
                 self.truncations
-                    .push((at.as_millis(), cut.broker, cut.from.unwrap(), cut.to));
+                    .push((at.as_millis(), cut.broker, cut.from, cut.to));
             }
             Event::Change(Change::Broker(change)) if change.kind == BrokerChangeKind::Stopped => {
                 self.stopped.push(change.broker);

@@ -30,6 +30,9 @@ fn the_first_matching_change_is_the_centre() {
     around("fault --from 1s")
         .code(2)
         .err_has("cannot be used with");
+    lab.run_line("isrlab trace kafka-4485-stall --window 2s")
+        .code(2)
+        .err_has("--around <EVENT>");
     lab.run_line("isrlab trace timestamps-failover --around election")
         .code(0)
         .out_has(" election ");

@@ -1,6 +1,6 @@
 //! Filters, formats and profiles that do not exist.
 
-use super::refused;
+use super::{lines, refused};
 use crate::common::Lab;
 
 #[test]
@@ -85,4 +85,33 @@ fn every_line_that_a_broker_filter_keeps_is_in_the_whole_trace() {
         !of_two.iter().any(|line| line.contains("\"fault\"")),
         "the fault is broker 3's"
     );
+}
+
+#[test]
+fn the_only_partition_has_all_messages() {
+    let lab = Lab::new();
+    let all = "forgotten-proposal --to 15s --kind Fetch --kind FetchResponse --kind AlterPartition";
+    assert_eq!(
+        lines(&lab, all),
+        lines(&lab, &format!("{all} --partition orders-0"))
+    );
+}
+
+#[test]
+fn a_leader_has_its_isr_changes_and_its_network_faults() {
+    let found = lines(&Lab::new(), "forgotten-proposal --broker 1");
+    assert!(
+        found
+            .iter()
+            .any(|it| it["kind"] == "isr-expand" && it["replicas"][0]["broker"] != 1)
+    );
+    assert!(found.iter().any(|it| it["fault"] == "leader-cut-off"));
+}
+
+#[test]
+fn a_note_names_a_kind_that_never_occurs() {
+    Lab::new()
+        .run_line("isrlab trace forgotten-proposal --kind fault --kind typo")
+        .code(0)
+        .err_has("no event matches --kind typo");
 }

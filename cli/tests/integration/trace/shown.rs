@@ -2,6 +2,7 @@
 
 use snapbox::{assert_data_eq, file};
 
+use super::lines;
 use crate::common::Lab;
 
 /// The first removal of the library's `kafka-4485-stall` under the old rule, and the return.
@@ -138,6 +139,69 @@ fn the_messages_of_the_controller_are_shown_with_names() {
         .out_has(" AlterPartition ")
         .out_has(" AlterPartitionResponse ")
         .out_has(" MetadataUpdate ")
+        .out_has("brokers=[offset=")
+        .out_has("reason=waits-for-follower follower=3")
         .out_has("proposals=[partition=orders-0 ");
     assert!(!got.out.contains("slot") && !got.out.contains("_index"));
+}
+
+#[test]
+fn share_steps_name_the_member_and_its_offsets() {
+    let found = lines(
+        &Lab::new(),
+        "share-lag-failed-writes --kind share-fetch --kind share-acknowledge",
+    );
+    assert!(
+        found
+            .iter()
+            .any(|it| it["kind"] == "share-fetch" && it["member"] == 3)
+    );
+    assert!(
+        found
+            .iter()
+            .any(|it| it["member"] == 2 && it["offsets"] == serde_json::json!([1, 1]))
+    );
+}
+
+#[test]
+fn every_line_has_a_kind_and_time_never_goes_back() {
+    for name in [
+        "forgotten-proposal",
+        "share-lag-failed-writes",
+        "timestamps-failover",
+    ] {
+        let mut found = lines(&Lab::new(), &format!("{name} --to 2s"));
+        found.retain(|it| it["kind"] != "violation");
+        assert!(found.is_sorted_by_key(|it| it["time_ms"].as_f64().unwrap()));
+        for line in found {
+            let kind = line["kind"].as_str().unwrap();
+            assert!(
+                kind.chars().all(|it| it.is_ascii_alphabetic() || it == '-'),
+                "{line}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_message_to_a_paused_broker_is_deferred() {
+    let found = lines(
+        &Lab::new(),
+        "follower-pause --around broker-paused --window 1s",
+    );
+    assert!(found.iter().any(|it| it["deferred"] == true));
+}
+
+#[test]
+fn only_a_replica_with_records_is_deleted() {
+    let lab = Lab::new();
+    lab.write(
+        "case.toml",
+        include_str!("../../cases/removed-replica-is-elected.toml"),
+    );
+    let mut found = lines(&lab, "case.toml --kind log-deleted");
+    found.retain(|it| it["reason"] == "reassignment");
+    assert!(matches!(found.len(), 1..=2), "{found:?}");
+    // The first reassignment starts at 30 s.
+    assert!(found[0]["time_ms"].as_f64() >= Some(30_000.0));
 }

@@ -1,6 +1,6 @@
 //! Invalid and empty windows.
 
-use super::refused;
+use super::{lines, refused};
 use crate::common::{Lab, SMALL};
 
 #[test]
@@ -71,7 +71,9 @@ fn nothing_in_the_window_is_exit_code_4() {
             "error: no event matches from 0.000600 s to 0.000700 s",
         );
     }
-    let filtered = ["small.toml", "--kind", "election"];
+    let never = ["small.toml", "--kind", "election"];
+    refused(&lab, 4, &never, "no event matches");
+    let filtered = ["small.toml", "--kind", "typo"];
     refused(&lab, 4, &filtered, "these kinds occur: ");
     assert_eq!(lab.names("."), ["small.toml"], "no file is left behind");
 }
@@ -97,4 +99,15 @@ fn a_window_equals_the_same_part_of_a_longer_one() {
         .lines()
         .filter(|line| (19_990.0..=20_055.0).contains(&time(line)));
     assert!(part.eq(run("--from 19.99s --to 20.055s").lines()));
+}
+
+#[test]
+fn the_end_of_a_window_does_not_end_an_outage() {
+    let lab = Lab::new();
+    let mut long = lines(&lab, "forgotten-proposal --from 4s --to 10s");
+    long.retain(|line| line["time_ms"].as_f64() <= Some(4005.0));
+    assert_eq!(
+        lines(&lab, "forgotten-proposal --from 4s --to 4.005s"),
+        long
+    );
 }

@@ -131,7 +131,7 @@ impl Observer for TimelineBuilder {
                 let event = LeaderEvent {
                     at_ms: millis(at),
                     leader: change.to,
-                    epoch: change.leader_epoch.unwrap_or(-1),
+                    epoch: change.leader_epoch,
                 };
                 self.timeline.partitions[change.partition]
                     .leaders
@@ -153,8 +153,7 @@ impl Observer for TimelineBuilder {
                 });
             }
             Event::Change(Change::Truncation(truncation)) => {
-                self.timeline.truncated_records +=
-                    truncation.from.map_or(0, |from| from - truncation.to);
+                self.timeline.truncated_records += truncation.from - truncation.to;
             }
             &Event::Record(RecordEvent::AttemptFailed {
                 batch,
@@ -170,7 +169,7 @@ impl Observer for TimelineBuilder {
                 let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) else {
                     return;
                 };
-                let report = (millis(sample.at) - age_ms, lag);
+                let report = (millis(at) - age_ms, lag);
                 if let LagParts::Share {
                     described: Some(described),
                     ..

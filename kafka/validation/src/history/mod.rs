@@ -389,7 +389,7 @@ impl<'a> PartitionHistory<'a> {
                         broker: start.broker,
                         leads: true,
                         leader_epoch: start.epoch,
-                        leo: Some(start.offset),
+                        leo: start.offset,
                         is_starting: false,
                     }));
                     leader = std::cmp::max_by_key(leader, start, |start| start.epoch);
@@ -554,11 +554,12 @@ impl<'a> PartitionHistory<'a> {
     /// Does nothing if the broker never has a replica.
     fn truncate(&mut self, broker: i32, length: usize, reason: Removal) {
         if let Some(log) = self.logs.get_mut(&broker).filter(|log| log.len() > length) {
+            let from = log.len() as Offset;
             log.truncate(length);
             self.emit(Change::Truncation(Truncation {
                 partition: self.partition as usize,
                 broker,
-                from: None,
+                from,
                 to: length as Offset,
                 reason,
             }));

@@ -7,7 +7,7 @@ use itertools::Itertools;
 use crate::document::{Block, Cell};
 use crate::group::grouped;
 use crate::human::{self, ms};
-use crate::run_log::{DURING_FAULT, Details, EVENTS_MAX, Episode, Impact, Incident};
+use crate::run_log::{DURING_FAULT, Details, Episode, Impact, Incident};
 
 /// The maximum number of partitions that a row names.
 const NAMES_MAX: usize = 2;
@@ -66,9 +66,9 @@ pub fn blocks(details: &Details) -> Vec<Block> {
     }));
     blocks.extend(details.cut_at().map(|at| {
         Block::Note(format!(
-            "The limit of {} events in memory was reached at {}. Later changes are missing from incidents and \
+            "The limit of events in memory was reached at {}. Later changes are missing from incidents and \
              figures. Metrics, checks, events.csv and isr_changes.csv are complete.",
-            human::count(EVENTS_MAX), human::moment(ms(at.as_nanos()))
+            human::moment(ms(at.as_nanos()))
         ))
     }));
     blocks

@@ -107,8 +107,9 @@ pub enum Event<'a> {
     },
     /// A leader deletes these records because of its retention settings.
     Expired(PartitionIndex, Span),
-    /// A log was emptied without a truncation.
-    Deleted(&'a Replica, Removal),
+    /// A log was emptied without a truncation. The flag is false if an unassigned replica was
+    /// already empty: each change of its partition deletes it again.
+    Deleted(&'a Replica, Removal, bool),
     /// A follower assumes that its log is a prefix of its leader's. `rule` is the defect of the
     /// truncation rule that can make this assumption wrong.
     Reconciled {

@@ -292,12 +292,41 @@ pub struct MetadataUpdate {
     /// It is unsolicited, so the broker's own request is still pending.
     pub is_pushed: bool,
     /// Changes of the broker's own partitions, each with its offset.
+    #[serde(serialize_with = "name_partitions")]
     pub partitions: Vec<(Offset, PartitionIndex, PartitionState)>,
     /// Brokers whose state changed, with their epoch if they may join ISRs now.
+    #[serde(serialize_with = "name_brokers")]
     pub brokers: Vec<(Offset, BrokerId, Option<BrokerEpoch>)>,
     /// New values of `min.insync.replicas`, each with its offset.
+    #[serde(serialize_with = "name_min_isrs")]
     pub min_isrs: Vec<(Offset, PartitionIndex, u32)>,
 }
+
+/// Defines a function that serialises metadata records with named fields.
+macro_rules! name_fields {
+    ($function:ident: $key:ident, $value:ident) => {
+        fn $function<S: serde::Serializer>(
+            records: &[(Offset, impl Serialize, impl Serialize)],
+            serializer: S,
+        ) -> Result<S::Ok, S::Error> {
+            #[derive(Serialize)]
+            struct Record<K, V> {
+                offset: Offset,
+                $key: K,
+                $value: V,
+            }
+            serializer.collect_seq(records.iter().map(|it| Record {
+                offset: it.0,
+                $key: &it.1,
+                $value: &it.2,
+            }))
+        }
+    };
+}
+
+name_fields!(name_partitions: partition, state);
+name_fields!(name_brokers: broker, epoch);
+name_fields!(name_min_isrs: partition, value);
 
 fn is_produce(kind: &RequestKind) -> bool {
     *kind == RequestKind::Produce

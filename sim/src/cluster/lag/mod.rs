@@ -201,6 +201,18 @@ impl LagActors {
             group.timers.postpone(now + RETRY_BACKOFF);
             return false;
         }
+        if monitor.interest.messages
+            && let Some(step) = group.timers.peek()
+        {
+            let event = observer::Event::Share {
+                kind: step.name(),
+                actor: &group.spec.name,
+                partition,
+                member: step.member(),
+                offsets: step.offsets(),
+            };
+            observer.emit(now, event);
+        }
         if !group.step(now, access.high_watermark, records, observer) {
             return false;
         }
@@ -253,7 +265,6 @@ impl ShareGroup {
         let (truth, reported) = (self.true_lag(end), &self.reported);
         let age = |read: Option<SimTime>| read.map(|read| (at - read).as_millis() as i64);
         let sample = LagSample {
-            at,
             partition: self.partition,
             actor: &self.spec.name,
             rule: SHARE_RULE,
@@ -275,9 +286,10 @@ impl ShareGroup {
         let members = 1..=self.spec.members;
         let slowest = members.map(|member| self.spec.poll_time(member, 1)).max();
         summary.record(
+            at,
             &sample,
             self.spec.fetch_interval + slowest.unwrap_or_default(),
         );
-        observer.emit(sample.at, observer::Event::Lag(&sample));
+        observer.emit(at, observer::Event::Lag(&sample));
     }
 }

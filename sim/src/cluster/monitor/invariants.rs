@@ -638,7 +638,7 @@ impl Monitor {
                 (partition, Change::Fetched(follower))
             }
             Event::Replicated(replica, _) => (replica.partition(), Change::Replicated(id)),
-            Event::Truncated { replica, .. } | Event::Deleted(replica, _) => {
+            Event::Truncated { replica, .. } | Event::Deleted(replica, ..) => {
                 (replica.partition(), Change::Truncated(id))
             }
             Event::BecameLeader(replica) => (replica.partition(), Change::BecameLeader(id)),

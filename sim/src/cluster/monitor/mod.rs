@@ -17,7 +17,7 @@ use partition::{IsrUpdate, PartitionRecord, lag_ms};
 use super::machine::Machine;
 use super::network::{Envelope, Network, Peer};
 use super::observer::{
-    self, BrokerChange, BrokerChangeKind, Change, Decision, Interest, IsrAuthor, LeaderChange,
+    self, BrokerChange, BrokerChangeKind, Change, Interest, IsrAuthor, LeaderChange,
     LocalRoleChange, Observer, Step, StepKind, Truncation,
 };
 use super::spec::ClusterSpec;
@@ -377,7 +377,7 @@ impl Monitor {
                 let truncation = Truncation {
                     partition,
                     broker: broker_id,
-                    from: Some(from),
+                    from,
                     to,
                     reason,
                 };
@@ -391,20 +391,22 @@ impl Monitor {
             Event::Expired(PartitionIndex(partition), span) => {
                 out.emit(RecordEvent::Expired { partition, span })
             }
-            Event::Deleted(replica, reason) => {
+            Event::Deleted(replica, reason, is_change) => {
                 if reason == history::Removal::Reassignment {
                     self.partitions[replica.partition()]
                         .removed
                         .remove(replica.slot());
                 }
-                self.publish(
-                    Change::LogDeleted {
-                        partition: replica.partition().index(),
-                        broker: broker_id,
-                        reason,
-                    },
-                    out,
-                );
+                if is_change {
+                    self.publish(
+                        Change::LogDeleted {
+                            partition: replica.partition().index(),
+                            broker: broker_id,
+                            reason,
+                        },
+                        out,
+                    );
+                }
             }
             Event::Reconciled {
                 replica,
@@ -545,15 +547,11 @@ impl Monitor {
     #[inline(never)]
     fn report_leader(&self, event: Event<'_>, broker: i32, out: &mut Reporter<'_>) {
         let Reporter { config, now, .. } = *out;
-        let (partition, leader, kind) = match event {
+        let (leader, kind) = match event {
             Event::Appended {
                 replica, records, ..
-            } => (
-                replica.partition(),
-                replica.state(),
-                StepKind::Appended { records },
-            ),
-            Event::IsrChecked(replica) => (replica.partition(), replica.state(), StepKind::Checked),
+            } => (replica.state(), StepKind::Appended { records }),
+            Event::IsrChecked(replica) => (replica.state(), StepKind::Checked),
             Event::FetchRead {
                 partition,
                 state,
@@ -565,7 +563,8 @@ impl Monitor {
             } => {
                 let after = *state.follower(slot);
                 let (offset, lag_ms) = (after.log_end_offset, lag_ms(after, now));
-                out.emit(observer::Event::Decision(Decision::FetchRead {
+                let kind = StepKind::Fetched {
+                    slot,
                     partition: partition.index(),
                     broker,
                     follower: self.id_of(config, partition, slot).broker,
@@ -575,16 +574,8 @@ impl Monitor {
                     hw: log.high_watermark,
                     caught_up: after.last_caught_up > before.last_caught_up || lag_ms == Some(0),
                     lag_ms,
-                }));
-                (
-                    partition,
-                    state,
-                    StepKind::Fetched {
-                        slot,
-                        offset,
-                        records,
-                    },
-                )
+                };
+                (state, kind)
             }
             Event::IsrChecking { replica, late } => {
                 let (partition, state) = (replica.partition(), replica.state());
@@ -594,7 +585,7 @@ impl Monitor {
                     .filter(|&slot| state.isr().contains(slot))
                 {
                     let known = *state.follower(slot);
-                    out.emit(observer::Event::Decision(Decision::IsrCheck {
+                    out.emit(observer::Event::IsrCheck {
                         partition: partition.index(),
                         broker,
                         follower: self.id_of(config, partition, slot).broker,
@@ -606,7 +597,7 @@ impl Monitor {
                             .is_none()
                             .then_some(settings.lag.time_max),
                         out_of_sync: late.contains(slot),
-                    }));
+                    });
                 }
                 return;
             }
@@ -614,7 +605,6 @@ impl Monitor {
         };
         out.emit(observer::Event::Step(Step {
             clock_ms: clock_ms(now),
-            partition: partition.index(),
             kind,
             leader,
         }));
@@ -657,7 +647,7 @@ impl Monitor {
             broker: self.ids[broker],
             leads,
             leader_epoch,
-            leo: Some(state.log().log_end_offset),
+            leo: state.log().log_end_offset,
             is_starting: !self.is_serving[broker],
         };
         self.publish(Change::Role(role), out);
@@ -736,8 +726,10 @@ impl Monitor {
                 };
                 self.report_isr_change(update, log, follower_state, out);
             }
-            for index in 0..self.changed_partitions.len() {
-                self.compare_logs(view, self.changed_partitions[index], out);
+            if self.interest.divergence {
+                for index in 0..self.changed_partitions.len() {
+                    self.compare_logs(view, self.changed_partitions[index], out);
+                }
             }
             self.update_availability(view, out);
         }
@@ -776,7 +768,9 @@ impl Monitor {
         };
         let ended_stalls = self.stats.hw_stalls;
         for partition in view.partitions() {
-            self.compare_logs(view, partition, out);
+            if self.interest.divergence {
+                self.compare_logs(view, partition, out);
+            }
             self.report_outage(partition, out);
             self.record_pending_change(view, partition, now);
             let state = &self.partitions[partition];

@@ -269,8 +269,8 @@ impl Monitor {
                 partition: partition.index(),
                 from,
                 to,
-                leader_epoch: Some(state.leader_epoch),
-                partition_epoch: Some(state.partition_epoch),
+                leader_epoch: state.leader_epoch,
+                partition_epoch: state.partition_epoch,
                 unclean,
                 by: Some(by),
                 allowed_by: allowance.filter(|_| unclean),
@@ -439,13 +439,16 @@ impl Monitor {
             }
         };
         let change = IsrChange {
+            leader: self
+                .id_of(config, partition, self.partitions[partition].latest)
+                .broker,
             partition: partition.index(),
             kind,
             replicas: slots.iter().map(describe).collect(),
             old_isr: self.ids_of(config, partition, old_isr),
             new_isr: self.ids_of(config, partition, new_isr),
-            leo: Some(log.log_end_offset),
-            high_watermark: Some(log.high_watermark),
+            leo: log.log_end_offset,
+            high_watermark: log.high_watermark,
             by,
         };
         self.publish(Change::Isr(change), out);

@@ -284,7 +284,6 @@ impl<K: Copy + PartialEq> Flows<K> {
             let (bytes, busy_ns) = std::mem::replace(&mut shared.unsampled, (-ahead.0, -ahead.1));
             let (bytes, busy_ns) = ((bytes + ahead.0).max(0.0), (busy_ns + ahead.1).max(0.0));
             report(&Utilisation {
-                at,
                 resource: &shared.resource,
                 bytes_per_s: bytes * 1e9 / nanos.max(1) as f64,
                 capacity: shared.limits.iter().copied().min(),

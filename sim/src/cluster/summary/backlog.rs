@@ -106,8 +106,8 @@ pub struct Backlog {
 impl Backlog {
     /// Adds a sample, unless it has the time of the previous one. `cycle` is the time that the
     /// reader needs for one poll and its records.
-    pub(super) fn record(&mut self, sample: &LagSample<'_>, cycle: SimDuration) {
-        if !self.trend.buckets().is_empty() && sample.at == self.at {
+    pub(super) fn record(&mut self, at: SimTime, sample: &LagSample<'_>, cycle: SimDuration) {
+        if !self.trend.buckets().is_empty() && at == self.at {
             return;
         }
         let copied = sample.processed as Offset;
@@ -128,7 +128,7 @@ impl Backlog {
             }
         };
         self.cycle = cycle;
-        self.add(sample.at, sample.truth, sample.processed, oldest..end);
+        self.add(at, sample.truth, sample.processed, oldest..end);
     }
 
     /// Adds a sample with a backlog of `records`. `span` holds the new values of `oldest` and

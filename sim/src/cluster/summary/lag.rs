@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Backlog;
 use crate::cluster::observer::{Accuracy, LagParts, LagSample};
-use crate::engine::SimDuration;
+use crate::engine::{SimDuration, SimTime};
 use crate::protocol::mirror::LagRule;
 use crate::protocol::share::ShareOffset;
 
@@ -62,12 +62,12 @@ pub struct ReaderSummary {
 impl LagSummary {
     /// Adds a sample. `cycle` is the time that its mirror or share group needs for one poll and its
     /// records.
-    pub(crate) fn record(&mut self, sample: &LagSample<'_>, cycle: SimDuration) {
+    pub(crate) fn record(&mut self, at: SimTime, sample: &LagSample<'_>, cycle: SimDuration) {
         let reader = match self.readers.get_mut(sample.actor) {
             Some(reader) => reader,
             None => self.readers.entry(sample.actor.into()).or_default(),
         };
-        reader.backlog.record(sample, cycle);
+        reader.backlog.record(at, sample, cycle);
         let index = reader
             .rules
             .iter()

@@ -167,7 +167,7 @@ fn find_triggers(event: &observer::Event<'_>, mut fire: impl FnMut(FaultTrigger,
             added.first().or(removed.first()).copied(),
         ),
         Change::Truncation(it)
-            if matches!(it.reason, Removal::Truncation(_)) && Some(it.to) < it.from =>
+            if matches!(it.reason, Removal::Truncation(_)) && it.to < it.from =>
         {
             fire(Truncation, Some(it.broker))
         }
@@ -197,7 +197,7 @@ fn new_log_end(event: &observer::Event<'_>) -> Option<(usize, i32, Offset)> {
 
 impl Cluster {
     /// Passes the events of the last handler to the faults that wait for a trigger. If several
-    /// triggers fire, they do so in the order of their declaration.
+    /// triggers fire, they do so in the order of the variants of `FaultTrigger`.
     #[cold]
     pub(super) fn fire_triggers(&mut self) {
         let (now, monitor) = (self.now(), &mut self.environment.monitor);

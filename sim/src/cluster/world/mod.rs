@@ -272,7 +272,13 @@ impl Cluster {
         if monitor.interest.messages
             && let Event::Deliver(id) = event
         {
-            observer.emit(now, observer::Event::MessageArrived(network.describe(id)));
+            observer.emit(
+                now,
+                observer::Event::MessageArrived {
+                    message: network.describe(id),
+                    is_deferred: paused.is_some(),
+                },
+            );
         }
         if let Some(broker) = paused {
             return self.environment.machines[broker].defer(event);

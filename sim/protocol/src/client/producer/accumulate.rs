@@ -153,9 +153,6 @@ impl Producer {
         } else if let Some(broker) = self.make_ready(partition, effects) {
             self.send_ready(broker, effects);
         }
-        if self.queues[partition].batches.back() == Some(id) {
-            effects.waits(&self.batches[id]);
-        }
     }
 
     /// Returns how much of `buffer.memory` a batch of this size takes.

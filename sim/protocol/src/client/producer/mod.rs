@@ -88,17 +88,14 @@ pub trait ProducerEffects {
     /// A batch was created.
     fn created(&mut self);
 
-    /// A new batch cannot be sent yet.
-    fn waits(&mut self, _batch: &ProducerBatch) {}
-
     /// A batch was acknowledged or, with acks=0, sent.
     fn acknowledged(&mut self, batch: &ProducerBatch);
 
     /// One attempt to send a batch failed. The batch may still be retried.
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError);
 
-    /// A batch will be sent again, at `at` or later.
-    fn retries(&mut self, batch: &ProducerBatch, at: SimTime);
+    /// A batch will be sent again.
+    fn retries(&mut self);
 
     /// A batch that may already be stored has got the sequence numbers of a new producer epoch.
     fn renumbered(&mut self, batch: &ProducerBatch);

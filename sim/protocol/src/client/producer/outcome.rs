@@ -137,7 +137,7 @@ impl Producer {
             (batch.attempts.saturating_add(1), effects.now(), None);
         let queue = &mut self.queues[batch.partition];
         queue.retry_at = effects.now() + self.settings.backoff(batch.attempts.into());
-        effects.retries(batch, queue.retry_at);
+        effects.retries();
         if self.settings.enable_idempotence {
             queue.batches.insert_retry(&mut self.batches, id);
         } else {

@@ -51,8 +51,6 @@ struct World {
     pending: Vec<Pending>,
     /// Sequence numbers of the sent batches that began a producer epoch.
     epochs: Vec<u32>,
-    /// Batches that could not be sent when they were created.
-    waited: usize,
 }
 
 impl World {
@@ -134,11 +132,7 @@ impl ProducerEffects for World {
 
     fn created(&mut self) {}
 
-    fn retries(&mut self, _: &ProducerBatch, _: SimTime) {}
-
-    fn waits(&mut self, _: &ProducerBatch) {
-        self.waited += 1;
-    }
+    fn retries(&mut self) {}
 
     fn attempt_failed(&mut self, _: &ProducerBatch, error: ProduceError) {
         self.record(Action::FailedOnce(error));
@@ -776,7 +770,7 @@ fn the_last_batch_of_a_backlog_lingers() {
     let mut test = Test::new(&[0], |settings| {
         (settings.linger, settings.max_in_flight) = (ms(5), 2)
     });
-    assert_eq!(test.append(0, 2).world.waited, 1);
+    assert_eq!(test.append(0, 2).actions(), []);
     test.append(0, 3).append(0, 40);
     assert_eq!(
         test.actions(),

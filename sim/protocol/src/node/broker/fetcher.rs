@@ -139,7 +139,7 @@ impl Replica {
         if self.state.log_end_offset() < start {
             self.state.set_log(FollowerLog::default());
             self.term = TermId::EMPTY;
-            cx.emit(Event::Deleted(self, Removal::Truncation(None)));
+            cx.emit(Event::Deleted(self, Removal::Truncation(None), true));
             self.replicate(leader.term, start, start, cx);
             self.follow_log_start(start, cx);
         }

@@ -360,6 +360,7 @@ impl Broker {
         self.resign(index, cx);
         self.process.fetchers.remove(index, &mut self.replicas, cx);
         let replica = &mut self.replicas[index];
+        let had_records = replica.state.log_end_offset() > 0;
         let (readers, deleted_below) =
             (std::mem::take(&mut replica.readers), replica.deleted_below);
         *replica = Replica {
@@ -368,6 +369,6 @@ impl Broker {
             min_insync_replicas: replica.min_insync_replicas,
             ..Replica::new(replica.partition, replica.slot(), cx.config, cx.clock())
         };
-        cx.emit(Event::Deleted(replica, reason));
+        cx.emit(Event::Deleted(replica, reason, had_records));
     }
 }

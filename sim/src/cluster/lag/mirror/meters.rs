@@ -113,7 +113,6 @@ impl Mirror {
                 .filter(|_| meter.inputs.is_some())
                 .map(|leo| leo.offset + Offset::from(rule == LagRule::LastPolled));
             let sample = LagSample {
-                at,
                 partition: self.source.index(),
                 actor: &self.spec.name,
                 rule: rule.name(),
@@ -135,8 +134,8 @@ impl Mirror {
                     task,
                 },
             };
-            summary.record(&sample, cycle);
-            clients.cx.observer.emit(sample.at, Event::Lag(&sample));
+            summary.record(at, &sample, cycle);
+            clients.cx.observer.emit(at, Event::Lag(&sample));
         }
     }
 }

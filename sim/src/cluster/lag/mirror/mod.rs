@@ -16,6 +16,7 @@ use super::timer_queue::TimerQueue;
 use super::{RETRY_BACKOFF, SampleTimes, millis};
 use crate::cluster::event::Event;
 use crate::cluster::monitor::{Monitor, View};
+use crate::cluster::observer;
 use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec};
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::history::{RecordEvent, Span, Stream};
@@ -50,6 +51,23 @@ pub(super) enum TaskStep {
     /// The task saves the offset from which it would resume (`offset.flush.interval.ms`).
     Flush,
     StopTimeout,
+}
+
+impl Step {
+    /// Its name in traces.
+    pub(super) fn name(&self) -> &'static str {
+        match self {
+            Step::Task(_, TaskStep::Poll) => "poll",
+            Step::Task(_, TaskStep::Flush) => "offset-flush",
+            Step::Task(_, TaskStep::StopTimeout) => "stop-timeout",
+            Step::SampleSent => "end-offset-asked",
+            Step::SampleArrives => "end-offset-read",
+            Step::SampleReturns(_) => "end-offset-returns",
+            Step::Restart => "restart",
+            Step::Recreate => "source-recreated",
+            Step::SampleLag => "sample",
+        }
+    }
 }
 
 /// The log of the source's latest leader, in simulated offsets. Only lag measurements
@@ -195,6 +213,16 @@ impl Mirror {
         let (now, Some(step)) = (clients.now(), self.timers.next()) else {
             return false;
         };
+        if clients.cx.environment.monitor.interest.messages
+            && !matches!(step, Step::Task(generation, _) if generation != self.generation)
+        {
+            let event = observer::Event::Mirror {
+                kind: step.name(),
+                actor: &self.spec.name,
+                partition: self.source.index(),
+            };
+            clients.cx.observer.emit(now, event);
+        }
         let arrives = now + self.spec.source_latency;
         match step {
             Step::Task(generation, _) if generation != self.generation => {}

@@ -62,6 +62,41 @@ pub(super) enum Step {
     SampleLag,
 }
 
+impl Step {
+    /// Its name in traces.
+    pub(super) fn name(&self) -> &'static str {
+        match self {
+            Step::Fetch { .. } => "fetch",
+            Step::Acknowledge { .. } => "acknowledge",
+            Step::WriteArrives { .. } => "write-arrives",
+            Step::WriteResponse { .. } => "write-answered",
+            Step::LockCheck => "lock-timeout-check",
+            Step::FirstRead => "first-reading",
+            Step::SecondRead { .. } => "second-reading",
+            Step::FailOver => "fail-over",
+            Step::MoveLogStart(_) => "log-start-moves",
+            Step::Alter(_) => "offset-altered",
+            Step::SampleLag => "sample",
+        }
+    }
+
+    /// The member that takes it, if any.
+    pub(super) fn member(&self) -> Option<MemberId> {
+        match *self {
+            Step::Fetch { member } | Step::Acknowledge { member, .. } => Some(member),
+            _ => None,
+        }
+    }
+
+    /// The first and the last offset of an acknowledgement.
+    pub(super) fn offsets(&self) -> Option<(Offset, Offset)> {
+        let Step::Acknowledge { records, .. } = self else {
+            return None;
+        };
+        Some((records.first()?.range.first, records.last()?.range.last))
+    }
+}
+
 /// The lag that the group coordinator last reported, and when it read the inputs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReportedLag {
