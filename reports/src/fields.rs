@@ -67,6 +67,10 @@ pub fn describe(
     for (_, suffix) in fields.extract_if(.., |(name, _)| name == "kind") {
         kind = format!("{kind}-{suffix}");
     }
+    // All requests of a producer share one type.
+    for (_, api) in fields.extract_if(.., |(name, _)| name == "api") {
+        kind = kind.replace("Produce", &api.to_string());
+    }
     Description {
         kind,
         fields,

@@ -24,7 +24,7 @@ fn every_case_replays_and_can_be_traced() {
             .into_iter()
             .flat_map(|profile| ["--profile", profile]);
         let trace = lab.run(
-            &["trace", path, "--to", "1s"]
+            &["trace", path, "--to", "3s"]
                 .into_iter()
                 .chain(options)
                 .collect::<Vec<_>>(),
@@ -65,4 +65,42 @@ fn requests_without_responses_are_counted_and_told_apart() {
     trace
         .out_has("first_record=150 ")
         .out_has("first_record=151 ");
+}
+
+#[test]
+fn lag_and_membership_are_right_around_an_unclean_election() {
+    let lab = Lab::new();
+    let scenario = r#"
+        title = "The follower misses 25 s of records, and is elected"
+        duration = "90s"
+        compare = "kafka-3.9"
+        brokers = 2
+        sample.every = "1s"
+        settings = { "unclean.leader.election.enable" = true, "replica.lag.time.max.ms" = "10s" }
+        topic = [{ name = "t", replicas = [1, 2] }]
+        producer = [{ name = "p", rate = "10/s", acks = "1" }]
+        fault = [
+            { name = "cut", kind = "partition", from = 1, to = [2], at = "10s", for = "30s" },
+            { name = "dies", kind = "crash", broker = 1, at = "35s", restart.after = "25s" },
+        ]
+    "#;
+    lab.write("s.toml", scenario);
+    lab.run_line("isrlab replay s.toml --out o").code(0);
+    let rows = |file| -> Vec<std::collections::HashMap<String, String>> {
+        let reader = csv::Reader::from_path(lab.path(file)).unwrap();
+        reader.into_deserialize().map(Result::unwrap).collect()
+    };
+    let (summary, timeline) = (rows("o/summary.csv").remove(0), rows("o/timeline.csv"));
+    assert_eq!(
+        [&summary["isr_stayed_out"], &summary["records_lost"]],
+        ["0", "250"]
+    );
+    assert!(summary.contains_key("lag_messages_max"));
+    // Each second has a row for both replicas.
+    assert_eq!(timeline[2 * 36 + 1]["lag_ms"], "");
+    // The old leader lacks the 15 s of records since its crash.
+    assert_eq!(timeline[2 * 50]["lag_messages"], "150");
+    lab.run_line("isrlab trace s.toml --kind Metadata").code(0);
+    lab.run_line("isrlab sweep s.toml --no-files --vary unclean.leader.election.enable=true,false")
+        .out_has("pass with loss");
 }

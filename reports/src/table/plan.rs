@@ -67,7 +67,7 @@ fn is_unused(metric: &Metric, spec: &ClusterSpec) -> bool {
         ("consumer_", has_consumers),
         ("mirror_", has_mirrors),
         ("share_", has_share_groups),
-        ("lag_", has_mirrors || has_share_groups),
+        ("lag_records_", has_mirrors || has_share_groups),
         ("timestamp_", has_timestamps),
         ("log_append_time_", has_timestamps),
         ("utilisation_", spec.has_limits()),

@@ -100,6 +100,7 @@ struct IncidentRow {
 }
 
 /// One row is one replica that left an ISR or joined it. A check that removes two replicas writes two rows.
+/// If an election replaces the whole ISR, the new leader has no row of its own, and appears in `new_isr`.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "isr_changes")]
 pub struct IsrRow<'a> {
@@ -123,7 +124,7 @@ pub struct IsrRow<'a> {
     pub cause: Option<IsrCause>,
     /// The leader's log end offset.
     pub leo: Option<i64>,
-    /// The high watermark after the change.
+    /// The high watermark after the change. At an election, this and `leo` are those of the old leader.
     pub hw: Option<i64>,
     /// The replica's log end offset as the leader knows it. Empty if the leader does not know it.
     pub replica_leo: Option<i64>,
@@ -162,7 +163,7 @@ struct TimelineRow<'a> {
     /// Records that the leader has and the replica does not.
     lag_messages: i64,
     /// Time since the replica was last caught up, as the leader knows it; 0 for the leader. Empty if it has never
-    /// been caught up under this leader.
+    /// been caught up under this leader, or if no broker leads.
     lag_ms: Option<i64>,
     /// Whether the replica is in the ISR: `true` or `false`.
     in_isr: bool,

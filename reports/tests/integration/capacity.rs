@@ -186,7 +186,7 @@ fn a_sweep_over_a_throttle_shows_recovery_against_latency() {
             "Some runs have no value",
             "(produce_wait_ms_max",
             "behind",
-            "in the worst of 2 cells",
+            "in the worst of 2 such cells",
         ],
     );
     assert_has(&report.read("heat-map-recovery_ms.svg"), &["no value"]);

@@ -290,6 +290,7 @@ impl Observer for Recording {
     fn interest(&self) -> Interest {
         Interest {
             records: true,
+            divergence: true,
             ..Interest::default()
         }
     }

@@ -440,7 +440,7 @@ pub struct ReplicaSample {
     /// The number of records by which its log is behind the leader's.
     pub lag_messages: Offset,
     /// Milliseconds since it was last caught up; 0 for the leader. `None` if it never was under
-    /// this leader.
+    /// this leader, or if no broker leads.
     pub lag_ms: Option<i64>,
     pub in_isr: bool,
     /// False while the broker has no replica: before a reassignment has added it, or after one has

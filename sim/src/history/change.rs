@@ -10,6 +10,9 @@ use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
 use crate::protocol::profile::Defect;
 
+/// Values of `broker.id`. A list of up to four needs no allocation.
+pub type BrokerIds = smallvec::SmallVec<[i32; 4]>;
+
 /// A change of a partition, a broker or a fault. Lists of brokers are in the order of the assignment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -20,7 +23,8 @@ pub enum Change {
     IsrProposed {
         partition: usize,
         broker: i32,
-        followers: Vec<i32>,
+        #[schemars(with = "Vec<i32>")]
+        followers: BrokerIds,
     },
     /// The leader `broker` learns that its proposal was refused.
     IsrRefused {
@@ -32,8 +36,10 @@ pub enum Change {
     /// The controller changed the eligible leader replicas (KIP-966).
     Elr {
         partition: usize,
-        old_elr: Vec<i32>,
-        new_elr: Vec<i32>,
+        #[schemars(with = "Vec<i32>")]
+        old_elr: BrokerIds,
+        #[schemars(with = "Vec<i32>")]
+        new_elr: BrokerIds,
     },
     /// The lowest `min.insync.replicas` that the controller or any leader uses has changed.
     MinIsr {
@@ -45,8 +51,10 @@ pub enum Change {
     /// A reassignment has ended with other replicas than it began with.
     Reassigned {
         partition: usize,
-        added: Vec<i32>,
-        removed: Vec<i32>,
+        #[schemars(with = "Vec<i32>")]
+        added: BrokerIds,
+        #[schemars(with = "Vec<i32>")]
+        removed: BrokerIds,
     },
     Truncation(Truncation),
     /// A log was emptied without a truncation.
@@ -243,8 +251,10 @@ pub struct IsrChange {
     /// `shrink` or `expand`.
     pub kind: IsrChangeKind,
     pub replicas: Vec<IsrChangeReplica>,
-    pub old_isr: Vec<i32>,
-    pub new_isr: Vec<i32>,
+    #[schemars(with = "Vec<i32>")]
+    pub old_isr: BrokerIds,
+    #[schemars(with = "Vec<i32>")]
+    pub new_isr: BrokerIds,
     /// The leader's log end offset.
     pub leo: Offset,
     /// The high watermark after the change.

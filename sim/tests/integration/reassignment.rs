@@ -23,7 +23,7 @@ impl Observer for Recorder {
                 self.leaders.push((change.from, change.to.unwrap_or(-1)));
             }
             Event::Change(Change::Isr(change)) => {
-                self.isrs.push(change.new_isr.clone());
+                self.isrs.push(change.new_isr.to_vec());
                 let at = at.as_millis();
                 self.changes
                     .extend(change.replicas.iter().map(|replica| (at, replica.broker)));

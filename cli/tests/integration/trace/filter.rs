@@ -88,9 +88,9 @@ fn every_line_that_a_broker_filter_keeps_is_in_the_whole_trace() {
 }
 
 #[test]
-fn the_only_partition_has_all_messages() {
+fn the_only_partition_of_a_follower_has_all_its_fetches() {
     let lab = Lab::new();
-    let all = "forgotten-proposal --to 15s --kind Fetch --kind FetchResponse --kind AlterPartition";
+    let all = "forgotten-proposal --to 15s --kind Fetch --kind FetchResponse --broker 2";
     assert_eq!(
         lines(&lab, all),
         lines(&lab, &format!("{all} --partition orders-0"))

@@ -38,6 +38,7 @@ pub fn sections(grid: &Grid<'_>) -> Vec<Section> {
             Outcome::Failed | Outcome::Bug => "✗",
             Outcome::Incomplete | Outcome::NothingRan => "?",
             Outcome::Skipped => "untested",
+            _ if cell.metric("records_lost").max() > Some(0.0) => "pass with loss",
             _ => "pass",
         };
         if has_seeds {

@@ -237,7 +237,14 @@ fn harm_clause(grid: &Grid<'_>, name: &str, cells: &[&CellResult]) -> String {
         };
         format!(
             "{clause} in {worst}{}{}{}",
-            counted(cells.len(), "cell"),
+            counted(
+                cells.len(),
+                if worst.is_empty() {
+                    "cell"
+                } else {
+                    "such cell"
+                }
+            ),
             under(grid.results, cells),
             grids::only_with(grid, cells)
         )

@@ -23,6 +23,7 @@ use super::observer::{
 use super::spec::ClusterSpec;
 use super::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
+use crate::history::change::BrokerIds;
 use crate::history::{self, Batch, Cause, DELAY_THRESHOLD, Evidence, RecordEvent, Span, Stream};
 use crate::properties::Property;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
@@ -179,8 +180,8 @@ impl Monitor {
         }
     }
 
-    fn ids_of(&self, config: &Config, partition: PartitionIndex, slots: ReplicaSet) -> Vec<i32> {
-        Vec::from_iter(
+    fn ids_of(&self, config: &Config, partition: PartitionIndex, slots: ReplicaSet) -> BrokerIds {
+        BrokerIds::from_iter(
             slots
                 .iter()
                 .map(|slot| self.id_of(config, partition, slot).broker),

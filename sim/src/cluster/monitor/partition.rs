@@ -411,7 +411,7 @@ impl Monitor {
             stats.isr_shrinks += slots.len() as u64;
             stats.isr_shrinks_by_leader += u64::from(by == IsrAuthor::Leader);
             stats.first_shrink.get_or_insert(now);
-            record.removed = record.removed.union(slots);
+            record.removed = record.removed.union(slots).without(new_isr);
             slots.iter().for_each(|slot| record.removed_at[slot] = now);
         }
         stats.last_isr_change = Some(now);
@@ -545,21 +545,24 @@ impl Monitor {
                         slot,
                         view.config,
                     );
+                    let diverged = self.diverged(view, partition, slot);
                     ReplicaSample {
                         broker: self.id_of(view.config, partition, slot).broker,
                         leo: replica_log.log_end_offset,
                         high_watermark: replica_log.high_watermark,
-                        diverged: self.diverged(view, partition, slot),
+                        diverged,
                         known_leo: if leads { leo } else { follower.log_end_offset },
                         lag_messages: if is_assigned && !leads {
-                            leo - replica_log.log_end_offset
+                            (leo - diverged.map_or(replica_log.log_end_offset, |(first, _)| first))
+                                .max(0)
                         } else {
                             0
                         },
                         lag_ms: if leads {
                             Some(0)
                         } else {
-                            lag_ms(follower, at).filter(|_| is_assigned)
+                            lag_ms(follower, at)
+                                .filter(|_| is_assigned && record.final_log.is_none())
                         },
                         in_isr: record.isr.contains(slot),
                         is_assigned,
