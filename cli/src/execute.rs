@@ -216,12 +216,20 @@ impl RunOptions {
         // The first seed is often the only one. Its details are kept, so that it need not run again.
         let kept = Mutex::new(BTreeMap::new());
         let kept = || kept.lock().expect("no thread has panicked");
+        let drawn_log = |cell: &Cell| {
+            RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len())
+        };
         if remote.on.is_some() {
             dask::run(&parts, remote.scheduler.as_deref())?;
         } else if is_replay {
             parts.run(&|cell, seed, keep_going| {
                 let is_kept = seed == plan.seeds.first;
-                let run = observe(plan, cell, seed, events.as_ref(), is_kept, keep_going)?;
+                let log = if is_kept {
+                    drawn_log(cell)
+                } else {
+                    RunLog::new(cell.layout.clone())
+                };
+                let run = observe(cell, seed, events.as_ref(), log, keep_going)?;
                 let record = run.as_ref().map(|run| run.record.clone());
                 kept().extend(
                     run.filter(|_| is_kept)
@@ -248,14 +256,19 @@ impl RunOptions {
         };
         let runs = parallel(plan.threads, plan.cells(), |cell| {
             let first = kept().remove(&(cell, seed));
-            first.map_or_else(
-                || {
-                    observe(plan, &plan.prepare(cell)?, seed, None, true, &mut |_| {
-                        !control.is_stopped()
-                    })
-                },
-                |run| Ok(Some(run)),
-            )
+            // Only a violation has a story, so its run is repeated with more detail.
+            let has_story = results
+                .checks
+                .iter()
+                .any(|it| it.cell == Some(cell) && it.check.violation.is_some());
+            if first.is_some() && !has_story {
+                return Ok(first);
+            }
+            drop(first);
+            let cell = plan.prepare(cell)?;
+            let log = drawn_log(&cell);
+            let log = if has_story { log.with_writes() } else { log };
+            observe(&cell, seed, None, log, &mut |_| !control.is_stopped())
         })?;
         Ok((results, Details { runs }))
     }
@@ -263,17 +276,12 @@ impl RunOptions {
 
 /// Does one run of a replay; `None` after an interrupt.
 fn observe(
-    plan: &Plan,
     cell: &Cell,
     seed: u64,
     files: Option<&EventFiles<'_>>,
-    is_drawn: bool,
+    mut log: RunLog,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<RunDetails>, RunError> {
-    let mut log = RunLog::new(cell.layout.clone());
-    if is_drawn {
-        log = log.with_samples(cell.spec.duration, plan.profiles.len());
-    }
     let run = |rows: &mut dyn Observer, has_failed: &dyn Fn() -> bool| {
         let keep_going = &mut |now| !has_failed() && keep_going(now);
         let run = isrlab_runner::run(cell, seed, true, &mut Tee::new(&mut log, rows), keep_going)?;

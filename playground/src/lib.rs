@@ -312,8 +312,9 @@ fn record(plan: &Plan, control: Control<'_>) -> Result<Details, Error> {
         .saturating_mul(plan.cells() as u64);
     let runs = parallel(plan.threads, plan.cells(), |number| {
         let (cell, mut last_ns) = (plan.prepare(number)?, 0);
-        let mut log =
-            RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len());
+        let mut log = RunLog::new(cell.layout.clone())
+            .with_writes()
+            .with_samples(cell.spec.duration, plan.profiles.len());
         let run = isrlab_runner::run(&cell, seed, true, &mut log, &mut |now| {
             let step_ns = now
                 .as_nanos()

@@ -224,6 +224,7 @@ impl Observer for Tracer<'_> {
                     Event::Change(Change::Isr(it)) if it.by == IsrAuthor::Leader => {
                         brokers.insert(0, it.leader)
                     }
+                    Event::Change(Change::Isr(it)) => brokers.extend(&it.new_isr),
                     Event::Change(
                         Change::FaultStarted { fault, .. } | Change::FaultEnded { fault },
                     ) => {

@@ -38,9 +38,9 @@ pub struct RunLog {
     pub series: Series,
     /// By broker id: the milliseconds since the controller last heard from it.
     pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
-    /// Each with its partition. Empty in a log without samples.
+    /// Each with its partition. Empty without [`RunLog::with_writes`].
     pub writes: Vec<(SimTime, usize, Write)>,
-    write_filter: WriteFilter,
+    write_filter: Option<WriteFilter>,
     /// Only those that a [`Window`] selects.
     pub messages: Vec<Message>,
     /// The samples that found another membership than the one before: time, partition, slot, and the new one.
@@ -106,7 +106,7 @@ impl RunLog {
         }
     }
 
-    /// Also keeps the samples and writes of a run of this length. `runs` logs share one memory budget.
+    /// Also keeps the samples of a run of this length. `runs` logs share one memory budget.
     pub fn with_samples(mut self, duration: SimDuration, runs: usize) -> Self {
         self.runs = runs;
         self.series.interval_ns = duration.as_nanos() / 240;
@@ -116,12 +116,17 @@ impl RunLog {
             .iter()
             .map(|_| Downsampler::new(samples_max))
             .collect();
-        self.write_filter = WriteFilter::new(partitions.len());
         self.members = partitions
             .iter()
             .map(|it| vec![Some(true); it.brokers.len()])
             .collect();
         self.series.points_max = (150_000 / runs.max(1)).clamp(600, 6_000);
+        self
+    }
+
+    /// Also keeps the writes that a story needs. This follows every record, and so slows the run.
+    pub fn with_writes(mut self) -> Self {
+        self.write_filter = Some(WriteFilter::new(self.layout.partitions.len()));
         self
     }
 
@@ -239,7 +244,9 @@ impl Observer for RunLog {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        if let Some((partition, write)) = self.write_filter.select(at, event) {
+        if let Some(filter) = &mut self.write_filter
+            && let Some((partition, write)) = filter.select(at, event)
+        {
             if self.writes.len() < self.events_max() {
                 self.writes.push((at, partition as usize, write));
             } else {

@@ -46,7 +46,6 @@ struct PartitionState {
     assumed: Vec<(i32, Cause)>,
 }
 
-#[derive(Default)]
 pub(super) struct WriteFilter(Vec<PartitionState>);
 
 impl WriteFilter {

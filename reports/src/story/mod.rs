@@ -67,7 +67,9 @@ impl Story {
             RunError::refused(format!("the run does not have the finding {finding}"))
         })?;
         let violation = check.violation.as_deref();
-        let mut log = RunLog::new(Layout::of(&spec).into()).with_samples(spec.duration, 1);
+        let mut log = RunLog::new(Layout::of(&spec).into())
+            .with_writes()
+            .with_samples(spec.duration, 1);
         let summary = simulate(&spec, scenario.seed(), &mut log)
             .ok_or_else(|| RunError::refused("the run did not finish"))?;
         let run = LoggedRun {

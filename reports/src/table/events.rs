@@ -88,30 +88,32 @@ impl<'a> EventRow<'a> {
             event: [name].into_iter().chain(fields["kind"].as_str()).join("-"),
             topic: place.map(|it| it.topic),
             partition: place.map(|it| it.partition),
-            fields: FIELDS.iter().map(|name| field(fields, name)).collect(),
+            fields: values(fields),
         }
     }
 }
 
-/// Formats one column of an event, including those that [`kinds`] derives.
-fn field(fields: &Value, name: &str) -> String {
-    let derived = || match name {
-        "records" => {
-            let records = fields["old_leo"]
-                .as_u64()?
-                .checked_sub(fields["new_leo"].as_u64()?)?;
-            Some(records.to_string())
-        }
-        _ => {
-            let stem = name.strip_suffix("_ms")?;
-            Some(Millis(fields[format!("{stem}_ns")].as_u64()?).to_string())
+/// Formats the columns of an event, including those that [`kinds`] derives.
+fn values(fields: &Value) -> Vec<String> {
+    let mut values = vec![String::new(); FIELDS.len()];
+    let mut set = |name: &str, value| {
+        if let Some(index) = FIELDS.iter().position(|it| it == name) {
+            values[index] = value;
         }
     };
-    fields
-        .get(name)
-        .map(text)
-        .or_else(derived)
-        .unwrap_or_default()
+    if let Some(old) = fields["old_leo"].as_u64()
+        && let Some(new) = fields["new_leo"].as_u64()
+        && new <= old
+    {
+        set("records", (old - new).to_string());
+    }
+    for (name, value) in fields.as_object().into_iter().flatten() {
+        match name.strip_suffix("_ns").zip(value.as_u64()) {
+            Some((stem, nanos)) => set(&format!("{stem}_ms"), Millis(nanos).to_string()),
+            None => set(name, text(value)),
+        }
+    }
+    values
 }
 
 /// Formats a value as one field.
@@ -133,6 +135,7 @@ mod tests {
     #[test]
     fn a_truncation_has_its_size() {
         let fields = serde_json::json!({ "old_leo": 10, "new_leo": 7 });
-        assert_eq!(super::field(&fields, "records"), "3");
+        let column = super::FIELDS.iter().position(|it| it == "records").unwrap();
+        assert_eq!(super::values(&fields)[column], "3");
     }
 }

@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -97,7 +96,7 @@ impl EventFiles<'_> {
             seed,
             identity: identity_fields(self.plan, Some(cell.number), Some(seed)),
             parts: self.parts,
-            files: BTreeMap::new(),
+            files: Vec::new(),
             error: &error,
         };
         let mut run = run(&mut rows, &|| error.get().is_some())?;
@@ -125,20 +124,24 @@ struct RunRows<'a> {
     identity: Vec<String>,
     parts: &'a Path,
     /// By table.
-    files: BTreeMap<Cow<'static, str>, CsvFile>,
+    files: Vec<(Cow<'static, str>, CsvFile)>,
     error: &'a OnceCell<RunError>,
 }
 
 impl Rows for RunRows<'_> {
     fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError> {
-        let file = match self.files.entry(Row::schema_name()) {
-            Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => {
-                let name = part_name(entry.key(), self.cell.number, self.seed);
-                entry.insert(CsvFile::create(self.parts.join(name))?)
-            }
-        };
-        file.push((&self.identity, row))
+        let table = Row::schema_name();
+        let index = self
+            .files
+            .iter()
+            .position(|it| it.0 == table)
+            .unwrap_or(self.files.len());
+        if index == self.files.len() {
+            let name = part_name(&table, self.cell.number, self.seed);
+            self.files
+                .push((table, CsvFile::create(self.parts.join(name))?));
+        }
+        self.files[index].1.push((&self.identity, row))
     }
 }
 

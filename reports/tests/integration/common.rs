@@ -154,8 +154,9 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
         let Some(events) = &events else {
             return Ok(Some(run(cell, seed, &mut NoObserver).record));
         };
-        let mut log =
-            RunLog::new(cell.layout.clone()).with_samples(cell.spec.duration, plan.profiles.len());
+        let mut log = RunLog::new(cell.layout.clone())
+            .with_writes()
+            .with_samples(cell.spec.duration, plan.profiles.len());
         let details = events.write(cell, seed, |rows, _| {
             let run = run(cell, seed, &mut Tee::new(&mut log, rows));
             Ok(Some(RunDetails::new(cell, run, log)))

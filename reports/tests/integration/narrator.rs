@@ -33,8 +33,11 @@ fn a_retry_that_is_acknowledged_before_its_commit_is_a_key_step_of_a_loss() {
     let spec = scenario
         .cluster_spec(&scenario.profile("kafka-4.4").unwrap())
         .unwrap();
-    let mut observer =
-        EarlyAcknowledgement(RunLog::new(Layout::of(&spec).into()).with_samples(spec.duration, 1));
+    let mut observer = EarlyAcknowledgement(
+        RunLog::new(Layout::of(&spec).into())
+            .with_writes()
+            .with_samples(spec.duration, 1),
+    );
     let summary = isrlab_runner::simulate(&spec, 1, None, &mut observer, &mut |_| true);
     let run = LoggedRun {
         log: &observer.0,

@@ -93,7 +93,7 @@ pub struct ResourceUsage {
 pub struct Utilisation<'a> {
     pub resource: &'a Resource,
     pub bytes_per_s: f64,
-    /// Bytes per second at `at`; `None` while it has no limit.
+    /// Bytes per second at the time of the sample; `None` while it has no limit.
     pub capacity: Option<u64>,
     /// From 0 to 1.
     pub share: f64,

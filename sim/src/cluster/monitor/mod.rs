@@ -423,7 +423,10 @@ impl Monitor {
             Event::BecameLeader(replica) | Event::Resigned(replica) => {
                 self.on_role_changed(replica, broker, out)
             }
-            Event::RoleChanged(partition) => self.changed_partitions.push(partition),
+            Event::RoleChanged(partition) => {
+                self.partitions[partition].needs_comparison = true;
+                self.changed_partitions.push(partition);
+            }
             Event::IsrChecking { replica, .. } => {
                 stats.exercised.isr_checks += u64::from(replica.state().isr().len() > 1)
             }
@@ -652,6 +655,7 @@ impl Monitor {
             is_starting: !self.is_serving[broker],
         };
         self.publish(Change::Role(role), out);
+        self.partitions[partition].needs_comparison = true;
         self.changed_partitions.push(partition);
     }
 
@@ -729,7 +733,10 @@ impl Monitor {
             }
             if self.interest.divergence {
                 for index in 0..self.changed_partitions.len() {
-                    self.compare_logs(view, self.changed_partitions[index], out);
+                    let partition = self.changed_partitions[index];
+                    if std::mem::take(&mut self.partitions[partition].needs_comparison) {
+                        self.compare_logs(view, partition, out);
+                    }
                 }
             }
             self.update_availability(view, out);

@@ -79,6 +79,8 @@ pub(super) struct PartitionRecord {
     /// A cancelled reassignment has replaced the ISR with a replica that was not eligible, and no
     /// leader has been elected since. That needs `unclean.leader.election.enable`.
     has_unclean_isr: bool,
+    /// A role or the ISR has changed since its logs were last compared.
+    pub needs_comparison: bool,
     /// A producer with `acks=all` writes to it.
     pub has_acks_all: bool,
     /// The last status that was reported to the history.
@@ -368,6 +370,7 @@ impl Monitor {
         by: IsrAuthor,
     ) {
         let old_isr = std::mem::replace(&mut self.partitions[partition].isr, new_isr);
+        self.partitions[partition].needs_comparison = true;
         self.isr_updates
             .extend((old_isr != new_isr).then_some(IsrUpdate {
                 partition,
