@@ -80,7 +80,7 @@ pub static HEADLINES: &[Headline] = &[
     metric("socket_buffer_full_ms_max", "socket buffer full").above(0.0, "a socket buffer was full for {}"),
     metric("records_duplicated", "written twice").above(0.0, "records were written twice: {}"),
     metric("records_missed", "records skipped").above(0.0, "consumers skipped records: {}"),
-    metric("unavailable_ms_max", "not writable").above(100.0, "a partition was not writable for up to {}"),
+    metric("unavailable_ms_max", "longest outage").above(100.0, "a partition was not writable for up to {}"),
     metric("consumer_gap_ms_max", "longest read gap").above(2_000.0, "consumers got no records for up to {}"),
     metric("under_min_isr_clock_ms", "UnderMinIsr").above(0.0, "an ISR was below min.insync.replicas for {}"),
     metric("isr_flaps", "ISR flaps").above(0.0, "replicas left the ISR and came back"),

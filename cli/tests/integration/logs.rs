@@ -24,7 +24,7 @@ fn logs_fill_the_tables_of_a_replay() {
         (
             "events",
             "time_ms,event,topic,partition,replicas,old_isr,new_isr,leo,hw,by",
-            "149714.000000,isr-shrink,views,23,broker=3,1;2;3,1;2,563,562,leader",
+            "149714.000000,isr-shrink,views,23,broker=3 known_leo=562,1;2;3,1;2,563,562,leader",
         ),
         (
             "events",

@@ -124,12 +124,12 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let mut figures = figure::figures(&results, &details).into_iter();
     let mut map = figures.find(|it| it.name == "heat-map-regions").unwrap();
 
-    // The scenario lists the rates from the top row down, and the round trips from the left.
+    // The scenario lists the rates from the bottom row up, and the round trips from the left.
     let [gaps, latencies] = [0, 1].map(|key| {
         let values = plan.axes[key].values().iter();
         values.map(|it| it.text().trim_end_matches("ms").parse::<f64>().unwrap())
     });
-    let rates = Vec::from_iter(gaps.map(|ms| 1_000.0 / ms));
+    let rates = Vec::from_iter(gaps.rev().map(|ms| 1_000.0 / ms));
     let round_trips = Vec::from_iter(latencies.map(|ms| 2.0 * ms));
     let series = &mut map.panels[0].rows[0].series;
     let (mut x, mut y) = (Vec::new(), Vec::new());
@@ -143,23 +143,20 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
                 _ => None,
             })
             .collect();
-        assert!(
-            regions.iter().rev().is_sorted(),
-            "{round_trip} ms: {regions:?}"
-        );
+        assert!(regions.is_sorted(), "{round_trip} ms: {regions:?}");
         assert!(
             (0..3).all(|region| regions.contains(&region)),
             "{round_trip} ms: {regions:?}"
         );
         let predicted = first_removal_rate(round_trip);
-        let observed = rates[regions.iter().rposition(|region| *region > 0).unwrap()];
+        let observed = rates[regions.iter().position(|region| *region > 0).unwrap()];
         println!("{round_trip} ms: removals from {observed} requests/s, formula {predicted:.1}");
         // The formula is about one ISR check. A run has twelve, so its first removal comes at a lower rate.
         assert!(
             (0.5..=1.0).contains(&(observed / predicted)),
             "{round_trip} ms: {observed}, {predicted}"
         );
-        let row = rates.iter().rposition(|rate| *rate > predicted).unwrap();
+        let row = rates.iter().rposition(|rate| *rate < predicted).unwrap();
         x.push(column as f64);
         y.push(Some(
             row as f64 + (rates[row] / predicted).ln() / (rates[row] / rates[row + 1]).ln(),

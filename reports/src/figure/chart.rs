@@ -28,7 +28,7 @@ const LINE_HEIGHT: f64 = 14.0;
 const SYMBOL_WIDTH: f64 = 25.0;
 const FAULT_COLOUR: &str = "#e6e8eb";
 /// The maximum number of lines for the names of faults.
-const FAULT_LINES_MAX: usize = 4;
+const FAULT_LINES_MAX: usize = 8;
 const LIMIT_DASH: &str = "4 3";
 
 /// An SVG document, and the place of its x axis.
@@ -198,6 +198,22 @@ impl Sheet<'_> {
         self.left + self.plot_width() * (x - self.x.0) / (self.x.1 - self.x.0)
     }
 
+    /// Returns the visible parts of ranges of x, each at least a pixel wide.
+    fn visible(&self, spans: &[Span]) -> Vec<Span> {
+        let (from, to) = self.x;
+        let pixel = (to - from) / self.plot_width();
+        let visible = spans.iter().filter(|it| it.1 >= from && it.0 <= to);
+        let widened = visible.map(|it| (it.0.max(from), it.1.min(to).max(it.0 + pixel)));
+        let merged = widened.coalesce(|a, b| {
+            if b.0 <= a.1 {
+                Ok((a.0, a.1.max(b.1)))
+            } else {
+                Err((a, b))
+            }
+        });
+        merged.collect()
+    }
+
     fn y_range(&self, row: &Row) -> Span {
         if let Scale::Named(lanes) = &row.y {
             return (-0.5, lanes.len() as f64 - 0.5);
@@ -338,27 +354,46 @@ impl Sheet<'_> {
         }
     }
 
+    /// Writes the name of each fault above bars for its periods. Faults that overlap get separate lines.
+    fn fault_names(&mut self, panel: &Panel) {
+        let mut faults = Vec::from_iter(panel.faults.iter().map(|it| (&it.0, self.visible(&it.1))));
+        faults.retain(|it| !it.1.is_empty());
+        faults.sort_by(|a, b| a.1[0].0.total_cmp(&b.1[0].0));
+        // The x from which each line is free.
+        let (mut free, mut omitted, top) = ([0.0; FAULT_LINES_MAX], 0_usize, self.y);
+        for (name, spans) in faults {
+            let width = text_width(name);
+            let x = self.x_of(spans[0].0).min(self.width - width).max(0.0);
+            let Some(line) = free.iter().position(|&free| free <= x) else {
+                omitted += 1;
+                continue;
+            };
+            free[line] = self.x_of(spans[spans.len() - 1].1).max(x + width) + 5.0;
+            let y = top + (line + 1) as f64 * (LINE_HEIGHT + 2.0);
+            let name = wrapped(name, self.width, FONT_SIZE).join(" ");
+            self.text((x, y - 4.0), name, FONT_SIZE, TextAnchor::Start, INK);
+            for (from, to) in spans {
+                self.scene.add(Primitive::Line {
+                    x1: self.origin + self.x_of(from),
+                    x2: self.origin + self.x_of(to),
+                    y1: y,
+                    y2: y,
+                    stroke: GREY.into(),
+                    stroke_width: 2.5,
+                    stroke_dasharray: None,
+                });
+            }
+            self.y = self.y.max(y);
+        }
+        if omitted > 0 {
+            let more = human::counted(omitted, "more fault");
+            self.paragraph(&format!("and {more}"), FONT_SIZE);
+        }
+    }
+
     fn panel(&mut self, panel: &Panel) {
         let (figure, (from, to)) = (self.figure, self.x);
-        let names = panel.faults.iter().filter_map(|(name, spans)| {
-            let first = spans.iter().find(|it| it.1 >= from && it.0 <= to)?;
-            Some((self.x_of(first.0.max(from)), name))
-        });
-        let mut names = names
-            .sorted_by(|a, b| a.0.total_cmp(&b.0))
-            .map(|(x, name)| (x + text_width(name) / 2.0, name))
-            .collect_vec();
-        for _ in 0..FAULT_LINES_MAX {
-            if !names.is_empty() {
-                names = self.labels(names);
-            }
-        }
-        if !names.is_empty() {
-            self.paragraph(
-                &format!("and {}", human::counted(names.len(), "more fault")),
-                FONT_SIZE,
-            );
-        }
+        self.fault_names(panel);
         let spans = panel.faults.iter().flat_map(|it| it.1.clone());
         let spans = spans.sorted_by(|a, b| a.0.total_cmp(&b.0)).collect_vec();
         // A line marks each start, unless the lines would merge.
@@ -399,10 +434,10 @@ impl Sheet<'_> {
             && let peak = row.extent(self.x).1
             && peak > range.1
         {
-            let format: human::Format = if row.y == Scale::Time {
-                human::duration
-            } else {
-                human::count
+            let format: human::Format = match row.y {
+                Scale::Time => human::duration,
+                Scale::Share => human::share,
+                _ => human::count,
             };
             title += &format!(" (cut off; up to {})", format(peak));
         }
@@ -505,12 +540,11 @@ impl Sheet<'_> {
         match &figure.x {
             _ if !is_last => {}
             Scale::Named(ticks) => {
-                _ = self.labels(
-                    ticks
-                        .iter()
-                        .map(|(x, text)| (self.x_of(*x), text))
-                        .collect(),
-                )
+                let omitted =
+                    self.labels(ticks.iter().map(|it| (self.x_of(it.0), &it.1)).collect());
+                if (1..=ticks.len() / 2).contains(&omitted.len()) {
+                    self.labels(omitted);
+                }
             }
             _ => self.y += LINE_HEIGHT,
         }
@@ -554,7 +588,14 @@ impl Sheet<'_> {
                 }
                 plots
             }
-            Data::Band(points) => vec![band(points, 0.15)],
+            Data::Intervals(bars) => Vec::from_iter(bars.iter().map(|&(x, bottom, top)| {
+                // An end that is cut off has no cap.
+                let cap = |end: f64| {
+                    let half = if end > high { 0.0 } else { 3.0 * pixel.0 };
+                    [x, x - half, x + half, x].map(|x| (x, y(end)))
+                };
+                line([cap(bottom), cap(top)].concat(), colour, 0.7, "")
+            })),
             Data::Points(marker, points) => {
                 let points = points
                     .iter()
@@ -575,16 +616,8 @@ impl Sheet<'_> {
                 ]
             }
             Data::Spans(heights, spans) => {
-                let visible = spans.iter().filter(|it| it.1 >= from && it.0 <= to);
-                let widened = visible.map(|it| (it.0.max(from), it.1.min(to).max(it.0 + pixel.0)));
-                let merged = widened.coalesce(|a, b| {
-                    if b.0 <= a.1 {
-                        Ok((a.0, a.1.max(b.1)))
-                    } else {
-                        Err((a, b))
-                    }
-                });
-                merged.map(|span| rectangle(span, *heights)).collect()
+                let spans = self.visible(spans).into_iter();
+                spans.map(|span| rectangle(span, *heights)).collect()
             }
             Data::Limit(value) => vec![line(
                 [(from, y(*value)), (to, y(*value))],

@@ -2,15 +2,8 @@
 
 use super::model::{Data, INK, Marker, PALE_BLUE, RED, Row, Series, Span, spans_where};
 use super::scale::Scale;
-
-/// The history of one replica. Times are milliseconds.
-pub struct Lane {
-    pub broker: i32,
-    /// Whether it is in the ISR from each time on. `None` while the broker has no replica.
-    pub isr: Vec<(f64, Option<bool>)>,
-    /// The times in which it still acted as leader after the controller replaced it.
-    pub stale: Vec<Span>,
-}
+use crate::human::ms;
+use crate::run_log::PartitionHistory;
 
 /// Fills a lane during `spans`. `height` is a share of the lane.
 pub fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>) -> Series {
@@ -22,17 +15,16 @@ pub fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>
     )
 }
 
-/// `leaders` has the time at which each leader took over. `unwritable` gets a lane of its own.
-pub fn lanes(
-    replicas: impl Iterator<Item = Lane>,
-    leaders: &[(f64, Option<i32>)],
-    unwritable: Vec<Span>,
-    end: f64,
-) -> Row {
+/// `brokers` has the broker in each slot. The time without writes gets a lane of its own. `end` is in milliseconds.
+pub fn lanes(brokers: &[i32], history: &PartitionHistory, end: f64) -> Row {
     let (mut series, mut labels) = (Vec::new(), Vec::new());
-    for (lane, Lane { broker, isr, stale }) in replicas.enumerate() {
-        let membership = |is_in| spans_where(isr.iter().map(|it| (it.0, it.1 == Some(is_in))), end);
-        let leads = spans_where(leaders.iter().map(|it| (it.0, it.1 == Some(broker))), end);
+    for (lane, (&broker, isr)) in brokers.iter().zip(&history.isr).enumerate() {
+        let membership =
+            |is_in| spans_where(isr.iter().map(|it| (ms(it.0), it.1 == Some(is_in))), end);
+        let leaders = history.leaders.iter();
+        let leads = spans_where(leaders.map(|it| (ms(it.0), it.1 == Some(broker))), end);
+        let stale = history.stale_leaders.iter().filter(|it| it.2 == broker);
+        let stale = stale.map(|it| (ms(it.0), ms(it.1))).collect();
         let changes = |joined: bool, marker, offset: f64| {
             // A new replica starts outside the ISR, which is not a removal.
             let pairs = isr.array_windows().filter(|[old, new]| {
@@ -41,7 +33,7 @@ pub fn lanes(
             Data::Points(
                 marker,
                 pairs
-                    .map(|[_, new]| (new.0, lane as f64 + offset))
+                    .map(|[_, new]| (ms(new.0), lane as f64 + offset))
                     .collect(),
             )
         };
@@ -55,6 +47,7 @@ pub fn lanes(
         ]);
         labels.push(format!("broker {broker}"));
     }
+    let unwritable = Vec::from_iter(history.unwritable.iter().map(|it| (ms(it.0), ms(it.1))));
     if !unwritable.is_empty() {
         series.push(bars("", RED, labels.len(), 0.8, unwritable));
         labels.push("no writes".into());

@@ -7,7 +7,6 @@ mod chart;
 mod lag;
 mod lanes;
 mod model;
-mod observed;
 mod overview;
 mod reduce;
 mod replay;
@@ -19,9 +18,9 @@ mod timestamps;
 pub use chart::Drawing;
 use isrlab_runner::Results;
 pub use model::{Data, Figure, Marker, Panel, Point, Row, Series, Span};
-pub use observed::observed;
 pub use overview::slider;
 pub use scale::Scale;
+pub use timeline::observed;
 
 use crate::grid::Grid;
 use crate::run_log::Details;

@@ -93,8 +93,8 @@ pub enum Data {
         width: f64,
         dash: &'static str,
     },
-    /// The area between two lines: x, low and high.
-    Band(Vec<(f64, f64, f64)>),
+    /// Error bars: x, low and high.
+    Intervals(Vec<(f64, f64, f64)>),
     Points(Marker, Vec<Point>),
     /// Rectangles: their range of y, and each one's range of x in ascending order.
     Spans(Span, Vec<Span>),
@@ -153,7 +153,7 @@ impl Row {
                     .filter(|it| (x.0..=x.1).contains(&it.0))
                     .map(|it| it.1)
                     .collect(),
-                Data::Band(band) => band.iter().flat_map(|it| [it.1, it.2]).collect(),
+                Data::Intervals(bars) => bars.iter().flat_map(|it| [it.1, it.2]).collect(),
                 Data::Limit(y) => vec![*y],
                 Data::Spans(..) | Data::Cell { .. } => Vec::new(),
             }

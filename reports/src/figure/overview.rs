@@ -4,6 +4,7 @@
 
 use isrlab_sim::cluster::Resource;
 use isrlab_sim::history::{DELAY_THRESHOLD, Interval};
+use itertools::Itertools;
 
 use super::lanes::bars;
 use super::model::{
@@ -20,6 +21,8 @@ const LATENCY: &str = "produce latency of the records offered at that time";
 const PARTITIONS: &str = "unhealthy partitions";
 /// The maximum number of resources whose utilisation is drawn.
 const RESOURCES_MAX: usize = 4;
+/// A load that starts or stops more often than this would be drawn as a block, so its rates are averaged.
+const SWITCHES_MAX: usize = 80;
 
 pub fn figure(details: &Details) -> Option<Figure> {
     let texts = ("overview", "throughput, latency and partitions");
@@ -36,30 +39,44 @@ pub fn figure(details: &Details) -> Option<Figure> {
     (!figure.panels[0].rows.is_empty()).then_some(figure)
 }
 
-/// `value` gets each interval and its length in seconds.
 fn line(
     run: &RunDetails,
     name: &str,
     style: (&str, &'static str),
-    value: fn(&Interval, f64) -> Option<f64>,
+    value: fn(&Interval) -> Option<f64>,
 ) -> Series {
     let values = run
         .summary
         .history
         .overview
         .iter()
-        .map(|(time, it)| (ms(time.start), value(&it, ms(time.end - time.start) / 1e3)));
+        .map(|(time, it)| (ms(time.start), value(&it)));
     Series::line(name, style, steps(values, ms(run.summary.duration_ns)))
 }
 
 /// A backlog is acknowledged in one burst, so the axis ends at `cap` times the offered rate.
 fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
-    let offered = runs.first().map(|(run, _)| {
-        line(run, "offered", BEHIND, |it, seconds| {
-            Some(it.offered as f64 / seconds)
-        })
-        .wide()
+    let is_sparse = runs.iter().any(|(run, _)| {
+        let intervals = run.summary.history.overview.iter();
+        intervals.map(|it| it.1.offered == 0).dedup().count() > SWITCHES_MAX
     });
+    let (merged, note) = if is_sparse {
+        (10, ", mean of 10 intervals")
+    } else {
+        (1, "")
+    };
+    let rates = |run: &RunDetails, records: fn(&Interval) -> u64| {
+        let intervals = run.summary.history.overview.iter().collect_vec();
+        let rates = intervals.chunks(merged).map(|chunk| {
+            let (from, to) = (chunk[0].0.start, chunk[chunk.len() - 1].0.end);
+            let records: u64 = chunk.iter().map(|it| records(&it.1)).sum();
+            (ms(from), Some(records as f64 / (ms(to - from) / 1e3)))
+        });
+        steps(rates, ms(run.summary.duration_ns)).collect_vec()
+    };
+    let offered = runs
+        .first()
+        .map(|(run, _)| Series::line("offered", BEHIND, rates(run, |it| it.offered)).wide());
     let offered = Row::new("", Scale::Count, offered);
     let (rate, mut series) = (offered.extent(ALL).1, offered.series);
     for ((run, name), style) in runs.iter().zip([0, 6, 2, 3, 1, 5, 7].into_iter().cycle()) {
@@ -71,9 +88,7 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
             .filter(|it| it.1.lost > 0)
             .map(|it| (ms(it.0.start), 1.3 * rate));
         series.extend([
-            line(run, name, LINES[style], |it, seconds| {
-                Some(it.acknowledged as f64 / seconds)
-            }),
+            Series::line(name, LINES[style], rates(run, |it| it.acknowledged)),
             Series::new(
                 "records lost",
                 RED,
@@ -83,29 +98,30 @@ fn throughput(runs: &[(&RunDetails, String)], cap: f64) -> Row {
     }
     Row {
         cap: cap * rate,
+        note: note.into(),
         ..Row::new(THROUGHPUT, Scale::Count, series)
     }
 }
 
 fn panel(run: &RunDetails) -> Panel {
     let latencies = [
-        line(run, "maximum", BEHIND, |it, _| {
+        line(run, "maximum", BEHIND, |it| {
             it.wait_mean().map(|_| ms(it.wait_max.as_nanos()))
         })
         .wide(),
-        line(run, "mean", LINES[0], |it, _| {
+        line(run, "mean", LINES[0], |it| {
             Some(ms(it.wait_mean()?.as_nanos()))
         }),
     ];
     let partitions = [
-        line(run, "under-replicated", BEHIND, |it, _| {
+        line(run, "under-replicated", BEHIND, |it| {
             Some(it.partitions.under_replicated.into())
         })
         .wide(),
-        line(run, "not writable", LINES[0], |it, _| {
+        line(run, "not writable", LINES[0], |it| {
             Some(it.partitions.unavailable.into())
         }),
-        line(run, "offline", (INK, "2 2"), |it, _| {
+        line(run, "offline", (INK, "2 2"), |it| {
             Some(it.partitions.offline.into())
         }),
     ];
@@ -214,6 +230,7 @@ pub fn slider(details: &Details) -> Figure {
     };
     let rates = Row {
         title: String::new(),
+        note: String::new(),
         height: 62.0 - lanes.height,
         ..throughput(&runs, 1.5)
     };

@@ -1,4 +1,4 @@
-//! The figures of a sweep: a heat map over the last two varied keys, and lines over the last one.
+//! The figures of a sweep: a heat map over the last two varied keys, and lines over the last numeric one.
 //!
 //! A *cell* is one profile with one value of each varied key, over all seeds. `shrunk` is the share
 //! of runs in which a replica left the ISR, and `flapped` the share in which one left and came
@@ -164,6 +164,14 @@ impl<'a> MetricPlot<'a> {
         }
     }
 
+    fn scale(&self) -> Scale {
+        match wording::unit(self.metric) {
+            "ms" => Scale::Time,
+            "share" => Scale::Share,
+            _ => Scale::Count,
+        }
+    }
+
     fn bounds(&self) -> impl Iterator<Item = f64> {
         self.limits
             .iter()
@@ -199,9 +207,16 @@ impl<'a> MetricPlot<'a> {
     /// Draws a panel for each profile group and each combination of the keys before the last two. Equal panels are merged.
     fn heat_map(mut self) -> Option<Figure> {
         let (other_keys, [down, across]) = self.grid.keys.split_last_chunk()?;
-        let (mut rows, columns, (low, high)) = (down.ascending(), across.ascending(), self.range);
-        // The highest value is at the top, as on any y axis.
-        rows.reverse();
+        let (rows, columns, (low, high)) = (down.ascending(), across.ascending(), self.range);
+        // The colour scale ends at round values.
+        let high = if high > low { high } else { 1.0 };
+        let (step, _) = self.scale().step((low, high), 6.0);
+        let (first, last) = ((low / step).floor(), (high / step).ceil());
+        self.range = (first * step, last * step);
+        let legend = (first as i32..=last as i32).map(f64::from);
+        let legend = legend
+            .map(|it| swatch(&(self.format)(it * step), (it - first) / (last - first)))
+            .collect();
         let labels = |key: &Quantity, order: &[usize]| {
             Scale::categories(order.iter().map(|&it| key.values[it].clone()))
         };
@@ -218,7 +233,10 @@ impl<'a> MetricPlot<'a> {
                     .enumerate()
                     .cartesian_product(columns.iter().enumerate());
                 let cells = cells.map(|((y, &row), (x, &column))| {
-                    self.cell((x as f64, y as f64), group.at(fixed, &[row, column]).value)
+                    self.cell(
+                        (x as f64, y as f64),
+                        group.at(&[fixed, &[row, column]]).value,
+                    )
                 });
                 let settings = other_keys
                     .iter()
@@ -246,9 +264,7 @@ impl<'a> MetricPlot<'a> {
         Some(Figure {
             x: labels(across, &columns),
             x_range: (-0.5, columns.len() as f64 - 0.5),
-            legend: [0.0, 0.25, 0.5, 0.75, 1.0]
-                .map(|share| swatch(&(self.format)(low + (high - low) * share), share))
-                .into(),
+            legend,
             ..self.figure("heat-map", across, panels, skipped)
         })
     }
@@ -275,16 +291,15 @@ impl<'a> MetricPlot<'a> {
         )
     }
 
-    /// Draws a panel for each profile group, with a line for each combination of the keys before the last.
+    /// Draws a panel for each profile group, with a line for each combination of the keys that are not on the x axis.
     /// With one key, it draws one panel with a line for each group.
     fn lines(mut self) -> Option<Figure> {
-        let (across, other_keys) = self.grid.keys.split_last()?;
+        let mut other_keys = self.grid.keys.iter().collect_vec();
+        let axis = other_keys
+            .iter()
+            .position_max_by_key(|key| (key.values.len() > 1, key.numbers.is_some()))?;
+        let across = other_keys.remove(axis);
         let (order, (x, is_logarithmic)) = (across.ascending(), positions(across));
-        let scale = match wording::unit(self.metric) {
-            "ms" => Scale::Time,
-            "share" => Scale::Share,
-            _ => Scale::Count,
-        };
         let mut title = wording::label(self.metric).to_owned();
         if !other_keys.is_empty() {
             // A note describes the constant groups.
@@ -294,7 +309,7 @@ impl<'a> MetricPlot<'a> {
                 human::listed(other_keys.iter().map(|it| &it.title))
             );
         }
-        let (combinations, skipped) = combinations(other_keys);
+        let (combinations, skipped) = combinations(other_keys.iter().copied());
         let (mut panels, mut omitted) = (Vec::new(), 0);
         for groups in self.groups.chunks(if other_keys.is_empty() {
             LINES.len()
@@ -315,7 +330,7 @@ impl<'a> MetricPlot<'a> {
                     (
                         order
                             .iter()
-                            .map(|&value| group.at(fixed, &[value]))
+                            .map(|&value| group.at(&[&fixed[..axis], &[value], &fixed[axis..]]))
                             .collect_vec(),
                         name,
                     )
@@ -325,32 +340,24 @@ impl<'a> MetricPlot<'a> {
             omitted += more + skipped;
             let series = lines
                 .iter()
-                .zip(LINES)
-                .flat_map(|((estimates, names), style)| {
-                    let points = || x.iter().copied().zip(estimates);
-                    let band = points()
-                        .filter_map(|(x, it)| Some((x, it.interval?.low, it.interval?.high)));
-                    let dots = points().filter_map(|(x, it)| Some((x, it.value?)));
-                    [
-                        Series::new("", style.0, Data::Band(band.collect())),
-                        Series::line(
-                            names.join(", "),
-                            style,
-                            points().map(|(x, it)| (x, it.value)),
-                        ),
-                        Series::new("", style.0, Data::Points(Marker::Dot, dots.collect())),
-                    ]
+                .enumerate()
+                .flat_map(|(index, (estimates, names))| {
+                    let place = across.numbers.is_none().then_some((index, lines.len()));
+                    curve(names.join(", "), LINES[index], &x, estimates, place)
                 });
             // A limit far above all values would flatten them.
-            let limits = self.bounds().filter(|&it| it <= 4.0 * self.range.1);
-            let limits = limits.map(|it| Series::new("expected limit", INK, Data::Limit(it)));
+            let limits = || self.bounds().filter(|&it| it <= 4.0 * self.range.1);
+            // So would the wide intervals of a few seeds.
+            let cap = limits().fold(2.0 * self.range.1, f64::max);
+            let limits = limits().map(|it| Series::new("expected limit", INK, Data::Limit(it)));
             let row = Row {
                 height: 160.0,
-                ..Row::new(&title, scale.clone(), series.chain(limits))
+                cap,
+                ..Row::new(&title, self.scale(), series.chain(limits))
             };
             panels.push(panel(groups.iter().map(|it| &it.names).join("; "), row));
         }
-        let has_bands = self
+        let has_intervals = self
             .groups
             .iter()
             .flat_map(|it| it.values.values())
@@ -358,14 +365,14 @@ impl<'a> MetricPlot<'a> {
         self.notes
             .extend((omitted > 0).then(|| format!("{omitted} more lines are in cells.csv.")));
         self.notes
-            .extend(has_bands.then(|| "Bands are 95 % intervals.".into()));
+            .extend(has_intervals.then(|| "Error bars are 95 % intervals.".into()));
         self.notes
             .extend(is_logarithmic.then(|| "The x axis is logarithmic.".into()));
         let (first, last) = (*x.first()?, *x.last()?);
-        let padding = if last > first {
+        let padding = if last > first && across.numbers.is_some() {
             (last - first) * 0.03
         } else {
-            1.0
+            0.5
         };
         Some(Figure {
             x: Scale::Named(
@@ -381,13 +388,42 @@ impl<'a> MetricPlot<'a> {
 }
 
 impl ProfileGroup {
-    /// Returns the estimate of the cell whose coordinates are `first` followed by `last`.
-    fn at(&self, first: &[usize], last: &[usize]) -> Estimate {
+    /// Returns the estimate of the cell whose coordinates are these parts, joined.
+    fn at(&self, parts: &[&[usize]]) -> Estimate {
         self.values
-            .get(&[first, last].concat())
+            .get(&parts.concat())
             .copied()
             .unwrap_or_default()
     }
+}
+
+/// Returns the error bars, the line and the dots of estimates.
+///
+/// Categories have no values between them, so each gets a short level line. `place` then has the index of this
+/// curve and the number of curves, which stand side by side.
+fn curve(
+    name: String,
+    style: (&str, &'static str),
+    x: &[f64],
+    estimates: &[Estimate],
+    place: Option<(usize, usize)>,
+) -> [Series; 3] {
+    let (index, count) = place.unwrap_or((0, 1));
+    let width = 0.6 / count as f64;
+    let shift = width * (index as f64 - (count - 1) as f64 / 2.0);
+    let points = || x.iter().map(|x| x + shift).zip(estimates);
+    let bars = points().filter_map(|(x, it)| Some((x, it.interval?.low, it.interval?.high)));
+    let dots = points().filter_map(|(x, it)| Some((x, it.value?)));
+    let half = 0.4 * width;
+    let line = points().flat_map(|(x, it)| match place {
+        Some(_) => vec![(x - half, it.value), (x + half, it.value), (x, None)],
+        None => vec![(x, it.value)],
+    });
+    [
+        Series::new("", style.0, Data::Intervals(bars.collect())),
+        Series::line(name, style, line),
+        Series::new("", style.0, Data::Points(Marker::Dot, dots.collect())),
+    ]
 }
 
 fn swatch(name: &str, share: f64) -> Series {
@@ -404,8 +440,8 @@ fn panel(title: String, row: Row) -> Panel {
 
 /// Returns a [`spread`] of the combinations of the keys' value indexes.
 /// Without keys there is one combination, which is empty.
-fn combinations(keys: &[Quantity]) -> (Vec<Vec<usize>>, usize) {
-    let values = keys.iter().map(Quantity::ascending);
+fn combinations<'a>(keys: impl IntoIterator<Item = &'a Quantity>) -> (Vec<Vec<usize>>, usize) {
+    let values = keys.into_iter().map(Quantity::ascending);
     spread(values.multi_cartesian_product().collect(), 10 * PANELS_MAX)
 }
 

@@ -2,17 +2,19 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
+use isrlab_kafka::logs::{Logs, NO_LEADER, format_time};
 use isrlab_sim::cluster::ReplicaSample;
 use isrlab_sim::protocol::IsrCriterion;
 use itertools::Itertools;
 
-use super::lanes::{Lane, lanes};
+use super::lanes::lanes;
 use super::model::{ALL, Data, Figure, INK, LINES, Panel, Row, Series};
 use super::replay::{self, PANELS_MAX};
 use super::scale::Scale;
 use crate::human::{self, counted, ms};
-use crate::run_log::{Details, RunDetails};
+use crate::run_log::{Details, PartitionHistory, RunDetails, observed};
 
 const RECORD_LAG: &str = "records behind the leader";
 /// The axis of a lag ends at this multiple of its limit, so that the limit stays visible.
@@ -60,39 +62,24 @@ pub fn figure(details: &Details) -> Option<Figure> {
             lags.max().map(|lag| lag.max(0).checked_ilog2()),
         ))
     });
-    // For each group: the rank and index of its first partition, and its size.
-    let mut groups = BTreeMap::new();
-    for (rank, index) in ranked.take(affected.max(1)).enumerate() {
-        let histories = in_runs(index).map(|it| {
-            let first = it
-                .first_shrink_ns
-                .map(|at| at / (replay::duration_ns(details) / 10).max(1));
-            (
-                it.shrinks,
-                it.expands,
-                it.leaders.len(),
-                it.unwritable.len(),
-                first,
-            )
-        });
-        let key = histories.zip(harms(index)).collect_vec();
-        groups.entry(key).or_insert((rank, index, 0_usize)).2 += 1;
-    }
-    let similar = groups.into_values().sorted().collect_vec();
-    let names = similar.iter().take(PANELS_MAX).map(|&(_, index, size)| {
-        match (&log.layout.partitions[index], size - 1) {
-            _ if total == 1 => String::new(),
-            (name, 0) => name.to_string(),
-            (name, others) => format!("{name} (similar: {})", counted(others, "more partition")),
-        }
+    let similar = groups(ranked.take(affected.max(1)), |index| {
+        let shapes = in_runs(index).map(|it| shape(it, replay::duration_ns(details)));
+        shapes.zip(harms(index)).collect_vec()
     });
+    let names = similar
+        .iter()
+        .take(PANELS_MAX)
+        .map(|&(index, size)| match total {
+            1 => String::new(),
+            _ => title(&log.layout.partitions[index], size),
+        });
     let texts = ("timeline", "leaders, ISR and follower lag");
     let mut figure = replay::figure(
         details,
         texts,
         names.collect(),
         similar.len(),
-        |run, group| panel(run, similar[group].1),
+        |run, group| panel(run, similar[group].0),
     )?;
     if total > 1 {
         figure.caption.insert(0, format!("{affected} of {total} partitions changed their ISR or leader, or were not writable."));
@@ -106,34 +93,70 @@ pub fn figure(details: &Details) -> Option<Figure> {
     Some(figure)
 }
 
+/// Draws the timeline of a real cluster. Returns `None` if no partition changed, or if the logs span no time.
+pub fn observed(logs: &Logs) -> Option<Figure> {
+    let (period, partitions) = (logs.input.period?, &logs.history.partitions);
+    let end = observed::since_start(logs, period.last_ms).filter(|&end| end > 0)?;
+    let (brokers, histories) = observed::partitions(logs);
+    let ranked = (0..histories.len())
+        .filter(|&index| histories[index].changes() > 0 && !brokers[index].is_empty())
+        .sorted_by_key(|&index| (Reverse(histories[index].changes()), &partitions[index].name));
+    let affected = counted(ranked.len(), "partition");
+    let similar = groups(ranked, |index| {
+        let it = &histories[index];
+        let was_offline = it.leaders.iter().any(|it| it.1 == Some(NO_LEADER));
+        (shape(it, end), was_offline)
+    });
+    let panels = Vec::from_iter(similar.iter().take(PANELS_MAX).map(|&(index, size)| Panel {
+        title: title(&partitions[index].name, size),
+        summary: summary(&histories[index], ""),
+        rows: vec![lanes(&brokers[index], &histories[index], ms(end))],
+        ..Panel::default()
+    }));
+    (!panels.is_empty()).then(|| Figure {
+        name: "timeline".into(),
+        title: "Leaders and ISR in the logs".into(),
+        x_title: format!("time since {}", format_time(period.first_ms)),
+        x_range: (0.0, ms(end)),
+        caption: vec![
+            format!("{} of {affected} with changes.", panels.len()),
+            "A lane shows the last logged state, without proposals.".into(),
+        ],
+        panels,
+        ..Figure::default()
+    })
+}
+
+/// Returns a key that is equal for similar partitions.
+fn shape(it: &PartitionHistory, end_ns: u64) -> impl Ord + use<> {
+    let tenth = it.first_shrink_ns.map(|at| at / (end_ns / 10).max(1));
+    let outages = it.unwritable.chunk_by(|one, next| one.1 == next.0).count();
+    (it.shrinks, it.expands, it.elections, outages, tenth)
+}
+
+/// Groups partitions by a key. Returns the first one and the size of each group, in the order of `ranked`.
+fn groups<K: Ord>(
+    ranked: impl Iterator<Item = usize>,
+    key: impl Fn(usize) -> K,
+) -> Vec<(usize, usize)> {
+    let mut groups = BTreeMap::new();
+    for (rank, index) in ranked.enumerate() {
+        groups.entry(key(index)).or_insert((rank, index, 0)).2 += 1;
+    }
+    Vec::from_iter(groups.into_values().sorted().map(|it| (it.1, it.2)))
+}
+
+fn title(name: impl Display, group_size: usize) -> String {
+    match group_size - 1 {
+        0 => name.to_string(),
+        others => format!("{name} (similar: {})", counted(others, "more partition")),
+    }
+}
+
 fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
     let (partition, samples) = (&run.partitions[index], run.log.samples.get(index)?);
     let brokers = &run.log.layout.partitions[index].brokers;
-    let leaders = partition
-        .leaders
-        .iter()
-        .map(|it| (ms(it.0), it.1))
-        .collect_vec();
-    let replicas = brokers
-        .iter()
-        .zip(&partition.isr)
-        .map(|(&broker, isr)| Lane {
-            broker,
-            isr: isr.iter().map(|it| (ms(it.0), it.1)).collect(),
-            stale: partition
-                .stale_leaders
-                .iter()
-                .filter(|it| it.2 == broker)
-                .map(|it| (ms(it.0), ms(it.1)))
-                .collect(),
-        });
-    let unwritable = partition.unwritable.iter().map(|it| (ms(it.0), ms(it.1)));
-    let mut rows = vec![lanes(
-        replicas,
-        &leaders,
-        unwritable.collect(),
-        ms(run.summary.duration_ns),
-    )];
+    let mut rows = vec![lanes(brokers, partition, ms(run.summary.duration_ns))];
     let followers = |title, scale, lag: fn(&ReplicaSample) -> Option<i64>| {
         let lines = brokers.iter().enumerate().map(|(slot, &broker)| {
             let lags = samples.iter().map(|sample| {
@@ -179,15 +202,22 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
         rows.push(limited(records, "replica.lag.max.messages", records_max));
     }
     rows.retain(|row| !row.series.is_empty());
-    let summary = partition
-        .first_shrink_ns
-        .map_or("no replica left the ISR".into(), |first| {
-            format!(
-                "{}, {}, the first at {}",
-                counted(partition.shrinks, "shrink"),
-                counted(partition.expands, "expand"),
-                human::time(ms(first))
-            )
-        });
-    Some(replay::panel(run, None, summary, rows))
+    Some(replay::panel(
+        run,
+        None,
+        summary(partition, "no replica left the ISR"),
+        rows,
+    ))
+}
+
+/// `otherwise` is the text for a partition without a shrink.
+fn summary(partition: &PartitionHistory, otherwise: &str) -> String {
+    partition.first_shrink_ns.map_or(otherwise.into(), |first| {
+        format!(
+            "{}, {}, the first at {}",
+            counted(partition.shrinks, "shrink"),
+            counted(partition.expands, "expand"),
+            human::time(ms(first))
+        )
+    })
 }

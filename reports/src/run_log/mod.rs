@@ -4,6 +4,7 @@ mod details;
 mod downsampler;
 mod incidents;
 mod log;
+pub(crate) mod observed;
 mod partition;
 mod series;
 mod writes;

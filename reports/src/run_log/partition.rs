@@ -12,6 +12,7 @@ const STALE_NS: u64 = 100_000_000;
 pub struct PartitionHistory {
     /// Each leader, with the time from which it led; `None` for no leader.
     pub leaders: Vec<(u64, Option<i32>)>,
+    pub unclean_elections: Vec<u64>,
     /// By slot: whether the replica is in the ISR from each time on. `None` while the broker has no replica.
     pub isr: Vec<Vec<(u64, Option<bool>)>>,
     /// Start, end and reason.
@@ -21,15 +22,26 @@ pub struct PartitionHistory {
     /// The number of replicas removed from the ISR. `expands` counts those added.
     pub shrinks: u64,
     pub expands: u64,
+    pub elections: u64,
     pub first_shrink_ns: Option<u64>,
     /// The brokers that act as leader, each with the time since which it is stale.
-    acting: Vec<(i32, Option<u64>)>,
+    pub(super) acting: Vec<(i32, Option<u64>)>,
 }
 
 impl PartitionHistory {
     /// Returns the number of ISR and leader changes.
     pub fn changes(&self) -> u64 {
-        self.shrinks + self.expands + self.leaders.len().saturating_sub(1) as u64
+        self.shrinks + self.expands + self.elections
+    }
+
+    /// Counts a replica that joined or left the ISR.
+    pub(super) fn count(&mut self, at: Option<u64>, has_joined: bool) {
+        if has_joined {
+            self.expands += 1;
+        } else {
+            self.shrinks += 1;
+            self.first_shrink_ns = self.first_shrink_ns.or(at);
+        }
     }
 
     /// Starts or ends the stale period of each acting leader.
@@ -83,16 +95,16 @@ impl RunLog {
                             isr.push((at, Some(is_in)));
                         }
                     }
-                    if change.kind == IsrChangeKind::Expand {
-                        history.expands += change.replicas.len() as u64;
-                    } else {
-                        history.shrinks += change.replicas.len() as u64;
-                        history.first_shrink_ns.get_or_insert(at);
+                    for _ in &change.replicas {
+                        history.count(Some(at), change.kind == IsrChangeKind::Expand);
                     }
                 }
                 Change::Election(change) => {
                     let history = &mut all[change.partition];
                     history.leaders.push((at, change.to));
+                    history
+                        .unclean_elections
+                        .extend(change.unclean.then_some(at));
                     history.update_acting(at, |_| true);
                     // A leader from outside the ISR joins it without an expand.
                     for (isr, &broker) in
@@ -118,6 +130,7 @@ impl RunLog {
         for history in &mut all {
             history.update_acting(end_ns, |_| false);
             simplify(&mut history.leaders);
+            history.elections = history.leaders.len() as u64 - 1;
             history.isr.iter_mut().for_each(simplify);
         }
         all

@@ -1,4 +1,4 @@
-//! Writes the CSV files of a plan. A file appears only when it is complete.
+//! Writes the CSV files of a plan or of logs. A file appears only when it is complete.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use isrlab_kafka::logs::Logs;
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, open_member};
 use isrlab_runner::stats::{Moments, Quantiles};
 use isrlab_runner::{Cell, Plan, Results, RunError, RunRecord};
@@ -14,11 +15,12 @@ use isrlab_sim::engine::SimTime;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::format::{Table, writer};
+use super::events::EventRow;
+use super::format::{Millis, Place, Table, writer};
 use super::plan::{identity_columns, identity_fields, omitted_columns};
 use super::results::{CellRow, CheckRow, SummaryRow};
-use super::run::{Rows, tables, write_end, write_event};
-use crate::run_log::RunDetails;
+use super::run::{IsrRow, Rows, tables, write_change, write_end, write_event};
+use crate::run_log::{RunDetails, observed};
 
 struct CsvFile {
     path: PathBuf,
@@ -277,4 +279,38 @@ pub fn write_checks(folder: &mut Folder, results: &Results) -> Result<(), RunErr
         ))?;
     }
     file.into_file()?.commit()
+}
+
+/// The tables of logs, by name.
+struct LogRows([(String, csv::Writer<Vec<u8>>); 2]);
+
+const IN_MEMORY: &str = "a row fits its table, and writing to memory cannot fail";
+
+impl Rows for LogRows {
+    fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError> {
+        if let Some((_, csv)) = self.0.iter_mut().find(|it| it.0 == Row::schema_name()) {
+            let row = ("logs", "observed", "", row);
+            csv.serialize(row).expect(IN_MEMORY);
+        }
+        Ok(())
+    }
+}
+
+/// Returns the name and content of each file. Times count from the first line of the logs.
+pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
+    let mut rows = LogRows([Table::of::<IsrRow<'_>>(), EventRow::table()].map(|table| {
+        let (mut csv, identity) = (writer(Vec::new()), identity_columns(None, true));
+        csv.serialize(table.header(&identity)).expect(IN_MEMORY);
+        (table.name, csv)
+    }));
+    for (at, partition, name, fields) in observed::changes(logs) {
+        let place = partition.map(|it| Place {
+            topic: &it.topic,
+            partition: it.number as usize,
+        });
+        write_change(&mut rows, at.map(Millis), place, name, &fields).expect(IN_MEMORY);
+    }
+    rows.0
+        .map(|(name, csv)| (name + ".csv", csv.into_inner().expect(IN_MEMORY)))
+        .into()
 }

@@ -8,12 +8,11 @@
 mod events;
 mod files;
 mod format;
-mod logs;
 mod plan;
 mod reference;
 mod results;
 mod run;
 
+pub(crate) use files::logs_tables;
 pub use files::{EventFiles, RunTables, write_checks};
-pub(crate) use logs::logs_tables;
 pub use reference::csv_reference;

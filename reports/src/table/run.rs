@@ -2,17 +2,15 @@
 
 use isrlab_runner::{Cell, RunError};
 use isrlab_sim::cluster::clock::ClockSpec;
-use isrlab_sim::cluster::{
-    BatchOutcome, Change, ClusterSpec, Event, IsrCause, IsrChangeKind, LagParts, TimestampCheck,
-};
+use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Event, LagParts, TimestampCheck};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use itertools::Itertools;
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::events::EventRow;
+use super::events::{EventRow, text};
 use super::format::{Digits, Millis, Place, Table};
 use crate::run_log::{Impact, RunDetails};
 
@@ -105,37 +103,35 @@ struct IncidentRow {
 #[schemars(rename = "isr_changes")]
 pub struct IsrRow<'a> {
     /// Virtual time of the change.
-    pub time_ms: Option<Millis>,
+    time_ms: Option<Millis>,
     #[schemars(flatten)]
-    pub place: Place<'a>,
+    place: Place<'a>,
     /// `shrink`: the replica left. `expand`: it joined.
-    #[schemars(with = "String")]
-    pub change: IsrChangeKind,
+    change: String,
     /// The broker id of the replica that left or joined.
-    pub replica: i32,
+    replica: String,
     /// The ISR before the change, such as `1;2;3`, in the order of the assignment.
-    pub old_isr: String,
+    old_isr: String,
     /// The ISR after the change.
-    pub new_isr: String,
+    new_isr: String,
     /// `lag-time`: not caught up for longer than `replica.lag.time.max.ms`. `lag-messages`: more than
     /// `replica.lag.max.messages` behind. `rule`: a custom ISR rule removed it. `fetch`: a fetch showed that it may
     /// join. `controller`: the controller decided it.
-    #[schemars(with = "String")]
-    pub cause: Option<IsrCause>,
+    cause: String,
     /// The leader's log end offset.
-    pub leo: Option<i64>,
+    leo: String,
     /// The high watermark after the change. At an election, this and `leo` are those of the old leader.
-    pub hw: Option<i64>,
+    hw: String,
     /// The replica's log end offset as the leader knows it. Empty if the leader does not know it.
-    pub replica_leo: Option<i64>,
+    replica_leo: String,
     /// Time since the replica was last caught up, as the leader knows it. For `max-messages`: since its last fetch.
     /// Empty if it has never been caught up under this leader.
-    pub since_caught_up_ms: Option<i64>,
+    since_caught_up_ms: String,
     /// `leader`, or the controller's operation, such as `fence`, `unfence`, `register`, `shutdown` or `reassign`.
-    pub by: String,
+    by: String,
     /// Always `confirmed` in a simulation. `isrlab logs` also has
     /// [`written`, `proposed` and `refused`](../guides/logs.md#isr-changes).
-    pub status: String,
+    status: &'a str,
 }
 
 /// One row is one replica of one partition, the leader included, every `sample.every`.
@@ -277,28 +273,9 @@ pub fn write_event(
                 let place = fields["partition"]
                     .as_u64()
                     .map(|index| place(index as usize));
-                rows.push(EventRow::new(Some(time_ms), place, name, fields))?;
+                write_change(rows, Some(time_ms), place, name, fields)?;
             }
-            let Change::Isr(change) = change else {
-                return Ok(());
-            };
-            change.replicas.iter().try_for_each(|replica| {
-                rows.push(IsrRow {
-                    time_ms: Some(time_ms),
-                    place: place(change.partition),
-                    change: change.kind,
-                    replica: replica.broker,
-                    old_isr: change.old_isr.iter().join(";"),
-                    new_isr: change.new_isr.iter().join(";"),
-                    cause: Some(replica.cause),
-                    leo: Some(change.leo),
-                    hw: Some(change.high_watermark),
-                    replica_leo: replica.known_leo,
-                    since_caught_up_ms: replica.since_caught_up_ms,
-                    by: change.by.name().into(),
-                    status: "confirmed".into(),
-                })
-            })
+            Ok(())
         }
         Event::Sample(sample) => {
             let time_ms = &time_ms.to_string();
@@ -349,6 +326,40 @@ pub fn write_event(
         Event::Timestamps(check) => write_timestamps(rows, time_ms, place(check.partition), check),
         _ => Ok(()),
     }
+}
+
+/// Writes the rows of a serialised `Change`. Missing fields stay empty. Only real logs have a `status`.
+pub fn write_change(
+    rows: &mut impl Rows,
+    time_ms: Option<Millis>,
+    place: Option<Place<'_>>,
+    name: &str,
+    fields: &Value,
+) -> Result<(), RunError> {
+    let status = fields["status"].as_str().unwrap_or("confirmed");
+    if matches!(status, "confirmed" | "written") {
+        rows.push(EventRow::new(time_ms, place, name, fields))?;
+    }
+    let ("isr", Some(place), Some(replicas)) = (name, place, fields["replicas"].as_array()) else {
+        return Ok(());
+    };
+    replicas.iter().try_for_each(|replica| {
+        rows.push(IsrRow {
+            time_ms,
+            place,
+            change: text(&fields["kind"]),
+            replica: text(&replica["broker"]),
+            old_isr: text(&fields["old_isr"]),
+            new_isr: text(&fields["new_isr"]),
+            cause: text(&replica["cause"]),
+            leo: text(&fields["leo"]),
+            hw: text(&fields["hw"]),
+            replica_leo: text(&replica["known_leo"]),
+            since_caught_up_ms: text(&replica["since_caught_up_ms"]),
+            by: text(&fields["by"]),
+            status,
+        })
+    })
 }
 
 fn write_timestamps(

@@ -226,7 +226,8 @@ fn the_lines_and_the_heat_map_equal_their_table_and_show_the_limit() {
         else {
             panic!("a map has only cells")
         };
-        let mean = means[(2.0 * at.1 + at.0) as usize];
+        // The lowest rate is in the top row, as in the text.
+        let mean = means[(2.0 * (1.0 - at.1) + at.0) as usize];
         assert_eq!((*value, text.ends_with('*')), (Some(mean), mean > 400.0));
     }
     let lines = &panels(&report, "lines-records_appended")[0].rows[0];
@@ -318,7 +319,7 @@ fn the_utilisation_equals_its_table() {
     let svg = report.read("overview.svg");
     let names = svg.lines().filter(|it| it.contains(">move-"));
     assert!(names.map(|it| it.split('"').nth(1)).all_equal());
-    assert!(svg.contains(">and 6 more faults<"));
+    assert!(svg.contains(">and 2 more faults<"));
 }
 
 #[test]
@@ -333,4 +334,26 @@ fn a_dense_sweep_shows_its_violations_and_counts_what_it_omits() {
     assert!(report.read("heat-map-records_appended.svg").contains(">*<"));
     let svg = report.read("lines-records_appended.svg");
     assert!(svg.contains("122 more lines") && svg.contains(">650"));
+}
+
+#[test]
+fn lines_run_over_numbers_and_never_join_categories() {
+    let keys = [
+        "producer.producer.arrivals.mean=50ms,100ms",
+        "producer.producer.acks=all,1",
+    ];
+    let sweep = |keys| {
+        let mut plan = plan_of(crate::common::DEMO, "demo", &["post-4485"], 1);
+        plan.plots = vec!["produce_wait_ms_max"];
+        run(&varied(plan, keys))
+            .figures
+            .into_iter()
+            .find(|it| it.name.starts_with("lines-"))
+            .unwrap()
+    };
+    assert!(sweep(&keys).x_title.starts_with("request rate"));
+    let Data::Line { parts, .. } = &sweep(&keys[1..]).panels[0].rows[0].series[1].data else {
+        panic!("the line follows its error bars")
+    };
+    assert_eq!(parts.len(), 2);
 }

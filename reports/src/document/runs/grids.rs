@@ -53,6 +53,17 @@ pub fn sections(grid: &Grid<'_>) -> Vec<Section> {
         "Which settings pass"
     };
     let mut blocks = tables(grid, title, outcome);
+    if seeds > 1
+        && !has_seeds
+        && let Some(worst) = grid.results.worst_cell()
+    {
+        blocks.push(Block::Note(format!(
+            "The worst run is seed {} under {} with {}. summary.csv has every run, and --format json has the worst seed of each cell.",
+            worst.worst_seed,
+            worst.profile,
+            grid.results.plan.settings(worst.cell).join(", ")
+        )));
+    }
     for metric in grid.metrics() {
         let intervals = grid
             .results

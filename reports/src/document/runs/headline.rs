@@ -30,11 +30,14 @@ const FACTS: [(&str, &str, &str); 6] = [
 ];
 
 const LOSS: &str = "records_lost";
+const OUTAGE: &str = "unavailable_ms_max";
+const UNDER_MIN_ISR: &str = "under_min_isr_clock_ms";
 
 /// A headline with the first harm leaves out the second, which usually has the same reason.
-const IMPLIED: [(&str, &str); 7] = [
+const IMPLIED: [(&str, &str); 8] = [
     ("mirror_backlog_last", "records_pending"),
-    ("produce_wait_ms_max", "unavailable_ms_max"),
+    ("produce_wait_ms_max", OUTAGE),
+    (OUTAGE, UNDER_MIN_ISR),
     ("produce_wait_ms_max", "consumer_gap_ms_max"),
     ("timestamp_records_rejected", "records_failed"),
     ("mirror_records_duplicated", "records_duplicated"),
@@ -206,9 +209,11 @@ fn harms(results: &Results) -> Vec<(&str, Vec<&CellResult>)> {
     harms.sort_by_key(|(name, _)| rank(name).or(rank("catch_up_bytes_last")));
     let names = harms.iter().map(|(name, _)| *name).collect_vec();
     harms.retain(|(name, _)| {
-        !IMPLIED
-            .iter()
-            .any(|(first, second)| second == name && names.contains(first))
+        // The ISR of an offline partition can be too small as well. "Not writable" is true in both cases.
+        (*name == OUTAGE && names.contains(&UNDER_MIN_ISR))
+            || !IMPLIED
+                .iter()
+                .any(|(first, second)| second == name && names.contains(first))
     });
     harms
         .into_iter()

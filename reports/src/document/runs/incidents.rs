@@ -24,7 +24,7 @@ pub fn blocks(details: &Details) -> Vec<Block> {
         "records lost",
         "written twice",
         "longest wait",
-        "not writable",
+        "longest outage",
         "reason",
     ];
     let mut blocks = details.table(titles, |run| {
