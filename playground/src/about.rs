@@ -49,7 +49,8 @@ fn plain(markdown: &str) -> String {
 fn time_of(sentence: &str) -> Option<f64> {
     let time = match sentence.strip_prefix("So ") {
         Some(rest) => rest
-            .split_once(", first at ")?
+            .split_once(", first at ")
+            .or(rest.split_once(", found at "))?
             .1
             .trim_end_matches(['.', ' ']),
         None => sentence.strip_prefix("At ")?.split_once(", ")?.0,

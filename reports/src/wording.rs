@@ -3,6 +3,7 @@
 use isrlab_runner::{Check, CheckKind, Headline, SHARES, Status, Violation};
 use isrlab_sim::cluster::Metric;
 use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
 
 use crate::human;
 
@@ -75,6 +76,17 @@ pub fn clause(check: &Check) -> String {
     subject(check) + verb
 }
 
+/// Returns the words before the time of a violation. Two properties are checked later than they fail.
+pub(crate) fn time_label(check: &Check) -> &'static str {
+    match [Property::LogsAgree, Property::Recovers]
+        .iter()
+        .any(|it| it.name() == check.name)
+    {
+        true => "found at",
+        false => "first at",
+    }
+}
+
 /// Returns the values or the reason behind a check, such as `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
 pub fn evidence(check: &Check) -> String {
     let Some(Violation {
@@ -114,7 +126,8 @@ pub fn evidence(check: &Check) -> String {
         .as_ref()
         .map_or(String::new(), |setting| format!("; allowed by {setting}"));
     format!(
-        "{records}in {partition}{others}, first at {at}; cause{colon} {}{allowed}",
+        "{records}in {partition}{others}, {} {at}; cause{colon} {}{allowed}",
+        time_label(check),
         check.cause
     )
 }

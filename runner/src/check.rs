@@ -121,7 +121,8 @@ pub struct Check {
 pub struct Violation {
     /// The setting that allows it, such as `acks=1`.
     pub allowed_by: Option<String>,
-    /// The virtual time and the partition of the first occurrence.
+    /// The virtual time and the partition of the first occurrence. `no-divergence` and `recovers` have the time at
+    /// which they were found.
     pub at_ns: u64,
     pub partition: String,
     /// The number of affected partitions.

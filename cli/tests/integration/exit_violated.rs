@@ -76,7 +76,7 @@ fn a_violation_shows_its_time_its_cause_and_the_command_that_repeats_it() {
     let got = lab
         .run(&["replay", "kafka-13141.toml", "--seed", "3"])
         .code(1);
-    let evidence = "in orders-0, first at 4.211 s; cause: KAFKA-13141";
+    let evidence = "in orders-0, found at 4.211 s; cause: KAFKA-13141";
     let got = got.out_has(evidence);
     let line = "isrlab replay kafka-13141.toml --profile kafka-3.9-zk --seed 3";
     got.out_has(line).out_has("no-divergence is violated");

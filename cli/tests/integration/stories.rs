@@ -155,6 +155,48 @@ fn the_story_of_a_violation_has_the_step_that_went_wrong() {
                 "offset 1 has epoch 1 on broker 2, and epoch 2 on broker 1",
             ],
         ),
+        (
+            "kafka-6361",
+            [
+                "At 58.001 s, broker 1 is elected uncleanly",
+                "broker 2 has not truncated its different record at offset 1",
+            ],
+        ),
+        (
+            "stuck-reassignment",
+            [
+                "broker 3 shuts down",
+                "lists a replica as both added and removed",
+            ],
+        ),
+        (
+            "evicted-batches",
+            [
+                "messages from broker 1 to client app are held back",
+                "a retry of batch 10 of app gets a sequence error",
+            ],
+        ),
+        (
+            "kafka-14154",
+            [
+                "is refused with FENCED_LEADER_EPOCH",
+                "The leader can no longer change the ISR",
+            ],
+        ),
+        (
+            "kafka-13173",
+            [
+                "The controller is down",
+                "broker 2 is fenced and broker 2 is elected",
+            ],
+        ),
+        (
+            "reassigned-below-min-isr",
+            [
+                "Fewer than min.insync.replicas electable replicas remain",
+                "broker 4 loses its disk",
+            ],
+        ),
     ] {
         let out = Lab::new()
             .run(&["replay", scenario, "--no-files"])
@@ -168,8 +210,39 @@ fn the_story_of_a_violation_has_the_step_that_went_wrong() {
 }
 
 #[test]
-fn the_page_shows_a_change_that_has_no_sentence() {
+fn the_page_shows_a_change_of_min_isr() {
     let lab = Lab::new();
     lab.run_line("isrlab replay cleared-elr --out a").code(0);
-    assert!(lab.read("a/report.html").contains("min-isr value=1"));
+    assert!(
+        lab.read("a/report.html")
+            .contains("min.insync.replicas in use becomes 1")
+    );
+}
+
+#[test]
+fn incidents_have_their_own_reasons_and_the_return_of_their_brokers() {
+    let lab = Lab::new();
+    let scenario = r#"
+title = "An unclean election, and then a pause of a broker without log-0"
+duration = "100s"
+brokers = 3
+compare = "kafka-4.4"
+settings = { unclean.leader.election.enable = true, replica.lag.time.max.ms = "10s" }
+topic = [{ name = "log", replicas = [[1, 2], [2, 3]] }]
+producer = [{ name = "app", partition = "round-robin", acks = "all", rate = "20/s" }]
+fault = [
+    { name = "switch", kind = "partition", from = 1, to = 2, at = "10s", for = "30s" },
+    { name = "die", kind = "crash", broker = 1, at = "35s", restart.after = "25s" },
+    { name = "gc", kind = "pause", broker = 3, at = "85s", for = "12s" },
+]
+"#;
+    lab.write("case.toml", scenario);
+    let out = lab.run_line("isrlab replay case.toml --out a").code(0).out;
+    let out = Vec::from_iter(out.split_whitespace()).join(" ");
+    assert!(out.contains("started at 60.000 s"), "{out}");
+    assert!(out.contains("resumed at 97.000 s"), "{out}");
+    let table = lab.read("a/incidents.csv");
+    assert!(table.contains("leader stopped;unclean election"), "{table}");
+    assert!(table.contains("another partition of its leader"), "{table}");
+    assert!(!table.contains("during fault"), "{table}");
 }

@@ -11,6 +11,7 @@ use isrlab_sim::history::{Batch, Cause, Evidence, Removal};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Acks;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
+use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
 use super::causes::{Causes, LoggedRun, because, blocks_only_acks_all, describe_outage};
@@ -92,6 +93,22 @@ fn set(brokers: &[i32]) -> String {
     format!("{{{}}}", brokers.iter().sorted().join(","))
 }
 
+fn describe_stall(cause: Cause) -> &'static str {
+    use Defect::*;
+    match cause {
+        Cause::Defect(StuckReassignment) => {
+            "the controller lists a replica as both added and removed"
+        }
+        Cause::Defect(Kafka2729 | Kafka12751 | Kafka14144 | Kafka14154) => {
+            "the leader can no longer change the ISR"
+        }
+        Cause::Defect(Kafka12996) => "a follower gives the partition up",
+        Cause::Defect(Kafka16452) => "the elected broker fails to lead",
+        Cause::Defect(ClearedElr) => "no replica is eligible to lead any more",
+        _ => "the partition can no longer recover",
+    }
+}
+
 impl<'a> Narrator<'a> {
     fn add(&mut self, at: SimTime, weight: Weight, text: String) -> &mut Draft<'a> {
         let (index, mut draft) = (self.drafts.len(), Draft::new(at, weight, text));
@@ -108,6 +125,46 @@ impl<'a> Narrator<'a> {
     fn concerns(&self, broker: i32) -> bool {
         self.focus
             .is_none_or(|it| self.run.log.layout.partitions[it].brokers.contains(&broker))
+    }
+
+    /// Returns `weight` if the partition violates the property, or else `Minor`.
+    fn weight_if(&self, partition: Option<usize>, property: Property, weight: Weight) -> Weight {
+        let mut violations = self.run.summary.history.violations.iter();
+        match violations.any(|it| Some(it.partition) == partition && it.property == property) {
+            true => weight,
+            false => Minor,
+        }
+    }
+
+    /// Adds a step if one of two brokers joins the other in the ISR while their logs still differ at `offset`.
+    fn missed_truncation(&mut self, since: SimTime, partition: usize, pair: [i32; 2], offset: i64) {
+        let changes = &self.run.log.changes;
+        let is_involved = |index, broker| index == partition && pair.contains(&broker);
+        for (at, change) in &changes[changes.partition_point(|it| it.0 <= since)..] {
+            match *change {
+                Change::Truncation(it)
+                    if is_involved(it.partition, it.broker) && it.to <= offset =>
+                {
+                    return;
+                }
+                Change::LogDeleted {
+                    partition, broker, ..
+                } if is_involved(partition, broker) => return,
+                Change::Isr(ref it)
+                    if it.partition == partition
+                        && pair.iter().all(|id| it.new_isr.contains(id)) =>
+                {
+                    if let Some(&id) = pair.iter().find(|id| !it.old_isr.contains(id)) {
+                        let text = format!(
+                            "broker {id} has not truncated its different record at offset {offset}"
+                        );
+                        self.add(*at, Key, text).by([Broker(id)]);
+                    }
+                    return;
+                }
+                _ => {}
+            }
+        }
     }
 
     fn change(&mut self, at: SimTime, change: &'a Change) {
@@ -225,10 +282,11 @@ impl<'a> Narrator<'a> {
                 error,
             } => {
                 let is_replaced = causes.leader(ns, partition) != Some(broker);
+                let weight = self.weight_if(self.focus, Property::Recovers, Major);
                 self.about(partition)
                     .add(
                         at,
-                        Minor,
+                        weight,
                         format!("the ISR change of broker {broker} is refused with {error}"),
                     )
                     .by([Controller, Broker(broker)])
@@ -305,20 +363,21 @@ impl<'a> Narrator<'a> {
                 if !self.differences.insert((partition, offset, since)) {
                     return;
                 }
-                let mut violations = self.run.summary.history.violations.iter();
-                let weight = if violations
-                    .any(|it| it.partition == partition && it.property == Property::LogsAgree)
-                {
-                    Key
-                } else {
-                    Minor
-                };
+                let weight = self.weight_if(Some(partition), Property::LogsAgree, Key);
                 self.about(partition).add(since, weight, format!("the logs of brokers {broker} and {leader} begin to differ"))
                     .by([Broker(broker)])
                     .values(format!("offset {offset} has epoch {epoch} on broker {broker}, and epoch {epoch_on_leader} on broker {leader}"));
+                if weight == Key {
+                    self.missed_truncation(since, partition, [broker, leader], offset);
+                }
+            }
+            Change::MinIsr { partition, value } => {
+                let text = format!("the lowest min.insync.replicas in use becomes {value}");
+                self.about(partition).add(at, Minor, text);
             }
             // `outages` joins these periods.
             Change::Unavailable(_) => {}
+            #[allow(unreachable_patterns, reason = "a new change needs no sentence")]
             _ => {
                 let mut it = describe(change, &self.run.log.layout, Some(self.run.spec));
                 it.fields.retain(|(name, _)| name != "partition");
@@ -373,7 +432,11 @@ impl<'a> Narrator<'a> {
             // From Kafka 4.0 on, the controller fences a broker again when its session ends after a shutdown.
             Fenced if was_fenced == Some(true) => return,
             Started | Registered | Unfenced if was_fenced.is_none() => return,
-            Fenced => ("is fenced", Minor, Tone::Bad),
+            Fenced => (
+                "is fenced",
+                self.weight_if(self.focus, Property::FencedNotInIsr, Major),
+                Tone::Bad,
+            ),
             Unfenced => ("is unfenced", Minor, Tone::Good),
             Halted => ("halts", Major, Tone::Bad),
             Stopped => ("stops", Process, Tone::Bad),
@@ -408,7 +471,7 @@ impl<'a> Narrator<'a> {
         } = self.run;
         let producer = |batch: Batch| &spec.producers[batch.stream.producer as usize];
         let name = |batch: Batch| format!("batch {} of {}", batch.first, producer(batch).name);
-        let mut latest = BTreeMap::new();
+        let (mut latest, mut stalls) = (BTreeMap::new(), BTreeMap::new());
         let mut by_partition = vec![Vec::new(); log.layout.partitions.len()];
         for violation in &summary.history.violations {
             by_partition[violation.partition].push(violation);
@@ -490,6 +553,33 @@ impl<'a> Narrator<'a> {
                         span.start, replica.broker
                     ),
                 ),
+                Write::Unrecognised(batch, Append { broker, .. })
+                    if is_disordered && is_new("unrecognised") =>
+                {
+                    (
+                        Key,
+                        format!(
+                            "a retry of {} gets a sequence error, although broker {broker} has appended the batch",
+                            name(batch)
+                        ),
+                    )
+                }
+                Write::Stalled(cause)
+                    if violations
+                        .any(|it| (it.property, it.cause) == (Property::Recovers, cause)) =>
+                {
+                    stalls.insert(partition, (at, cause));
+                    continue;
+                }
+                Write::Evidence(Evidence::ReassignedBelowMinIsr { .. })
+                    if violations
+                        .any(|it| it.cause == Cause::Defect(Defect::ReassignedBelowMinIsr)) =>
+                {
+                    (
+                        Key,
+                        "fewer than min.insync.replicas electable replicas remain".to_owned(),
+                    )
+                }
                 Write::Evidence(Evidence::Renumbered { batch })
                     if is_disordered && is_new("renumbered") =>
                 {
@@ -520,6 +610,14 @@ impl<'a> Narrator<'a> {
                 _ => continue,
             };
             self.about(partition).add(at, weight, text);
+        }
+        // A partition may have recovered from all stalls but its last.
+        for (partition, (at, cause)) in stalls {
+            self.about(partition)
+                .add(at, Key, describe_stall(cause).to_owned())
+                .values(cause.name().to_owned())
+                .tone(Tone::Bad)
+                .because(move || vec![cause.describe().1.to_owned()]);
         }
     }
 

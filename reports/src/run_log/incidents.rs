@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
 use isrlab_sim::cluster::{
     BrokerChange, BrokerChangeKind, Change, ClusterSpec, Resource, RunSummary,
 };
@@ -36,7 +37,7 @@ pub type BrokerEvent = (u64, i32, &'static str);
 /// Episodes that follow each other closely.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Incident {
-    /// The broker events that may have caused it.
+    /// The broker events that may have caused it, and the recovery of those brokers.
     pub events: Vec<BrokerEvent>,
     /// Sorted by start time; never empty.
     pub episodes: Vec<Episode>,
@@ -191,15 +192,54 @@ impl RunLog {
         partitions: &[PartitionHistory],
         faults: &[Vec<(u64, u64)>],
     ) -> Vec<Incident> {
-        let mut episodes = Vec::new();
-        for (impacts, history, name) in
-            izip!(self.impacts(summary), partitions, &self.layout.partitions)
-        {
-            episodes.extend(episodes_of(&name.to_string(), history, impacts));
+        let names = &self.layout.partitions;
+        let by_partition = izip!(self.impacts(summary), partitions, names)
+            .map(|(impacts, history, name)| episodes_of(&name.to_string(), history, impacts))
+            .collect_vec();
+        // By topic and leader: the periods in which records waited for an outage.
+        let blocked = izip!(&by_partition, names)
+            .flat_map(|(episodes, name)| {
+                let waits = episodes.iter().filter(|it| {
+                    it.impact.wait_ns.min(it.impact.unavailable_ns) >= DELAY_THRESHOLD.as_nanos()
+                });
+                waits.map(|it| ((&name.topic, it.leaders[0]), it.impact.time.clone()))
+            })
+            .into_group_map();
+        let mut targets = Vec::from_iter(
+            spec.faults
+                .iter()
+                .map(|it| BTreeSet::from_iter(it.brokers.iter().copied())),
+        );
+        for (_, change) in &self.changes {
+            if let Change::FaultStarted { fault, broker } = *change {
+                targets[fault].extend(broker);
+            }
         }
-        episodes
-            .iter_mut()
-            .for_each(|episode| explain(episode, spec, summary, faults));
+        let mut episodes = Vec::new();
+        for (own, history, name) in izip!(by_partition, partitions, names) {
+            for mut episode in own {
+                let faults =
+                    izip!(&spec.faults, faults, &targets).map(|(fault, periods, targets)| {
+                        (
+                            fault,
+                            &periods[..],
+                            can_affect(&fault.kind, targets, &name.brokers),
+                        )
+                    });
+                let blocked = blocked.get(&(&name.topic, episode.leaders[0]));
+                explain(
+                    &mut episode,
+                    summary,
+                    faults,
+                    blocked.map_or(&[], Vec::as_slice),
+                );
+                let time = episode.impact.time.start..=episode.impact.time.end;
+                if history.unclean_elections.iter().any(|at| time.contains(at)) {
+                    episode.impact.add_reason("unclean election");
+                }
+                episodes.push(episode);
+            }
+        }
         episodes.sort_by_key(|episode| episode.impact.time.start);
         if let Some(last) = episodes
             .last_mut()
@@ -227,7 +267,50 @@ impl RunLog {
             incident.events = events_of(&events, &time, previous_end_ns);
             previous_end_ns = time.end;
         }
+        add_recoveries(&mut incidents, &events);
         incidents
+    }
+}
+
+/// Follows each broker of an incident beyond its end, until the broker is unfenced or fails again.
+fn add_recoveries(incidents: &mut [Incident], all: &[BrokerEvent]) {
+    let listed = incidents
+        .iter()
+        .enumerate()
+        .flat_map(|(index, incident)| incident.events.iter().map(move |&event| (event, index)));
+    let (listed, mut followed) = (BTreeMap::from_iter(listed), BTreeMap::new());
+    for &event @ (_, broker, change) in all {
+        if let Some(&index) = listed.get(&event) {
+            followed.insert(broker, index);
+        } else if let Some(&index) = followed.get(&broker) {
+            let events = &mut incidents[index].events;
+            if !events.iter().any(|it| (it.1, it.2) == (broker, change)) {
+                events.push(event);
+            } else if matches!(change, "stopped" | "paused") {
+                followed.remove(&broker);
+            }
+        }
+        if change == "unfenced" {
+            followed.remove(&broker);
+        }
+    }
+}
+
+/// Returns whether a fault that named the brokers `targets` can directly affect a partition with these replicas.
+fn can_affect(kind: &FaultKind, targets: &BTreeSet<i32>, replicas: &[i32]) -> bool {
+    let is_other = |node: &Node| matches!(node, Node::Broker(id) if !replicas.contains(id));
+    match kind {
+        FaultKind::Partition { from, to, .. } => [from, to]
+            .iter()
+            .all(|side| side.is_empty() || !side.iter().all(is_other)),
+        FaultKind::LinkStall { link, .. }
+        | FaultKind::LinkDelay { link, .. }
+        | FaultKind::LinkLoss { link, .. }
+            if matches!(link.client, Some(LinkEnd::Broker(id)) if !replicas.contains(&id)) =>
+        {
+            false
+        }
+        _ => targets.is_empty() || replicas.iter().any(|id| targets.contains(id)),
     }
 }
 
@@ -301,11 +384,14 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
 }
 
 /// Adds a reason for a loss, and for a wait that is longer than the partition was unavailable.
-fn explain(
+///
+/// Each fault comes with its periods and the result of [`can_affect`]. `blocked` has the outages of the topic's
+/// partitions with the same leader.
+fn explain<'a>(
     episode: &mut Episode,
-    spec: &ClusterSpec,
     summary: &RunSummary,
-    faults: &[Vec<(u64, u64)>],
+    faults: impl Iterator<Item = (&'a FaultSpec, &'a [(u64, u64)], bool)>,
+    blocked: &[Range<u64>],
 ) {
     let impact = &mut episode.impact;
     let threshold = DELAY_THRESHOLD.as_nanos();
@@ -319,14 +405,6 @@ fn explain(
     {
         let overlaps =
             |&(from, until): &(u64, u64)| from <= impact.time.end && impact.time.start <= until;
-        let active = spec
-            .faults
-            .iter()
-            .zip(faults)
-            .filter(|it| it.1.iter().any(overlaps));
-        let faults = active
-            .map(|it| format!("{DURING_FAULT}{}", it.0.name))
-            .collect_vec();
         let full = summary.resources.iter().filter(|it| {
             let time = it.first_full.zip(it.last_full);
             has_long_wait && time.is_some_and(|it| overlaps(&(it.0.as_nanos(), it.1.as_nanos())))
@@ -338,6 +416,18 @@ fn explain(
                 disk @ Resource::Disk(_) => format!("while {disk} was saturated"),
                 other => format!("while {other} was full"),
             });
+        // A fault elsewhere can fill a resource or a buffer that partitions share.
+        let is_shared = full.is_some() || impact.reasons.iter().any(|it| it == BUFFER_FULL);
+        let faults = faults
+            .filter(|(_, periods, is_direct)| {
+                (*is_direct || is_shared) && periods.iter().any(overlaps)
+            })
+            .map(|it| format!("{DURING_FAULT}{}", it.0.name))
+            .collect_vec();
+        // A broker handles the requests of a connection one by one.
+        if has_long_wait && blocked.iter().any(|it| overlaps(&(it.start, it.end))) {
+            impact.add_reason("another partition of its leader was blocked");
+        }
         // A full buffer or a brief election is an effect of the fault, so name only the fault.
         if has_only_loss && !faults.is_empty() {
             impact.reasons.clear();

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use isrlab_sim::cluster::{Change, Event};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Batch, Cause, Evidence, RecordEvent, Replica, Span};
-use isrlab_sim::protocol::Offset;
+use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::{Offset, ProduceError};
 
 /// Limits the unacknowledged appends of one producer and partition. With acks=0 no acknowledgement follows.
 const PENDING_MAX: usize = 32;
@@ -32,6 +33,10 @@ pub enum Write {
         /// By broker id.
         high_watermarks: BTreeMap<i32, Offset>,
     },
+    /// A batch got a sequence error after this append.
+    Unrecognised(Batch, Append),
+    /// A defect begins to keep the partition from recovering.
+    Stalled(Cause),
     Evidence(Evidence),
 }
 
@@ -44,6 +49,9 @@ struct PartitionState {
     pending: BTreeMap<u32, Vec<(Batch, Append)>>,
     /// The `AssumedReplicated` events since the last ISR change. They repeat with each commit.
     assumed: Vec<(i32, Cause)>,
+    /// The latest `Stalled` event since the last ISR change.
+    stalled_by: Option<Cause>,
+    removes_added_replica: bool,
 }
 
 pub(super) struct WriteFilter(Vec<PartitionState>);
@@ -115,6 +123,30 @@ impl WriteFilter {
                 }
                 own.for_each(drop);
             }
+            Event::Record(RecordEvent::AttemptFailed {
+                batch,
+                error: Some(ProduceError::OutOfOrderSequenceNumber),
+                ..
+            }) => {
+                let partition = batch.stream.partition;
+                let pending = self.state(partition)?.pending.get(&batch.stream.producer)?;
+                let &(_, append) = pending.iter().find(|it| it.0 == batch)?;
+                return Some((partition, Write::Unrecognised(batch, append)));
+            }
+            Event::Evidence(Evidence::Stalled { partition, cause }) => {
+                let is_new = self.state(partition)?.stalled_by.replace(cause) != Some(cause);
+                return is_new.then_some((partition, Write::Stalled(cause)));
+            }
+            Event::Evidence(Evidence::StatusChanged { partition, status }) => {
+                let (state, is_stuck) = (self.state(partition)?, status.removes_added_replica);
+                if !std::mem::replace(&mut state.removes_added_replica, is_stuck) && is_stuck {
+                    let cause = Cause::Defect(Defect::StuckReassignment);
+                    return Some((partition, Write::Stalled(cause)));
+                }
+            }
+            Event::Evidence(evidence @ Evidence::ReassignedBelowMinIsr { partition }) => {
+                return Some((partition, Write::Evidence(evidence)));
+            }
             Event::Evidence(evidence @ Evidence::AssumedReplicated { replica, cause, .. }) => {
                 let assumed = &mut self.state(replica.partition)?.assumed;
                 if !assumed.contains(&(replica.broker, cause)) {
@@ -132,7 +164,11 @@ impl WriteFilter {
                 }),
             ) => return Some((stream.partition, Write::Evidence(evidence))),
             Event::Change(Change::Election(it)) => self.0.get_mut(it.partition)?.last_spans.clear(),
-            Event::Change(Change::Isr(ref it)) => self.0.get_mut(it.partition)?.assumed.clear(),
+            Event::Change(Change::Isr(ref it)) => {
+                let state = self.0.get_mut(it.partition)?;
+                state.assumed.clear();
+                state.stalled_by = None;
+            }
             _ => {}
         }
         None

@@ -20,11 +20,13 @@ pub use write::{ShrunkFiles, write_shrunk};
 use crate::human::{self, capitalized, counted, listed};
 use crate::narrator::{Actor, Focus, LoggedRun, Step, Tone, Weight, explain};
 use crate::run_log::{Episode, RunLog};
-use crate::wording::evidence;
+use crate::wording::{evidence, time_label};
 
 /// The number of moments in a story. A moment is a series of steps within [`SENTENCE_WINDOW`].
 const MOMENTS_MAX: usize = 40;
-const SHORT_MOMENTS_MAX: usize = 6;
+const SHORT_MOMENTS_MAX: usize = 8;
+/// The number of moments before the first key step that a story prefers to later ones.
+const LEAD_UP_MOMENTS: usize = 4;
 const MOMENT_STEPS_MAX: usize = 12;
 const CLAUSES_MAX: usize = 3;
 
@@ -192,16 +194,13 @@ fn describe_violation(check: &Check, violation: &Violation) -> (String, String) 
         None if is_destroyed && property == Property::AcknowledgedIsKept.name() => " But fewer than min.insync.replicas copies were destroyed, so the records should have survived.".to_owned(),
         None => String::new(),
     };
-    // The checker finds different logs late. A step has the time at which they began to differ.
-    let first = match property == Property::LogsAgree.name() {
-        true => String::new(),
-        false => format!(", first at {}", time(SimTime::from_nanos(violation.at_ns))),
-    };
     (
         format!("{property} is violated{records} (cause: {cause})"),
         format!(
-            "So {partition} violates \"{}\"{records}{first}. {}{allowance}",
+            "So {partition} violates \"{}\"{records}, {} {}. {}{allowance}",
             check.sentence(),
+            time_label(check),
+            time(SimTime::from_nanos(violation.at_ns)),
             check.explanation()
         ),
     )
@@ -232,11 +231,13 @@ fn describe_expectation(
     (headline, ending)
 }
 
-/// Groups the steps of at least `weight`. Keeps the groups with a key step and the latest others, up to `max` in all.
-/// Also returns the number of dropped groups.
+/// Groups the faults and the steps of at least `weight`. Keeps up to `max` groups: first those with a key step, then
+/// their lead-up and the outcome, then the latest others. Also returns the number of dropped groups.
 fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usize) {
     let mut all: Vec<Vec<&Step>> = Vec::new();
-    let shown = steps.iter().filter(|step| step.weight >= weight);
+    let shown = steps.iter().filter(|step| {
+        step.weight >= weight || step.tone == Tone::Fault && step.weight == Weight::Minor
+    });
     for step in shown.dedup_by(|one, next| one.text == next.text && one.tone != Tone::Fault) {
         match all.last_mut() {
             Some(last)
@@ -250,15 +251,25 @@ fn moments(steps: &[Step], weight: Weight, max: usize) -> (Vec<Vec<&Step>>, usiz
         }
     }
     let omitted = all.len().saturating_sub(max);
-    let ranked = all
-        .into_iter()
-        .enumerate()
-        .sorted_by_key(|(index, moment)| {
-            let is_key = moment.iter().any(|step| step.weight == Weight::Key);
-            Reverse((is_key, *index))
-        });
-    let kept = ranked.take(max).sorted_by_key(|it| it.0);
-    (kept.map(|it| it.1).collect(), omitted)
+    let has = |index: usize, weight| all[index].iter().any(|step| step.weight >= weight);
+    let first_key = (0..all.len()).find(|&index| has(index, Weight::Key));
+    let before = |end| (0..end).rev().filter(|&index| has(index, weight));
+    let lead_up = before(first_key.unwrap_or(0)).take(LEAD_UP_MOMENTS);
+    let preferred = lead_up.chain(before(all.len()).next()).collect_vec();
+    let ranked = (0..all.len()).sorted_by_key(|&index| {
+        // After the first key step, the effects of a fault say more than the fault.
+        let is_late_fault = first_key.is_some_and(|key| key < index)
+            && all[index].iter().all(|step| step.tone == Tone::Fault);
+        Reverse((
+            has(index, Weight::Key),
+            preferred.contains(&index),
+            has(index, weight),
+            !is_late_fault,
+            index,
+        ))
+    });
+    let kept = ranked.take(max).sorted();
+    (kept.map(|index| all[index].clone()).collect(), omitted)
 }
 
 /// Describes the steps of one moment. A fault or a key step gets its own sentence.

@@ -77,7 +77,8 @@ pub struct CheckRow<'a> {
     cause: &'a str,
     /// The setting that allows the violation.
     allowed_by: Option<&'a str>,
-    /// Virtual time of the first violation.
+    /// Virtual time of the first violation. For `no-divergence` and `recovers`: when it was found, often
+    /// at the end of the run.
     time_ms: Option<Millis>,
     /// Records that the violation affects.
     records: Option<u64>,

@@ -56,6 +56,29 @@ impl Environment {
         }
     }
 
+    /// Reports a message that bypasses the network. It is sent and arrives now.
+    pub fn report_direct(
+        &self,
+        envelope: &Envelope,
+        is_deferred: bool,
+        observer: &mut dyn Observer,
+    ) {
+        if self.monitor.interest.messages {
+            let (message, departs) = (
+                self.network.describe_as(u32::MAX, envelope),
+                self.scheduler.now(),
+            );
+            observer.emit(departs, observer::Event::MessageSent { message, departs });
+            observer.emit(
+                departs,
+                observer::Event::MessageArrived {
+                    message,
+                    is_deferred,
+                },
+            );
+        }
+    }
+
     /// Schedules the arrival of the messages that have passed the shared resources by now.
     #[inline(never)]
     pub fn advance_transfers(&mut self) {

@@ -134,7 +134,7 @@ pub enum Event<'a> {
     },
     /// A message reached its destination, which may be stopped. Some messages never arrive.
     ///
-    /// A `Closed` or `Withdraw` that bypasses the network is reported only if a pause delays it.
+    /// A message that bypasses the network, such as a `Withdraw`, arrives when it is sent.
     MessageArrived {
         message: SentMessage<'a>,
         /// The broker is paused. The message arrives again when the pause ends.

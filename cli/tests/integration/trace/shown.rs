@@ -205,3 +205,23 @@ fn only_a_replica_with_records_is_deleted() {
     // The first reassignment starts at 30 s.
     assert!(found[0]["time_ms"].as_f64() >= Some(30_000.0));
 }
+
+#[test]
+fn messages_that_bypass_the_network_are_shown() {
+    let lab = Lab::new();
+    lab.write(
+        "case.toml",
+        include_str!("../../simulator/trace-panics.toml"),
+    );
+    for args in [
+        "case.toml --kind Fetch",
+        "evicted-batches --kind Withdraw --from 18s --to 19s",
+        "evicted-batches --kind Closed --from 40s --to 40.005s",
+        "stale-fetch-offset --kind MetadataUpdate --from 19s --to 19s",
+    ] {
+        let found = lines(&lab, args);
+        assert_eq!(found[0]["arrived"], false, "{args}");
+        assert_eq!(found[1]["arrived"], true, "{args}");
+        assert_eq!(found[0]["time_ms"], found[1]["time_ms"], "{args}");
+    }
+}

@@ -382,10 +382,14 @@ impl Network {
 
     /// Describes a message in flight for an observer.
     pub fn describe(&self, id: MessageId) -> SentMessage<'_> {
-        let envelope = self.peek(id);
+        self.describe_as(id.0, self.peek(id))
+    }
+
+    /// Describes a message that need not be in flight.
+    pub fn describe_as<'a>(&'a self, id: u32, envelope: &'a Envelope) -> SentMessage<'a> {
         let ends = &self.links[envelope.connection].ends;
         SentMessage {
-            id: id.0,
+            id,
             from: &ends[usize::from(!envelope.is_request)],
             to: &ends[usize::from(envelope.is_request)],
             body: &envelope.message.body,

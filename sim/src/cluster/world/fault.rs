@@ -197,7 +197,8 @@ fn new_log_end(event: &observer::Event<'_>) -> Option<(usize, i32, Offset)> {
 
 impl Cluster {
     /// Passes the events of the last handler to the faults that wait for a trigger. If several
-    /// triggers fire, they do so in the order of the variants of `FaultTrigger`.
+    /// triggers fire, they do so in the order of the variants of `FaultTrigger`. That only orders
+    /// faults that start at the same time. The sort is stable, so each fault gets its first event.
     #[cold]
     pub(super) fn fire_triggers(&mut self) {
         let (now, monitor) = (self.now(), &mut self.environment.monitor);
@@ -688,14 +689,13 @@ impl Cluster {
             .then(|| self.controller.push_metadata(id, &self.config))
             .flatten()
         {
-            self.deliver(
-                Envelope {
-                    connection: ConnectionId::to_controller(id),
-                    is_request: false,
-                    message,
-                },
-                observer,
-            );
+            let envelope = Envelope {
+                connection: ConnectionId::to_controller(id),
+                is_request: false,
+                message,
+            };
+            self.environment.report_direct(&envelope, false, observer);
+            self.deliver(envelope, observer);
         }
         self.controller(observer, |node, cx| node.administer(cx, |_| true));
     }
@@ -727,9 +727,15 @@ impl Cluster {
                 });
                 let has_fetched = !fetches.is_empty();
                 for (connection, message) in fetches {
+                    let envelope = Envelope {
+                        connection,
+                        is_request: true,
+                        message,
+                    };
+                    self.environment.report_direct(&envelope, false, observer);
                     let leader = self.environment.network.link(connection).broker;
                     self.broker(leader, observer, |broker, cx| {
-                        broker.serve_now(connection, message, cx)
+                        broker.serve_now(connection, envelope.message, cx)
                     });
                     if response_lost {
                         self.environment.reset(connection, true, observer);

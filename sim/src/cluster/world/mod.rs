@@ -383,13 +383,15 @@ impl Cluster {
                 (self.environment.network).abort(envelope.connection, envelope.message.generation);
                 self.environment.advance_transfers();
             }
-            let Environment {
-                machines, network, ..
-            } = &mut self.environment;
-            let machine = &mut machines[network.link(envelope.connection).broker];
+            let environment = &mut self.environment;
+            let broker = environment.network.link(envelope.connection).broker;
             // `Withdraw` can complete a fetch, which a paused leader must not do.
-            if matches!(envelope.message.body, Body::Withdraw { .. }) && machine.is_paused() {
-                machine.defer(Event::Deliver(network.store(envelope)));
+            let is_deferred = matches!(envelope.message.body, Body::Withdraw { .. })
+                && environment.machines[broker].is_paused();
+            environment.report_direct(&envelope, is_deferred, observer);
+            if is_deferred {
+                let id = environment.network.store(envelope);
+                environment.machines[broker].defer(Event::Deliver(id));
             } else {
                 self.deliver(envelope, observer);
             }
