@@ -1,7 +1,7 @@
 //! Reads log files line by line, and keeps their events and warnings.
 
 use std::borrow::Cow;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::io::{self, BufRead, Read};
 use std::path::PathBuf;
 
@@ -23,6 +23,10 @@ const SKIPPED_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 const ENTRIES_MAX: usize = 2_000_000;
 /// A warning is compared with copies of it until this many lines are remembered. It bounds the memory.
 const SEEN_MAX: usize = 10_000_000;
+/// This many possible copies wait for later lines to name the broker of their file. It bounds the memory.
+const DEFERRED_MAX: usize = 1_000;
+/// The time in Kafka's default layout.
+const TIME_SHAPE: &[u8] = b"[dddd-dd-dd dd:dd:dd,ddd] ";
 
 /// An event in a log line.
 #[derive(Clone, Debug)]
@@ -44,7 +48,7 @@ impl Entry {
     }
 }
 
-/// The lines of all files. A line that is in several files gives one event or message.
+/// The lines of all files. A line that is in several files of one broker gives one event or message.
 #[derive(Debug, Default)]
 pub struct Input {
     pub files: Vec<PathBuf>,
@@ -70,7 +74,10 @@ impl Input {
             let result = reader.read(path.clone(), &mut open(&path)?, ENTRIES_MAX);
             result.map_err(|source| Error::Read { path, source })?;
         }
-        reader.input.entries.sort_by_key(|entry| entry.at);
+        reader
+            .input
+            .entries
+            .sort_by_key(|entry| (entry.at, entry.file, entry.line));
         correct_skew(&mut reader.input.entries);
         Ok(Input {
             messages: reader.groups.sorted(),
@@ -113,8 +120,7 @@ fn read_line(file: &mut dyn BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
 
 /// Splits a paste that has lost its line breaks. Each part has one time in Kafka's default layout.
 fn split_joined(line: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let starts = memchr::memchr_iter(b'[', line)
-        .filter(|&at| has_shape(&line[at..], b"[dddd-dd-dd dd:dd:dd,ddd] "));
+    let starts = memchr::memchr_iter(b'[', line).filter(|&at| has_shape(&line[at..], TIME_SHAPE));
     let ends = starts.enumerate().filter_map(|(index, at)| {
         let before = &line[..at];
         let is_end = match index {
@@ -230,6 +236,8 @@ struct Record {
     /// The number of its first line.
     line: u64,
     time: Option<i64>,
+    /// See [`Entry::at`].
+    at: i64,
     /// `None` if the line is malformed.
     events: Option<Vec<Event>>,
     exception: Option<String>,
@@ -264,8 +272,12 @@ impl Record {
 struct Reader {
     input: Input,
     groups: Groups,
-    /// A hash of each record, so that a copy of a file adds nothing.
-    seen: HashSet<u64>,
+    /// The first file that has the record with this key. A copy of a file adds nothing.
+    seen: HashMap<u64, usize>,
+    /// The records of the current file that an earlier file has too, with their keys.
+    deferred: Vec<(u64, Record)>,
+    /// For each file, up to two different texts that a log collector put before the time.
+    prefixes: Vec<BTreeSet<String>>,
     /// The last time that was parsed in the current file.
     time: Option<i64>,
     /// How often each text has occurred at that time. A broker can log the same warning twice in a millisecond.
@@ -281,6 +293,7 @@ impl Reader {
     ) -> io::Result<()> {
         self.input.files.push(path);
         self.input.writers.push(BTreeSet::new());
+        self.prefixes.push(BTreeSet::new());
         (self.time, self.occurrences) = Default::default();
         let (mut line, mut number, mut record) = (Vec::new(), 0, None::<Record>);
         // The last line, if it was skipped. Its time is only parsed if it is needed.
@@ -331,12 +344,14 @@ impl Reader {
                     text,
                     line: number,
                     time,
+                    at: self.time.unwrap_or(0),
                     events,
                     exception,
                 });
             }
         }
         self.add(record, entries_max)?;
+        self.add_deferred(entries_max)?;
         self.record_time(&unescaped(&skipped), Matches::of(&skipped).position);
         Ok(())
     }
@@ -351,8 +366,12 @@ impl Reader {
         Some(time)
     }
 
-    /// Returns whether the record was read before.
-    fn is_copy(&mut self, record: &Record) -> bool {
+    fn is_forgotten(&self, record: &Record) -> bool {
+        self.seen.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty)
+    }
+
+    /// Returns a hash that a copy of the record has in any layout, or `None` if this file repeats the line.
+    fn key(&mut self, record: &Record) -> Option<u64> {
         let (level, text) = (record.matches.level, record.message.as_str());
         let text = match level {
             Some(_) => text,
@@ -372,20 +391,47 @@ impl Reader {
                 (hash((self.time, level, text, exception)), false)
             }
         };
-        if self.seen.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty) {
-            return false;
+        if self.is_forgotten(record) {
+            // This matches no stored key, because those include a number of occurrences.
+            return Some(key);
         }
         let may_repeat = record.matches.is_message || record.time.is_none();
         // In one file, another prefix can mean another broker, as in the output of `docker compose logs`.
         if !may_repeat && self.occurrences.insert(hash(&record.text), 1).is_some() {
-            return true;
+            return None;
         }
         if may_repeat || !is_proposal {
             let occurrences = self.occurrences.entry(key).or_default();
             *occurrences += 1;
             key = hash((key, occurrences));
         }
-        !self.seen.insert(key)
+        Some(key)
+    }
+
+    /// Whether the lines of two files, or else their prefixes, name different brokers.
+    fn are_different_brokers(&self, files: [usize; 2]) -> bool {
+        let [a, b] = files.map(|file| &self.input.writers[file]);
+        if !a.is_empty() && !b.is_empty() {
+            return a.is_disjoint(b);
+        }
+        let [a, b] = files.map(|file| &self.prefixes[file]);
+        a.len() == 1 && b.len() == 1 && a != b
+    }
+
+    /// Stores the deferred records, except for copies.
+    fn add_deferred(&mut self, entries_max: usize) -> io::Result<()> {
+        let file = self.input.files.len() - 1;
+        for (mut key, record) in std::mem::take(&mut self.deferred) {
+            while let Some(&other) = self.seen.get(&key)
+                && self.are_different_brokers([file, other])
+            {
+                key = hash((key, other));
+            }
+            if !self.seen.contains_key(&key) {
+                self.store(key, record, entries_max)?;
+            }
+        }
+        Ok(())
     }
 
     fn add(&mut self, record: Option<Record>, entries_max: usize) -> io::Result<()> {
@@ -395,8 +441,29 @@ impl Reader {
         let file = self.input.files.len() - 1;
         self.input.writers[file].extend(writer(&record.text));
         self.input.lines_not_understood += u64::from(record.events.is_none());
-        if self.is_copy(&record) {
-            return Ok(());
+        let text = record.text.as_bytes();
+        if self.prefixes[file].len() < 2
+            && let Some(end @ 1..) =
+                memchr::memchr_iter(b'[', text).find(|&at| has_shape(&text[at..], TIME_SHAPE))
+            && json_message(text).is_none()
+        {
+            self.prefixes[file].insert(record.text[..end].split_whitespace().collect());
+        }
+        match self.key(&record) {
+            Some(key) if self.seen.contains_key(&key) => self.deferred.push((key, record)),
+            Some(key) => self.store(key, record, entries_max)?,
+            None => {}
+        }
+        if self.deferred.len() >= DEFERRED_MAX {
+            self.add_deferred(entries_max)?;
+        }
+        Ok(())
+    }
+
+    fn store(&mut self, key: u64, record: Record, entries_max: usize) -> io::Result<()> {
+        let file = self.input.files.len() - 1;
+        if !self.is_forgotten(&record) {
+            self.seen.insert(key, file);
         }
         let Record {
             message,
@@ -404,6 +471,7 @@ impl Reader {
             text,
             line,
             time,
+            at,
             events,
             exception,
         } = record;
@@ -425,7 +493,7 @@ impl Reader {
         self.input
             .entries
             .extend(events.into_iter().map(|event| Entry {
-                at: self.time.unwrap_or(0),
+                at,
                 is_dated: time.is_some(),
                 file,
                 line,
@@ -559,6 +627,20 @@ mod tests {
                 "{layout}"
             );
             assert_eq!((input.messages.len(), input.messages[0].count), (2, 1));
+        }
+    }
+
+    #[test]
+    fn equal_lines_of_different_brokers_are_no_copies() {
+        let lines =
+            "@ INFO [Log partition=t-0, dir=/d] Truncating to offset 9\n@ ERROR Disk failed\n";
+        let by_prefix = lines.replace('@', "kafka-# | @");
+        let by_later_line = format!("{lines}@ WARN [Broker id=#] Slow");
+        for log in [by_prefix, by_later_line] {
+            let log = log.replace('@', "[2026-03-01 00:01:00,000]");
+            let [two, three] = ["2", "3"].map(|id| log.replace('#', id).into_bytes());
+            let input = read(&[("a.log", &two), ("b.log", &three), ("c.log", &three)]).unwrap();
+            assert_eq!((input.entries.len(), input.messages[0].count), (2, 2));
         }
     }
 
