@@ -98,6 +98,19 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
 }
 
 #[test]
+fn an_exact_count_is_undecided_while_it_can_grow() {
+    let lab = lab();
+    let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
+                [[expect]]\nthat = 'x'\nmetric = 'isr_shrinks'\nequals = 3\n";
+    for cells in ["", "cells = 'as-written'"] {
+        lab.write("s.toml", lab.read("no-expectation.toml") + rest + cells);
+        run_in(&lab, "replay s.toml --strict --no-files")
+            .code(3)
+            .out_has("isr_shrinks = 3, but");
+    }
+}
+
+#[test]
 fn a_stalled_or_slow_follower_does_not_pass_a_limit_on_the_outage() {
     let lab = lab();
     let text = lab.read("no-expectation.toml");

@@ -243,13 +243,8 @@ fn compare_metric(
     } = *check;
     let value = (metric.value)(summary);
     let so_far = metric.time_so_far(summary);
-    // Other expectations describe the run as written, which may end in an outage on purpose.
-    let expects_harm = min == max && min.is_some_and(|min| min.as_f64() > 0.0);
-    let is_gate = *cells != Cells::AsWritten && !expects_harm;
-    let is_limit = is_gate || min.is_none() || length.is_shorter();
-    let open_wait = max
-        .filter(|_| is_limit)
-        .and_then(|max| metric.open_wait(summary, max));
+    let is_gate = *cells != Cells::AsWritten;
+    let open_wait = max.and_then(|max| metric.open_wait(summary, max));
     let outcome = match value {
         None if max.is_none() && so_far.is_some() => match so_far.zip(min) {
             Some((so_far, min)) if order(so_far, min).is_lt() => Outcome::Open,
