@@ -54,13 +54,19 @@ impl Monitor {
         let (mut replicas, mut bytes) = (0, 0u64);
         for partition in view.partitions() {
             let (record, target) = (&self.partitions[partition], targets.get(&partition));
+            if target.is_none() && record.isr == record.replicas {
+                continue;
+            }
             for (slot, &host) in view.config.partitions[partition].hosts.iter().enumerate() {
                 let is_wanted = record.replicas.contains(slot)
                     || target.is_some_and(|target| target.contains(&host.broker));
+                if !is_wanted || record.isr.contains(slot) {
+                    continue;
+                }
                 // A restarted broker can fetch before it serves requests.
-                let is_running = view.replica_on(host).is_following()
-                    || view.brokers[host.broker.index()].is_serving();
-                if !is_wanted || !is_running || record.isr.contains(slot) {
+                if !view.brokers[host.broker.index()].is_serving()
+                    && !view.replica_on(host).is_following()
+                {
                     continue;
                 }
                 let leader = view.replica(partition, record.latest);

@@ -57,6 +57,9 @@ impl Monitor {
         slot: usize,
     ) -> Option<(Offset, Offset)> {
         let record = &self.partitions[partition];
+        if slot == record.latest {
+            return None;
+        }
         let [replica, leader] = [slot, record.latest].map(|slot| view.replica(partition, slot));
         let [end, leader_end] = [replica, leader].map(|it| it.log().log_end_offset);
         // A former leader deletes its log when a reassignment removes it.
