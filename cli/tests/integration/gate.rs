@@ -81,6 +81,8 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
         ("records_lost", "equals = 0", unreplicated, 3),
         ("under_min_isr_ms", "equals = 0", "--duration 12s", 3),
         ("isr_shrinks", "at.most = 3", "--duration 12s", 3),
+        ("isr_stayed_out", "equals = 0", "--duration 12s", 3),
+        ("brokers_fenced", "at.most = 1", "--duration 12s", 3),
         ("at_min_isr_ms", "at.most = '100s'", "--duration 30s", 3),
         ("produce_wait_ms_max", "between = ['1ms', '30s']", stuck, 3),
         ("produce_wait_ms_max", "at.most = '12s'", expired, 3),

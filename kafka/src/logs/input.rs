@@ -6,7 +6,6 @@ use std::io::{self, BufRead, Read};
 use std::path::PathBuf;
 
 use super::Error;
-use super::history::correct_skew;
 use super::line::{Event, writer};
 use super::message::{Groups, Message, hash};
 use super::pattern::{LEVELS, Matches};
@@ -63,7 +62,7 @@ pub struct Input {
     pub messages: Vec<Message>,
     /// In order of time.
     pub(super) entries: Vec<Entry>,
-    /// For each file, the brokers that known lines name as their writer.
+    /// For each file, the brokers that lines name as their writer.
     writers: Vec<BTreeSet<i32>>,
 }
 
@@ -78,7 +77,6 @@ impl Input {
             .input
             .entries
             .sort_by_key(|entry| (entry.at, entry.file, entry.line));
-        correct_skew(&mut reader.input.entries);
         Ok(Input {
             messages: reader.groups.sorted(),
             ..reader.input
@@ -268,14 +266,19 @@ impl Record {
     }
 }
 
+/// A hash that a record has in any layout, and which of the equal records it is, from 1. That is 0 if it cannot repeat.
+type Key = (u64, u64);
+
 #[derive(Default)]
 struct Reader {
     input: Input,
     groups: Groups,
-    /// The first file that has the record with this key. A copy of a file adds nothing.
+    /// The first file that has the record with this hash of a [`Key`]. A copy of a file adds nothing.
     seen: HashMap<u64, usize>,
     /// The records of the current file that an earlier file has too, with their keys.
-    deferred: Vec<(u64, Record)>,
+    deferred: Vec<(Key, Record)>,
+    /// The last occurrence that the current file has used, for the records that other brokers have too.
+    shifted: HashMap<u64, u64>,
     /// For each file, up to two different texts that a log collector put before the time.
     prefixes: Vec<BTreeSet<String>>,
     /// The last time that was parsed in the current file.
@@ -294,7 +297,7 @@ impl Reader {
         self.input.files.push(path);
         self.input.writers.push(BTreeSet::new());
         self.prefixes.push(BTreeSet::new());
-        (self.time, self.occurrences) = Default::default();
+        (self.time, self.occurrences, self.shifted) = Default::default();
         let (mut line, mut number, mut record) = (Vec::new(), 0, None::<Record>);
         // The last line, if it was skipped. Its time is only parsed if it is needed.
         let mut skipped = Vec::new();
@@ -317,6 +320,11 @@ impl Reader {
                 self.add(record.take(), entries_max)?;
                 if matches.pattern.is_none() && !matches.is_message {
                     self.input.lines_not_understood += 1;
+                    if let Some(writers) = self.input.writers.last_mut()
+                        && memchr::memchr_iter(b'=', line).any(|at| line[..at].ends_with(b" id"))
+                    {
+                        writers.extend(writer(&unescaped(line)));
+                    }
                     if self.time.is_none() {
                         self.record_time(&unescaped(line), matches.position);
                     } else if matches.level.is_some() {
@@ -370,14 +378,14 @@ impl Reader {
         self.seen.len() >= SEEN_MAX && record.events.as_ref().is_none_or(Vec::is_empty)
     }
 
-    /// Returns a hash that a copy of the record has in any layout, or `None` if this file repeats the line.
-    fn key(&mut self, record: &Record) -> Option<u64> {
+    /// Returns `None` if this file repeats the line.
+    fn key(&mut self, record: &Record) -> Option<Key> {
         let (level, text) = (record.matches.level, record.message.as_str());
         let text = match level {
             Some(_) => text,
             None => from_exception(text).unwrap_or(text),
         };
-        let (mut key, is_proposal) = match record.events.as_deref() {
+        let (key, is_proposal) = match record.events.as_deref() {
             // Unlike a state, a proposal has no epoch that would reveal a copy.
             Some([Event::Proposal(name, it)]) => {
                 (hash((self.time, name, it.leader, &it.from, &it.to)), true)
@@ -392,8 +400,7 @@ impl Reader {
             }
         };
         if self.is_forgotten(record) {
-            // This matches no stored key, because those include a number of occurrences.
-            return Some(key);
+            return Some((key, 0));
         }
         let may_repeat = record.matches.is_message || record.time.is_none();
         // In one file, another prefix can mean another broker, as in the output of `docker compose logs`.
@@ -403,9 +410,9 @@ impl Reader {
         if may_repeat || !is_proposal {
             let occurrences = self.occurrences.entry(key).or_default();
             *occurrences += 1;
-            key = hash((key, occurrences));
+            return Some((key, *occurrences));
         }
-        Some(key)
+        Some((key, 0))
     }
 
     /// Whether the lines of two files, or else their prefixes, name different brokers.
@@ -421,13 +428,23 @@ impl Reader {
     /// Stores the deferred records, except for copies.
     fn add_deferred(&mut self, entries_max: usize) -> io::Result<()> {
         let file = self.input.files.len() - 1;
-        for (mut key, record) in std::mem::take(&mut self.deferred) {
-            while let Some(&other) = self.seen.get(&key)
-                && self.are_different_brokers([file, other])
+        for ((base, occurrence), record) in std::mem::take(&mut self.deferred) {
+            let mut key = (
+                base,
+                self.shifted
+                    .get(&base)
+                    .map_or(occurrence, |last| occurrence.max(last + 1)),
+            );
+            while let Some(&other) = self.seen.get(&hash(key))
+                && (other == file || self.are_different_brokers([file, other]))
+                && occurrence > 0
             {
-                key = hash((key, other));
+                key.1 += 1;
             }
-            if !self.seen.contains_key(&key) {
+            if key.1 > occurrence {
+                self.shifted.insert(base, key.1);
+            }
+            if !self.seen.contains_key(&hash(key)) {
                 self.store(key, record, entries_max)?;
             }
         }
@@ -447,10 +464,15 @@ impl Reader {
                 memchr::memchr_iter(b'[', text).find(|&at| has_shape(&text[at..], TIME_SHAPE))
             && json_message(text).is_none()
         {
-            self.prefixes[file].insert(record.text[..end].split_whitespace().collect());
+            let words = record.text[..end].split_whitespace();
+            // The collector's own date and time name no broker.
+            let prefix = String::from_iter(
+                words.filter(|it| !it.starts_with(|first: char| first.is_ascii_digit())),
+            );
+            self.prefixes[file].extend((!prefix.is_empty()).then_some(prefix));
         }
         match self.key(&record) {
-            Some(key) if self.seen.contains_key(&key) => self.deferred.push((key, record)),
+            Some(key) if self.seen.contains_key(&hash(key)) => self.deferred.push((key, record)),
             Some(key) => self.store(key, record, entries_max)?,
             None => {}
         }
@@ -460,10 +482,10 @@ impl Reader {
         Ok(())
     }
 
-    fn store(&mut self, key: u64, record: Record, entries_max: usize) -> io::Result<()> {
+    fn store(&mut self, key: Key, record: Record, entries_max: usize) -> io::Result<()> {
         let file = self.input.files.len() - 1;
         if !self.is_forgotten(&record) {
-            self.seen.insert(key, file);
+            self.seen.insert(hash(key), file);
         }
         let Record {
             message,
@@ -636,10 +658,22 @@ mod tests {
             "@ INFO [Log partition=t-0, dir=/d] Truncating to offset 9\n@ ERROR Disk failed\n";
         let by_prefix = lines.replace('@', "kafka-# | @");
         let by_later_line = format!("{lines}@ WARN [Broker id=#] Slow");
-        for log in [by_prefix, by_later_line] {
+        for log in [
+            by_prefix.replacen("| @", "| 2026-03-01T00:01:00.001Z @", 1),
+            by_later_line.replace("WARN", "INFO"),
+            by_prefix,
+            by_later_line,
+        ] {
             let log = log.replace('@', "[2026-03-01 00:01:00,000]");
             let [two, three] = ["2", "3"].map(|id| log.replace('#', id).into_bytes());
-            let input = read(&[("a.log", &two), ("b.log", &three), ("c.log", &three)]).unwrap();
+            let both = [&two[..], b"\n", &three].concat();
+            let input = read(&[
+                ("a.log", &two),
+                ("b.log", &three),
+                ("c.log", &three),
+                ("d.log", &both),
+            ])
+            .unwrap();
             assert_eq!((input.entries.len(), input.messages[0].count), (2, 2));
         }
     }
@@ -698,8 +732,9 @@ mod tests {
                  @5,000] INFO [Partition t-0 broker=1] ISR updated to 1 and version updated to 9"
             );
             let log = log.replace('@', "[2026-03-01 00:01:0");
-            let history =
-                crate::logs::History::of(&read(&[("a.log", log.as_bytes())]).unwrap().entries);
+            let mut entries = read(&[("a.log", log.as_bytes())]).unwrap().entries;
+            crate::logs::history::correct_skew(&mut entries);
+            let history = crate::logs::History::of(&entries);
             let changes = Vec::from_iter(history.changes.iter().flat_map(|it| it.replicas()));
             assert_eq!(changes, [(4, false), (3, false), (2, false)], "{second}");
         }

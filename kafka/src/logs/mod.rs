@@ -52,7 +52,8 @@ impl Logs {
     /// # Errors
     /// If a file cannot be read or exceeds a limit. A line that cannot be parsed is no error.
     pub fn read(paths: &[PathBuf]) -> Result<Self, Error> {
-        let input = Input::read(paths)?;
+        let mut input = Input::read(paths)?;
+        history::correct_skew(&mut input.entries);
         Ok(Logs {
             history: History::of(&input.entries),
             truncations: truncation::truncations(&input),

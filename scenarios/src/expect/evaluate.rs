@@ -243,7 +243,8 @@ fn compare_metric(
     } = *check;
     let value = (metric.value)(summary);
     let so_far = metric.time_so_far(summary);
-    let is_gate = *cells != Cells::AsWritten;
+    // An exact value above 0 is a count for the written duration.
+    let is_gate = *cells != Cells::AsWritten && min != max;
     let open_wait = max.and_then(|max| metric.open_wait(summary, max));
     let outcome = match value {
         None if max.is_none() && so_far.is_some() => match so_far.zip(min) {

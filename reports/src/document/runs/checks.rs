@@ -5,7 +5,6 @@ use std::cmp::Reverse;
 use isrlab_runner::{CheckKind, CheckTotal, Outcome, Results, Status};
 use itertools::Itertools;
 
-use super::headline::has_true_summary;
 use crate::document::{self, Block, Item};
 use crate::group::grouped;
 use crate::human::{capitalized, count, counted, listed};
@@ -193,4 +192,15 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
             (*outcome >= Outcome::Failed && !command.is_empty()).then(|| command.clone()),
         ),
     }
+}
+
+/// Whether the scenario has a summary that describes these runs. Only the expectations of the unchanged scenario show that.
+pub fn has_true_summary(results: &Results) -> bool {
+    let plan = &results.plan;
+    results.outcome() <= Outcome::Tolerated
+        && results.search.is_none()
+        && plan.axes.is_empty()
+        && plan.overrides().is_empty()
+        && !plan.scenario.expectations().is_empty()
+        && !plan.scenario.summary().is_empty()
 }

@@ -107,7 +107,7 @@ pub fn verdict(grid: &Grid<'_>) -> Verdict {
             );
         }
         findings = grids::findings(grid);
-    } else if has_true_summary(results) {
+    } else if checks::has_true_summary(results) {
         findings = plan.scenario.summary().lines().map(String::from).collect();
     }
     let headline = match outcome {
@@ -121,17 +121,6 @@ pub fn verdict(grid: &Grid<'_>) -> Verdict {
         headline,
         findings,
     }
-}
-
-/// Whether the scenario has a summary that describes these runs. Only the expectations of the unchanged scenario show that.
-pub fn has_true_summary(results: &Results) -> bool {
-    let plan = &results.plan;
-    results.outcome() <= Outcome::Tolerated
-        && results.search.is_none()
-        && plan.axes.is_empty()
-        && plan.overrides().is_empty()
-        && !plan.scenario.expectations().is_empty()
-        && !plan.scenario.summary().is_empty()
 }
 
 /// Describes the check that decides the outcome. Harm says more than an allowed loss or a skipped expectation.

@@ -31,7 +31,10 @@ impl Metric {
                 let worst = (self.value)(summary)?.as_f64() + records.stuck as f64;
                 (worst > limit.as_f64(), "records were still waiting")
             }
-            "records_lost" | "records_read_then_lost" => {
+            "records_lost"
+            | "records_read_then_lost"
+            | "records_truncated"
+            | "records_truncated_below_hw" => {
                 let mut used = summary.history.latency_by_acks.iter();
                 let has_weak_acks = used.any(|(acks, _)| *acks != Acks::All);
                 (
@@ -41,12 +44,19 @@ impl Metric {
             }
             // The ISR of a dead broker has not shrunk yet.
             "leader_changes" => (summary.ends_before_election, PENDING_CHANGE),
-            "isr_shrinks" => (summary.ends_before_change, PENDING_CHANGE),
+            "isr_shrinks"
+            | "isr_shrinks_by_leader"
+            | "isr_left_at_end"
+            | "isr_change_last_ms"
+            | "brokers_fenced" => (summary.ends_before_change, PENDING_CHANGE),
             "under_replicated_ms"
             | "under_replicated_clock_ms"
             | "under_min_isr_ms"
             | "under_min_isr_clock_ms"
             | "at_min_isr_ms"
+            | "isr_stayed_out"
+            | "recovery_ms"
+            | "recovery_estimate_ms"
                 if summary.ends_before_change =>
             {
                 (true, PENDING_CHANGE)
