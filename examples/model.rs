@@ -1,6 +1,6 @@
 //! Checks every order of appends, fetches and ISR checks on the simulator's own leader.
 
-use isrlab_checker::{Checker, Engine, Options, Verdict};
+use isrlab_checker::{Checker, Limits, Verdict};
 use isrlab_sim::protocol::{
     Acks, IsrCriterion, LeaderSettings, PartitionLeader, Profile, ReplicaSet,
 };
@@ -83,11 +83,7 @@ impl Model for Partition {
 fn main() -> Result<(), isrlab_checker::Error> {
     let mut settings = LeaderSettings::of_profile(&Profile::of_criterion(IsrCriterion::EqualLeo));
     settings.lag.time_max = 2;
-    let options = Options {
-        engine: Engine::Stateright,
-        ..Options::default()
-    };
-    let report = Checker::new(Partition(settings))?.run(&options, &mut |_| ())?;
+    let report = Checker::new(Partition(settings))?.run(&Limits::default(), &mut |_| ());
 
     println!("{} states", report.distinct_states);
     for property in &report.properties {

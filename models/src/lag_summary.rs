@@ -3,13 +3,13 @@
 use isrlab_checker::{PropertyInfo, PropertyKind, Verdict};
 use itertools::Itertools;
 
-use crate::check::summary::{NO_FAULTS, guarantees, listed};
+use crate::check::summary::{self, NO_FAULTS, guarantees, listed};
 use crate::check::{Cell, Results};
 
 const QUIET: &str = "a lag was reported after the producers stopped";
 
 pub(crate) const MONOTONE: PropertyInfo = PropertyInfo::guarantee(
-    "monotone",
+    summary::MONOTONE,
     "without new records, the lag never rises",
     QUIET,
 );

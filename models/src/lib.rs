@@ -1,34 +1,31 @@
 //! Models of Kafka's replication protocol, checked over every run within a stated bound.
 //!
 //! [`CHECKS`] lists the checks. Each [`Check`](check::Check) takes [parameters](parameter), builds models from them,
-//! searches these with [`isrlab_checker`], and compares the results with the expected ones. Most models can convert a
+//! searches these with [`isrlab_checker`], and compares the results with the expected ones. Some models can convert a
 //! counterexample into a scenario for the simulator.
 //!
 //! Each other public module is one model. This crate parses no arguments and prints nothing.
 
-pub mod async_isr;
 mod bit_set;
 pub mod check;
 mod definitions;
 pub mod isr;
-pub mod kip_966;
 mod lag_summary;
 mod macros;
 pub mod mirror_lag;
 pub mod parameter;
+mod replay;
 pub mod replication;
-mod script;
 pub mod share_lag;
 mod text;
 pub mod timestamps;
 
 pub use definitions::{Definitions, DefinitionsError};
-pub use script::{Replay, ReplayError};
+pub use replay::{Replay, ReplayError};
 
 /// All checks. To add one, add its entry here.
-pub static CHECKS: [&check::Check; 6] = [
+pub static CHECKS: [&check::Check; 5] = [
     &isr::CHECK,
-    &kip_966::CHECK,
     &replication::CHECK,
     &timestamps::CHECK,
     &mirror_lag::CHECK,

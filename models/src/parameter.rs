@@ -1,6 +1,5 @@
 //! The parameters of a check: their declarations, their values and their ranges.
 
-use std::cell::RefCell;
 use std::ops::RangeInclusive;
 
 use itertools::Itertools;
@@ -101,8 +100,6 @@ pub struct Values {
     arguments: Vec<(&'static str, Argument)>,
     /// The user's own rules and invariants. Only `check isr` takes them.
     pub definitions: Definitions,
-    /// Warnings about how the arguments were applied.
-    pub(crate) notes: RefCell<Vec<String>>,
 }
 
 impl Values {
@@ -125,11 +122,6 @@ impl Values {
             .iter()
             .filter(move |(given, _)| *given == name)
             .map(|(_, argument)| argument)
-    }
-
-    /// Adds a warning for the user.
-    pub(crate) fn note(&self, note: String) {
-        self.notes.borrow_mut().push(note);
     }
 
     /// Returns a number that has a default. See [`Values::optional`].
@@ -225,11 +217,6 @@ pub enum ParameterError {
         max: u32,
     },
     #[error(
-        "these limits allow {changes} changes of the partition, and the model has room for {max}; \
-         lower --stops, --wipes, --fencings, --shrinks or --reassignments"
-    )]
-    TooManyChanges { changes: u32, max: u32 },
-    #[error(
         "a state takes {bits} bits, more than {max}; lower --replicas, --log-size, --records, \
          --max-leader-epoch or --crashes"
     )]
@@ -240,11 +227,6 @@ pub enum ParameterError {
         "the name of the invariant \"{0}\" is taken by another property; give it another `name`"
     )]
     NameTaken(&'static str),
-    #[error("--{name} does not apply to --rule {variant}; accepted is --rule as-released")]
-    OnlyAsReleased {
-        name: &'static str,
-        variant: &'static str,
-    },
 }
 
 /// Checks the value of the parameter `name`.

@@ -25,14 +25,6 @@ Exit codes:
   4  nothing was checked
   5  two searches disagree, which is a bug in isrlab";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Engine {
-    /// The search of the stateright library
-    Stateright,
-    /// isrlab's compact search: the same results, several times faster
-    Fast,
-}
-
 /// How much of each counterexample the text shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Show {
@@ -52,27 +44,18 @@ pub enum Show {
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Search")]
 pub struct Common {
-    /// Search engine [default: stateright; fast for replication, kip-966 and --resume]
-    #[arg(long, value_enum)]
-    engine: Option<Engine>,
-    /// Number of threads; it does not affect results [default: all cores]
+    /// Number of searches that run in parallel; it does not affect results [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub threads: Option<u16>,
     /// Stop each search after this many distinct states
     #[arg(long, value_name = "N")]
     pub max_states: Option<u64>,
-    /// Stop a search that needs more memory, such as 1.5GiB or 800MB [default: 80 % of what is free]
+    /// Stop a search when isrlab uses more memory, such as 1.5GiB or 800MB; Linux only [default and maximum: half of what is free]
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     pub max_memory: Option<u64>,
     /// Stop everything after this time, such as 90s or 5m
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
-    /// Continue the searches in this folder, and save them there when they stop and every 10 minutes
-    #[arg(long, value_name = "DIR")]
-    pub resume: Option<PathBuf>,
-    /// Treat states as equal if only the replica ids differ (faster)
-    #[arg(long)]
-    pub symmetry: bool,
     /// Exit with 3 if no search takes some action or tests some property
     #[arg(long, help_heading = "Exit code")]
     pub strict: bool,
@@ -100,10 +83,10 @@ pub struct Common {
     /// Write a JUnit report with a test case for each result
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub junit: Option<PathBuf>,
-    /// Write every counterexample to this folder, as text, JSON, ITF and, where possible, as a scenario
+    /// Write every counterexample to this folder, as text, JSON and, where possible, as a scenario
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub traces: Option<PathBuf>,
-    /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`; only for isr, replication and kip-966
+    /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`; only for isr and cluster
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub save: Option<PathBuf>,
     /// Write results.csv, counterexamples and report.html to this folder
@@ -148,9 +131,7 @@ impl CheckArgs {
 
     pub fn request(&self) -> Result<Request, RunError> {
         let Common {
-            engine,
             threads,
-            symmetry,
             max_states,
             timeout,
             max_memory,
@@ -158,19 +139,13 @@ impl CheckArgs {
         } = self.options;
         Ok(Request {
             values: self.load_values()?,
-            engine: engine.map(|engine| match engine {
-                Engine::Stateright => isrlab_checker::Engine::Stateright,
-                Engine::Fast => isrlab_checker::Engine::Fast,
-            }),
             threads: threads.map(usize::from),
-            symmetry,
             limits: Limits {
                 max_states,
                 timeout,
                 max_memory,
                 interrupt: None,
             },
-            resume: self.options.resume.clone(),
             properties: self.options.properties.clone(),
             required: self.options.require.clone(),
             allowed: self.options.allow.clone(),

@@ -1,7 +1,6 @@
 //! `isrlab check` and `isrlab explore`.
 //!
-//! A *cell* is the result for one property of one model. ITF is
-//! the Informal Trace Format, a JSON format for counterexamples.
+//! A *cell* is the result for one property of one model.
 
 mod args;
 mod explore;
@@ -14,7 +13,6 @@ use std::path::{Path, PathBuf};
 pub use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 use isrlab_checker::Verdict;
-use isrlab_checker::trace::itf;
 use isrlab_models::check::{Cell, CheckError, Request, Results};
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_reports::document::check::{
@@ -57,8 +55,8 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
     };
     let folder = common.out.as_deref().map(claim).transpose()?;
     let mut printer = ProgressPrinter::new(common.quiet, std::io::stderr().is_terminal());
-    let results = args.check.run(request, &mut |event| {
-        printer.print(&mut std::io::stderr(), event)
+    let results = args.check.run(request, &mut |progress| {
+        printer.print(&mut std::io::stderr(), progress)
     });
     let mut checks = Vec::new();
     let results = match results {
@@ -239,8 +237,7 @@ fn first_scenario(folder: &Path, files: &[(String, Vec<u8>)]) -> Option<PathBuf>
     Some(folder.join(name))
 }
 
-/// Returns each counterexample as text and, if the simulator can replay it, as a scenario. `machine_readable` adds JSON
-/// and ITF.
+/// Returns each counterexample as text and, if the simulator can replay it, as a scenario. `machine_readable` adds JSON.
 fn counterexample_files(results: &Results, machine_readable: bool) -> Vec<(String, Vec<u8>)> {
     let (mut files, mut names) = (Vec::new(), BTreeSet::new());
     for cell in results.selected_cells() {
@@ -265,7 +262,6 @@ fn counterexample_files(results: &Results, machine_readable: bool) -> Vec<(Strin
                 "json",
                 machine_readable.then(|| format!("{:#}\n", json!(trace))),
             ),
-            ("itf.json", machine_readable.then(|| itf::render(trace))),
             ("toml", results.scenario(cell).ok().flatten()),
         ];
         for (extension, content) in formats {
@@ -286,9 +282,8 @@ fn command_line() -> String {
 }
 
 fn command_without_neutral_options(args: impl IntoIterator<Item = String>) -> String {
-    const WITH_VALUE: [&str; 7] = [
+    const WITH_VALUE: [&str; 6] = [
         "--out",
-        "--resume",
         "--threads",
         "--junit",
         "--traces",

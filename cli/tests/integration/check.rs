@@ -30,37 +30,14 @@ fn monotone_lag_can_be_required_alone() {
 }
 
 #[test]
-fn the_engine_is_named_and_obeyed() {
-    for (line, default) in [
-        ("timestamps --records 1", "stateright"),
-        ("mirror-lag --records 1 --condition no-fault", "stateright"),
-        ("share-lag --records 1 --condition no-fault", "stateright"),
-        ("replication --replicas 2 --rule kip-320", "fast"),
-    ] {
-        let other = if default == "fast" {
-            "stateright"
-        } else {
-            "fast"
-        };
-        assert!(run(line).1.contains(&format!("({default})")), "{line}");
-        assert!(
-            run(&format!("{line} --engine {other}"))
-                .1
-                .contains(&format!("({other})")),
-            "{line}"
-        );
-    }
-}
-
-#[test]
-fn a_violated_guarantee_of_kafka_fails_everywhere() {
+fn a_violated_guarantee_fails_everywhere() {
     let lab = Lab::new();
-    let line = "isrlab check kip-966 --rule as-released --min-isr 1 --wipes 0 --shrinks 1 --junit junit.xml --out out";
+    let line = "isrlab check replication --rule kip-101 --replicas 2 --junit junit.xml --out out";
     lab.run_line(line)
         .code(1)
-        .out_has("✗ Kafka 4.4 (as-released) can lose acknowledged records.");
+        .out_has("✗ kip-101 violates weak-isr and strong-isr.");
     assert!(
-        lab.read("junit.xml").contains(r#"failures="5""#),
+        lab.read("junit.xml").contains(r#"failures="2""#),
         "{}",
         lab.read("junit.xml")
     );
@@ -71,19 +48,19 @@ fn a_violated_guarantee_of_kafka_fails_everywhere() {
             csv.lines().count(),
             csv.matches(",guarantee,violated,true,").count()
         ),
-        (9, 5),
+        (5, 2),
         "{csv}"
     );
     assert!(
-        csv.contains(",recovery-quorum,guarantee,not-tested,false,"),
+        csv.contains(",no-divergence,guarantee,holds,false,"),
         "{csv}"
     );
     assert!(lab.read("out/report.html").contains("verdict bad"));
 }
 
 #[test]
-fn a_broken_variant_fails_at_its_default_bound() {
-    let (code, out, _) = run("kip-966 --rule no-partition-epoch");
+fn the_last_line_is_a_command_that_shows_the_counterexample() {
+    let (code, out, _) = run(GENERATIONS);
     assert_eq!(code, ExitCode::Violated as u8, "{out}");
     let last = out.lines().last().expect("a command");
     let command = last
@@ -92,9 +69,7 @@ fn a_broken_variant_fails_at_its_default_bound() {
         .next()
         .unwrap();
     assert!(
-        run(command)
-            .1
-            .contains("candidates-complete violated after"),
+        run(command).1.contains("weak-isr violated after"),
         "{command}"
     );
 }
@@ -129,7 +104,7 @@ fn a_counterexample_shows_actions_and_changes_or_whole_states() {
     assert_eq!(code, ExitCode::Violated as u8);
     assert_data_eq!(out, file!["../golden/check-counterexample.txt"].raw());
     assert!(
-        progress.contains("kip-101 (1 of 2): done, 9045 states"),
+        progress.contains("2 of 2 searches: done, 20576 states"),
         "{progress}"
     );
     let full = run(&format!("{SMALL} kip-101 --show full")).1;
@@ -154,17 +129,13 @@ fn a_violation_at_any_selected_bound_fails() {
 
 #[test]
 fn a_limit_makes_it_inconclusive_with_the_count_reached() {
-    for engine in ["fast", "stateright"] {
-        let (code, out, _) = run(&format!(
-            "{SMALL} kip-320 --max-states 1000 --engine {engine}"
-        ));
-        assert_eq!(code, ExitCode::Inconclusive as u8);
-        for part in [
-            "? Incomplete: a search was stopped (max-states)",
-            "2,000 states in 2 models",
-        ] {
-            assert!(out.contains(part), "{part}\n{out}");
-        }
+    let (code, out, _) = run(&format!("{SMALL} kip-320 --max-states 1000"));
+    assert_eq!(code, ExitCode::Inconclusive as u8);
+    for part in [
+        "? Incomplete: a search was stopped (max-states)",
+        "2,000 states in 2 models",
+    ] {
+        assert!(out.contains(part), "{part}\n{out}");
     }
     assert_eq!(
         run(&format!("{SMALL} kip-320 --timeout 0s")).0,
@@ -219,10 +190,6 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
             "error: --replicas 9 is out of range; accepted are 1 to 8",
         ),
         (
-            "replication --rule kip-497 --replicas 5",
-            "--replicas 5 is out of range; accepted are 1 to 4",
-        ),
-        (
             "timestamps --max-clock 0",
             "--max-clock 0 is out of range; accepted are 1 to 4",
         ),
@@ -237,18 +204,6 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
         (
             "share-lag --records 0",
             "--records 0 is out of range; accepted are 1 to 3",
-        ),
-        (
-            "kip-966 --brokers 5",
-            "--brokers 5 is out of range; accepted are 1 to 4",
-        ),
-        (
-            "kip-966 --replicas 3 --min-isr 4",
-            "--min-isr 4 is out of range; accepted are 1 to 3, the value of --isr",
-        ),
-        (
-            "kip-966 --fencings 9 --wipes 9",
-            "lower --stops, --wipes, --fencings",
         ),
         (
             "isr --lag 0",
@@ -271,21 +226,6 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
 }
 
 #[test]
-fn models_that_do_not_go_as_far_are_left_out_only_if_they_were_not_asked_for() {
-    let (code, out, note) =
-        run("replication --replicas 5 --log-size 1 --records 0 --max-leader-epoch 0");
-    assert_eq!(code, ExitCode::Held as u8, "{note}");
-    assert!(
-        note.contains("note: kip-497 is left out: --replicas 5 is out of range"),
-        "{note}"
-    );
-    assert!(
-        out.contains("in 10 models") && !out.contains("kip-497"),
-        "{out}"
-    );
-}
-
-#[test]
 fn every_check_prints_the_same_json() {
     let mut keys = Vec::new();
     for check in [
@@ -294,7 +234,6 @@ fn every_check_prints_the_same_json() {
         "mirror-lag --records 1 --rule jira --condition no-fault",
         "share-lag --records 1 --rule kip-1226 --condition no-fault",
         "isr --followers 1 --lag 2 --gap 1 --start established --rule pre-4485",
-        "kip-966 --rule kafka-3.5 --stops 1 --fencings 0",
     ] {
         let (code, out, _) = run(&format!("{check} --format json"));
         let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");
@@ -393,21 +332,20 @@ fn every_counterexample_is_written_in_each_format() {
         std::fs::remove_dir_all(traces).expect("removed");
         names
     };
-    let expected = ["strong-isr", "weak-isr"].map(|claim| {
-        ["itf.json", "json", "toml", "txt"].map(|ending| format!("kip-101-{claim}.{ending}"))
-    });
+    let expected = ["strong-isr", "weak-isr"]
+        .map(|claim| ["json", "txt"].map(|ending| format!("kip-101-{claim}.{ending}")));
     assert_eq!(files(&format!("{SMALL} kip-101")), expected.concat());
     let one =
         "mirror-lag --records 2 --rule jira --condition source-recreated --property never-negative";
-    let expected = ["itf.json", "json", "txt"]
-        .map(|ending| format!("jira-source-recreated-never-negative.{ending}"));
+    let expected =
+        ["json", "txt"].map(|ending| format!("jira-source-recreated-never-negative.{ending}"));
     assert_eq!(files(one), expected);
 }
 
 #[test]
 fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
     for option in ["junit", "save", "traces"] {
-        let line = format!("{SMALL} kip-101 --allow all");
+        let line = "isr --rule pre-4485 --followers 1 --lag 2 --gap 1 --allow all";
         let (code, _, error) = run(&format!("{line} --{option} /proc/nowhere/file"));
         assert_eq!(code, ExitCode::Inconclusive as u8, "{error}");
         assert!(error.contains("/proc/nowhere/file"), "{error}");
@@ -417,14 +355,10 @@ fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
 
 #[test]
 fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
-    let line =
-        "mirror-lag --records 2 --condition no-fault --rule jira --rule last-polled --engine fast";
+    let line = "mirror-lag --records 2 --condition no-fault --rule jira --rule last-polled";
     let (_, _, progress) = run(line);
-    assert!(
-        progress.contains("jira, no-fault (1 of 2): done, "),
-        "{progress}"
-    );
-    assert_eq!(progress.lines().count(), 2, "{progress}");
+    assert!(progress.contains("2 of 2 searches: done, "), "{progress}");
+    assert_eq!(progress.matches("done").count(), 1, "{progress}");
     assert_eq!(run(&format!("{line} --quiet")).2, "");
 }
 
@@ -435,7 +369,6 @@ fn the_command_line_refuses_unknown_names_and_values() {
         ("share-lag --condition none", "fail-over"),
         ("timestamps --threads 0", "1..=256"),
         ("timestamps --timeout 5", "such as 90s"),
-        ("timestamps --engine quick", "stateright"),
         ("timestamps --max-clock x", "invalid digit"),
         ("nothing", "unrecognized subcommand"),
     ] {
@@ -448,67 +381,29 @@ fn the_command_line_refuses_unknown_names_and_values() {
 }
 
 #[test]
-#[ignore = "a large search: .ci/full searches"]
-fn a_resumed_check_gives_the_same_bytes() {
-    // Whole states, and fingerprints. The memory limits end both in the middle of a round.
-    let checks = [
-        (
-            "replication --rule kip-101 --max-leader-epoch 1",
-            ["400kB", "800kB"],
-        ),
-        ("kip-966 --rule kafka-3.5", ["3MB", "4500kB"]),
-    ];
-    for (check, [small, larger]) in checks {
-        let folder = tempfile::tempdir().unwrap();
-        let check = format!("{check} --format json");
-        let resume = |options: &str| {
-            run(&format!(
-                "{check} --resume {} {options}",
-                folder.path().display()
-            ))
-        };
-        let stops = [
-            "--max-memory 1",
-            "--max-states 7",
-            &format!("--max-memory {small} --threads 3"),
-            "--timeout 0s",
-            &format!("--max-memory {larger} --threads 1"),
-            "--max-states 100 --symmetry",
-        ];
-        for stop in stops {
-            let (_, _, progress) = resume(stop);
-            assert!(
-                progress.contains("stopped by"),
-                "{check} {stop}: {progress}"
-            );
-        }
-        let whole = run(&check);
-        assert!(whole.1.contains("violated"));
-        // The second run finds a finished search.
-        for _ in 0..2 {
-            let (code, out, progress) = resume("--threads 2");
-            assert!(
-                progress.contains("states came from the saved search"),
-                "{progress}"
-            );
-            assert_eq!((code, &out), (whole.0, &whole.1), "{check}");
-        }
+#[cfg(target_os = "linux")]
+fn a_search_that_runs_out_of_memory_does_not_stop_the_others() {
+    for threads in [1, 2] {
+        let (code, out, _) = run(&format!("MEMLINE --threads {threads} --format json"));
+        assert_eq!(code, ExitCode::Inconclusive as u8);
+        let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");
+        assert_eq!(value["reports"][0]["stopped"], "memory");
+        assert!(value["reports"][1]["stopped"].is_null());
     }
 }
 
 #[test]
-fn resume_is_refused_where_it_cannot_work() {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    for (check, message) in [
-        ("isr", "`check isr` only runs on stateright"),
-        ("kip-966 --engine stateright", "accepted is --engine fast"),
-        ("kip-966", "accepted is a folder"),
-    ] {
-        let (code, _, progress) = run(&format!("{check} --resume {}", file.path().display()));
-        assert!(
-            code == ExitCode::BadInput as u8 && progress.contains(message),
-            "{progress}"
-        );
+#[cfg(target_os = "linux")]
+fn a_search_ends_before_it_exceeds_a_ulimit() {
+    for limit in ["-v 500000", "-d 200000"] {
+        let check = "check replication --rule kip-320 --replicas 5 --threads 64";
+        let output = std::process::Command::new("sh")
+            .args(["-c", &format!("ulimit {limit} && exec \"$0\" {check}")])
+            .arg(env!("CARGO_BIN_EXE_isrlab"))
+            .output()
+            .expect("it starts");
+        assert_eq!(output.status.code(), Some(3), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stdout).contains("stopped (memory)"));
     }
 }
 

@@ -50,38 +50,3 @@ pub fn replay(scenario: &Scenario, profile: &Profile) -> Vec<String> {
     let summary = run(scenario, profile, &mut expectations);
     unmet(scenario, profile, &expectations, &summary)
 }
-
-/// Replays every counterexample of a check. One that needs a defect switch must fail without it. Returns how many
-/// were replayed, and why the others cannot be saved.
-pub fn replay_all(line: &str) -> (usize, Vec<String>) {
-    let results = results(line);
-    let (mut replayed, mut refused) = (0, Vec::new());
-    for cell in &results.matrix {
-        match results.scenario(cell) {
-            Err(reason) => refused.push(format!("{}, {}: {reason}", cell.rule, cell.property)),
-            Ok(None) => {}
-            Ok(Some(text)) => {
-                let violation = format!("violates = \"{}\"", cell.property);
-                assert!(text.contains(&violation), "{text}");
-                let scenario = parse(&text);
-                for profile in scenario.variants() {
-                    assert_eq!(replay(&scenario, profile), Vec::<String>::new(), "{text}");
-                }
-                if text.contains("\ndefects = ") {
-                    let text = text
-                        .replace("\ndefects = ", "\nfixed = ")
-                        .replace("kafka-2.0.1", "kafka-2.1");
-                    let fixed = parse(&text.replace("\n\"log.ends", "\n# "));
-                    let violations = text.matches("\nviolates = ").count();
-                    assert_eq!(
-                        replay(&fixed, &fixed.variants()[0]).len(),
-                        violations,
-                        "{text}"
-                    );
-                }
-                replayed += 1;
-            }
-        }
-    }
-    (replayed, refused)
-}

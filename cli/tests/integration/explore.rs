@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use isrlab_checker::{Compact, Options};
+use isrlab_checker::{Describe, Limits};
 use isrlab_models::replication::{Constants, Replication, Variant};
 use serde_json::Value;
 
@@ -57,8 +57,8 @@ fn serve(line: &str) -> Server {
 }
 
 /// Follows the counterexample to the model's first property, page by page.
-fn follow<M: Compact>(model: &M, address: SocketAddr) {
-    let report = isrlab_checker::check(model, &Options::default(), &mut |_| ());
+fn follow<M: Describe>(model: &M, address: SocketAddr) {
+    let report = isrlab_checker::check(model, &Limits::default(), &mut |_| ());
     let trace = report.properties[0]
         .counterexample
         .as_ref()
@@ -134,7 +134,7 @@ fn a_counterexample_can_be_followed_page_by_page() {
 
     let constants = Constants::new(2, 2, 2, 2);
     follow(
-        &Replication::<u64>::new(Variant::Kip101, constants, false).expect("fits"),
+        &Replication::new(Variant::Kip101, constants, false).expect("fits"),
         address,
     );
     let (status, _) = get(address, "/.states/77");

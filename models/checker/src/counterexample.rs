@@ -1,45 +1,7 @@
 //! Builds a [`Trace`] from the states on a violating path, and the reverse.
-//!
-//! With symmetry reduction, one state (the representative) stands for all states that differ from
-//! it only by a permutation of ids.
 
 use super::Describe;
 use crate::trace::{Change, Message, PathStep, PropertyValue, Step, Trace, ViolatedProperty};
-
-/// Returns a path of the model through `states`, with the actions between them.
-///
-/// `same` compares a state with an element of `states`. With symmetry these are representatives, in
-/// which names can change from step to step. The result is a real path of the model through
-/// equivalent states.
-///
-/// # Panics
-/// If there is no such path. The model is then not deterministic.
-pub(super) fn walk<M: Describe, S>(
-    model: &M,
-    states: &[S],
-    same: impl Fn(&M::State, &S) -> bool,
-) -> Vec<PathStep<M::State, M::Action>> {
-    let first = model
-        .init_states()
-        .into_iter()
-        .find(|state| same(state, &states[0]))
-        .expect("a path starts in an initial state");
-    let mut path = vec![PathStep {
-        action: None,
-        state: first,
-    }];
-    for wanted in &states[1..] {
-        let mut steps = model.next_steps(&path[path.len() - 1].state).into_iter();
-        let matching_step = steps.find(|(_, next)| same(next, wanted));
-        let (action, state) =
-            matching_step.expect("each state of a path is a step away from the one before");
-        path.push(PathStep {
-            action: Some(action),
-            state,
-        });
-    }
-    path
-}
 
 /// Returns the states and actions of a counterexample, or `None` if it is not from this model.
 pub fn retrace<M: Describe>(

@@ -1,4 +1,4 @@
-//! Optional additions to [`Model`]: descriptions for reports, and symmetry reduction.
+//! Optional additions to [`Model`]: descriptions for reports.
 //!
 //! The premise of a property is the condition under which a state really tests it. See
 //! [`PropertyInfo::premise`].
@@ -36,7 +36,7 @@ impl<M> Searchable for M where
 
 /// Describes a model in reports. The defaults use [`Debug`] and the names of the properties.
 pub trait Describe: Searchable + Clone {
-    /// Returns the model and its constants in one line. It is the key of expected results and of saved searches.
+    /// Returns the model and its constants in one line. It is the key of expected results.
     fn title(&self) -> String;
 
     /// Returns the bound within which the results are valid.
@@ -106,12 +106,6 @@ pub trait Describe: Searchable + Clone {
         _path: &[PathStep<Self::State, Self::Action>],
     ) -> Vec<String> {
         Vec::new()
-    }
-
-    /// Returns the representative of all states that differ from `state` only by a permutation of
-    /// ids (symmetry reduction). No property may distinguish them.
-    fn canonical(&self, state: &Self::State) -> Self::State {
-        state.clone()
     }
 }
 

@@ -40,20 +40,11 @@ fn increment(counter: &AtomicU64) -> u64 {
 pub(super) struct Instrumented<M: Describe> {
     pub model: M,
     pub evaluator: Evaluator<M>,
-    pub symmetry: bool,
     pub max_states: u64,
     pub counters: Arc<Counters>,
 }
 
 impl<M: Describe> Instrumented<M> {
-    fn representative(&self, state: M::State) -> M::State {
-        if self.symmetry {
-            self.model.canonical(&state)
-        } else {
-            state
-        }
-    }
-
     /// Counts and evaluates a state. As a property that always holds, it also keeps the search going.
     fn visit(&self, state: &M::State) -> bool {
         let counters = &*self.counters;
@@ -92,11 +83,7 @@ impl<M: Describe> Model for Instrumented<M> {
 
     fn init_states(&self) -> Vec<M::State> {
         // stateright visits an initial state once for each time that it is listed.
-        let states = self
-            .model
-            .init_states()
-            .into_iter()
-            .map(|state| self.representative(state));
+        let states = self.model.init_states().into_iter();
         states
             .filter(|state| self.model.within_boundary(state))
             .unique()
@@ -116,7 +103,7 @@ impl<M: Describe> Model for Instrumented<M> {
             .next_state(state, action.clone())
             .filter(|next| self.model.within_boundary(next))?;
         increment(&self.counters.taken[self.model.action_kind(&action)]);
-        Some(self.representative(next))
+        Some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {

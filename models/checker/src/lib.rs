@@ -4,7 +4,7 @@
 //! runs stateright's search and returns a [`Report`] that avoids both problems.
 //!
 //! ```
-//! use isrlab_checker::{Checker, Engine, Options, Verdict};
+//! use isrlab_checker::{Checker, Limits, Verdict};
 //! use stateright::{Model, Property};
 //!
 //! struct Counter;
@@ -19,15 +19,13 @@
 //!     fn properties(&self) -> Vec<Property<Self>> { vec![Property::always("small", |_, sum| *sum < 9)] }
 //! }
 //!
-//! let options = Options { engine: Engine::Stateright, ..Options::default() };
-//! let report = Checker::new(Counter)?.run(&options, &mut |_| ())?;
+//! let report = Checker::new(Counter)?.run(&Limits::default(), &mut |_| ());
 //! assert_eq!((report.distinct_states, report.properties[0].verdict), (256, Verdict::Violated));
 //! assert_eq!(report.properties[0].counterexample_states(), Some(4));
 //! # Ok::<(), isrlab_checker::Error>(())
 //! ```
 //!
-//! Two more traits are optional. [`Describe`] improves the texts, and [`Compact`] enables [`Engine::Fast`], a
-//! breadth-first search over packed states that gives the same counts.
+//! The optional trait [`Describe`] improves the texts.
 //!
 //! This crate knows nothing about Kafka.
 
@@ -35,43 +33,32 @@ mod counterexample;
 mod describe;
 mod error;
 mod explore;
-mod fast;
 mod instrumented;
 mod limits;
-mod options;
+mod memory;
 mod plain;
 mod property;
 mod report;
-mod stateright_search;
+mod search;
 pub mod trace;
 
 pub use counterexample::{retrace, trace};
 pub use describe::{Describe, Evaluator, Searchable, indexed_properties, variant_names};
 pub use error::Error;
 pub use explore::ExplorerModel;
-pub use fast::{Compact, Fields, SaveEvent, SavedSearches, Word};
-pub use limits::{Limits, StopReason, default_memory_limit, resident_memory};
-pub use options::{Engine, OnProgress, Options, Progress};
+pub use limits::{Limits, StopReason};
+pub use memory::{free_memory, release_memory};
 pub use property::{
     Indexed, PropertyDef, PropertyInfo, PropertyKind, PropertyResults, properties_of,
 };
 pub use report::{ActionCount, PropertyReport, Report, Verdict};
+pub use search::{OnProgress, check};
 
 /// The maximum number of properties of a model, `always` and `sometimes` together.
 pub const MAX_PROPERTIES: usize = 32;
 
 /// The maximum number of action kinds of a model.
 pub const MAX_ACTION_KINDS: usize = 32;
-
-/// Searches a model that supports both engines.
-pub fn check<M: Compact>(model: &M, options: &Options, progress: OnProgress<'_>) -> Report {
-    match options.engine {
-        Engine::Stateright => stateright_search::check(model, options, progress),
-        Engine::Fast => {
-            fast::check(model, options, None, progress).expect("only a saved search can fail")
-        }
-    }
-}
 
 /// A model of any type, ready to be searched.
 pub struct Checker {
@@ -80,12 +67,7 @@ pub struct Checker {
     /// See [`Describe::property_info`].
     pub properties: Vec<PropertyInfo>,
     model: Box<dyn AnyModel>,
-    fast: Option<Box<FastSearch>>,
 }
-
-type FastSearch = dyn Fn(&Options, Option<&mut SavedSearches>, OnProgress<'_>) -> Result<Report, Error>
-    + Send
-    + Sync;
 
 impl Checker {
     /// Wraps a model that implements nothing but [`stateright::Model`].
@@ -113,47 +95,12 @@ impl Checker {
             title: model.title(),
             properties: model.property_info(),
             model: Box::new(model),
-            fast: None,
         }
     }
 
-    /// Wraps a model that also supports [`Engine::Fast`].
-    pub fn compact(model: impl Compact) -> Self {
-        let copy = model.clone();
-        let fast: Box<FastSearch> =
-            Box::new(move |options, saved, progress| fast::check(&copy, options, saved, progress));
-        Self {
-            fast: Some(fast),
-            ..Self::described(model)
-        }
-    }
-
-    /// Searches the model with [`Options::engine`].
-    ///
-    /// # Errors
-    /// If that is [`Engine::Fast`] and the model is not [`Compact`].
-    pub fn run(&self, options: &Options, progress: OnProgress<'_>) -> Result<Report, Error> {
-        match options.engine {
-            Engine::Fast => self.run_fast(options, None, progress),
-            Engine::Stateright => Ok(self.model.search(options, progress)),
-        }
-    }
-
-    /// Searches the model with [`Engine::Fast`]. With `saved` it continues an earlier search, and saves this one.
-    ///
-    /// # Errors
-    /// If the model is not [`Compact`], or the saved search cannot be read. Its file then stays as it is.
-    pub fn run_fast(
-        &self,
-        options: &Options,
-        saved: Option<&mut SavedSearches>,
-        progress: OnProgress<'_>,
-    ) -> Result<Report, Error> {
-        let fast = self
-            .fast
-            .as_ref()
-            .ok_or_else(|| Error::NotCompact(self.title.clone()))?;
-        fast(options, saved, progress)
+    /// Searches the model: see [`check`].
+    pub fn run(&self, limits: &Limits, progress: OnProgress<'_>) -> Report {
+        self.model.search(limits, progress)
     }
 
     /// Returns the model in a form for stateright's Explorer.
@@ -164,13 +111,13 @@ impl Checker {
 
 /// Erases the state and action types of a model.
 trait AnyModel: Send + Sync {
-    fn search(&self, options: &Options, progress: OnProgress<'_>) -> Report;
+    fn search(&self, limits: &Limits, progress: OnProgress<'_>) -> Report;
     fn explorer_model(&self) -> ExplorerModel;
 }
 
 impl<M: Describe> AnyModel for M {
-    fn search(&self, options: &Options, progress: OnProgress<'_>) -> Report {
-        stateright_search::check(self, options, progress)
+    fn search(&self, limits: &Limits, progress: OnProgress<'_>) -> Report {
+        check(self, limits, progress)
     }
 
     fn explorer_model(&self) -> ExplorerModel {

@@ -6,7 +6,7 @@ use serde::Serialize;
 use strum::IntoStaticStr;
 
 use crate::trace::Trace;
-use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, Options, PropertyKind, StopReason};
+use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, PropertyKind, StopReason};
 
 /// The result for one property. To combine several verdicts, take their maximum.
 #[derive(
@@ -41,6 +41,7 @@ impl Verdict {
 }
 
 /// The counters of a finished search. The arrays are indexed by action kind or by property.
+#[derive(Default)]
 pub(super) struct Counts {
     pub states: u64,
     pub depth: Option<u32>,
@@ -82,7 +83,7 @@ pub struct PropertyReport {
     pub premise_states: u64,
     /// Distinct states visited in which the property was false.
     pub violating_states: u64,
-    /// A shortest counterexample, if it was requested and no limit prevented it.
+    /// A shortest counterexample, if the property is violated.
     pub counterexample: Option<Trace>,
 }
 
@@ -100,18 +101,15 @@ pub struct Report {
     pub model: String,
     /// See [`Describe::bound`].
     pub bound: String,
-    pub engine: &'static str,
-    /// See [`Options::symmetry`].
-    pub symmetry: bool,
-    /// Distinct states visited (representatives only, with symmetry).
+    /// Distinct states visited.
     pub distinct_states: u64,
     pub transitions: u64,
     /// States on the longest of the shortest paths, the initial one included. `None` if unknown.
     pub depth: Option<u32>,
     pub stopped: Option<StopReason>,
-    /// An upper bound on the probability that two of the n states had the same fingerprint of b
-    /// bits: n² / 2ᵇ⁺¹. `None` if the search compared whole states.
-    pub collision_chance: Option<f64>,
+    /// An upper bound on the probability that two of the n states had the same 64-bit
+    /// fingerprint: n² / 2⁶⁵.
+    pub collision_chance: f64,
     pub actions: Vec<ActionCount>,
     pub properties: Vec<PropertyReport>,
 }
@@ -120,7 +118,6 @@ impl Report {
     /// `counterexample` returns the counterexample to the property with the given index.
     pub(super) fn new<M: Describe>(
         model: &M,
-        options: &Options,
         counts: &Counts,
         mut counterexample: impl FnMut(usize) -> Option<Trace>,
     ) -> Report {
@@ -141,22 +138,16 @@ impl Report {
                 },
                 premise_states: counts.premises[i],
                 violating_states: counts.violated[i],
-                counterexample: if options.counterexamples && counts.violated[i] > 0 {
-                    counterexample(i)
-                } else {
-                    None
-                },
+                counterexample: counterexample(i),
             });
         Report {
             model: model.title(),
             bound: model.bound(),
-            engine: options.engine.name(),
-            symmetry: options.symmetry,
             distinct_states: counts.states,
             transitions: counts.taken.iter().sum(),
             depth: counts.depth,
             stopped: counts.stopped,
-            collision_chance: None,
+            collision_chance: (counts.states as f64).powi(2) / 2f64.powi(65),
             actions: ActionCount::of(model, counts.taken),
             properties: properties.collect(),
         }

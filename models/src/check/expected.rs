@@ -5,8 +5,7 @@
 
 use isrlab_checker::{PropertyReport, Report, Verdict};
 
-const TABLES: [&str; 4] = [
-    include_str!("../../expected/kip-966.csv"),
+const TABLES: [&str; 3] = [
     include_str!("../../expected/replication.csv"),
     include_str!("../../expected/timestamps.csv"),
     include_str!("../../expected/lag.csv"),
@@ -92,8 +91,6 @@ fn parse_row(line: &str) -> Expectation {
 }
 
 /// Compares one property of a report with the table.
-///
-/// With symmetry fewer states are visited, so only verdicts, depth and lengths are compared.
 pub fn compare(table: &[Expectation], report: &Report, property: &PropertyReport) -> Comparison {
     let expected = table
         .iter()
@@ -125,14 +122,12 @@ pub fn compare(table: &[Expectation], report: &Report, property: &PropertyReport
         }
     }
     if report.is_complete() {
-        if !report.symmetry {
-            let actual = report.distinct_states.to_string();
-            record_if_different(
-                "distinct states",
-                expected.distinct_states.to_string(),
-                actual,
-            );
-        }
+        let actual = report.distinct_states.to_string();
+        record_if_different(
+            "distinct states",
+            expected.distinct_states.to_string(),
+            actual,
+        );
         if let Some(depth) = report.depth {
             record_if_different("depth", expected.depth.to_string(), depth.to_string());
         }

@@ -8,18 +8,17 @@ mod results;
 mod search;
 pub(crate) mod summary;
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use expected::{Comparison, Expectation, compare, table};
-use isrlab_checker::{Checker, Compact, Engine, Limits};
+use isrlab_checker::{Checker, Describe, Limits};
 use itertools::Itertools;
 pub use results::{Cell, Results, RuleResult, Sentence};
-pub use search::Event;
+pub use search::Progress;
 pub(crate) use search::Search;
 
 use crate::parameter::{Parameter, ParameterError, Values};
-use crate::script::Replay;
+use crate::replay::Replay;
 
 /// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
@@ -29,8 +28,6 @@ pub struct Check {
     pub about: &'static str,
     /// The first parameter selects the rules.
     pub parameters: &'static [Parameter],
-    /// The default engine.
-    pub(crate) engine: Engine,
     /// Sets [`Results::summary`]. It may also reword the other texts.
     pub(crate) summarize: fn(&mut Results),
     pub(crate) models: Models,
@@ -52,16 +49,10 @@ pub(crate) const ALL: &str = "all";
 #[derive(Clone, Debug, Default)]
 pub struct Request {
     pub values: Values,
-    /// `None` selects the check's default, or the fast engine with `resume`.
-    pub engine: Option<Engine>,
     /// `None` uses all cores. No result depends on it.
     pub threads: Option<usize>,
-    /// See [`isrlab_checker::Options::symmetry`].
-    pub symmetry: bool,
-    /// The timeout applies to all searches together, and the other limits to each.
+    /// The limit on states applies to each search, and the others to all together.
     pub limits: Limits,
-    /// The folder to continue searches from, and to save them to.
-    pub resume: Option<PathBuf>,
     /// The properties whose counterexamples are wanted: see [`Results::selected`].
     pub properties: Vec<String>,
     /// The properties that must hold, even if they are probes or their violation is documented.
@@ -131,29 +122,23 @@ pub enum CheckError {
     },
     #[error("--require {0} contradicts --allow {0}; give only one of them")]
     RequiredAndAllowed(String),
-    #[error("`check {0}` only runs on stateright; leave out --engine fast and --resume")]
-    OnlyStateright(&'static str),
     /// Two searches of one model disagree.
     #[error("{0}; this is a bug in isrlab")]
     Contradiction(String),
-    #[error("--resume: stateright cannot save a search; accepted is --engine fast")]
-    EngineNotResumable,
-    #[error(transparent)]
-    Search(#[from] isrlab_checker::Error),
 }
 
 impl Check {
     /// Runs the check. A search that reaches a limit is not an error: see [`isrlab_checker::Report::stopped`].
     ///
     /// # Errors
-    /// If the request is invalid, or a saved search cannot be used.
+    /// If the request is invalid, or two searches disagree.
     pub fn run(
         &self,
         request: &Request,
-        on_event: &mut dyn FnMut(Event<'_>),
+        on_progress: &mut dyn FnMut(Progress),
     ) -> Result<Results, CheckError> {
         let values = &request.values;
-        let search = &mut Search::new(request, self.engine, on_event);
+        let search = &mut Search::new(request, on_progress);
         let survey = !self
             .parameters
             .iter()
@@ -165,22 +150,12 @@ impl Check {
             ..Results::default()
         };
         match self.models {
-            Models::Derived(_)
-                if request.resume.is_some() || request.engine == Some(Engine::Fast) =>
-            {
-                return Err(CheckError::OnlyStateright(self.name));
-            }
             Models::Derived(derive_and_search) => derive_and_search(search, &mut results)?,
             Models::Listed(models) => {
                 let spaces = models(values).map_err(|error| values.restore_argument(error))?;
-                values
-                    .notes
-                    .take()
-                    .iter()
-                    .for_each(|note| (search.on_event)(Event::Note(note)));
                 let properties = spaces.iter().flat_map(|space| &space.checker.properties);
                 request.validate(properties.map(|info| info.name).unique().collect())?;
-                results.add(&spaces, search.run(&spaces)?);
+                results.add(&spaces, search.run(&spaces));
                 results.sentences = summary::sentences(&results);
             }
         }
@@ -205,8 +180,8 @@ pub(crate) struct StateSpace {
 }
 
 impl StateSpace {
-    pub(crate) fn new(rule: &str, model: impl Compact + Replay) -> Self {
-        let (checker, replay) = (Arc::new(Checker::compact(model.clone())), Arc::new(model));
+    pub(crate) fn new(rule: &str, model: impl Describe + Replay) -> Self {
+        let (checker, replay) = (Arc::new(Checker::described(model.clone())), Arc::new(model));
         Self {
             checker,
             rule: rule.to_owned(),

@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use super::expected::{Comparison, compare, table};
 use super::{Request, StateSpace};
-use crate::script::ReplayError;
+use crate::replay::ReplayError;
 
 /// The output of [`Check::run`](super::Check::run). It contains nothing that depends on the clock.
 #[derive(Default, Serialize)]

@@ -5,188 +5,146 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::time::{Duration, Instant};
 
-use isrlab_checker::{
-    Engine, Options, Progress, Report, SaveEvent, SavedSearches, StopReason, default_memory_limit,
-};
+use isrlab_checker::{Limits, Report, StopReason, free_memory, release_memory};
 
-use super::{CheckError, Request, StateSpace};
+use super::{Request, StateSpace};
 
-/// A progress report of a running check. `search` names one search, or several that run in parallel.
-#[derive(Debug)]
-pub enum Event<'a> {
-    /// Sent many times a second.
-    Progress {
-        search: &'a str,
-        progress: &'a Progress,
-    },
-    Finished {
-        search: &'a str,
-        states: u64,
-        stopped: Option<StopReason>,
-    },
-    /// A warning about how the parameters were applied.
-    Note(&'a str),
-    /// A report about the saved searches of [`Request::resume`].
-    Save(SaveEvent),
+/// The free bytes that each parallel search needs. Its threads reserve address space for their heaps.
+const MEMORY_PER_SEARCH: u64 = 512 << 20;
+
+/// The counters of a running check. They are reported many times a second.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress {
+    /// The number of `searches` that have ended. Only the last report counts all of them.
+    pub finished: usize,
+    pub searches: usize,
+    /// Distinct states, summed over the searches.
+    pub states: u64,
+    pub elapsed: Duration,
 }
 
 /// Runs the searches of one request. They share one timeout, counted from `started`.
 pub(crate) struct Search<'a> {
     pub request: &'a Request,
-    pub on_event: &'a mut dyn FnMut(Event<'_>),
-    options: Options,
+    on_progress: &'a mut dyn FnMut(Progress),
     started: Instant,
 }
 
 impl<'a> Search<'a> {
-    pub fn new(
-        request: &'a Request,
-        default_engine: Engine,
-        on_event: &'a mut dyn FnMut(Event<'_>),
-    ) -> Self {
-        let mut limits = request.limits.clone();
-        limits.max_memory.get_or_insert_with(default_memory_limit);
-        let options = Options {
-            engine: request.engine.unwrap_or(if request.resume.is_some() {
-                Engine::Fast
-            } else {
-                default_engine
-            }),
-            threads: request
-                .threads
-                .unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from)),
-            symmetry: request.symmetry,
-            counterexamples: true,
-            limits,
-        };
+    pub fn new(request: &'a Request, on_progress: &'a mut dyn FnMut(Progress)) -> Self {
         Search {
             request,
-            on_event,
-            options,
+            on_progress,
             started: Instant::now(),
         }
     }
 
-    /// Returns the options of a search that starts now.
-    fn options(&self) -> Options {
-        with_remaining_timeout(&self.options, self.started)
-    }
-
-    /// Searches each model. The fast engine searches one model at a time with all threads.
-    /// stateright searches several models in parallel, with one thread each.
-    pub fn run(&mut self, spaces: &[StateSpace]) -> Result<Vec<Report>, CheckError> {
-        if self.options.engine == Engine::Stateright {
-            if self.request.resume.is_some() {
-                return Err(CheckError::EngineNotResumable);
-            }
-            let search = |space: &StateSpace, options: &Options, states: &AtomicU64| {
-                let report = space.checker.run(options, &mut |progress| {
-                    states.store(progress.states, Relaxed)
-                })?;
-                states.store(report.distinct_states, Relaxed);
-                Ok(report)
-            };
-            return self.in_parallel(spaces, search).into_iter().collect();
-        }
-        let mut saved = self
-            .request
-            .resume
-            .as_deref()
-            .map(SavedSearches::open)
-            .transpose()?;
-        let mut reports = Vec::new();
-        for (number, space) in (1..).zip(spaces) {
-            let condition = space
-                .condition
-                .map_or(String::new(), |condition| format!(", {condition}"));
-            let search = &format!("{}{condition} ({number} of {})", space.rule, spaces.len());
-            let report =
-                space
-                    .checker
-                    .run_fast(&self.options(), saved.as_mut(), &mut |progress| {
-                        (self.on_event)(Event::Progress { search, progress });
-                    })?;
-            (self.on_event)(Event::Finished {
-                search,
-                states: report.distinct_states,
-                stopped: report.stopped,
-            });
-            for event in saved.iter_mut().flat_map(|saved| saved.events.drain(..)) {
-                (self.on_event)(Event::Save(event));
-            }
-            reports.push(report);
-        }
-        Ok(reports)
+    /// Searches the models in parallel, with one thread each.
+    pub fn run(&mut self, spaces: &[StateSpace]) -> Vec<Report> {
+        let search = |space: &StateSpace, limits: &Limits, states: &AtomicU64| {
+            space
+                .checker
+                .run(limits, &mut |visited| states.store(visited, Relaxed))
+        };
+        self.in_parallel(spaces, search, |report| Some(report))
     }
 
     /// Calls `search` for each item on one of several threads, and returns the results in the order of the items.
     /// `search` reports progress by storing its number of visited states in the `AtomicU64`.
+    ///
+    /// Parallel searches share the memory. So those that run out of it are repeated, one at a time.
     pub fn in_parallel<T: Sync, R: Send + Sync>(
         &mut self,
         items: &[T],
-        search: impl Fn(&T, &Options, &AtomicU64) -> R + Sync,
+        search: impl Fn(&T, &Limits, &AtomicU64) -> R + Sync,
+        report: fn(&R) -> Option<&Report>,
     ) -> Vec<R> {
-        let slots: Vec<(AtomicU64, OnceLock<R>)> =
-            items.iter().map(|_| Default::default()).collect();
-        let (next, started) = (AtomicUsize::new(0), self.started);
-        let options = Options {
-            threads: 1,
-            ..self.options.clone()
+        let is_out_of_memory =
+            |result: &R| report(result).is_some_and(|it| it.stopped == Some(StopReason::Memory));
+        let (limits, started) = (&self.request.limits, self.started);
+        let search = |index: usize, states: &AtomicU64| {
+            let timeout = limits
+                .timeout
+                .map(|total| total.saturating_sub(started.elapsed()));
+            let result = search(
+                &items[index],
+                &Limits {
+                    timeout,
+                    ..limits.clone()
+                },
+                states,
+            );
+            release_memory();
+            result
         };
+        let threads = self.threads().min(items.len());
+        let mut indices = Vec::from_iter(0..items.len());
+        let mut results = self.on_threads(threads, &indices, &search);
+        indices.retain(|&index| is_out_of_memory(&results[index]));
+        if threads > 1 && !indices.is_empty() {
+            let states = |result: &R| report(result).map_or(u64::MAX, |it| it.distinct_states);
+            for (&index, repeated) in indices.iter().zip(self.on_threads(1, &indices, &search)) {
+                // The timeout can stop the second attempt before the violations of the first.
+                if states(&repeated) >= states(&results[index]) {
+                    results[index] = repeated;
+                }
+            }
+        }
+        results
+    }
+
+    fn threads(&self) -> usize {
+        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+        let fitting = free_memory().map_or(usize::MAX, |free| (free / MEMORY_PER_SEARCH) as usize);
+        self.request
+            .threads
+            .unwrap_or_else(cores)
+            .min(fitting)
+            .max(1)
+    }
+
+    /// Calls `search` with each of `indices`, and reports progress until all calls have returned.
+    fn on_threads<R: Send + Sync>(
+        &mut self,
+        threads: usize,
+        indices: &[usize],
+        search: &(dyn Fn(usize, &AtomicU64) -> R + Sync),
+    ) -> Vec<R> {
+        let slots = Vec::from_iter(
+            indices
+                .iter()
+                .map(|&index| (index, AtomicU64::new(0), OnceLock::new())),
+        );
+        let next = AtomicUsize::new(0);
         let work = || {
-            let indices = std::iter::repeat_with(|| next.fetch_add(1, Relaxed));
-            for index in indices.take_while(|&index| index < items.len()) {
-                let (states, result) = &slots[index];
-                result.get_or_init(|| {
-                    search(
-                        &items[index],
-                        &with_remaining_timeout(&options, started),
-                        states,
-                    )
-                });
+            while let Some((index, states, result)) = slots.get(next.fetch_add(1, Relaxed)) {
+                result.get_or_init(|| search(*index, states));
             }
         };
-        let total_states = || slots.iter().map(|(states, _)| states.load(Relaxed)).sum();
+        let started = Instant::now();
+        let progress = || Progress {
+            finished: slots.iter().filter_map(|(.., result)| result.get()).count(),
+            searches: slots.len(),
+            states: slots
+                .iter()
+                .map(|(_, states, _)| states.load(Relaxed))
+                .sum(),
+            elapsed: started.elapsed(),
+        };
         std::thread::scope(|scope| {
-            let workers: Vec<_> = (0..self.options.threads)
-                .map(|_| scope.spawn(work))
-                .collect();
+            let workers = Vec::from_iter((0..threads).map(|_| scope.spawn(work)));
             while workers.iter().any(|worker| !worker.is_finished()) {
                 std::thread::sleep(Duration::from_millis(10));
-                let done = slots
-                    .iter()
-                    .filter(|(_, result)| result.get().is_some())
-                    .count();
-                let progress = &Progress {
-                    states: total_states(),
-                    elapsed: started.elapsed(),
-                    ..Progress::default()
-                };
-                (self.on_event)(Event::Progress {
-                    search: &format!("{done} of {} searches", items.len()),
-                    progress,
-                });
+                let progress = progress();
+                if progress.finished < progress.searches {
+                    (self.on_progress)(progress);
+                }
             }
         });
-        let search = &format!("{0} of {0} searches", items.len());
-        (self.on_event)(Event::Finished {
-            search,
-            states: total_states(),
-            stopped: None,
-        });
+        (self.on_progress)(progress());
         slots
             .into_iter()
-            .filter_map(|(_, result)| result.into_inner())
+            .filter_map(|(.., result)| result.into_inner())
             .collect()
     }
-}
-
-/// Reduces the timeout by the time since `started`.
-fn with_remaining_timeout(options: &Options, started: Instant) -> Options {
-    let mut options = options.clone();
-    options.limits.timeout = options
-        .limits
-        .timeout
-        .map(|total| total.saturating_sub(started.elapsed()));
-    options
 }

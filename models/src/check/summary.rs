@@ -6,11 +6,13 @@ use isrlab_checker::{PropertyKind, Verdict};
 use itertools::Itertools;
 
 use super::results::{Cell, Results, RuleResult, Sentence};
-use crate::lag_summary::MONOTONE;
 use crate::text::capitalize;
 
 /// The circumstances of a model without faults.
 pub(crate) const NO_FAULTS: &str = "without faults";
+
+/// The name of the property that a summary lists first.
+pub(crate) const MONOTONE: &str = "monotone";
 
 /// Joins items as in `a, b or c`.
 pub(crate) fn listed(items: &[impl Borrow<str>], conjunction: &str) -> String {
@@ -75,7 +77,7 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
     };
     let cells = results.matrix.iter().unique_by(|cell| cell.property);
     cells
-        .sorted_by_key(|cell| cell.property != MONOTONE.name)
+        .sorted_by_key(|cell| cell.property != MONOTONE)
         .map(sentence)
         .collect()
 }

@@ -4,9 +4,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use isrlab_checker::{
-    Checker, Describe, Engine, Limits, Options, Report, StopReason, resident_memory,
-};
+use isrlab_checker::{Describe, Limits, Report, StopReason, check};
 
 /// The number of steps between two checks of the time and memory limits.
 const POLL_EVERY: usize = 4_096;
@@ -33,7 +31,7 @@ impl<'a> Budget<'a> {
         if !step.is_multiple_of(POLL_EVERY) {
             return Ok(());
         }
-        (self.limits.reached(self.started, resident_memory)).map_or(Ok(()), Err)
+        self.limits.reached(self.started).map_or(Ok(()), Err)
     }
 
     /// As [`Budget::poll`], for a loop that has found this many `states`.
@@ -49,17 +47,11 @@ impl<'a> Budget<'a> {
     pub fn search(&self, model: &impl Describe) -> Report {
         let timeout =
             (self.limits.timeout).map(|total| total.saturating_sub(self.started.elapsed()));
-        let options = Options {
-            engine: Engine::Stateright,
-            limits: Limits {
-                timeout,
-                ..self.limits.clone()
-            },
-            ..Options::default()
+        let limits = Limits {
+            timeout,
+            ..self.limits.clone()
         };
-        let report =
-            Checker::described(model.clone()).run(&options, &mut |it| self.report(it.states));
-        report.expect("only the fast engine can fail")
+        check(model, &limits, &mut |states| self.report(states))
     }
 
     fn report(&self, states: u64) {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use isrlab_checker::{Checker, Engine, PropertyReport, Report, StopReason, Verdict};
+use isrlab_checker::{Checker, PropertyReport, Report, StopReason, Verdict};
 use isrlab_sim::protocol::IsrCriterion;
 use itertools::Itertools;
 
@@ -111,7 +111,6 @@ pub static CHECK: Check = Check {
         ),
     ],
     models: Models::Derived(search_all),
-    engine: Engine::Stateright,
     summarize: summary::summarize,
 };
 
@@ -159,28 +158,32 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
             it.start == Start::Election,
         )
     });
-    let mut searches = search.in_parallel(&order, |&(index, setting), options, states| {
-        let measures = match Measure::own(setting) {
-            Some(own) => vec![own],
-            // This setting was only added to test safety.
-            None if setting.reads.is_some() && !has_reads => {
-                vec![Measure::HasCommitted, Measure::G1]
+    let mut searches = search.in_parallel(
+        &order,
+        |&(index, setting), limits, states| {
+            let measures = match Measure::own(setting) {
+                Some(own) => vec![own],
+                // This setting was only added to test safety.
+                None if setting.reads.is_some() && !has_reads => {
+                    vec![Measure::HasCommitted, Measure::G1]
+                }
+                None => Vec::from_iter(
+                    Measure::ALL
+                        .into_iter()
+                        .filter(|it| measures.contains(it) && it.applies(setting)),
+                ),
+            };
+            let mut limits = limits.clone();
+            if let Some(timeout) = setting.custom.and(own_timeout) {
+                limits.timeout = Some(timeout.saturating_sub(started.elapsed()));
             }
-            None => Vec::from_iter(
-                Measure::ALL
-                    .into_iter()
-                    .filter(|it| measures.contains(it) && it.applies(setting)),
-            ),
-        };
-        let mut limits = options.limits.clone();
-        if let Some(timeout) = setting.custom.and(own_timeout) {
-            limits.timeout = Some(timeout.saturating_sub(started.elapsed()));
-        }
-        (
-            index,
-            analyse(setting, &measures, &Budget::new(&limits, Some(states))),
-        )
-    });
+            (
+                index,
+                analyse(setting, &measures, &Budget::new(&limits, Some(states))),
+            )
+        },
+        |(_, searched)| searched.as_ref().ok().map(|(report, _)| report),
+    );
     searches.sort_by_key(|(index, _)| *index);
     let mut findings = Vec::new();
     for (setting, (_, searched)) in settings.iter().zip(searches) {
@@ -244,7 +247,6 @@ fn analyse(
         Err(reason) => {
             let report = Report {
                 stopped: Some(reason),
-                engine: Engine::Stateright.name(),
                 ..Report::default()
             };
             return Ok((report, measures.iter().copied().map(unknown).collect()));

@@ -18,7 +18,7 @@ use super::setting::{Setting, Start};
 use super::state::UNKNOWN;
 use super::step::Action;
 use super::witness::{Witness, describe_action};
-use crate::script::{ReplayError, timed_step};
+use crate::replay::{ReplayError, timed_step};
 
 /// Returns the scenario of a witness, as TOML.
 ///

@@ -16,7 +16,6 @@
 //! # Ok::<(), isrlab_models::parameter::ParameterError>(())
 //! ```
 
-use isrlab_checker::Engine;
 use itertools::Itertools;
 
 use crate::check::summary::{NO_FAULTS, listed};
@@ -132,7 +131,6 @@ pub static CHECK: Check = Check {
         }
         Ok(models)
     }),
-    engine: Engine::Stateright,
     summarize,
 };
 

@@ -1,10 +1,9 @@
-//! The state and its packed form. Sets of offsets are bit sets.
+//! The state of the model. Sets of offsets are bit sets.
 //!
 //! The *task* is MirrorMaker's source task. The *rule* calculates the reported lag from the
 //! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
 //! request for that end offset.
 
-use isrlab_checker::Fields;
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
 
@@ -174,47 +173,4 @@ impl MirrorState {
         self.reported_code = state.reported.map_or(0, |lag| (lag + REPORT_ZERO) as u8);
         result
     }
-
-    pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
-        fields.number(&mut self.end, 3);
-        fields.number(&mut self.records, 4);
-        fields.number(&mut self.in_target, 4);
-        fields.flag(&mut self.quiet);
-        fields.number(&mut self.recreated, 1);
-        fields.number(&mut self.restarts, 2);
-        fields.number(&mut self.position, 3);
-        fields.number(&mut self.in_flight, 4);
-        fields.number(&mut self.acknowledged, 4);
-        fields.optional(&mut self.committable, 3);
-        fields.optional(&mut self.stored, 3);
-        visit_response(&mut self.poll, fields);
-        fields.number(&mut self.since_poll, 3);
-        visit_response(&mut self.sample, fields);
-        fields.number(&mut self.since_sample, 3);
-        fields.optional(&mut self.leo, 3);
-        fields.number(&mut self.leo_age, 3);
-        fields.number(&mut self.seen_end, 3);
-        fields.flag(&mut self.seen_in_quiet);
-        fields.flag(&mut self.seen_this_topic);
-        fields.optional(&mut self.lro, 3);
-        fields.number(&mut self.lro_age, 3);
-        fields.number(&mut self.reported_code, 4);
-        fields.number(&mut self.quiet_code, 4);
-        fields.number(&mut self.quiet_backlog, 3);
-        fields.flag(&mut self.rose);
-        fields.flag(&mut self.rose_alone);
-        fields.flag(&mut self.lro_went_back);
-        fields.number(&mut self.responses_since_done, 2);
-    }
-}
-
-fn visit_response(response: &mut Option<Response>, fields: &mut Fields) {
-    const NO_RESPONSE: u8 = 7;
-    let Response { mut end, mut age } = response.unwrap_or(Response {
-        end: NO_RESPONSE,
-        age: 0,
-    });
-    fields.number(&mut end, 3);
-    fields.number(&mut age, 2);
-    *response = (end != NO_RESPONSE).then_some(Response { end, age });
 }

@@ -4,8 +4,8 @@
 //! The *history* is the optional set of records that a true leader ever committed.
 
 use isrlab_checker::trace::{PathStep, Value, Variable};
-use isrlab_checker::{Describe, PropertyInfo, PropertyResults, Word};
-use stateright::Model;
+use isrlab_checker::{Describe, PropertyInfo, PropertyResults, variant_names};
+use strum::IntoDiscriminant;
 
 use super::action::Action;
 use super::constants::Constants;
@@ -14,7 +14,6 @@ use super::properties::{self, PROPERTIES, STRONG_ISR, WEAK_ISR};
 use super::variant::TruncateWhen;
 use super::view::View;
 use crate::bit_set::indexes;
-use crate::macros::action_kinds_from_variants;
 use crate::text::capitalize;
 
 fn replica_name(replica: impl Into<usize>) -> String {
@@ -70,16 +69,22 @@ fn leader_name(view: &View<'_>, leader: u8) -> String {
     }
 }
 
-impl<W: Word> Describe for Replication<W> {
+impl Describe for Replication {
     fn property_info(&self) -> Vec<PropertyInfo> {
         PROPERTIES[..if self.has_history() { 4 } else { 3 }].to_vec()
     }
 
-    fn evaluate(&self, state: &State<W>) -> PropertyResults {
+    fn evaluate(&self, state: &State) -> PropertyResults {
         properties::evaluate(&self.view(*state))
     }
 
-    action_kinds_from_variants!();
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<Action>()
+    }
+
+    fn action_kind(&self, (action, _): &Self::Action) -> usize {
+        action.discriminant() as usize
+    }
 
     fn has_kind(&self, kind: &str) -> bool {
         match kind {
@@ -89,10 +94,6 @@ impl<W: Word> Describe for Replication<W> {
             "checkpoint" | "crash" => self.constants.crashes > 0,
             _ => true,
         }
-    }
-
-    fn canonical(&self, state: &State<W>) -> State<W> {
-        self.renamings(*state).min().unwrap_or(*state)
     }
 
     fn title(&self) -> String {
@@ -122,7 +123,7 @@ impl<W: Word> Describe for Replication<W> {
         )
     }
 
-    fn message(&self, action: &Action) -> Option<(usize, usize)> {
+    fn message(&self, (action, _): &Self::Action) -> Option<(usize, usize)> {
         const PRODUCER: usize = 0;
         const CONTROLLER: usize = 1;
         let column = |replica: u8| 2 + usize::from(replica);
@@ -155,10 +156,7 @@ impl<W: Word> Describe for Replication<W> {
             .collect()
     }
 
-    fn action_label(&self, &from: &State<W>, &action: &Action) -> String {
-        let outcome = self
-            .next_state(&from, action)
-            .expect("the action is enabled");
+    fn action_label(&self, &from: &State, &(action, outcome): &Self::Action) -> String {
         let (before, after) = (self.view(from), self.view(outcome));
         let latest = || request_text(&after, after.requests().len() - 1);
         let new_isr = isr_value(after.quorum_isr);
@@ -250,7 +248,7 @@ impl<W: Word> Describe for Replication<W> {
         }
     }
 
-    fn variables(&self, &state: &State<W>) -> Vec<Variable> {
+    fn variables(&self, &state: &State) -> Vec<Variable> {
         let view = self.view(state);
         let requests = (0..view.requests().len()).map(|epoch| request_text(&view, epoch));
         let mut variables = vec![
@@ -288,7 +286,7 @@ impl<W: Word> Describe for Replication<W> {
         variables
     }
 
-    fn conclusion(&self, property: usize, path: &[PathStep<State<W>, Action>]) -> Vec<String> {
+    fn conclusion(&self, property: usize, path: &[PathStep<State, Self::Action>]) -> Vec<String> {
         let views: Vec<_> = path.iter().map(|step| self.view(step.state)).collect();
         let conclusion = match PROPERTIES[property].name {
             name @ (WEAK_ISR | STRONG_ISR) => explain_missing_record(&views, name == WEAK_ISR),

@@ -8,8 +8,6 @@
 
 use std::array;
 
-use isrlab_checker::Word;
-
 use super::constants::Constants;
 
 /// A range of bits in a packed state.
@@ -22,18 +20,18 @@ pub(super) struct Field {
 
 impl Field {
     #[inline]
-    pub fn get<W: Word>(self, word: W) -> u32 {
-        word.field(self.shift, self.mask)
+    pub fn get(self, word: u128) -> u32 {
+        (word >> self.shift) as u32 & self.mask
     }
 
     #[inline]
-    pub fn set<W: Word>(self, word: W, value: u32) -> W {
+    pub fn set(self, word: u128, value: u32) -> u128 {
         debug_assert!(
             value <= self.mask,
             "{value} does not fit in {:b}",
             self.mask
         );
-        word.with_field(self.shift, self.mask, value)
+        word & !(u128::from(self.mask) << self.shift) | u128::from(value) << self.shift
     }
 }
 

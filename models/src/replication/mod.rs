@@ -11,24 +11,16 @@
 //! - A *presumed leader* is a replica whose latest request made it leader. There can be several.
 //! - The *true leader* is the presumed leader in the quorum's epoch.
 
-use isrlab_checker::Engine;
-use strum::VariantArray;
-
-use crate::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
 use crate::check::{Check, Models, StateSpace, summary};
 use crate::parameter::{Parameter, ParameterError, Values};
 
 mod action;
-#[cfg(test)]
-mod conformance;
 mod constants;
 mod describe;
 mod layout;
 mod model;
 mod properties;
-mod scenario;
 mod steps;
-mod symmetry;
 mod variant;
 mod view;
 
@@ -38,25 +30,18 @@ pub use model::{Replication, State};
 pub use properties::{STRONG_ISR, WEAK_ISR};
 pub use variant::{Fencing, Rules, TruncateWhen, Variant};
 
+impl crate::Replay for Replication {}
+
 pub static CHECK: Check = Check {
     name: "replication",
-    about: "Data safety in five generations of log truncation, and with pending ISR changes (KIP-497)",
+    about: "Data safety in five generations of log truncation, after Kafka's TLA+ specification",
     parameters: &[
         Parameter::names(
             "rule",
-            || {
-                let replication = Variant::ALL.into_iter().map(Variant::name);
-                replication
-                    .chain(AsyncIsrVariant::VARIANTS.iter().map(Into::into))
-                    .collect()
-            },
+            || Variant::ALL.map(Variant::name).to_vec(),
             "Check only this rule; repeatable",
         ),
-        Parameter::number(
-            "replicas",
-            3,
-            "Number of replicas (1 to 8; 1 to 4 for kip-497)",
-        ),
+        Parameter::number("replicas", 3, "Number of replicas (1 to 8)"),
         Parameter::number("log-size", 2, "Maximum records in a log (1 to 8)"),
         Parameter::number("records", 2, "Maximum records written in total (0 to 14)"),
         Parameter::number(
@@ -67,37 +52,16 @@ pub static CHECK: Check = Check {
         Parameter::number(
             "crashes",
             0,
-            "How often a replica may crash and restart from its checkpoint (0 to 7; not kip-497)",
-        ),
-        Parameter::number("max-offset", 3, "kip-497: highest log end offset (0 to 7)"),
-        Parameter::number(
-            "max-version",
-            3,
-            "kip-497: highest version of the ISR (0 to 6)",
+            "How often a replica may crash and restart from its checkpoint (0 to 7)",
         ),
     ],
     models: Models::Listed(models),
-    engine: Engine::Fast,
     summarize: summary::guarantees,
 };
 
 fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
-    let [
-        replicas,
-        log_size,
-        max_records,
-        max_leader_epoch,
-        max_offset,
-        max_version,
-    ] = [
-        "replicas",
-        "log-size",
-        "records",
-        "max-leader-epoch",
-        "max-offset",
-        "max-version",
-    ]
-    .map(|name| values.number(name));
+    let [replicas, log_size, max_records, max_leader_epoch] =
+        ["replicas", "log-size", "records", "max-leader-epoch"].map(|name| values.number(name));
     let constants = Constants {
         crashes: values.number("crashes"),
         ..Constants::new(replicas, log_size, max_records, max_leader_epoch)
@@ -106,25 +70,8 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     for variant in values.chosen("rule", &Variant::ALL, Variant::name) {
         // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
         for history in [false, true] {
-            let space = match Replication::<u64>::new(variant, constants, history) {
-                Ok(narrow) => StateSpace::new(variant.name(), narrow),
-                Err(_) => StateSpace::new(
-                    variant.name(),
-                    Replication::<u128>::new(variant, constants, history)?,
-                ),
-            };
-            models.push(space);
-        }
-    }
-    let constants = AsyncIsrConstants::new(replicas, max_offset, max_version);
-    for variant in values.chosen("rule", AsyncIsrVariant::VARIANTS, Into::into) {
-        match AsyncIsr::new(variant, constants) {
-            Ok(model) => models.push(StateSpace::new(variant.into(), model)),
-            // The KIP-497 model accepts smaller bounds than the others.
-            Err(error) if values.names("rule").is_empty() => {
-                values.note(format!("{} is left out: {error}", <&str>::from(variant)));
-            }
-            Err(error) => return Err(error),
+            let model = Replication::new(variant, constants, history)?;
+            models.push(StateSpace::new(variant.name(), model));
         }
     }
     Ok(models)

@@ -3,47 +3,35 @@
 //! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
 //! The *history* is the optional set of records that a true leader ever committed.
 
-use std::marker::PhantomData;
-
-use isrlab_checker::{
-    Compact, Describe, Evaluator, Fields, Indexed, PropertyResults, Word, indexed_properties,
-};
+use isrlab_checker::{Describe, Indexed, indexed_properties};
 use stateright::{Model, Property};
 
 use super::action::Action;
 use super::constants::Constants;
 use super::layout::Layout;
-use super::properties;
 use super::variant::{Rules, Variant};
 use super::view::View;
-use crate::bit_set::permutations;
-use crate::macros::actions_from_steps;
 use crate::parameter::ParameterError;
 
 /// A packed state. Only the model that created it can read it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct State<W>(pub(super) W);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct State(pub(super) u128);
 
 /// The replication model of one variant within one bound.
-///
-/// `W` is the integer type of a packed state: `u64` if it fits, else `u128`.
 #[derive(Clone, Debug)]
-pub struct Replication<W> {
+pub struct Replication {
     pub(super) name: String,
     pub(super) rules: Rules,
     pub(super) constants: Constants,
     pub(super) layout: Layout,
-    /// Every order of the replica indexes, for symmetry reduction.
-    pub(super) permutations: Vec<Vec<u8>>,
-    word: PhantomData<W>,
 }
 
-impl<W: Word> Replication<W> {
+impl Replication {
     /// With `history`, a state also tracks which records a true leader ever committed. `committed-is-forever` needs
     /// that, and it enlarges the state space.
     ///
     /// # Errors
-    /// If a constant is out of range, or a state does not fit into `W`.
+    /// If a constant is out of range, or a state does not fit into 127 bits.
     pub fn new(
         variant: Variant,
         constants: Constants,
@@ -65,11 +53,11 @@ impl<W: Word> Replication<W> {
     ) -> Result<Self, ParameterError> {
         constants.validate()?;
         let layout = Layout::new(constants, history);
-        // One bit stays free, because a word of all ones marks an empty slot in the search's table.
-        if layout.bits >= W::BITS {
+        // One bit stays free, because a field without bits can start at the end of the state.
+        if layout.bits >= u128::BITS {
             return Err(ParameterError::StateTooLarge {
                 bits: layout.bits,
-                max: W::BITS - 1,
+                max: u128::BITS - 1,
             });
         }
         Ok(Self {
@@ -77,8 +65,6 @@ impl<W: Word> Replication<W> {
             rules,
             constants,
             layout,
-            permutations: permutations(constants.replicas as usize),
-            word: PhantomData,
         })
     }
 
@@ -86,58 +72,41 @@ impl<W: Word> Replication<W> {
         self.layout.committed.mask != 0
     }
 
-    /// Calls `visit` with each enabled action and its next state.
-    fn for_each_step(&self, state: &State<W>, visit: &mut dyn FnMut(Action, State<W>)) {
-        self.steps(*state, &self.view(*state), visit);
-    }
-
     #[inline]
-    pub(super) fn view(&self, state: State<W>) -> View<'_> {
+    pub(super) fn view(&self, state: State) -> View<'_> {
         View::new(&self.layout, self.constants, state.0)
     }
 }
 
-impl<W: Word> Model for Replication<W> {
-    type State = State<W>;
-    type Action = Action;
+impl Model for Replication {
+    type State = State;
+    /// An action with its next state, because one pass computes both.
+    type Action = (Action, State);
 
     /// There is no epoch and no leader yet, and all replicas are in the quorum's ISR.
-    fn init_states(&self) -> Vec<State<W>> {
+    fn init_states(&self) -> Vec<State> {
         let everyone = (1 << self.constants.replicas) - 1;
-        vec![State(self.layout.quorum_isr.set(W::default(), everyone))]
+        vec![State(self.layout.quorum_isr.set(0, everyone))]
     }
 
-    actions_from_steps!();
+    fn actions(&self, &state: &State, actions: &mut Vec<Self::Action>) {
+        self.steps(state, &self.view(state), |action, next| {
+            actions.push((action, next))
+        });
+    }
+
+    fn next_state(&self, _: &State, (_, next): Self::Action) -> Option<State> {
+        Some(next)
+    }
 
     fn properties(&self) -> Vec<Property<Self>> {
         indexed_properties(self)
     }
 }
 
-impl<W: Word> Indexed for Replication<W> {
-    fn condition(&self, index: usize, state: &State<W>) -> bool {
+impl Indexed for Replication {
+    fn condition(&self, index: usize, state: &State) -> bool {
         self.evaluate(state).condition(index)
-    }
-}
-
-impl<W: Word> Compact for Replication<W> {
-    type Word = W;
-
-    #[inline]
-    fn expand(
-        &self,
-        _: &Evaluator<Self>,
-        state: &State<W>,
-        visit: impl FnMut(Action, State<W>),
-    ) -> PropertyResults {
-        let view = self.view(*state);
-        self.steps(*state, &view, visit);
-        properties::evaluate(&view)
-    }
-
-    #[inline]
-    fn visit_fields(&self, state: &mut State<W>, fields: &mut Fields<W>) {
-        fields.word(&mut state.0);
     }
 }
 
@@ -147,17 +116,18 @@ mod tests {
 
     use super::*;
 
-    fn reachable(model: &Replication<u64>) -> Vec<State<u64>> {
+    fn reachable(model: &Replication) -> Vec<State> {
         let mut states = model.init_states();
         let mut seen: HashSet<_> = states.iter().copied().collect();
         let mut next = 0;
         while next < states.len() {
             let state = states[next];
-            model.for_each_step(&state, &mut |_, state| {
-                if seen.insert(state) {
-                    states.push(state);
-                }
-            });
+            states.extend(
+                model
+                    .next_states(&state)
+                    .into_iter()
+                    .filter(|&it| seen.insert(it)),
+            );
             next += 1;
         }
         states
@@ -166,8 +136,7 @@ mod tests {
     #[test]
     fn logs_have_no_holes_and_each_record_has_one_offset() {
         for variant in Variant::ALL {
-            let model =
-                Replication::<u64>::new(variant, Constants::new(2, 2, 2, 2), true).expect("fits");
+            let model = Replication::new(variant, Constants::new(2, 2, 2, 2), true).expect("fits");
             let states = reachable(&model);
             assert!(states.len() > 7000);
             for state in states {
@@ -196,7 +165,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_constant_and_the_accepted_range() {
-        let model = |constants| Replication::<u128>::new(Variant::Kip320, constants, true);
+        let model = |constants| Replication::new(Variant::Kip320, constants, true);
         let text = |constants| model(constants).expect_err("invalid").to_string();
         assert_eq!(
             text(Constants::new(0, 2, 2, 2)),
@@ -208,22 +177,5 @@ mod tests {
         );
         assert!(text(Constants::new(8, 8, 14, 14)).contains("bits"));
         assert!(model(Constants::new(3, 3, 3, 3)).is_ok());
-    }
-
-    #[test]
-    fn renamed_states_have_one_representative_and_the_same_results() {
-        let constants = Constants {
-            crashes: 1,
-            ..Constants::new(3, 1, 1, 1)
-        };
-        let model = Replication::<u64>::new(Variant::TruncateToHw, constants, true).expect("fits");
-        for state in reachable(&model) {
-            let canonical = model.canonical(&state);
-            assert_eq!(model.canonical(&canonical), canonical);
-            for renamed in model.renamings(state) {
-                assert_eq!(model.canonical(&renamed), canonical);
-                assert_eq!(model.evaluate(&renamed), model.evaluate(&state));
-            }
-        }
     }
 }

@@ -3,7 +3,6 @@
 //! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
 //! The *history* is the optional set of records that a true leader ever committed.
 
-use isrlab_checker::Word;
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::log::NO_EPOCH;
 use isrlab_sim::protocol::truncation::{EpochLog, divergence, truncation_offset};
@@ -14,14 +13,14 @@ use super::variant::TruncateWhen;
 use super::view::View;
 use crate::bit_set::indexes;
 
-impl<W: Word> Replication<W> {
+impl Replication {
     /// Calls `visit` with each enabled action and its next state, in a fixed order. `view` is the unpacked `state`.
     #[inline]
     pub(super) fn steps(
         &self,
-        state: State<W>,
+        state: State,
         view: &View<'_>,
-        mut visit: impl FnMut(Action, State<W>),
+        mut visit: impl FnMut(Action, State),
     ) {
         let mut visit = |action, word| {
             visit(
@@ -46,7 +45,7 @@ impl<W: Word> Replication<W> {
 
     /// A crash keeps the log. The replica forgets its role, and its high watermark falls back to its checkpoint.
     #[inline(never)]
-    fn crash_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
+    fn crash_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
         let crashes = self.layout.crashes;
         for (replica, (replica_view, fields)) in
             (0..).zip(view.replicas().iter().zip(&self.layout.replicas))
@@ -72,7 +71,7 @@ impl<W: Word> Replication<W> {
 
     /// Adds the records below the true leader's high watermark to the history.
     #[inline(never)]
-    fn record_committed(&self, word: W) -> W {
+    fn record_committed(&self, word: u128) -> u128 {
         let view = self.view(State(word));
         let Some(leader) = view.true_leader() else {
             return word;
@@ -83,7 +82,7 @@ impl<W: Word> Replication<W> {
 
     /// Starts the next epoch: the controller updates the quorum and sends a request. `leader` is an index plus 1, or 0.
     #[inline]
-    fn decide(&self, word: W, view: &View<'_>, leader: u32, isr: u32) -> W {
+    fn decide(&self, word: u128, view: &View<'_>, leader: u32, isr: u32) -> u128 {
         let layout = &self.layout;
         let request = &layout.requests[view.quorum_epoch as usize];
         let word = layout.quorum_epoch.set(word, view.quorum_epoch + 1);
@@ -92,7 +91,7 @@ impl<W: Word> Replication<W> {
     }
 
     #[inline]
-    fn controller_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
+    fn controller_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
         if view.quorum_epoch > self.constants.max_leader_epoch {
             return;
         }
@@ -127,7 +126,7 @@ impl<W: Word> Replication<W> {
 
     /// A replica can receive any request that has a later epoch than its own and names a leader.
     #[inline]
-    fn request_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
+    fn request_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
         for (replica, replica_view) in view.replicas().iter().enumerate() {
             let requests = view.requests().iter().enumerate();
             let fields = &self.layout.replicas[replica];
@@ -156,12 +155,12 @@ impl<W: Word> Replication<W> {
     #[inline]
     fn truncate_on_request(
         &self,
-        word: W,
+        word: u128,
         view: &View<'_>,
         replica: u8,
         leader: usize,
         epoch: u8,
-    ) -> Option<W> {
+    ) -> Option<u128> {
         match self.rules.truncate_when {
             TruncateWhen::Fetching => return Some(word),
             TruncateWhen::BecomingFollower => {}
@@ -179,7 +178,13 @@ impl<W: Word> Replication<W> {
     /// Truncates a follower's log by the variant's rule. `None` if the rule gives an offset beyond the end of the log,
     /// which the specification does not allow.
     #[inline]
-    fn truncate(&self, word: W, view: &View<'_>, follower: usize, leader: usize) -> Option<W> {
+    fn truncate(
+        &self,
+        word: u128,
+        view: &View<'_>,
+        follower: usize,
+        leader: usize,
+    ) -> Option<u128> {
         let follower_view = view.replica(follower);
         // In the specification, only under KIP-101 can the leader respond that an epoch is unknown.
         let rule = self.rules.truncation;
@@ -212,7 +217,7 @@ impl<W: Word> Replication<W> {
     }
 
     #[inline]
-    fn truncate_to(&self, word: W, view: &View<'_>, follower: usize, offset: u32) -> W {
+    fn truncate_to(&self, word: u128, view: &View<'_>, follower: usize, offset: u32) -> u128 {
         let (follower_view, fields) = (view.replica(follower), &self.layout.replicas[follower]);
         let mut word = fields
             .log
@@ -228,7 +233,13 @@ impl<W: Word> Replication<W> {
     /// Clears the epoch of the record that `replica` loses at `offset`, if no other log has it. Otherwise equal states
     /// would pack differently.
     #[inline]
-    fn clear_epoch_of_last_copy(&self, word: W, view: &View<'_>, replica: usize, offset: u32) -> W {
+    fn clear_epoch_of_last_copy(
+        &self,
+        word: u128,
+        view: &View<'_>,
+        replica: usize,
+        offset: u32,
+    ) -> u128 {
         // A record has the same offset in every log.
         let record = view.record_at(replica, offset);
         if (0..view.count).any(|other| other != replica && view.record_at(other, offset) == record)
@@ -240,7 +251,7 @@ impl<W: Word> Replication<W> {
 
     /// Visits the writes, fetches and high watermark changes of each presumed leader.
     #[inline]
-    fn replication_steps(&self, word: W, view: &View<'_>, visit: &mut impl FnMut(Action, W)) {
+    fn replication_steps(&self, word: u128, view: &View<'_>, visit: &mut impl FnMut(Action, u128)) {
         for leader in 0..view.count {
             if !view.presumes_leadership(leader) {
                 continue;
@@ -256,7 +267,13 @@ impl<W: Word> Replication<W> {
     }
 
     #[inline]
-    fn write(&self, word: W, view: &View<'_>, leader: usize, visit: &mut impl FnMut(Action, W)) {
+    fn write(
+        &self,
+        word: u128,
+        view: &View<'_>,
+        leader: usize,
+        visit: &mut impl FnMut(Action, u128),
+    ) {
         let layout = &self.layout;
         let leader_view = view.replica(leader);
         let id = view.next_record;
@@ -278,11 +295,11 @@ impl<W: Word> Replication<W> {
     #[inline]
     fn fetch(
         &self,
-        word: W,
+        word: u128,
         view: &View<'_>,
         leader: usize,
         follower: usize,
-        visit: &mut impl FnMut(Action, W),
+        visit: &mut impl FnMut(Action, u128),
     ) {
         let layout = &self.layout;
         let (leader_view, follower_view) = (view.replica(leader), view.replica(follower));
@@ -341,10 +358,10 @@ impl<W: Word> Replication<W> {
     #[inline]
     fn raise_high_watermark(
         &self,
-        word: W,
+        word: u128,
         view: &View<'_>,
         leader: usize,
-        visit: &mut impl FnMut(Action, W),
+        visit: &mut impl FnMut(Action, u128),
     ) {
         let leader_view = view.replica(leader);
         let raised = leader_view.high_watermark + 1;
@@ -369,10 +386,10 @@ impl<W: Word> Replication<W> {
     #[inline]
     fn leader_isr_steps(
         &self,
-        word: W,
+        word: u128,
         view: &View<'_>,
         leader: usize,
-        visit: &mut impl FnMut(Action, W),
+        visit: &mut impl FnMut(Action, u128),
     ) {
         let layout = &self.layout;
         let leader_view = view.replica(leader);

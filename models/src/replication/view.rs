@@ -3,7 +3,6 @@
 //! The [parent module](super) defines *quorum* (ZooKeeper), *presumed leader* and *true leader*.
 //! The *history* is the optional set of records that a true leader ever committed.
 
-use isrlab_checker::Word;
 use isrlab_sim::protocol::FollowerTruncation;
 use isrlab_sim::protocol::log::NO_EPOCH;
 use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog};
@@ -56,7 +55,7 @@ pub(super) struct View<'a> {
 
 impl<'a> View<'a> {
     #[inline]
-    pub fn new<W: Word>(layout: &'a Layout, constants: Constants, word: W) -> Self {
+    pub fn new(layout: &'a Layout, constants: Constants, word: u128) -> Self {
         let quorum_epoch = layout.quorum_epoch.get(word);
         // The view is filled in place, because copying it would cost more than unpacking the word.
         let mut view = Self {

@@ -6,8 +6,6 @@
 //! the share coordinator can be late or lost, and so can their responses. Leaders fail, the log start moves, and the
 //! group's offset is reset. The rules are those of [`isrlab_sim::protocol::share`].
 
-use isrlab_checker::Engine;
-
 use crate::check::summary::NO_FAULTS;
 use crate::check::{Check, Condition, Models, Results, StateSpace};
 use crate::lag_summary::{monotonicity, publish, recommendation};
@@ -116,7 +114,6 @@ pub static CHECK: Check = Check {
         }
         Ok(models)
     }),
-    engine: Engine::Stateright,
     summarize,
 };
 

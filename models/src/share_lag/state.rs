@@ -1,9 +1,8 @@
-//! The state and its packed form.
+//! The state of the model.
 //!
 //! The *state epoch* rises with each reset of the group's offset. The share coordinator uses it to
 //! reject writes from before the reset.
 
-use isrlab_checker::Fields;
 use isrlab_sim::protocol::share::{OffsetRange, RecordState, StateBatch};
 
 use super::constants::ShareConstants;
@@ -38,18 +37,6 @@ pub struct InFlightWrite {
     /// The record is pending until this write ends. False for the write after an expired lock.
     pub awaited: bool,
 }
-
-/// The packed form of a free slot in [`ShareLagState::writes`].
-const NO_WRITE: InFlightWrite = InFlightWrite {
-    leader_epoch: 0,
-    state_epoch: 0,
-    start_offset: 0,
-    count: 0,
-    offset: 0,
-    state: RecordState::Available,
-    deliveries: 0,
-    awaited: false,
-};
 
 /// The share coordinator's state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -141,21 +128,6 @@ pub struct ShareLagState {
     pub count_fell: bool,
 }
 
-fn visit_record_state(state: &mut Option<RecordState>, fields: &mut Fields) {
-    const STATES: [RecordState; 4] = [
-        RecordState::Available,
-        RecordState::Acquired,
-        RecordState::Acknowledged,
-        RecordState::Archived,
-    ];
-    let mut index = STATES
-        .iter()
-        .position(|&candidate| Some(candidate) == *state)
-        .map(|index| index as u8);
-    fields.optional(&mut index, 3);
-    *state = index.map(|index| STATES[usize::from(index)]);
-}
-
 impl ShareLagState {
     /// False after an offset reset, until the leader reads the persisted state again.
     pub(super) fn leader_is_current(&self) -> bool {
@@ -179,69 +151,5 @@ impl ShareLagState {
         (0..).zip(&self.records).fold(0, |set, (offset, record)| {
             set | u8::from(record.state.is_some()) << offset
         })
-    }
-
-    /// Visits each field for packing or unpacking. The numeric arguments are widths in bits.
-    pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
-        fields.number(&mut self.log_start, 2);
-        fields.number(&mut self.log_end, 2);
-        fields.flag(&mut self.quiet);
-        fields.number(&mut self.leader_epoch, 2);
-        fields.number(&mut self.state_epoch, 1);
-        fields.number(&mut self.start_offset, 2);
-        fields.number(&mut self.end_offset, 2);
-        for record in &mut self.records {
-            visit_record_state(&mut record.state, fields);
-            fields.number(&mut record.deliveries, 2);
-            fields.flag(&mut record.pending);
-            fields.flag(&mut record.locked);
-        }
-        for slot in &mut self.writes {
-            let (mut state, mut write) = (slot.map(|write| write.state), slot.unwrap_or(NO_WRITE));
-            let mut is_in_flight = slot.is_some();
-            fields.flag(&mut is_in_flight);
-            fields.number(&mut write.leader_epoch, 2);
-            fields.number(&mut write.state_epoch, 1);
-            fields.number(&mut write.start_offset, 2);
-            fields.number(&mut write.count, 2);
-            fields.number(&mut write.offset, 2);
-            visit_record_state(&mut state, fields);
-            fields.number(&mut write.deliveries, 2);
-            fields.flag(&mut write.awaited);
-            *slot = state
-                .filter(|_| is_in_flight)
-                .map(|state| InFlightWrite { state, ..write });
-        }
-        fields.number(&mut self.persisted.leader_epoch, 2);
-        fields.number(&mut self.persisted.state_epoch, 1);
-        fields.number(&mut self.persisted.start_offset, 2);
-        fields.optional(&mut self.persisted.count, 3);
-        self.persisted
-            .states
-            .iter_mut()
-            .for_each(|state| visit_record_state(state, fields));
-        self.persisted
-            .deliveries
-            .iter_mut()
-            .for_each(|count| fields.number(count, 2));
-        let (mut has_read, mut read) = (self.read.is_some(), self.read.unwrap_or_default());
-        fields.flag(&mut has_read);
-        fields.number(&mut read.offset, 2);
-        fields.optional(&mut read.count, 3);
-        self.read = has_read.then_some(read);
-        fields.flag(&mut self.read_is_current);
-        // A lag can be as low as −6.
-        let mut code = self.last_quiet_lag.map(|lag| (lag + 6) as u8);
-        fields.optional(&mut code, 4);
-        self.last_quiet_lag = code.map(|code| code as i8 - 6);
-        fields.number(&mut self.failures, 2);
-        fields.number(&mut self.log_moves, 2);
-        fields.number(&mut self.done, 3);
-        fields.number(&mut self.start_offset_max, 2);
-        fields.flag(&mut self.backlog_rose_since_read);
-        fields.flag(&mut self.backlog_rose);
-        fields.flag(&mut self.rose);
-        fields.flag(&mut self.rose_alone);
-        fields.flag(&mut self.count_fell);
     }
 }

@@ -1,4 +1,4 @@
-//! Steps that convert the packed state to the protocol's types, call them, and store the result.
+//! Steps that convert the model's state to the protocol's types, call them, and store the result.
 
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::share::{

@@ -6,7 +6,7 @@
 //!
 //! [`validate`]: isrlab_sim::protocol::timestamp::validate
 
-use isrlab_checker::{Engine, Verdict};
+use isrlab_checker::Verdict;
 
 use crate::check::{Check, Models, Results, StateSpace};
 use crate::lag_summary::{cells, holds_when, publish, violated_when};
@@ -68,7 +68,6 @@ pub static CHECK: Check = Check {
         }
         Ok(models)
     }),
-    engine: Engine::Stateright,
     summarize,
 };
 

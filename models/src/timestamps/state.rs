@@ -1,7 +1,4 @@
-//! The state and its packed form.
-
-use isrlab_checker::Fields;
-use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
+//! The state of the model.
 
 pub const RECORDS_MAX: usize = 4;
 const BROKERS: usize = 2;
@@ -59,50 +56,4 @@ impl TimestampState {
         self.log[usize::from(self.length)] = entry;
         self.length += 1;
     }
-
-    pub(super) fn visit_fields(&mut self, fields: &mut Fields) {
-        self.clocks
-            .iter_mut()
-            .for_each(|clock| visit_time(clock, fields));
-        fields.number(&mut self.steps_back, 1);
-        fields.number(&mut self.leader, 1);
-        fields.number(&mut self.epoch, 2);
-        fields.number(&mut self.length, 3);
-        for entry in &mut self.log {
-            for value in [
-                &mut entry.sent,
-                &mut entry.stored,
-                &mut entry.clock,
-                &mut entry.batch_max,
-            ] {
-                visit_time(value, fields);
-            }
-            fields.number(&mut entry.epoch, 2);
-            fields.number(&mut entry.batch_size, 2);
-            fields.number(&mut entry.batch_index, 1);
-            let (mut compressed, mut header) = (entry.header.is_some(), entry.header.unwrap_or(0));
-            fields.flag(&mut compressed);
-            visit_time(&mut header, fields);
-            entry.header = compressed.then_some(header);
-        }
-        let mut rejected = self.rejected.map(u8::from);
-        fields.optional(&mut rejected, 2);
-        self.rejected = rejected.map(|changed| changed == 1);
-    }
-}
-
-/// Packs a timestamp into three bits. It is [`WRAPPING`], or between −1 and one above the last tick.
-fn visit_time(value: &mut i64, fields: &mut Fields) {
-    const WRAPPING_CODE: u8 = 7;
-    let mut code = if *value == WRAPPING {
-        WRAPPING_CODE
-    } else {
-        (*value - NO_TIMESTAMP) as u8
-    };
-    fields.number(&mut code, 3);
-    *value = if code == WRAPPING_CODE {
-        WRAPPING
-    } else {
-        i64::from(code) + NO_TIMESTAMP
-    };
 }

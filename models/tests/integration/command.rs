@@ -1,6 +1,5 @@
 //! Runs a check in this process, from the arguments of `isrlab check`.
 
-use isrlab_checker::Engine;
 use isrlab_models::CHECKS;
 use isrlab_models::check::{Request, Results};
 use isrlab_models::parameter::{Argument, ParameterKind, Values};
@@ -40,16 +39,8 @@ pub fn results(line: &str) -> Results {
             continue;
         }
         match name {
-            "engine" => {
-                let value = value();
-                let engine = [Engine::Fast, Engine::Stateright]
-                    .into_iter()
-                    .find(|engine| engine.name() == value);
-                request.engine = Some(engine.expect("a known engine"));
-            }
             "max-states" => request.limits.max_states = Some(value().parse().expect("a number")),
             "property" => request.properties.push(value().to_owned()),
-            "symmetry" => request.symmetry = true,
             "quiet" => {}
             _ => panic!("{line}: unknown option {option}"),
         }

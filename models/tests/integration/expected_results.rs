@@ -3,48 +3,25 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_checker::{Options, Verdict, check};
+use isrlab_checker::{Limits, Verdict, check};
 use isrlab_models::check::{Comparison, Expectation, compare, table};
 use isrlab_models::replication::{Constants, Replication, Variant};
 
 use crate::command::results;
 
 /// Checks that take seconds, and the number of rows that the tables have for them.
-const SMALL: [(&str, usize); 8] = [
-    (
-        "kip-966 --min-isr 1 --wipes 0 --shrinks 1 --rule elr --rule no-partition-epoch --rule as-released",
-        24,
-    ),
-    (
-        "replication --replicas 2 --max-leader-epoch 1 --max-offset 2 --max-version 2",
-        22,
-    ),
-    ("replication --replicas 2", 22),
-    ("replication --replicas 2 --crashes 1 --max-offset 1", 20),
-    (
-        "replication --replicas 2 --log-size 3 --records 3 --max-offset 2",
-        20,
-    ),
-    (
-        "replication --max-leader-epoch 1 --max-offset 1 --max-version 2",
-        20,
-    ),
+const SMALL: [(&str, usize); 6] = [
+    ("replication --replicas 2 --max-leader-epoch 1", 20),
+    ("replication --replicas 2", 20),
+    ("replication --replicas 2 --crashes 1", 20),
+    ("replication --replicas 2 --log-size 3 --records 3", 20),
+    ("replication --max-leader-epoch 1", 20),
     ("timestamps --all", 6 * 4 * 6 - 4),
-    ("timestamps --records 2 --engine fast", 0),
 ];
 
 /// Checks with millions of states.
-const LARGE: [(&str, usize); 7] = [
-    ("kip-966", 112),
-    (
-        "kip-966 --wipes 1 --rule as-released --rule no-partition-epoch",
-        16,
-    ),
-    (
-        "kip-966 --fencings 0 --wipes 2 --rule elr --rule kafka-3.5",
-        14,
-    ),
-    ("replication", 22),
+const LARGE: [(&str, usize); 4] = [
+    ("replication", 20),
     (
         "replication --log-size 1 --records 1 --max-leader-epoch 3 --rule kip-320-first-try --rule kip-320",
         8,
@@ -69,17 +46,8 @@ fn assert_as_expected(checks: &[(&str, usize)]) {
                 && (!results.survey || !results.fails()),
             "{line}"
         );
-        assert!(compared == rows || rows == 0, "{line}: {compared} rows");
-        // Both are only empty after as many lost logs as min.insync.replicas.
-        let untested = results
-            .unexercised
-            .iter()
-            .filter(|what| !what.ends_with("ISR and ELR are empty"));
-        assert_eq!(
-            untested.collect::<Vec<_>>(),
-            Vec::<&String>::new(),
-            "{line}"
-        );
+        assert!(compared == rows, "{line}: {compared} rows");
+        assert_eq!(results.unexercised, Vec::<String>::new(), "{line}");
     }
 }
 
@@ -92,9 +60,8 @@ fn small_models_give_the_expected_results() {
 #[ignore = "a large search: .ci/full searches"]
 fn large_models_give_the_expected_results() {
     assert_as_expected(&LARGE);
-    let model =
-        Replication::<u128>::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false).expect("fits");
-    let report = check(&model, &Options::default(), &mut |_| ());
+    let model = Replication::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false).expect("fits");
+    let report = check(&model, &Limits::default(), &mut |_| ());
     let table = table();
     assert!(
         report
@@ -113,8 +80,7 @@ fn the_tables_have_no_row_that_no_test_asks_for() {
         .collect();
     assert_eq!(keys.len(), table.len(), "a row stands twice");
     let asked: usize = SMALL.iter().chain(&LARGE).map(|(_, rows)| rows).sum();
-    // The survey of kip-966 repeats the first small check.
-    assert_eq!(table.len(), asked + 3 - SMALL[0].1);
+    assert_eq!(table.len(), asked + 3);
 }
 
 #[test]
@@ -173,14 +139,12 @@ fn any_changed_result_is_a_change() {
 
 #[test]
 fn an_unfinished_search_is_never_as_expected() {
-    for engine in ["fast", "stateright"] {
-        let line = "replication --replicas 2 --rule kip-320 --max-states 100 --engine";
-        let results = results(&format!("{line} {engine}"));
-        assert!(
-            results
-                .matrix
-                .iter()
-                .all(|cell| cell.comparison == Comparison::Unfinished)
-        );
-    }
+    let line = "replication --replicas 2 --rule kip-320 --max-states 100";
+    let results = results(line);
+    assert!(
+        results
+            .matrix
+            .iter()
+            .all(|cell| cell.comparison == Comparison::Unfinished)
+    );
 }

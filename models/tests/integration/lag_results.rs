@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use isrlab_checker::{Engine, Options, Verdict, check};
+use isrlab_checker::Verdict;
 use isrlab_models::check::table;
 use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
 use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareRule};
@@ -120,55 +120,4 @@ fn each_defect_has_a_counterexample() {
     assert!(extra("bug-18494", "2 records, 1 fail-over").contains("no-record-lost"));
     assert!(extra("broken-no-fencing", "2 records, 1 fail-over").contains("never-understated"));
     assert!(extra("broken-read-order", "2 records").contains("never-negative"));
-}
-
-#[test]
-fn both_engines_agree() {
-    let stateright = Options {
-        engine: Engine::Stateright,
-        ..Options::default()
-    };
-    let mirror = MirrorConstants {
-        gaps: 1,
-        restarts: 1,
-        ..MirrorConstants::no_fault(2)
-    };
-    let mirror = MirrorLag::new(MirrorRule::ALL[1], mirror).unwrap();
-    let share = ShareConstants {
-        failovers: 1,
-        log_moves: 1,
-        ..ShareConstants::no_fault(1)
-    };
-    let share = ShareLag::new(ShareRule::Kip1226, share).unwrap();
-    let pairs = [
-        (
-            check(&mirror, &Options::default(), &mut |_| ()),
-            check(&mirror, &stateright, &mut |_| ()),
-        ),
-        (
-            check(&share, &Options::default(), &mut |_| ()),
-            check(&share, &stateright, &mut |_| ()),
-        ),
-    ];
-    for (fast, reference) in pairs {
-        assert_eq!(
-            fast.distinct_states, reference.distinct_states,
-            "{}",
-            fast.model
-        );
-        for (a, b) in fast.properties.iter().zip(&reference.properties) {
-            assert_eq!(
-                (a.verdict, a.premise_states),
-                (b.verdict, b.premise_states),
-                "{}",
-                a.name
-            );
-            assert_eq!(
-                a.counterexample_states(),
-                b.counterexample_states(),
-                "{}",
-                a.name
-            );
-        }
-    }
 }

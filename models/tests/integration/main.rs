@@ -2,7 +2,6 @@
 
 mod command;
 mod documentation;
-mod engines;
 mod expected_results;
 #[path = "../../checker/tests/integration/grid.rs"]
 mod grid;
@@ -10,8 +9,6 @@ mod isr_bisimulation;
 mod isr_bounds;
 mod isr_conformance;
 mod isr_own_rules;
-mod kip_966;
-mod kip_966_conformance;
 mod lag_results;
 mod replication_counts;
 mod rules_of_kip_320;

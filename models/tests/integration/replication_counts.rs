@@ -3,7 +3,7 @@
 //!
 //! In the names of the bounds, R is the number of replicas, E the highest leader epoch, and L the log size.
 
-use isrlab_checker::{Engine, Options, Report, check};
+use isrlab_checker::{Limits, Report, check};
 use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant, WEAK_ISR};
 
 const R2_E1: Constants = Constants::new(2, 2, 2, 1);
@@ -12,18 +12,14 @@ const R2_L3: Constants = Constants::new(2, 3, 3, 2);
 const R3_E1: Constants = Constants::new(3, 2, 2, 1);
 const R3_E2: Constants = Constants::new(3, 2, 2, 2);
 
-fn run(engine: Engine, variant: Variant, constants: Constants) -> Report {
-    let options = Options {
-        engine,
-        ..Options::default()
-    };
-    let model = Replication::<u64>::new(variant, constants, false).expect("fits in 64 bits");
-    check(&model, &options, &mut |_| ())
+fn run(variant: Variant, constants: Constants) -> Report {
+    let model = Replication::new(variant, constants, false).expect("fits");
+    check(&model, &Limits::default(), &mut |_| ())
 }
 
-fn assert_spaces(engine: Engine, constants: Constants, expected: [(u64, u32); 5]) {
+fn assert_spaces(constants: Constants, expected: [(u64, u32); 5]) {
     let actual = Variant::ALL.map(|variant| {
-        let report = run(engine, variant, constants);
+        let report = run(variant, constants);
         assert!(report.is_complete());
         assert_eq!(
             report.unexercised(),
@@ -31,10 +27,7 @@ fn assert_spaces(engine: Engine, constants: Constants, expected: [(u64, u32); 5]
             "{}",
             report.model
         );
-        (
-            report.distinct_states,
-            report.depth.expect("known on one thread"),
-        )
+        (report.distinct_states, report.depth.expect("complete"))
     });
     assert_eq!(actual, expected, "{constants:?}");
 }
@@ -58,29 +51,23 @@ const SPACES_R3_E1: [(u64, u32); 5] = [
 
 #[test]
 fn spaces_of_two_replicas_are_those_of_the_specification() {
-    for engine in [Engine::Fast, Engine::Stateright] {
-        assert_spaces(engine, R2_E1, SPACES_R2_E1);
-        assert_spaces(engine, R2_E2, SPACES_R2_E2);
-        assert_spaces(engine, R2_L3, SPACES_R2_L3);
-    }
+    assert_spaces(R2_E1, SPACES_R2_E1);
+    assert_spaces(R2_E2, SPACES_R2_E2);
+    assert_spaces(R2_L3, SPACES_R2_L3);
 }
 
 #[test]
 fn spaces_of_three_replicas_are_those_of_the_specification() {
-    assert_spaces(Engine::Fast, R3_E1, SPACES_R3_E1);
-    assert_spaces(Engine::Stateright, R3_E1, SPACES_R3_E1);
+    assert_spaces(R3_E1, SPACES_R3_E1);
 }
 
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn large_spaces_are_those_of_the_specification() {
-    for engine in [Engine::Fast, Engine::Stateright] {
-        let report = run(engine, Variant::Kip320, R3_E2);
-        assert_eq!((report.distinct_states, report.depth), (737_794, Some(26)));
-    }
-    let options = Options::default();
-    let model = Replication::<u128>::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false);
-    let report = check(&model.expect("fits in 128 bits"), &options, &mut |_| ());
+    let report = run(Variant::Kip320, R3_E2);
+    assert_eq!((report.distinct_states, report.depth), (737_794, Some(26)));
+    let model = Replication::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false);
+    let report = check(&model.expect("fits"), &Limits::default(), &mut |_| ());
     assert_eq!(
         (report.distinct_states, report.depth),
         (4_093_531, Some(31))
@@ -92,17 +79,15 @@ fn assert_counterexamples(
     variants: &[Variant],
     expected: &[[Option<usize>; 2]],
 ) {
-    for engine in [Engine::Fast, Engine::Stateright] {
-        for (variant, expected) in variants.iter().zip(expected) {
-            let report = run(engine, *variant, constants);
-            let lengths = [WEAK_ISR, STRONG_ISR].map(|name| {
-                report
-                    .property(name)
-                    .expect("a property")
-                    .counterexample_states()
-            });
-            assert_eq!(lengths, *expected, "{engine:?} {variant:?} {constants:?}");
-        }
+    for (variant, expected) in variants.iter().zip(expected) {
+        let report = run(*variant, constants);
+        let lengths = [WEAK_ISR, STRONG_ISR].map(|name| {
+            report
+                .property(name)
+                .expect("a property")
+                .counterexample_states()
+        });
+        assert_eq!(lengths, *expected, "{variant:?} {constants:?}");
     }
 }
 

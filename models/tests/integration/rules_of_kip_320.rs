@@ -1,18 +1,14 @@
 //! Removes each rule from KIP-320, and adds each to KIP-279. Every rule is needed, and none is enough on its own.
 
-use isrlab_checker::{Options, check};
+use isrlab_checker::{Limits, check};
 use isrlab_models::replication::{Constants, Fencing, Replication, Rules, TruncateWhen, Variant};
 use isrlab_sim::protocol::FollowerTruncation;
 
 /// Lengths of the shortest counterexamples, in the order of the properties: weak ISR, strong ISR, no
 /// divergence, committed is forever.
 fn lengths(rules: Rules) -> [Option<usize>; 4] {
-    let model = Replication::<u64>::with_rules("ablation", rules, Constants::new(3, 2, 2, 2), true);
-    let options = Options {
-        symmetry: true,
-        ..Options::default()
-    };
-    let report = check(&model.expect("fits"), &options, &mut |_| ());
+    let model = Replication::with_rules("ablation", rules, Constants::new(3, 2, 2, 2), true);
+    let report = check(&model.expect("fits"), &Limits::default(), &mut |_| ());
     assert!(report.is_complete());
     let lengths: Vec<_> = report
         .properties

@@ -1,14 +1,13 @@
 //! Tests that counterexamples are paths of the model, have a conclusion, and serialize correctly.
 
-use isrlab_checker::trace::{Change, Trace, itf};
-use isrlab_checker::{Compact, Engine, Options, check};
-use isrlab_models::async_isr::{AsyncIsr, AsyncIsrConstants, AsyncIsrVariant};
-use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant};
+use isrlab_checker::trace::{Change, Trace};
+use isrlab_checker::{Describe, Limits, check};
+use isrlab_models::replication::{Constants, Replication, Variant};
 
 use crate::grid::Grid;
 
-fn counterexamples<M: Compact>(model: &M, options: &Options) -> Vec<Trace> {
-    let report = check(model, options, &mut |_| ());
+fn counterexamples<M: Describe>(model: &M) -> Vec<Trace> {
+    let report = check(model, &Limits::default(), &mut |_| ());
     report
         .properties
         .into_iter()
@@ -17,7 +16,7 @@ fn counterexamples<M: Compact>(model: &M, options: &Options) -> Vec<Trace> {
 }
 
 /// Follows a trace from the initial state by its labels and variables alone.
-fn assert_is_a_path<M: Compact>(model: &M, trace: &Trace) {
+fn assert_is_a_path<M: Describe>(model: &M, trace: &Trace) {
     let first = model
         .init_states()
         .into_iter()
@@ -70,21 +69,12 @@ fn assert_is_a_path<M: Compact>(model: &M, trace: &Trace) {
 }
 
 #[test]
-fn counterexamples_are_shortest_paths_of_the_model_in_both_engines_with_and_without_symmetry() {
+fn counterexamples_are_shortest_paths_of_the_model() {
     for variant in Variant::ALL {
         let constants = Constants::new(2, 2, 2, 2);
-        let model = Replication::<u64>::new(variant, constants, true).expect("fits");
-        for engine in [Engine::Fast, Engine::Stateright] {
-            for symmetry in [false, true] {
-                let options = Options {
-                    engine,
-                    symmetry,
-                    ..Options::default()
-                };
-                for trace in counterexamples(&model, &options) {
-                    assert_is_a_path(&model, &trace);
-                }
-            }
+        let model = Replication::new(variant, constants, true).expect("fits");
+        for trace in counterexamples(&model) {
+            assert_is_a_path(&model, &trace);
         }
     }
 }
@@ -93,43 +83,17 @@ fn counterexamples_are_shortest_paths_of_the_model_in_both_engines_with_and_with
 #[ignore = "a large search: .ci/full searches"]
 fn counterexamples_of_three_replicas_are_paths_of_the_model() {
     for variant in Variant::ALL {
-        let model =
-            Replication::<u64>::new(variant, Constants::new(3, 2, 2, 2), true).expect("fits");
-        let options = Options {
-            symmetry: true,
-            ..Options::default()
-        };
-        for trace in counterexamples(&model, &options) {
+        let model = Replication::new(variant, Constants::new(3, 2, 2, 2), true).expect("fits");
+        for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
     }
 }
 
 #[test]
-fn a_shrink_without_waiting_loses_a_record_of_an_electable_follower() {
-    let model = AsyncIsr::new(
-        AsyncIsrVariant::ShrinkImmediately,
-        AsyncIsrConstants::new(2, 2, 2),
-    )
-    .expect("valid");
-    let traces = counterexamples(&model, &Options::default());
-    assert_is_a_path(&model, &traces[0]);
-    assert_eq!(
-        traces[0].conclusion,
-        [
-            "The record at offset 0 is acknowledged to producers with acks=all and visible to consumers \
-             since step 2: below the leader's high watermark.",
-            "Follower 2 is in the controller's ISR, so that it can be elected, and does not have it: its \
-             log ends at offset 0."
-        ]
-    );
-}
-
-#[test]
 fn every_state_names_the_same_variables() {
-    let model =
-        Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), true).expect("fits");
-    for trace in counterexamples(&model, &Options::default()) {
+    let model = Replication::new(Variant::Kip101, Constants::new(2, 2, 2, 2), true).expect("fits");
+    for trace in counterexamples(&model) {
         let names = |step: usize| {
             trace.steps[step]
                 .state
@@ -146,7 +110,7 @@ fn grid_trace() -> Trace {
         near: 2,
         ..Grid::new(3)
     };
-    let report = check(&grid, &Options::default(), &mut |_| ());
+    let report = check(&grid, &Limits::default(), &mut |_| ());
     report.properties[0]
         .counterexample
         .clone()
@@ -165,46 +129,9 @@ fn json_holds_every_step_with_the_whole_state() {
 }
 
 #[test]
-fn itf_names_its_variables_and_marks_its_types() {
-    let model =
-        Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
-    let report = check(&model, &Options::default(), &mut |_| ());
-    let trace = report
-        .property(STRONG_ISR)
-        .and_then(|property| property.counterexample.clone())
-        .expect("violated");
-    let value: serde_json::Value = serde_json::from_str(&itf::render(&trace)).expect("JSON");
-    assert_eq!(value["#meta"]["format"], "ITF");
-    let states = value["states"].as_array().expect("states");
-    assert_eq!(states.len(), trace.steps.len());
-    let vars = value["vars"].as_array().expect("vars");
-    for state in states {
-        let names: Vec<_> = state
-            .as_object()
-            .expect("a record")
-            .keys()
-            .filter(|k| *k != "#meta")
-            .collect();
-        assert_eq!(names.len(), vars.len());
-        assert!(
-            vars.iter()
-                .all(|var| state.get(var.as_str().expect("a name")).is_some())
-        );
-    }
-    assert_eq!(states[0]["quorum_leader_epoch"]["#bigint"], "-1");
-    assert_eq!(states[0]["quorum_ISR"]["#set"][1]["#bigint"], "2");
-    assert!(
-        states[0]["replica_1_log"]
-            .as_array()
-            .is_some_and(Vec::is_empty)
-    );
-}
-
-#[test]
 fn a_message_has_a_sender_and_a_receiver_among_the_participants() {
-    let model =
-        Replication::<u64>::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
-    let trace = counterexamples(&model, &Options::default()).remove(0);
+    let model = Replication::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
+    let trace = counterexamples(&model).remove(0);
     assert_eq!(
         trace.participants,
         ["producer", "controller", "replica 1", "replica 2"]

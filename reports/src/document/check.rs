@@ -89,7 +89,7 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
 /// Returns `results.csv`, with one row for each property of each model.
 pub fn results_csv(check: &Results) -> Vec<u8> {
     let header = "check,rule,condition,model,property,kind,verdict,fails,exact_bound,unit,\
-                  counterexample_steps,premise_states,distinct_states,engine\r\n";
+                  counterexample_steps,premise_states,distinct_states\r\n";
     let mut writer = csv::WriterBuilder::new()
         .has_headers(false)
         .terminator(csv::Terminator::CRLF)
@@ -102,7 +102,7 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
             (it.property, it.kind, it.verdict, it.fails),
             (&it.value, it.unit, steps),
             check.property(it).premise_states,
-            (report.distinct_states, report.engine),
+            report.distinct_states,
         );
         writer
             .serialize(row)
@@ -189,15 +189,9 @@ fn overview(check: &Results, outcome: Outcome, view: &CheckView) -> Vec<Block> {
     let table = PropertyTable::new(check);
     let states: u64 = check.reports.iter().map(|it| it.distinct_states).sum();
     let mut extent = format!(
-        "Searched {} in {} ({}).",
+        "Searched {} in {} (stateright).",
         counted(states, "state"),
         counted(check.reports.len(), "model"),
-        check
-            .reports
-            .iter()
-            .map(|it| &it.engine)
-            .unique()
-            .join(", ")
     );
     if check.survey && outcome.exit_code() == ExitCode::Held {
         extent += " With --rule, a violated guarantee exits with 1.";
@@ -319,12 +313,11 @@ fn searches(check: &Results, view: &CheckView) -> [Block; 3] {
                     property.name, property.premise
                 )
             });
-        let collision = report
-            .collision_chance
-            .map(|chance| format!("chance of a hash collision below {chance:.1e}"));
+        let chance = report.collision_chance;
+        let collision = format!("chance of a hash collision below {chance:.1e}");
         (
             &report.model,
-            actions.chain(properties).chain(collision).join("; "),
+            actions.chain(properties).chain([collision]).join("; "),
         )
     }));
     let counts = if view.full {

@@ -1,8 +1,7 @@
 //! Counterexamples as data that does not depend on a model's types.
 //!
-//! A [`Trace`] serializes to JSON, and [`itf`] converts it to the Informal Trace Format.
+//! A [`Trace`] serializes to JSON.
 
-pub mod itf;
 mod value;
 
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! A toy model whose counts are easy to derive: walks on a square grid.
 
 use isrlab_checker::trace::{PathStep, Variable};
-use isrlab_checker::{Compact, Describe, Fields, PropertyInfo};
+use isrlab_checker::{Describe, PropertyInfo};
 use stateright::{Model, Property};
 use strum::VariantNames;
 
@@ -85,11 +85,6 @@ impl Describe for Grid {
         *action as usize
     }
 
-    /// The grid and its mirror image are alike.
-    fn canonical(&self, &(x, y): &(u32, u32)) -> (u32, u32) {
-        (x.max(y), x.min(y))
-    }
-
     fn title(&self) -> String {
         format!("grid of side {}", self.side)
     }
@@ -116,15 +111,5 @@ impl Describe for Grid {
 
     fn conclusion(&self, _: usize, path: &[PathStep<(u32, u32), Walk>]) -> Vec<String> {
         vec![format!("{} steps away; too far.", path.len() - 1)]
-    }
-}
-
-impl Compact for Grid {
-    type Word = u64;
-
-    fn visit_fields(&self, (x, y): &mut (u32, u32), fields: &mut Fields<u64>) {
-        let mut word = u64::from(*x) << 32 | u64::from(*y);
-        fields.word(&mut word);
-        (*x, *y) = ((word >> 32) as u32, word as u32);
     }
 }

@@ -2,4 +2,5 @@
 
 mod grid;
 mod indexed;
+mod limits;
 mod stateright_facts;

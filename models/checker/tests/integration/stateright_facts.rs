@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use isrlab_checker::{Engine, Limits, Options, StopReason, Verdict, check};
+use isrlab_checker::{Limits, StopReason, Verdict, check};
 use stateright::{Checker, Model, Property};
 
 use crate::grid::Grid;
@@ -69,13 +69,6 @@ fn yes(_: &Walks, _: &(u32, u32)) -> bool {
     true
 }
 
-fn options(engine: Engine) -> Options {
-    Options {
-        engine,
-        ..Options::default()
-    }
-}
-
 #[test]
 fn a_search_that_was_cut_short_passes_in_stateright_and_is_inconclusive_here() {
     let far: fn(&Walks, &(u32, u32)) -> bool = |_, &(x, _)| x < 1000;
@@ -92,26 +85,17 @@ fn a_search_that_was_cut_short_passes_in_stateright_and_is_inconclusive_here() {
         near: 1000,
         ..Grid::new(1500)
     };
-    for engine in [Engine::Stateright, Engine::Fast] {
-        let limits = Limits {
-            max_states: Some(210),
-            ..Limits::default()
-        };
-        let report = check(
-            &grid,
-            &Options {
-                limits,
-                ..options(engine)
-            },
-            &mut |_| (),
-        );
-        assert_eq!(report.distinct_states, 210);
-        assert_eq!(report.stopped, Some(StopReason::MaxStates));
-        assert_eq!(
-            report.property("near").map(|property| property.verdict),
-            Some(Verdict::Inconclusive)
-        );
-    }
+    let limits = Limits {
+        max_states: Some(210),
+        ..Limits::default()
+    };
+    let report = check(&grid, &limits, &mut |_| ());
+    assert_eq!(report.distinct_states, 210);
+    assert_eq!(report.stopped, Some(StopReason::MaxStates));
+    assert_eq!(
+        report.property("near").map(|property| property.verdict),
+        Some(Verdict::Inconclusive)
+    );
 }
 
 #[test]
@@ -132,12 +116,10 @@ fn with_two_properties_a_path_is_not_the_shortest_in_stateright_and_is_here() {
         near: 2,
         ..Grid::new(20)
     };
-    for engine in [Engine::Stateright, Engine::Fast] {
-        let report = check(&grid, &options(engine), &mut |_| ());
-        let near = report.property("near").expect("a property");
-        assert_eq!(near.counterexample_states(), Some(3), "{engine:?}");
-        assert_eq!(near.violating_states, 400 - 3);
-    }
+    let report = check(&grid, &Limits::default(), &mut |_| ());
+    let near = report.property("near").expect("a property");
+    assert_eq!(near.counterexample_states(), Some(3));
+    assert_eq!(near.violating_states, 400 - 3);
 }
 
 #[test]
@@ -151,74 +133,18 @@ fn the_time_limit_is_ignored_on_one_thread_in_stateright_and_holds_here() {
     assert_eq!(checker.unique_state_count(), (side * side) as usize);
 
     let grid = Grid::new(3000);
-    for engine in [Engine::Stateright, Engine::Fast] {
-        for threads in [1, 2] {
-            let limits = Limits {
-                timeout: Some(Duration::from_millis(20)),
-                ..Limits::default()
-            };
-            let options = Options {
-                limits,
-                threads,
-                ..options(engine)
-            };
-            let report = check(&grid, &options, &mut |_| ());
-            assert_eq!(
-                report.stopped,
-                Some(StopReason::Timeout),
-                "{engine:?} on {threads}"
-            );
-            assert!(report.distinct_states < 9_000_000);
-            assert_eq!(
-                report.property("near").map(|property| property.verdict),
-                Some(Verdict::Inconclusive)
-            );
-        }
-    }
-}
-
-#[test]
-fn symmetry_is_ignored_by_breadth_first_search_in_stateright_and_used_here() {
-    let mirror: fn(&(u32, u32)) -> (u32, u32) = |&(x, y)| (x.max(y), x.min(y));
-    let walks = Walks::new(30, &[("true", yes)]);
-    let bfs = walks
-        .clone()
-        .checker()
-        .symmetry_fn(mirror)
-        .spawn_bfs()
-        .join();
-    let dfs = walks.checker().symmetry_fn(mirror).spawn_dfs().join();
-    assert_eq!(
-        (bfs.unique_state_count(), dfs.unique_state_count()),
-        (900, 465)
-    );
-
-    let grid = Grid {
-        near: 7,
-        ..Grid::new(30)
+    let limits = Limits {
+        timeout: Some(Duration::from_millis(20)),
+        ..Limits::default()
     };
-    for engine in [Engine::Stateright, Engine::Fast] {
-        let plain = check(&grid, &options(engine), &mut |_| ());
-        let symmetric = check(
-            &grid,
-            &Options {
-                symmetry: true,
-                ..options(engine)
-            },
-            &mut |_| (),
-        );
-        assert_eq!(
-            (plain.distinct_states, symmetric.distinct_states),
-            (900, 465)
-        );
-        for (plain, symmetric) in plain.properties.iter().zip(&symmetric.properties) {
-            assert_eq!(plain.verdict, symmetric.verdict);
-            assert_eq!(
-                plain.counterexample_states(),
-                symmetric.counterexample_states()
-            );
-        }
-    }
+
+    let report = check(&grid, &limits, &mut |_| ());
+    assert_eq!(report.stopped, Some(StopReason::Timeout));
+    assert!(report.distinct_states < 9_000_000);
+    assert_eq!(
+        report.property("near").map(|property| property.verdict),
+        Some(Verdict::Inconclusive)
+    );
 }
 
 #[test]
@@ -244,78 +170,42 @@ fn without_properties_one_state_is_visited_in_stateright_and_all_are_here() {
     let checker = Walks::new(30, &[]).checker().spawn_bfs().join();
     assert!(checker.unique_state_count() < 5);
 
-    for engine in [Engine::Stateright, Engine::Fast] {
-        let report = check(&Grid::new(30), &options(engine), &mut |_| ());
-        assert_eq!(
-            (report.distinct_states, report.depth),
-            (900, Some(59)),
-            "{engine:?}"
-        );
-        let verdicts: Vec<_> = report
-            .properties
-            .iter()
-            .map(|property| property.verdict)
-            .collect();
-        assert_eq!(
-            verdicts,
-            [Verdict::Holds, Verdict::Holds, Verdict::NotTested]
-        );
-    }
+    let report = check(&Grid::new(30), &Limits::default(), &mut |_| ());
+    assert_eq!((report.distinct_states, report.depth), (900, Some(59)));
+    let verdicts: Vec<_> = report
+        .properties
+        .iter()
+        .map(|property| property.verdict)
+        .collect();
+    assert_eq!(
+        verdicts,
+        [Verdict::Holds, Verdict::Holds, Verdict::NotTested]
+    );
 }
 
 #[test]
 fn actions_and_premises_are_counted_and_what_was_not_exercised_is_named() {
-    for engine in [Engine::Stateright, Engine::Fast] {
-        for threads in [1, 2] {
-            let report = check(
-                &Grid::new(10),
-                &Options {
-                    threads,
-                    ..options(engine)
-                },
-                &mut |_| (),
-            );
-            let taken: Vec<_> = report
-                .actions
-                .iter()
-                .map(|action| (action.kind.as_str(), action.taken))
-                .collect();
-            assert_eq!(taken, [("right", 90), ("up", 90), ("jump", 0)]);
-            let premises: Vec<_> = report
-                .properties
-                .iter()
-                .map(|property| property.premise_states)
-                .collect();
-            assert_eq!(premises, [99, 99, 0]);
-            assert_eq!(report.transitions, 180);
-            assert_eq!(
-                report.unexercised(),
-                [
-                    "action \"jump\" never happened",
-                    "property \"never-asked\": no state in which the walk is outside"
-                ]
-            );
-        }
-    }
-}
-
-#[test]
-fn the_depth_does_not_depend_on_threads() {
-    let depth = |engine, threads| {
-        check(
-            &Grid::new(10),
-            &Options {
-                threads,
-                ..options(engine)
-            },
-            &mut |_| (),
-        )
-        .depth
-    };
-    assert_eq!(depth(Engine::Stateright, 1), Some(19));
-    assert_eq!(depth(Engine::Stateright, 2), Some(19));
-    assert_eq!(depth(Engine::Fast, 1), Some(19));
-    assert_eq!(depth(Engine::Fast, 2), Some(19));
+    let report = check(&Grid::new(10), &Limits::default(), &mut |_| ());
+    let taken: Vec<_> = report
+        .actions
+        .iter()
+        .map(|action| (action.kind.as_str(), action.taken))
+        .collect();
+    assert_eq!(taken, [("right", 90), ("up", 90), ("jump", 0)]);
+    let premises: Vec<_> = report
+        .properties
+        .iter()
+        .map(|property| property.premise_states)
+        .collect();
+    assert_eq!(premises, [99, 99, 0]);
+    assert_eq!(report.transitions, 180);
+    assert_eq!(
+        report.unexercised(),
+        [
+            "action \"jump\" never happened",
+            "property \"never-asked\": no state in which the walk is outside"
+        ]
+    );
 }
 
 #[test]
@@ -325,8 +215,8 @@ fn a_model_needs_no_other_trait_for_limits_shortest_paths_and_coverage() {
         ..Grid::new(10)
     })
     .unwrap();
-    let run = |options: Options| checker.run(&options, &mut |_| ());
-    let report = run(options(Engine::Stateright)).unwrap();
+    let run = |limits: Limits| checker.run(&limits, &mut |_| ());
+    let report = run(Limits::default());
     assert_eq!((report.distinct_states, report.depth), (100, Some(19)));
     let trace = report.properties[0]
         .counterexample
@@ -357,16 +247,6 @@ fn a_model_needs_no_other_trait_for_limits_shortest_paths_and_coverage() {
         max_states: Some(5),
         ..Limits::default()
     };
-    let cut = run(Options {
-        limits,
-        ..options(Engine::Stateright)
-    })
-    .unwrap();
+    let cut = run(limits);
     assert_eq!(cut.properties[0].verdict, Verdict::Inconclusive);
-    assert!(
-        run(options(Engine::Fast))
-            .unwrap_err()
-            .to_string()
-            .contains("accepted is stateright")
-    );
 }

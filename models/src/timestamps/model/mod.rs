@@ -2,7 +2,7 @@
 
 pub(super) mod properties;
 
-use isrlab_checker::{Compact, Fields, properties_of};
+use isrlab_checker::properties_of;
 use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, validate};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
@@ -238,13 +238,5 @@ impl Model for Timestamps {
 
     fn properties(&self) -> Vec<Property<Self>> {
         properties_of(properties::of(self))
-    }
-}
-
-impl Compact for Timestamps {
-    type Word = u128;
-
-    fn visit_fields(&self, state: &mut TimestampState, fields: &mut Fields) {
-        state.visit_fields(fields);
     }
 }

@@ -1,0 +1,92 @@
+//! Runs stateright's breadth-first search on one thread. With more, its paths and its depth depend on a race.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use stateright::{Checker, Model};
+
+use super::instrumented::{Counters, Instrumented};
+use super::limits::{Limits, StopReason};
+use super::report::{Counts, Report};
+use super::trace::PathStep;
+use super::{Describe, Evaluator, counterexample};
+
+/// Interval between checks of the limits, and between progress reports.
+const TICK: Duration = Duration::from_millis(25);
+
+/// Receives the number of distinct states visited so far, on the thread that started the search.
+pub type OnProgress<'a> = &'a mut dyn FnMut(u64);
+
+/// Visits every reachable state of a model, unless one of the `limits` stops it.
+pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) -> Report {
+    let started = Instant::now();
+    let mut stopped = limits.reached(started);
+    if stopped.is_some() {
+        return Report::new(
+            model,
+            &Counts {
+                stopped,
+                ..Counts::default()
+            },
+            |_| None,
+        );
+    }
+    let counters = Arc::new(Counters::default());
+    let instrumented = Instrumented {
+        model: model.clone(),
+        evaluator: Evaluator::new(model),
+        max_states: limits.max_states.unwrap_or(u64::MAX),
+        counters: Arc::clone(&counters),
+    };
+    let mut checker = instrumented.checker().spawn_bfs();
+    join_with_ticks(checker.handles(), &mut || {
+        stopped = stopped.or_else(|| limits.reached(started));
+        counters.stop.fetch_or(stopped.is_some(), Relaxed);
+        progress(counters.states.load(Relaxed));
+    });
+    progress(counters.states.load(Relaxed));
+    let counts = Counts {
+        states: counters.states.load(Relaxed),
+        depth: u32::try_from(checker.max_depth()).ok(),
+        stopped: stopped.or(counters.stop.load(Relaxed).then_some(StopReason::MaxStates)),
+        taken: counters.taken.each_ref().map(|taken| taken.load(Relaxed)),
+        premises: counters
+            .premises
+            .each_ref()
+            .map(|states| states.load(Relaxed)),
+        violated: counters
+            .violated
+            .each_ref()
+            .map(|states| states.load(Relaxed)),
+    };
+    // stateright rebuilds a path by stepping through the model, which a stopped model refuses.
+    counters.stop.store(false, Relaxed);
+    let (mut paths, properties) = (checker.discoveries(), model.property_info());
+    Report::new(model, &counts, |index| {
+        let mut action = None;
+        // stateright pairs a state with the action that leaves it.
+        let steps = paths.remove(properties[index].name)?.into_vec().into_iter();
+        let path = steps.map(|(state, next)| PathStep {
+            action: std::mem::replace(&mut action, next),
+            state,
+        });
+        Some(counterexample::trace(model, index, &Vec::from_iter(path)))
+    })
+}
+
+/// Joins the threads, and passes on their panics. Meanwhile, calls `tick` every [`TICK`].
+fn join_with_ticks(handles: Vec<JoinHandle<()>>, tick: &mut dyn FnMut()) {
+    let mut last_tick = Instant::now();
+    while !handles.iter().all(JoinHandle::is_finished) {
+        std::thread::sleep(Duration::from_millis(1));
+        if last_tick.elapsed() >= TICK {
+            tick();
+            last_tick = Instant::now();
+        }
+    }
+    if let Err(panic) = handles.into_iter().try_for_each(JoinHandle::join) {
+        std::panic::resume_unwind(panic);
+    }
+}

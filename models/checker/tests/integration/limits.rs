@@ -1,0 +1,64 @@
+//! The ways in which a search ends.
+
+use std::sync::Arc;
+
+use isrlab_checker::{Limits, StopReason, Verdict, check};
+
+use crate::grid::Grid;
+
+fn max_states(states: u64) -> Limits {
+    Limits {
+        max_states: Some(states),
+        ..Limits::default()
+    }
+}
+
+#[test]
+fn a_stopped_search_keeps_its_counterexamples() {
+    let grid = Grid {
+        near: 3,
+        ..Grid::new(2000)
+    };
+    let report = check(&grid, &max_states(10_000), &mut |_| ());
+    assert_eq!(
+        (report.stopped, report.distinct_states),
+        (Some(StopReason::MaxStates), 10_000)
+    );
+    assert_eq!(report.properties[0].counterexample_states(), Some(4));
+    assert_eq!(report.properties[1].verdict, Verdict::Inconclusive);
+}
+
+#[test]
+fn an_interrupt_stops_a_search() {
+    let limits = Limits {
+        interrupt: Some(Arc::new(true.into())),
+        ..Limits::default()
+    };
+    let report = check(&Grid::new(2000), &limits, &mut |_| ());
+    assert_eq!(report.stopped, Some(StopReason::Interrupt));
+}
+
+#[test]
+fn a_limit_that_is_just_enough_is_no_limit() {
+    let report = check(&Grid::new(30), &max_states(900), &mut |_| ());
+    assert_eq!((report.distinct_states, report.stopped), (900, None));
+}
+
+#[test]
+#[should_panic(expected = "stepped into the trap")]
+fn a_panic_of_the_model_comes_through() {
+    let grid = Grid {
+        trap: Some((100, 100)),
+        ..Grid::new(300)
+    };
+    check(&grid, &Limits::default(), &mut |_| ());
+}
+
+#[test]
+fn progress_ends_at_the_total_count() {
+    let mut last = 0;
+    check(&Grid::new(100), &Limits::default(), &mut |states| {
+        last = states
+    });
+    assert_eq!(last, 10_000);
+}

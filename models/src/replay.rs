@@ -1,0 +1,43 @@
+//! Converts counterexamples into scenarios for the simulator.
+
+use isrlab_checker::trace::Trace;
+use isrlab_sim::engine::SimDuration;
+
+/// A model whose counterexamples the simulator may be able to replay.
+pub trait Replay {
+    /// Converts a counterexample of this model into the text of a scenario file.
+    ///
+    /// # Errors
+    /// If the simulator cannot replay it.
+    fn scenario(&self, _counterexample: &Trace) -> Result<String, ReplayError> {
+        Err(ReplayError::Unsupported(
+            "the simulator cannot replay this model; use --traces FOLDER to write its counterexamples as text",
+        ))
+    }
+}
+
+/// The reason why a counterexample cannot become a scenario.
+#[derive(Debug, thiserror::Error)]
+pub enum ReplayError {
+    #[error("the model does not allow the steps of this counterexample")]
+    InvalidTrace,
+    /// The counterexample needs a feature that the simulator lacks.
+    #[error("{0}")]
+    Unsupported(&'static str),
+    #[error("the simulator does not have the rules of {0}")]
+    NoProfile(String),
+    #[error("a simulated cluster does not show {0}: the property is not about records")]
+    NotObservable(&'static str),
+    #[error(
+        "a simulated cluster does not follow this counterexample: expected {expected}; got {got}"
+    )]
+    Diverged { expected: String, got: String },
+    /// The scenario is invalid, or its run failed.
+    #[error("a simulated cluster does not follow this counterexample: {0}")]
+    Simulation(Box<dyn std::error::Error + Send + Sync>),
+}
+
+/// Returns a step of a counterexample as a paragraph of `about`. The playground reads the time from it.
+pub(crate) fn timed_step(at: SimDuration, number: usize, action: &str) -> String {
+    format!("At {at}, {action} (step {number}).\n\n")
+}
