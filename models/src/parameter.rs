@@ -209,13 +209,6 @@ pub enum ParameterError {
         min: u32,
         max: u32,
     },
-    #[error("--{name} {value} is out of range; accepted are 1 to {max}, the value of --{other}")]
-    AboveOther {
-        name: &'static str,
-        value: u32,
-        other: &'static str,
-        max: u32,
-    },
     #[error(
         "a state takes {bits} bits, more than {max}; lower --replicas, --log-size, --records, \
          --max-leader-epoch or --crashes"

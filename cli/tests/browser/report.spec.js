@@ -96,7 +96,7 @@ for (const [subject, args, selector] of [
 }
 
 test("a check links from its table to the counterexample", async ({ report, open }) => {
-  const url = report(["check", "replication", "--replicas", "2", "--rule", "kip-101"]);
+  const url = report(["check", "replication", "--replicas", "2", "--rule", "truncate-to-hw"]);
   let page;
   for (const view of VIEWS) {
     page = await open(url, view);

@@ -11,8 +11,8 @@ pub fn run(line: &str) -> (u8, String, String) {
     (got.code as u8, got.out, got.err)
 }
 
-const SMALL: &str = "replication --replicas 2 --rule";
-const GENERATIONS: &str = "replication --replicas 2 --rule truncate-to-hw --rule kip-101 --rule kip-279 \
+const SMALL: &str = "replication --replicas 2 --log-size 2 --rule";
+const GENERATIONS: &str = "replication --replicas 2 --log-size 2 --rule truncate-to-hw --rule kip-101 --rule kip-279 \
                            --rule kip-320-first-try --rule kip-320";
 
 #[test]
@@ -32,7 +32,7 @@ fn monotone_lag_can_be_required_alone() {
 #[test]
 fn a_violated_guarantee_fails_everywhere() {
     let lab = Lab::new();
-    let line = "isrlab check replication --rule kip-101 --replicas 2 --junit junit.xml --out out";
+    let line = "isrlab check replication --rule kip-101 --replicas 2 --log-size 2 --junit junit.xml --out out";
     lab.run_line(line)
         .code(1)
         .out_has("✗ kip-101 violates weak-isr and strong-isr.");
@@ -118,11 +118,11 @@ fn a_counterexample_shows_actions_and_changes_or_whole_states() {
 #[test]
 fn a_violation_at_any_selected_bound_fails() {
     assert_eq!(
-        run(&format!("{SMALL} truncate-to-hw --log-size 3")).0,
+        run(&format!("{SMALL} truncate-to-hw --records 3")).0,
         ExitCode::Violated as u8
     );
     assert_eq!(
-        run(&format!("{SMALL} kip-320 --log-size 3")).0,
+        run(&format!("{SMALL} kip-320 --records 3")).0,
         ExitCode::Held as u8
     );
 }
@@ -290,7 +290,7 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
         "{xml}"
     );
     assert_eq!(xml.matches("<testcase ").count(), 4);
-    let (code, xml) = write(&format!("{SMALL} truncate-to-hw --log-size 3"));
+    let (code, xml) = write(&format!("{SMALL} truncate-to-hw --records 3"));
     assert_eq!(code, ExitCode::Violated as u8);
     assert!(
         xml.contains(r#"<failure message="the property weak-isr is violated: every member"#),
@@ -384,7 +384,10 @@ fn the_command_line_refuses_unknown_names_and_values() {
 #[cfg(target_os = "linux")]
 fn a_search_that_runs_out_of_memory_does_not_stop_the_others() {
     for threads in [1, 2] {
-        let (code, out, _) = run(&format!("MEMLINE --threads {threads} --format json"));
+        let (code, out, _) = run(&format!(
+            "timestamps --rule kafka-4.0 --condition create-time --condition append-time \
+             --records 4 --max-leader-epoch 0 --max-memory 55MB --threads {threads} --format json"
+        ));
         assert_eq!(code, ExitCode::Inconclusive as u8);
         let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");
         assert_eq!(value["reports"][0]["stopped"], "memory");

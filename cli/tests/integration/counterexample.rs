@@ -1,6 +1,6 @@
 //! Replays scenarios that a model check saved.
 
-use isrlab_scenarios::{ExpectationObserver, Scenario};
+use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Observer, RunOptions, RunSummary};
 use isrlab_sim::protocol::Profile;
@@ -21,32 +21,4 @@ pub fn run<O: Observer>(scenario: &Scenario, profile: &Profile, observer: &mut O
         .run(&options, observer, &mut |_| true)
         .expect("no invariant is broken")
         .1
-}
-
-/// Returns the expectations that a run did not meet.
-pub fn unmet(
-    scenario: &Scenario,
-    profile: &Profile,
-    expectations: &ExpectationObserver,
-    summary: &RunSummary,
-) -> Vec<String> {
-    let verdicts = scenario.evaluate(profile, expectations, summary);
-    let wrong = verdicts
-        .iter()
-        .filter(|verdict| !verdict.held || !verdict.premise_held);
-    wrong
-        .map(|verdict| {
-            format!(
-                "{}: {} instead of {}",
-                verdict.expectation, verdict.got, verdict.wanted
-            )
-        })
-        .collect()
-}
-
-/// Runs a scenario under a profile, and returns the unmet expectations.
-pub fn replay(scenario: &Scenario, profile: &Profile) -> Vec<String> {
-    let mut expectations = ExpectationObserver::new(scenario, profile);
-    let summary = run(scenario, profile, &mut expectations);
-    unmet(scenario, profile, &expectations, &summary)
 }

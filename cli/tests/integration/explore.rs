@@ -111,7 +111,7 @@ fn get(address: SocketAddr, path: &str) -> (String, String) {
 
 #[test]
 fn a_counterexample_can_be_followed_page_by_page() {
-    let server = serve("replication --rule kip-101 --replicas 2");
+    let server = serve("replication --rule kip-101 --replicas 2 --log-size 2");
     let address = server.address;
     assert!(address.ip().is_loopback());
     let (status, page) = get(address, "/");
@@ -184,7 +184,7 @@ fn the_model_with_the_violation_is_opened_and_named() {
 /// Requests that stateright's own server aborts on, waits for, or takes into memory.
 #[test]
 fn no_request_ends_it() {
-    let server = serve("replication --rule kip-101 --replicas 2");
+    let server = serve("replication --rule kip-101 --replicas 2 --log-size 2");
     let address = server.address;
     get(address, "/.status");
     let send = |request: &[u8]| {
@@ -242,7 +242,7 @@ fn errors_say_what_would_be_accepted() {
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = taken.local_addr().expect("bound").port();
     let text = refused(&format!(
-        "replication --rule kip-497 --replicas 2 --port {port}"
+        "replication --rule kip-320 --replicas 2 --port {port}"
     ));
     assert!(
         text.contains("cannot listen on 127.0.0.1:") && text.contains("--port"),

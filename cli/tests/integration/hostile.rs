@@ -43,15 +43,15 @@ fn counterexamples_and_shrunk_scenarios_replace_links() {
     lab.write("precious", "mine");
     let files = [
         "lost.toml",
-        "kafka-3.5-not-lost-globally.txt",
+        "pre-4485-stays-in-isr.txt",
         "small.toml",
         "small.story.md",
     ];
     for file in files {
         symlink(lab.path("precious"), lab.path(file)).unwrap();
     }
-    lab.run_line("isrlab check kip-966 --rule kafka-3.5 --property not-lost-globally --save lost.toml --traces .").code(1);
-    lab.run_line("isrlab shrink lost.toml --out small.toml")
+    lab.run_line("isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr --save lost.toml --traces .").code(1);
+    lab.run_line("isrlab shrink kip-966-last-replica --out small.toml")
         .code(0);
     assert_eq!(lab.read("precious"), "mine");
     for file in files {

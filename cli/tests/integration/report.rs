@@ -39,6 +39,7 @@ fn a_check_leaves_a_folder_and_its_report() {
     let checks: [&[&str]; 5] = [
         &[
             "replication",
+            "--log-size=2",
             "--replicas",
             "2",
             "--rule",

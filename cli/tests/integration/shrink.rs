@@ -253,14 +253,3 @@ fn bad_requests_are_refused() {
     assert_eq!(lab.read("noisy.toml"), NOISY);
     assert!(!lab.path("isrlab-out").exists());
 }
-
-#[test]
-fn a_saved_counterexample_has_only_the_faults_that_it_needs() {
-    let lab = Lab::new();
-    lab.run_line("isrlab check kip-966 --rule kafka-3.5 --quiet --save lost.toml")
-        .code(1);
-    let text = lab.read("lost.toml");
-    assert_eq!(text.matches("[[fault]]").count(), 6, "{text}");
-    assert!(text.contains("12 faults, which were shrunk to 6"), "{text}");
-    lab.run_line("isrlab replay lost.toml --no-files").code(0);
-}

@@ -68,41 +68,25 @@ fn a_finding_of_fuzz_is_a_story() {
 }
 
 #[test]
-fn a_counterexample_of_each_model_is_a_story() {
-    for (check, property, profile) in [
-        (
-            "isr --rule pre-4485 --followers 1",
-            "stays-in-isr",
-            "pre-4485",
-        ),
-        (
-            "replication --rule truncate-to-hw --replicas 2",
-            "weak-isr",
-            "kafka-0.10.2",
-        ),
-        ("kip-966 --rule kafka-3.5", "not-lost-globally", "kafka-3.5"),
-    ] {
-        let lab = Lab::new();
-        let got = lab.run_line(&format!(
-            "isrlab check {check} --property {property} --save run.toml"
-        ));
-        assert_eq!(played(&got.err), "run.toml");
-        // The simulator has a name of its own for a loss.
-        let violation = property.replace("not-lost-globally", "records were lost");
-        assert_is_story(&lab.read("run.toml"), profile, &violation);
-    }
+fn a_counterexample_of_the_isr_model_is_a_story() {
+    let lab = Lab::new();
+    let got = lab.run_line(
+        "isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr --save run.toml",
+    );
+    assert_eq!(played(&got.err), "run.toml");
+    assert_is_story(&lab.read("run.toml"), "pre-4485", "stays-in-isr");
 }
 
 #[test]
 fn a_check_and_its_page_say_how_to_watch_a_counterexample() {
     let lab = Lab::new();
-    let check = "isrlab check replication --rule truncate-to-hw --replicas 2 --property weak-isr";
+    let check = "isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr";
     lab.run_line(check)
         .err_has("add --save run.toml, and then: isrlab play run.toml");
     let got = lab.run_line(&format!("{check} --out c"));
     let file = played(&got.err);
     assert!(
-        file.ends_with("weak-isr.toml") && lab.path(file).exists(),
+        file.ends_with("stays-in-isr.toml") && lab.path(file).exists(),
         "{file}"
     );
     assert!(

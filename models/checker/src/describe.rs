@@ -36,6 +36,9 @@ impl<M> Searchable for M where
 
 /// Describes a model in reports. The defaults use [`Debug`] and the names of the properties.
 pub trait Describe: Searchable + Clone {
+    /// Whether the model overrides [`Describe::evaluate`]. A search then calls that instead of each condition.
+    const EVALUATES_IN_ONE_PASS: bool = false;
+
     /// Returns the model and its constants in one line. It is the key of expected results.
     fn title(&self) -> String;
 
@@ -57,7 +60,7 @@ pub trait Describe: Searchable + Clone {
         self.properties().into_iter().map(info).collect()
     }
 
-    /// Evaluates all properties. In a loop, use an [`Evaluator`].
+    /// Evaluates all properties. The default looks up their conditions on each call.
     fn evaluate(&self, state: &Self::State) -> PropertyResults {
         Evaluator::new(self).evaluate(self, state)
     }
@@ -133,7 +136,7 @@ pub fn indexed_properties<M: Indexed + Describe>(model: &M) -> Vec<Property<M>> 
 }
 
 /// The `[premise, holds]` conditions of each of [`Model::properties`], in the order of [`Describe::property_info`].
-pub struct Evaluator<M: Model>(Vec<[Condition<M>; 2]>);
+pub(crate) struct Evaluator<M: Model>(Vec<[Condition<M>; 2]>);
 
 impl<M: Describe> Evaluator<M> {
     /// Looks up the conditions once.

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use itertools::Itertools;
 use stateright::{Model, Property};
 
-use crate::{Describe, Evaluator, Indexed, MAX_ACTION_KINDS, MAX_PROPERTIES};
+use crate::describe::Evaluator;
+use crate::{Describe, Indexed, MAX_ACTION_KINDS, MAX_PROPERTIES};
 
 /// Counters of a search. One thread writes them, and another reads them for progress.
 #[derive(Default)]
@@ -54,7 +55,11 @@ impl<M: Describe> Instrumented<M> {
         }
         if !counters.stop.load(Relaxed) {
             increment(&counters.states);
-            let results = self.evaluator.evaluate(&self.model, state);
+            let results = if M::EVALUATES_IN_ONE_PASS {
+                self.model.evaluate(state)
+            } else {
+                self.evaluator.evaluate(&self.model, state)
+            };
             for index in
                 0..(u32::BITS - (results.premises | results.violated).leading_zeros()) as usize
             {

@@ -43,7 +43,7 @@ mod search;
 pub mod trace;
 
 pub use counterexample::{retrace, trace};
-pub use describe::{Describe, Evaluator, Searchable, indexed_properties, variant_names};
+pub use describe::{Describe, Searchable, indexed_properties, variant_names};
 pub use error::Error;
 pub use explore::ExplorerModel;
 pub use limits::{Limits, StopReason};

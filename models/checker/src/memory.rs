@@ -7,11 +7,12 @@ const HEAP_RESERVATION: u64 = 128 << 20;
 
 /// Returns the bytes that this process can still allocate, or `None` outside Linux.
 ///
-/// It respects the machine, control groups of version 2, `ulimit -v` and `ulimit -d`.
+/// It respects the machine, control groups, `ulimit -v` and `ulimit -d`.
 pub fn free_memory() -> Option<u64> {
     let free = [
         read_number("/proc/meminfo", "MemAvailable:").map(|kibibytes| kibibytes << 10),
-        free_in_control_groups(),
+        free_in_control_groups("0::/", "/sys/fs/cgroup", free_in_version_2),
+        free_in_control_groups(":memory:/", "/sys/fs/cgroup/memory", free_in_version_1),
         free_under_ulimit("Max address space", "VmSize:"),
         free_under_ulimit("Max data size", "VmData:"),
     ];
@@ -44,17 +45,31 @@ fn free_under_ulimit(limit: &str, size: &str) -> Option<u64> {
     Some(limit.saturating_sub(process_size(size)? + HEAP_RESERVATION))
 }
 
-fn free_in_control_groups() -> Option<u64> {
+/// Returns the minimum of `free` over the control group of this process and its parents.
+///
+/// The page cache counts as free, because the kernel can drop it.
+fn free_in_control_groups(
+    hierarchy: &str,
+    mount: &str,
+    free: fn(&Path) -> Option<u64>,
+) -> Option<u64> {
     let groups = std::fs::read_to_string("/proc/self/cgroup").ok()?;
-    let group = groups.lines().find_map(|line| line.strip_prefix("0::/"))?;
-    let free = |group| {
-        let folder = Path::new("/sys/fs/cgroup").join(group);
-        let limit = read_number(folder.join("memory.max"), "")?;
-        // `memory.current` would include the page cache, which the kernel can drop.
-        let used = |name| read_number(folder.join("memory.stat"), name);
-        Some(limit.saturating_sub(used("anon ")? + used("shmem ")?))
-    };
-    Path::new(group).ancestors().filter_map(free).min()
+    let (_, group) = groups.lines().find_map(|line| line.split_once(hierarchy))?;
+    Path::new(mount)
+        .join(group)
+        .ancestors()
+        .filter_map(free)
+        .min()
+}
+
+fn free_in_version_1(group: &Path) -> Option<u64> {
+    let limit = read_number(group.join("memory.limit_in_bytes"), "")?;
+    Some(limit.saturating_sub(read_number(group.join("memory.stat"), "total_rss ")?))
+}
+
+fn free_in_version_2(group: &Path) -> Option<u64> {
+    let limit = read_number(group.join("memory.max"), "")?;
+    Some(limit.saturating_sub(read_number(group.join("memory.stat"), "anon ")?))
 }
 
 /// Returns the number after `prefix` in the first line that starts with it.

@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 
 use stateright::{Checker, Model};
 
+use super::describe::Evaluator;
 use super::instrumented::{Counters, Instrumented};
 use super::limits::{Limits, StopReason};
 use super::report::{Counts, Report};
 use super::trace::PathStep;
-use super::{Describe, Evaluator, counterexample};
+use super::{Describe, counterexample};
 
 /// Interval between checks of the limits, and between progress reports.
 const TICK: Duration = Duration::from_millis(25);

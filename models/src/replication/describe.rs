@@ -70,6 +70,8 @@ fn leader_name(view: &View<'_>, leader: u8) -> String {
 }
 
 impl Describe for Replication {
+    const EVALUATES_IN_ONE_PASS: bool = true;
+
     fn property_info(&self) -> Vec<PropertyInfo> {
         PROPERTIES[..if self.has_history() { 4 } else { 3 }].to_vec()
     }

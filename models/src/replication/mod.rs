@@ -42,7 +42,7 @@ pub static CHECK: Check = Check {
             "Check only this rule; repeatable",
         ),
         Parameter::number("replicas", 3, "Number of replicas (1 to 8)"),
-        Parameter::number("log-size", 2, "Maximum records in a log (1 to 8)"),
+        Parameter::number("log-size", 1, "Maximum records in a log (1 to 8)"),
         Parameter::number("records", 2, "Maximum records written in total (0 to 14)"),
         Parameter::number(
             "max-leader-epoch",

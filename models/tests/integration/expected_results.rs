@@ -11,17 +11,21 @@ use crate::command::results;
 
 /// Checks that take seconds, and the number of rows that the tables have for them.
 const SMALL: [(&str, usize); 6] = [
-    ("replication --replicas 2 --max-leader-epoch 1", 20),
-    ("replication --replicas 2", 20),
-    ("replication --replicas 2 --crashes 1", 20),
+    (
+        "replication --log-size 2 --replicas 2 --max-leader-epoch 1",
+        20,
+    ),
+    ("replication --log-size 2 --replicas 2", 20),
+    ("replication --log-size 2 --replicas 2 --crashes 1", 20),
     ("replication --replicas 2 --log-size 3 --records 3", 20),
-    ("replication --max-leader-epoch 1", 20),
+    ("replication --log-size 2 --max-leader-epoch 1", 20),
     ("timestamps --all", 6 * 4 * 6 - 4),
 ];
 
 /// Checks with millions of states.
-const LARGE: [(&str, usize); 4] = [
+const LARGE: [(&str, usize); 5] = [
     ("replication", 20),
+    ("replication --log-size 2", 20),
     (
         "replication --log-size 1 --records 1 --max-leader-epoch 3 --rule kip-320-first-try --rule kip-320",
         8,
@@ -106,7 +110,8 @@ fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
 
 #[test]
 fn any_changed_result_is_a_change() {
-    let results = results("replication --replicas 2 --max-leader-epoch 1 --rule truncate-to-hw");
+    let results =
+        results("replication --log-size 2 --replicas 2 --max-leader-epoch 1 --rule truncate-to-hw");
     let (report, property) = (&results.reports[0], &results.reports[0].properties[0]);
     let row = table()
         .into_iter()
@@ -139,7 +144,7 @@ fn any_changed_result_is_a_change() {
 
 #[test]
 fn an_unfinished_search_is_never_as_expected() {
-    let line = "replication --replicas 2 --rule kip-320 --max-states 100";
+    let line = "replication --log-size 2 --replicas 2 --rule kip-320 --max-states 100";
     let results = results(line);
     assert!(
         results

@@ -202,17 +202,6 @@ pub fn shrink_with(
     })
 }
 
-/// Removes and merges faults while `is_kept` accepts the scenario. Everything else stays as it is.
-pub fn remove_faults(scenario: Scenario, is_kept: impl Fn(&Scenario) -> bool) -> Scenario {
-    let (fails, stop) = (
-        |candidate: &Scenario, _| is_kept(candidate),
-        AtomicBool::new(false),
-    );
-    let mut search = Search::new(scenario, &fails, 0..0, &stop);
-    search.repeat(&[faults::remove, faults::merge, faults::remove_pairs]);
-    search.best
-}
-
 /// Drops the texts, profiles, expectations and invariants that are not about the finding.
 fn prepare(
     scenario: &Scenario,

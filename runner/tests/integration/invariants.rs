@@ -1,6 +1,6 @@
 //! No self-check fails, and the counts of a run agree with its events.
 
-use isrlab_scenarios::file::{Broker, BrokerRef, FaultKind};
+use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::cluster::{IsrChangeKind, NoObserver, RunSummary};
 use proptest::prelude::*;
 
@@ -49,20 +49,6 @@ proptest! {
     }
 }
 
-/// A scripted fetch needs a broker that does not fetch by itself.
-fn stop_fetchers(case: &Case) -> Case {
-    case.edit(|file| {
-        let mut fetches = file.faults.iter().filter(|it| it.kind == FaultKind::Fetch);
-        if let Some(&BrokerRef::Id(id)) = fetches.find_map(|fault| fault.broker.as_ref()) {
-            file.brokers = vec![Broker {
-                id,
-                fetches: Some(vec![]),
-                ..Broker::default()
-            }];
-        }
-    })
-}
-
 #[test]
 fn every_kind_of_fault_has_an_effect_in_some_run() {
     use FaultKind::*;
@@ -72,23 +58,12 @@ fn every_kind_of_fault_has_an_effect_in_some_run() {
         let base = match kind {
             CancelReassignment => unsafe_base(&[kind, Reassignment]),
             PreferredElection | UncleanElection => unsafe_base(&[kind, Crash]),
-            // An old fetch is enough to join only while the high watermark stands still.
-            LateFetch => with_keys(
-                &unsafe_base(&[kind, LinkStall]),
-                &[
-                    ("min.insync.replicas", "3"),
-                    ("replica.lag.time.max.ms", "1000"),
-                ],
-            ),
             _ => unsafe_base(&[kind]),
         };
         let has_effect = (0..1_000)
             .zip(profiles.iter().cycle())
             .any(|(seed, profile)| {
-                let mut case = Case::draw(&base, profile, seed);
-                if kind == Fetch {
-                    case = stop_fetchers(&case);
-                }
+                let case = Case::draw(&base, profile, seed);
                 let applied = case.run(&mut NoObserver, None).exercised.faults;
                 let mut faults = case.file().faults.iter().zip(applied);
                 faults.any(|(fault, (_, times))| fault.kind == kind && times > 0)

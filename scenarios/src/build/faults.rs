@@ -249,12 +249,7 @@ impl FaultBuilder<'_> {
             FaultKind::DeleteCheckpoints => Kind::DeleteCheckpoints { broker },
             FaultKind::MetadataDelay => Kind::MetadataDelay { broker, length },
             FaultKind::MetadataRefresh => step(ScriptedStep::MetadataRefresh),
-            FaultKind::Fetch => step(ScriptedStep::Fetch {
-                response_lost: table.response_lost.unwrap_or(false),
-            }),
-            FaultKind::LateFetch => step(ScriptedStep::LateFetch { follower }),
             FaultKind::LagTimeout => step(ScriptedStep::LagTimeout { follower }),
-            FaultKind::IsrRemoval => step(ScriptedStep::IsrRemoval),
             FaultKind::Reassignment => {
                 reassignment::build(blueprint, table, at, earlier, recordings)?
             }

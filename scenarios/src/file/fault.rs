@@ -139,9 +139,6 @@ pub struct Fault {
     pub one_in: Option<u32>,
     /// Whether the controller dies, or only pauses and then continues. Default: `"crash"`.
     pub how: Option<FailoverCause>,
-    /// Whether the connection breaks before the response arrives. Default: `false`.
-    #[serde(rename = "response.lost")]
-    pub response_lost: Option<bool>,
 }
 
 impl Fault {
@@ -262,23 +259,10 @@ pub enum FaultKind {
     /// old.
     #[schemars(extend("x-requires" = ["broker"]))]
     MetadataRefresh,
-    /// One fetch of a broker with `fetches = []` reaches each of its leaders.
-    #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["response.lost"]))]
-    Fetch,
-    /// A leader handles a delayed copy of a follower's last fetch, and may propose the follower for
-    /// the ISR (Kafka 2.7 and later). `broker` is the leader. The follower may have restarted
-    /// since.
-    #[schemars(extend("x-requires" = ["broker", "follower"]))]
-    LateFetch,
     /// A leader checks its ISRs as if `replica.lag.time.max.ms` had passed for one follower.
     /// `broker` is the leader.
     #[schemars(extend("x-requires" = ["broker", "follower"]))]
     LagTimeout,
-    /// A ZooKeeper controller removes a running broker from all ISRs, and elects nobody in its
-    /// place. A partition that it leads has no leader until the next election, and recovery is not
-    /// tested. Nothing happens with KRaft.
-    #[schemars(extend("x-requires" = ["broker"]))]
-    IsrRemoval,
     /// An operator moves a partition to other brokers. New replicas fetch the whole log. The old
     /// ones leave when the new ones are in the ISR. Give `replicas` for one partition. `file`, `add`
     /// and `remove` move many, as an operation.

@@ -13,7 +13,7 @@ use super::{FaultKind, NonZeroDuration};
 #[schemars(title = "[fuzz]")]
 pub struct Fuzz {
     /// The kinds of fault to draw. Each seed uses a random subset. Default: all that can happen to
-    /// this cluster in production. Scripted steps such as `late-fetch` must be named.
+    /// this cluster in production. Scripted steps such as `lag-timeout` must be named.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1), extend("x-one-or-many" = true))]
     pub kinds: Vec<FaultKind>,

@@ -209,12 +209,7 @@ fn only_a_replica_with_records_is_deleted() {
 #[test]
 fn messages_that_bypass_the_network_are_shown() {
     let lab = Lab::new();
-    lab.write(
-        "case.toml",
-        include_str!("../../simulator/trace-panics.toml"),
-    );
     for args in [
-        "case.toml --kind Fetch",
         "evicted-batches --kind Withdraw --from 18s --to 19s",
         "evicted-batches --kind Closed --from 40s --to 40.005s",
         "stale-fetch-offset --kind MetadataUpdate --from 19s --to 19s",

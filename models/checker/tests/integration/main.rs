@@ -1,4 +1,4 @@
-//! Tests of the checker on a toy model. The tests of `isrlab-models` compare both engines on the real ones.
+//! Tests of the checker on a toy model.
 
 mod grid;
 mod indexed;

@@ -34,8 +34,7 @@ pub fn weight(kind: FaultKind) -> usize {
         // Old versions refuse a scenario with it, so it is only drawn on request.
         ThrottleChange => 0,
         RollingRestart | BrokerReplacement => 0,
-        Election | EmptyIsrChange | MetadataRefresh | Fetch | LateFetch | LagTimeout
-        | IsrRemoval => 0,
+        Election | EmptyIsrChange | MetadataRefresh | LagTimeout => 0,
     }
 }
 
@@ -182,9 +181,8 @@ impl Target<'_> {
                 fault.length = length;
                 fault.broker = random.maybe(2, &[broker]);
             }
-            DeleteCheckpoints | MetadataRefresh | IsrRemoval => fault.broker = Some(broker),
-            Fetch => (fault.broker, fault.response_lost) = (Some(broker), random.maybe(2, &[true])),
-            LateFetch | LagTimeout => {
+            DeleteCheckpoints | MetadataRefresh => fault.broker = Some(broker),
+            LagTimeout => {
                 (fault.broker, fault.follower) = (Some(broker), Some(random.pick(&replicas)));
             }
         }

@@ -156,15 +156,6 @@ impl Controller {
         }
     }
 
-    /// Removes a running broker from all ISRs without an election. ZooKeeper only; returns `false` with KRaft.
-    pub fn remove_from_isrs(&mut self, broker: BrokerId) -> bool {
-        let Controller::ZooKeeper(controller) = self else {
-            return false;
-        };
-        controller.leave_isrs(broker);
-        true
-    }
-
     /// Moves leadership like an operator: puts the broker first in the assignment and runs a
     /// preferred election. Returns whether it became leader. A replica that is being removed never
     /// does.

@@ -831,14 +831,8 @@ pub enum FaultKind {
 /// A step of the protocol whose time a scenario fixes. Followers are broker ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScriptedStep {
-    /// The broker fetches from its leaders, which serve the fetch immediately.
-    Fetch { response_lost: bool },
-    /// The leader receives an old fetch of this follower again.
-    LateFetch { follower: i32 },
     /// The leader finds this follower out of sync.
     LagTimeout { follower: i32 },
-    /// The controller removes the broker from all ISRs.
-    IsrRemoval,
     /// Producers take their metadata from this broker.
     MetadataRefresh,
 }

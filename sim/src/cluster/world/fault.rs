@@ -703,50 +703,7 @@ impl Cluster {
     /// Runs one protocol step now. Saved counterexamples consist of such steps.
     fn take_step(&mut self, id: BrokerId, step: ScriptedStep, observer: &mut dyn Observer) -> bool {
         match step {
-            ScriptedStep::IsrRemoval => {
-                let leads = self.brokers[id]
-                    .replicas()
-                    .iter()
-                    .any(|replica| replica.state().is_leading());
-                let is_removed = self.controller(observer, |node, cx| {
-                    node.administer(cx, |controller| controller.remove_from_isrs(id))
-                });
-                // No other leader is elected, so this fault has no end.
-                if is_removed && leads {
-                    observer.emit(self.now(), Evidence::DisturbanceBegan);
-                }
-                is_removed
-            }
             _ if !self.is_responsive(id) => false,
-            ScriptedStep::Fetch { response_lost } => {
-                let is_responsive: Vec<_> = (0..self.brokers.len() as u16)
-                    .map(|other| self.is_responsive(BrokerId(other)))
-                    .collect();
-                let fetches = self.broker(id, observer, |broker, cx| {
-                    broker.take_fetches(|leader| is_responsive[leader], cx)
-                });
-                let has_fetched = !fetches.is_empty();
-                for (connection, message) in fetches {
-                    let envelope = Envelope {
-                        connection,
-                        is_request: true,
-                        message,
-                    };
-                    self.environment.report_direct(&envelope, false, observer);
-                    let leader = self.environment.network.link(connection).broker;
-                    self.broker(leader, observer, |broker, cx| {
-                        broker.serve_now(connection, envelope.message, cx)
-                    });
-                    if response_lost {
-                        self.environment.reset(connection, true, observer);
-                    }
-                }
-                has_fetched
-            }
-            ScriptedStep::LateFetch { follower } => {
-                let follower = self.spec.broker_index(follower);
-                self.broker(id, observer, |broker, cx| broker.repeat_fetch(follower, cx))
-            }
             ScriptedStep::LagTimeout { follower } => {
                 let follower = self.spec.broker_index(follower);
                 self.broker(id, observer, |broker, cx| broker.time_out(follower, cx))

@@ -105,52 +105,6 @@ impl KraftController {
         }
     }
 
-    /// Returns a controller with one partition in the given state. Models use it to expand their
-    /// compact states.
-    ///
-    /// Unfenced brokers get sessions that began at time 0 and expire in the given order. The next
-    /// registration gets the epoch `next_offset`.
-    pub fn restored(
-        rules: ControllerRules,
-        settings: ControllerSettings,
-        next_offset: Offset,
-        brokers: impl IntoIterator<Item = (BrokerId, BrokerState)>,
-        min_insync_replicas: u32,
-        partition: PartitionState,
-    ) -> KraftController {
-        let mut controller = KraftController {
-            next_offset,
-            ..KraftController::new(rules, settings)
-        };
-        for (broker, state) in brokers {
-            let count = controller.brokers.len().max(broker.index() + 1);
-            controller.brokers.resize(count, None);
-            controller.brokers[broker] = Some(state);
-            controller.index.add_broker(broker);
-            if !state.fenced {
-                controller.sessions.push(broker);
-            }
-        }
-        let (topic, index) = (TopicIndex(0), PartitionIndex(0));
-        let min_insync_replicas = Some(min_insync_replicas);
-        let settings = TopicSettings {
-            min_insync_replicas,
-            ..TopicSettings::default()
-        };
-        controller.topics.push(Topic {
-            partitions: vec![index],
-            settings,
-        });
-        controller
-            .index
-            .update(index, &PartitionState::default(), &partition);
-        controller.partitions.push(Partition {
-            topic,
-            state: partition,
-        });
-        controller
-    }
-
     pub fn rules(&self) -> &ControllerRules {
         &self.rules
     }

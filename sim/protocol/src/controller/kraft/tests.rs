@@ -464,7 +464,7 @@ fn the_last_known_leader_is_kept_while_there_is_none() {
 }
 
 /// One partition on brokers 0 to 2, of which 2 is fenced.
-fn restored(
+fn with_partition(
     rules: ControllerRules,
     leader: Option<u16>,
     isr: &[u16],
@@ -479,19 +479,28 @@ fn restored(
         elr,
         ..Default::default()
     };
-    let brokers = (0..3).map(|id| (BrokerId(id), BrokerState::registered(id.into(), 0, id == 2)));
-    KraftController::restored(rules, ControllerSettings::default(), 10, brokers, 2, state)
-}
-
-#[test]
-fn a_restored_controller_has_its_offset_sessions_and_min_isr() {
-    let mut controller = restored(ControllerRules::of(4, 1).unwrap(), Some(0), &[0, 1], &[]);
-    assert_eq!(controller.next_offset(), 10);
-    assert_eq!(controller.fence_stale_broker(9_001), Some(BrokerId(0)));
-    assert_eq!(
-        controller.partition(PartitionIndex(0)).unwrap().elr[..],
-        [BrokerId(0)]
-    );
+    let mut controller = KraftController::new(rules, ControllerSettings::default());
+    controller.next_offset = 10;
+    for id in 0..3 {
+        controller
+            .brokers
+            .push(Some(BrokerState::registered(id.into(), 0, id == 2)));
+        controller.index.add_broker(BrokerId(id));
+    }
+    controller.sessions.extend([0, 1].map(BrokerId));
+    let (topic, index) = (TopicIndex(0), PartitionIndex(0));
+    controller.topics.push(Topic {
+        partitions: vec![index],
+        settings: TopicSettings {
+            min_insync_replicas: Some(2),
+            ..TopicSettings::default()
+        },
+    });
+    controller
+        .index
+        .update(index, &PartitionState::default(), &state);
+    controller.partitions.push(Partition { topic, state });
+    controller
 }
 
 #[test]
@@ -506,7 +515,7 @@ fn a_broken_partition_is_reported() {
         (0, None, &[1, 2], &[], Some(FencedNotInIsr)),
         (0, Some(2), &[2], &[], Some(FencedNotInIsr)),
     ] {
-        let controller = restored(ControllerRules::of(4, minor).unwrap(), leader, isr, elr);
+        let controller = with_partition(ControllerRules::of(4, minor).unwrap(), leader, isr, elr);
         assert_eq!(
             controller.violated_invariant(PartitionIndex(0)),
             broken,
@@ -521,7 +530,7 @@ fn kafka_13173_elects_a_broker_that_is_fenced_at_the_same_time() {
         fences_by_old_state: true,
         ..ControllerRules::of(3, 3).unwrap()
     };
-    let mut controller = restored(rules, Some(1), &[0, 1], &[]);
+    let mut controller = with_partition(rules, Some(1), &[0, 1], &[]);
     controller
         .elect_leader(PartitionIndex(0), ManualElection::Preferred)
         .unwrap();
@@ -538,7 +547,7 @@ fn kafka_13173_elects_a_broker_that_is_fenced_at_the_same_time() {
 
 #[test]
 fn one_run_of_a_task_elects_at_most_1000_leaders() {
-    let mut controller = restored(ControllerRules::of(4, 1).unwrap(), Some(1), &[0, 1], &[]);
+    let mut controller = with_partition(ControllerRules::of(4, 1).unwrap(), Some(1), &[0, 1], &[]);
     controller
         .create_topic(
             &[&[1, 0].map(BrokerId)[..]; 1_000],
@@ -580,7 +589,7 @@ fn from_4_1_on_an_unclean_election_ignores_an_unknown_last_leader() {
             eligible_leader_replicas: true,
             ..ControllerRules::of(4, minor).unwrap()
         };
-        let mut controller = restored(rules, None, &[], &[]);
+        let mut controller = with_partition(rules, None, &[], &[]);
         controller.partitions[0].state.last_known_leader = LastKnownLeader::Nobody;
         let _ = controller.elect_leader(PartitionIndex(0), ManualElection::Unclean);
         assert_eq!(
@@ -624,7 +633,7 @@ fn a_removed_replica_is_elected_as_the_last_known_leader_unless_that_is_fixed() 
             removed_replicas_stay_eligible: stays_eligible,
             ..ControllerRules::of(4, 4).unwrap()
         };
-        let mut controller = restored(rules, None, &[], &[]);
+        let mut controller = with_partition(rules, None, &[], &[]);
         let state = &mut controller.partitions[0].state;
         state.last_known_leader = LastKnownLeader::Broker(BrokerId(1));
         state.replicas.retain(|replica| *replica != BrokerId(1));

@@ -131,7 +131,7 @@ impl ZooKeeperController {
     }
 
     /// Removes a dead broker from all ISRs. Partitions that it still led become leaderless.
-    pub(crate) fn leave_isrs(&mut self, broker: BrokerId) {
+    pub(super) fn leave_isrs(&mut self, broker: BrokerId) {
         for partition in self.partition_indexes() {
             self.leave_isr(partition, broker);
         }

@@ -284,22 +284,6 @@ impl Broker {
         }
         cx.emit(Event::RoleChanged(self.replicas[index].partition));
     }
-
-    /// Returns the next fetch of each idle fetcher whose leader passes `is_responsive`. For scripted
-    /// faults.
-    pub fn take_fetches(
-        &mut self,
-        is_responsive: impl Fn(BrokerId) -> bool,
-        cx: &mut Context<'_>,
-    ) -> Vec<(ConnectionId, Message)> {
-        self.process
-            .fetchers
-            .0
-            .iter_mut()
-            .filter(|it| !it.is_busy && !it.members.is_empty() && is_responsive(it.leader))
-            .map(|it| it.next_fetch(&self.replicas, cx))
-            .collect()
-    }
 }
 
 impl Fetchers {

@@ -1,10 +1,10 @@
 //! Operator commands and scripted faults. A `bool` result says whether the command had an effect.
 //!
-//! A *scripted* fault forces one protocol step, such as a fetch or an ISR check, at a chosen time.
+//! A *scripted* fault forces one protocol step, such as an ISR check, at a chosen time.
 
 use super::Broker;
 use crate::controller::BrokerId;
-use crate::node::{Body, ConnectionId, Context, Message, ReplicaIndex, Socket};
+use crate::node::{Context, ReplicaIndex};
 use crate::{FollowerLog, FollowerState, Offset, ReplicaSlot};
 
 impl Broker {
@@ -60,22 +60,6 @@ impl Broker {
         proposes
     }
 
-    /// Serves a fetch without waiting for a request handler thread.
-    pub fn serve_now(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {
-        let Body::Fetch(request) = message.body else {
-            return;
-        };
-        let socket = Socket {
-            connection,
-            generation: message.generation,
-        };
-        self.process
-            .sessions
-            .update(socket, request, &mut self.replicas, cx);
-        self.serve_fetch(socket, cx);
-        self.take_next_requests(cx);
-    }
-
     /// The partitions that it leads and that `follower` follows.
     fn followed_by(
         &mut self,
@@ -96,29 +80,6 @@ impl Broker {
                 .activate_readers(index, &mut self.replicas, cx)
         });
         followed
-    }
-
-    /// Processes a follower's last fetch again. Returns whether that led to a proposal to add it.
-    pub fn repeat_fetch(&mut self, follower: BrokerId, cx: &mut Context<'_>) -> bool {
-        let mut has_proposed = false;
-        for (index, slot) in self.followed_by(follower, cx) {
-            let replica = &mut self.replicas[index];
-            let (settings, offset) = (
-                &replica.settings(cx.config),
-                replica.state.follower(slot).log_end_offset,
-            );
-            if settings.uses_alter_partition
-                && offset >= 0
-                && replica
-                    .state
-                    .fetch(settings, slot, offset, cx.clock())
-                    .proposed
-            {
-                self.propose(index, cx);
-                has_proposed = true;
-            }
-        }
-        has_proposed
     }
 
     /// Makes a follower's lag time run out, and checks the ISRs.
