@@ -385,8 +385,8 @@ fn the_command_line_refuses_unknown_names_and_values() {
 fn a_search_that_runs_out_of_memory_does_not_stop_the_others() {
     for threads in [1, 2] {
         let (code, out, _) = run(&format!(
-            "timestamps --rule kafka-4.0 --condition create-time --condition append-time \
-             --records 4 --max-leader-epoch 0 --max-memory 55MB --threads {threads} --format json"
+            "mirror-lag --rule end-offsets-expiring --rule flushed --condition source-recreated \
+             --allow all --max-memory 55MB --threads {threads} --format json"
         ));
         assert_eq!(code, ExitCode::Inconclusive as u8);
         let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");

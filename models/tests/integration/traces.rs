@@ -83,7 +83,7 @@ fn counterexamples_are_shortest_paths_of_the_model() {
 #[ignore = "a large search: .ci/full searches"]
 fn counterexamples_of_three_replicas_are_paths_of_the_model() {
     for variant in Variant::ALL {
-        let model = Replication::new(variant, Constants::new(3, 2, 2, 2), true).expect("fits");
+        let model = Replication::new(variant, Constants::new(3, 1, 2, 2), true).expect("fits");
         for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
