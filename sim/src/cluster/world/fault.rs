@@ -694,7 +694,7 @@ impl Cluster {
                 is_request: false,
                 message,
             };
-            self.environment.report_direct(&envelope, false, observer);
+            self.environment.report_direct(&envelope, observer);
             self.deliver(envelope, observer);
         }
         self.controller(observer, |node, cx| node.administer(cx, |_| true));
