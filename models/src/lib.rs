@@ -8,6 +8,7 @@
 
 mod bit_set;
 pub mod check;
+pub mod cluster;
 mod definitions;
 pub mod isr;
 mod lag_summary;
@@ -24,8 +25,9 @@ pub use definitions::{Definitions, DefinitionsError};
 pub use replay::{Replay, ReplayError};
 
 /// All checks. To add one, add its entry here.
-pub static CHECKS: [&check::Check; 5] = [
+pub static CHECKS: [&check::Check; 6] = [
     &isr::CHECK,
+    &cluster::CHECK,
     &replication::CHECK,
     &timestamps::CHECK,
     &mirror_lag::CHECK,

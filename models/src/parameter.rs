@@ -116,6 +116,25 @@ impl Values {
         self.arguments.push((parameter.name, argument));
     }
 
+    /// Returns these values after built-in `options`, such as `--brokers 3 --every-order`. So the
+    /// user's numbers win, and names add up.
+    pub(crate) fn after(&self, options: &'static str) -> Self {
+        let parse = |option: &'static str| match option.trim().split_once(' ') {
+            Some((name, value)) => (
+                name,
+                value
+                    .parse()
+                    .map_or(Argument::Name(value.to_owned()), Argument::Number),
+            ),
+            None => (option.trim(), Argument::Flag),
+        };
+        let mut values = self.clone();
+        values
+            .arguments
+            .splice(..0, options.split("--").skip(1).map(parse));
+        values
+    }
+
     /// Returns the arguments of one parameter.
     pub fn arguments(&self, name: &str) -> impl Iterator<Item = &Argument> {
         self.arguments
@@ -216,6 +235,14 @@ pub enum ParameterError {
     StateTooLarge { bits: u32, max: u32 },
     #[error("the model cannot represent {0}")]
     Unrepresentable(String),
+    #[error(
+        "--steps: step {number}, {name:?}, is not possible in this model; possible are: {accepted}"
+    )]
+    ImpossibleStep {
+        number: u32,
+        name: String,
+        accepted: String,
+    },
     #[error(
         "the name of the invariant \"{0}\" is taken by another property; give it another `name`"
     )]

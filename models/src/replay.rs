@@ -26,12 +26,6 @@ pub enum ReplayError {
     Unsupported(&'static str),
     #[error("the simulator does not have the rules of {0}")]
     NoProfile(String),
-    #[error("a simulated cluster does not show {0}: the property is not about records")]
-    NotObservable(&'static str),
-    #[error(
-        "a simulated cluster does not follow this counterexample: expected {expected}; got {got}"
-    )]
-    Diverged { expected: String, got: String },
     /// The scenario is invalid, or its run failed.
     #[error("a simulated cluster does not follow this counterexample: {0}")]
     Simulation(Box<dyn std::error::Error + Send + Sync>),

@@ -165,7 +165,7 @@ fn load_definitions(values: &Values, built_in: &[&str]) -> Result<Definitions, B
 }
 
 /// Returns the names of a check's built-in rules.
-fn rules(check: &Check) -> Vec<&'static str> {
+pub fn rules(check: &Check) -> Vec<&'static str> {
     if let ParameterKind::Names(names) = check.parameters[0].kind {
         names()
     } else {
@@ -201,6 +201,7 @@ fn option(
         ParameterKind::Names(names) => arg
             .value_name("NAME")
             .value_parser(PossibleValuesParser::new(names()))
+            .value_delimiter(',')
             .action(ArgAction::Append),
         ParameterKind::Flag => arg.action(ArgAction::SetTrue),
     }

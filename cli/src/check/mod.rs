@@ -158,12 +158,11 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
     let cell = results
         .selected_cells()
         .find(|cell| cell.verdict == Verdict::Violated)?;
-    // `--fixed` adds a suffix that `--rule` does not accept.
-    let rule = cell.rule.trim_end_matches("-fixed");
+    let rule = cell.rule.as_str();
     let mut command = format!("isrlab check {}", results.check);
     let mut parameters = args.check.parameters;
     // The name of a rule is not that of its file, and `--set` may name each of the rules.
-    if !values.definitions.has_rules() {
+    if !values.definitions.has_rules() && args::rules(args.check).contains(&rule) {
         command += &format!(" --rule {rule}");
         parameters = &parameters[1..];
     }

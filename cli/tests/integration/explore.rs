@@ -154,11 +154,12 @@ fn the_model_with_the_violation_is_opened_and_named() {
     );
     let [rule, fresh] = ["rule.toml", "fresh.toml"].map(|it| lab.path(it).display().to_string());
     for (options, property) in [
-        (&*format!("--rule {rule} --invariants {fresh}"), "fresh"),
-        ("--rule proposed-4485 --followers 1", "rejoins-isr"),
-        ("--rule post-4485 --followers 1 --require g2", "g2"),
+        (&*format!("isr --rule {rule} --invariants {fresh}"), "fresh"),
+        ("cluster --rule last-replica", "committed-is-kept"),
+        ("isr --rule proposed-4485 --followers 1", "rejoins-isr"),
+        ("isr --rule post-4485 --followers 1 --require g2", "g2"),
     ] {
-        let server = serve(&format!("isr {options} --strict --timeout 1h"));
+        let server = serve(&format!("{options} --strict --timeout 1h"));
         let mut stream = TcpStream::connect(server.address).expect("it listens");
         write!(
             stream,

@@ -1,6 +1,7 @@
 //! Tests of the `isrlab` command.
 
 mod check;
+mod check_cluster;
 mod check_isr;
 mod ci;
 mod clients;

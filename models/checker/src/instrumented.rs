@@ -103,11 +103,12 @@ impl<M: Describe> Model for Instrumented<M> {
     }
 
     fn next_state(&self, state: &M::State, action: M::Action) -> Option<M::State> {
+        let kind = self.model.action_kind(&action);
         let next = self
             .model
-            .next_state(state, action.clone())
+            .next_state(state, action)
             .filter(|next| self.model.within_boundary(next))?;
-        increment(&self.counters.taken[self.model.action_kind(&action)]);
+        increment(&self.counters.taken[kind]);
         Some(next)
     }
 

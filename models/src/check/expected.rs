@@ -5,7 +5,8 @@
 
 use isrlab_checker::{PropertyReport, Report, Verdict};
 
-const TABLES: [&str; 3] = [
+const TABLES: [&str; 4] = [
+    include_str!("../../expected/cluster.csv"),
     include_str!("../../expected/replication.csv"),
     include_str!("../../expected/timestamps.csv"),
     include_str!("../../expected/lag.csv"),

@@ -169,7 +169,7 @@ impl Check {
 /// One model of a check, with the labels of its results.
 pub(crate) struct StateSpace {
     pub(crate) checker: Arc<Checker>,
-    /// The name of the version of the rules, such as `as-released`.
+    /// The name of the version of the rules, such as `kip-320`.
     pub(crate) rule: String,
     /// The value of the parameter `condition` that selects it.
     pub(crate) condition: Option<&'static str>,

@@ -30,7 +30,10 @@ pub fn results(line: &str) -> Results {
                 }
                 ParameterKind::Names(names) => {
                     let value = value();
-                    assert!(names().contains(&value), "{line}: unknown name {value}");
+                    assert!(
+                        parameter.any_text.is_some() || names().contains(&value),
+                        "{line}: unknown name {value}"
+                    );
                     Argument::Name(value.to_owned())
                 }
                 ParameterKind::Flag => Argument::Flag,

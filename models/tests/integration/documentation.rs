@@ -2,7 +2,7 @@
 //!
 //! - `<!-- check replication: table 1 -->`
 //! - `<!-- check replication --rule kip-101: strong-isr -->`, the counterexample to a property
-//! - `<!-- check kip-966 --rule kafka-3.5: diagram leader-complete -->`, the same as a sequence diagram
+//! - `<!-- check cluster --rule last-replica: diagram committed-is-kept -->`, the same as a sequence diagram
 
 use isrlab_checker::trace::Trace;
 use isrlab_models::check::Results;
@@ -180,7 +180,6 @@ fn timestamps() {
 }
 
 #[test]
-#[ignore = "a large search: .ci/full searches"]
 fn kip_966() {
     assert_up_to_date("kip-966.md", |_| true);
 }
@@ -190,5 +189,6 @@ fn bugs_of_kafka() {
     assert_up_to_date("forgotten-proposal.md", |_| true);
     assert_up_to_date("removed-replica-elected.md", |_| true);
     assert_up_to_date("stale-min-isr.md", |_| true);
+    assert_up_to_date("stale-fetch-offset.md", |_| true);
     assert_up_to_date("cleared-elr.md", |_| true);
 }

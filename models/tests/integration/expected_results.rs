@@ -77,12 +77,14 @@ fn large_models_give_the_expected_results() {
 
 #[test]
 fn the_tables_have_no_row_that_no_test_asks_for() {
-    let table = table();
+    let mut table = table();
     let keys: BTreeSet<_> = table
         .iter()
         .map(|row| (row.model.clone(), row.property.clone()))
         .collect();
     assert_eq!(keys.len(), table.len(), "a row stands twice");
+    // `cluster.rs` counts its own rows.
+    table.retain(|row| !row.model.starts_with("cluster"));
     let asked: usize = SMALL.iter().chain(&LARGE).map(|(_, rows)| rows).sum();
     assert_eq!(table.len(), asked + 3);
 }

@@ -1,5 +1,6 @@
 //! Tests of the models.
 
+mod cluster;
 mod command;
 mod documentation;
 mod expected_results;

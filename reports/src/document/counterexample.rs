@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use isrlab_checker::trace::{Change, Step, Trace, Value, Variable, ViolatedProperty};
+use isrlab_checker::trace::{COMMAND_MARK, Change, Step, Trace, Value, Variable, ViolatedProperty};
 use itertools::Itertools;
 use maud::{Markup, html};
 
@@ -45,7 +45,15 @@ pub fn counterexample_text(trace: &Trace, detail: Detail) -> String {
         );
     }
     text += &wrap(&format!("{verdict}: {statement}"), 2, 4);
-    text.extend(trace.conclusion.iter().map(|sentence| wrap(sentence, 2, 4)));
+    text.extend(
+        trace
+            .conclusion
+            .iter()
+            .map(|line| match line.starts_with(COMMAND_MARK) {
+                true => format!("  {line}\n"),
+                false => wrap(line, 2, 4),
+            }),
+    );
     text
 }
 

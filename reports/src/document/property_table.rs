@@ -20,6 +20,8 @@ const SENTENCE_WIDTH_MIN: usize = 24;
 const RESULT_WIDTH: usize = 10;
 /// Longer lists of rules are wrapped, and so is a single column of results.
 const LIST_WIDTH: usize = 24;
+/// More rules without a violation are only counted.
+const PASSING_RULES_MAX: usize = 12;
 const GAP: &str = "  ";
 
 pub struct PropertyTable {
@@ -139,6 +141,12 @@ impl PropertyTable {
                 let line = |(_, alike): (_, Vec<&String>)| {
                     let names = if alike == rules {
                         "all".to_owned()
+                    } else if alike.len() > PASSING_RULES_MAX
+                        && entries(alike[0])
+                            .iter()
+                            .all(|it| it.status == Some(Status::Ok))
+                    {
+                        format!("{} rules", alike.len())
                     } else {
                         alike.iter().join(", ")
                     };

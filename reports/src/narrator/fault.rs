@@ -68,6 +68,8 @@ pub fn describe_fault(fault: &Fault, broker: Option<i32>, followed: &PartitionNa
         UncleanElection => format!("an operator asks for an unclean election in {partition}"),
         DeleteRecords => format!("an operator deletes the records of {partition}"),
         FetcherStall => format!("{subject} stops fetching {partition}"),
+        SessionExpiry => format!("the session of {subject} expires"),
+        Heartbeat => format!("{subject} sends a heartbeat"),
         ThrottleChange => "an operator changes the replication throttle".to_owned(),
         MinIsrChange => {
             let value = fault.min_insync_replicas.unwrap_or_default();

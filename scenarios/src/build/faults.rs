@@ -249,6 +249,8 @@ impl FaultBuilder<'_> {
             FaultKind::DeleteCheckpoints => Kind::DeleteCheckpoints { broker },
             FaultKind::MetadataDelay => Kind::MetadataDelay { broker, length },
             FaultKind::MetadataRefresh => step(ScriptedStep::MetadataRefresh),
+            FaultKind::SessionExpiry => step(ScriptedStep::SessionExpiry),
+            FaultKind::Heartbeat => step(ScriptedStep::Heartbeat),
             FaultKind::LagTimeout => step(ScriptedStep::LagTimeout { follower }),
             FaultKind::Reassignment => {
                 reassignment::build(blueprint, table, at, earlier, recordings)?

@@ -104,8 +104,8 @@ pub struct Expect {
     #[schemars(length(min = 1, max = REPLICAS_MAX), inner(range(min = -1)))]
     pub known_log_ends: Option<Vec<i64>>,
     /// Without `when`: a property or an invariant that the run must violate; see [verdicts](verdicts.md). The run
-    /// then exits with 0 although it does. With `when`: a property of `check replication` or `check
-    /// kip-966` that the partition violates at that time, or `nothing` if all hold. A record counts
+    /// then exits with 0 although it does. With `when`: `read-consistent`, `candidates-complete` or
+    /// `no-divergence` if the partition violates it at that time, or `nothing` if all hold. A record counts
     /// as committed once a sample has shown it below a leader's high watermark. Default: not
     /// checked.
     pub violates: Option<String>,

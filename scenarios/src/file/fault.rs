@@ -305,6 +305,13 @@ pub enum FaultKind {
     /// the broker does not follow the partition.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["topic", "partition", "for"]))]
     FetcherStall,
+    /// The session of a broker ends as if it had timed out. A running broker gets a new one with its
+    /// next heartbeat.
+    #[schemars(extend("x-requires" = ["broker"]))]
+    SessionExpiry,
+    /// A registered broker sends its next heartbeat now.
+    #[schemars(extend("x-requires" = ["broker"]))]
+    Heartbeat,
 }
 
 impl FaultKind {

@@ -58,7 +58,7 @@ impl QuotaWindows {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 struct Window {
     start: TimeMs,
     last_record: TimeMs,
@@ -76,7 +76,7 @@ impl Window {
 }
 
 /// The recent bytes of one quota, in a ring of windows.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct RateMeter {
     ring: Vec<Window>,
     current: usize,

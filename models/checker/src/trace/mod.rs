@@ -7,6 +7,9 @@ mod value;
 use serde::Serialize;
 pub use value::Value;
 
+/// Begins a line of [`Trace::conclusion`] that is a shell command, and must not be wrapped.
+pub const COMMAND_MARK: &str = "$ ";
+
 /// One state on a path, and the action that led to it (`None` for the initial state).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PathStep<S, A> {

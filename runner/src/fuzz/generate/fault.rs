@@ -34,7 +34,7 @@ pub fn weight(kind: FaultKind) -> usize {
         // Old versions refuse a scenario with it, so it is only drawn on request.
         ThrottleChange => 0,
         RollingRestart | BrokerReplacement => 0,
-        Election | EmptyIsrChange | MetadataRefresh | LagTimeout => 0,
+        Election | EmptyIsrChange | MetadataRefresh | SessionExpiry | Heartbeat | LagTimeout => 0,
     }
 }
 
@@ -181,7 +181,9 @@ impl Target<'_> {
                 fault.length = length;
                 fault.broker = random.maybe(2, &[broker]);
             }
-            DeleteCheckpoints | MetadataRefresh => fault.broker = Some(broker),
+            DeleteCheckpoints | MetadataRefresh | SessionExpiry | Heartbeat => {
+                fault.broker = Some(broker)
+            }
             LagTimeout => {
                 (fault.broker, fault.follower) = (Some(broker), Some(random.pick(&replicas)));
             }

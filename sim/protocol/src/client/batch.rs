@@ -11,7 +11,7 @@ use crate::ProduceError;
 use crate::produce::sequence_precedes;
 use crate::time::SimTime;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 pub enum RequestKind {
     Produce,
     /// The response has only a version number, which identifies the leaders that the broker knows.

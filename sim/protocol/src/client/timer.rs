@@ -4,7 +4,7 @@ use crate::time::SimTime;
 
 /// The time of a timer's earliest scheduled event. Events cannot be cancelled. So a later deadline
 /// schedules no event, and an earlier one schedules a new event and ignores the old one.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct Deadline(SimTime);
 
 impl Default for Deadline {

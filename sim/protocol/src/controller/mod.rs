@@ -143,6 +143,20 @@ impl Controller {
         either!(self, controller => controller.run_tasks(now_ms))
     }
 
+    /// Returns the incarnation of the process that has the broker's session, if there is one.
+    pub fn session_owner(&self, broker: BrokerId) -> Option<u32> {
+        either!(self, controller => controller.session_owner(broker))
+    }
+
+    /// Ends a broker's session as if it had timed out. Returns whether it had one.
+    pub(crate) fn expire_session(&mut self, now_ms: TimeMs, broker: BrokerId) -> bool {
+        let has_session = self.session_owner(broker).is_some();
+        if has_session {
+            either!(self, controller => controller.expire_session(now_ms, broker));
+        }
+        has_session
+    }
+
     /// Replaces the active controller.
     pub fn fail_over(&mut self, now_ms: TimeMs) {
         either!(self, controller => controller.fail_over(now_ms));
@@ -245,7 +259,7 @@ impl Controller {
     }
 
     /// Returns the epoch of a broker that may join ISRs and lead.
-    pub(crate) fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
+    pub fn active_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         match self {
             Controller::Kraft(controller) => controller
                 .broker(broker)

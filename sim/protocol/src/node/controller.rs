@@ -35,7 +35,7 @@ fn respond(broker: BrokerId, generation: Generation, body: Body, cx: &mut Contex
     );
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct ControllerNode {
     state: Controller,
     /// Indexed by broker id.
@@ -63,7 +63,7 @@ pub struct ControllerNode {
     min_isrs: BTreeMap<PartitionIndex, u32>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Outage {
     Paused,
     Dead,
@@ -72,7 +72,7 @@ enum Outage {
 }
 
 /// A broker as a reader of the metadata log.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Subscriber {
     /// The incarnation of the broker's current process.
     process: Generation,
@@ -115,6 +115,23 @@ impl ControllerNode {
 
     pub fn state(&self) -> &Controller {
         &self.state
+    }
+
+    /// Stores that a broker's next metadata fetch is for the records after `offset`, and has not
+    /// arrived yet.
+    pub fn expect_metadata_fetch(&mut self, broker: BrokerId, offset: Offset) {
+        let subscriber = &mut self.subscribers[broker];
+        (subscriber.offset, subscriber.is_waiting) = (Some(offset), false);
+    }
+
+    /// Resets what only records how this state was reached, so that a search meets it again. This
+    /// changes no behaviour while the clock stands still.
+    pub fn normalise(&mut self) {
+        (self.prune_at, self.author, self.tasks_at) = (0, IsrAuthor::Leader, None);
+        self.prune();
+        if let Controller::Kraft(controller) = &mut self.state {
+            controller.normalise();
+        }
     }
 
     pub fn on_message(&mut self, broker: BrokerId, message: Message, cx: &mut Context<'_>) {
@@ -330,6 +347,16 @@ impl ControllerNode {
         let result = self.outage.is_none() && command(&mut self.state);
         self.run_tasks(cx);
         result
+    }
+
+    /// Ends a broker's session as if it had timed out. Returns whether it had one. ZooKeeper does that
+    /// even without an active controller.
+    pub fn expire_session(&mut self, broker: BrokerId, cx: &mut Context<'_>) -> bool {
+        let is_available = self.outage.is_none() || cx.has_zookeeper();
+        let had_session =
+            is_available && self.state.expire_session(cx.now.as_millis() as i64, broker);
+        self.run_tasks(cx);
+        had_session
     }
 
     /// Like [`Self::administer`], and reports the changes as those of `author`.

@@ -22,7 +22,7 @@ use crate::{Acks, Offset, ProduceError, ReplicaSet, TermId};
 pub(super) const PARTITION_BYTES: u64 = 32;
 
 /// A message on one connection.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Message {
     /// The generation of the client's connection. Between a broker and the controller, that of the
     /// broker's process.
@@ -30,7 +30,7 @@ pub struct Message {
     pub body: Body,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Hash, Serialize)]
 pub enum Body {
     /// A client opens a connection.
     Connect,
@@ -107,7 +107,7 @@ impl Body {
 }
 
 /// Any request of a producer. A broker handles those of one connection in order.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Hash, Serialize)]
 pub struct ProduceRequest {
     #[serde(rename = "api", skip_serializing_if = "is_produce")]
     pub kind: RequestKind,
@@ -121,7 +121,7 @@ pub struct ProduceRequest {
     pub metadata: u32,
 }
 
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Hash, Serialize)]
 pub struct ProduceBatch {
     #[serde(skip)]
     pub producer: u32,
@@ -145,7 +145,7 @@ pub struct ProduceBatch {
 }
 
 /// An incremental fetch (KIP-227): it lists only the changes since the last one on its connection.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Hash, Serialize)]
 pub struct FetchRequest {
     #[serde(skip)]
     pub client: FetchClient,
@@ -158,14 +158,14 @@ pub struct FetchRequest {
     pub changed: Vec<FetchPosition>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub enum FetchClient {
     /// A follower's broker id, and its broker epoch (KIP-903) if it has registered.
     Follower(BrokerId, Option<BrokerEpoch>),
     Consumer(ConsumerSettings),
 }
 
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Hash, Serialize)]
 pub struct FetchPosition {
     pub partition: PartitionIndex,
     /// The leader epoch in the client's metadata.
@@ -177,7 +177,7 @@ pub struct FetchPosition {
     pub term: TermId,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Hash, Serialize)]
 pub struct FetchResponse {
     /// Unchanged partitions may be omitted.
     pub results: Vec<FetchResult>,
@@ -191,7 +191,7 @@ pub struct FetchResponse {
     pub partitions: Option<usize>,
 }
 
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Hash, Serialize)]
 pub struct FetchResult {
     pub partition: PartitionIndex,
     /// The leader epoch in the request.
@@ -212,7 +212,7 @@ pub struct FetchResult {
     pub high_watermark: Offset,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FetchOutcome {
     /// The number of records returned, starting at the fetch offset.
@@ -231,7 +231,7 @@ impl FetchResult {
     }
 }
 
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Hash, Serialize)]
 pub struct OffsetQuery {
     pub partition: PartitionIndex,
     pub leader_epoch: i32,
@@ -239,7 +239,7 @@ pub struct OffsetQuery {
     pub epoch: Option<i32>,
 }
 
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Hash, Serialize)]
 pub struct OffsetResult {
     /// `None` for ListOffsets, or if the leader does not have the epoch.
     pub end_of_epoch: Option<EndOfEpoch>,
@@ -254,7 +254,7 @@ pub struct OffsetResult {
 pub type Registrations = [Option<BrokerEpoch>; REPLICAS_MAX];
 
 /// An ISR that a leader proposes.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Hash, Serialize)]
 pub struct Proposal {
     pub partition: PartitionIndex,
     pub leader_epoch: i32,
@@ -268,7 +268,7 @@ pub struct Proposal {
 }
 
 /// The state of a partition after an accepted [`Proposal`].
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, Hash, Serialize)]
 pub struct AlteredPartition {
     pub leader_epoch: i32,
     pub partition_epoch: i32,
@@ -276,7 +276,7 @@ pub struct AlteredPartition {
 }
 
 /// A part of the metadata log, or a snapshot, for one broker.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Hash, Serialize)]
 pub struct MetadataUpdate {
     /// The offset of its last record.
     pub offset: Offset,

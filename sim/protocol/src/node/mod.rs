@@ -16,6 +16,7 @@ mod event;
 mod message;
 mod replica;
 mod retention;
+pub mod setup;
 
 pub use broker::Broker;
 pub use config::{Config, Host, PartitionConfig, ReplicationSettings, fetcher_number};
@@ -48,7 +49,7 @@ pub fn clock_ms(now: SimTime) -> TimeMs {
 }
 
 /// The link between two nodes. It outlasts the TCP connections on it, which have a [`Generation`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u32);
 
 impl ConnectionId {
@@ -59,16 +60,16 @@ impl ConnectionId {
 }
 
 /// The index of a replica among those of its broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaIndex(pub u32);
 
 /// The index of a fetcher among those of its broker.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FetcherIndex(pub u16);
 
 /// Counts the connections on a link, or the processes of a broker. Messages of earlier generations
 /// are ignored.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Generation(pub u16);
 
 impl Generation {
@@ -80,7 +81,7 @@ impl Generation {
 index_types!(ConnectionId, ReplicaIndex, FetcherIndex);
 
 /// One TCP connection on a link.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Socket {
     connection: ConnectionId,
     generation: Generation,

@@ -25,7 +25,7 @@ use crate::{
 const UNKNOWN_EPOCH: i32 = -1;
 
 /// One partition on one broker: its log, its role, and the requests that wait for it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Replica {
     pub(super) partition: PartitionIndex,
     /// The term of its last record. For a leader, its current term.
@@ -55,7 +55,7 @@ pub struct Replica {
 }
 
 /// A replica's membership in a fetcher.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Following {
     pub fetcher: FetcherIndex,
     pub stage: FetchStage,
@@ -68,7 +68,7 @@ pub(super) struct Following {
     pub served_by: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum FetchStage {
     /// It joins the next request, or the first one after a backoff or a throttle.
     Joining,
@@ -81,7 +81,7 @@ pub(super) enum FetchStage {
     Stalled(u32),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum OffsetRequest {
     OffsetForLeaderEpoch,
     /// Follows a fetch that was out of range.
@@ -89,7 +89,7 @@ pub(super) enum OffsetRequest {
 }
 
 /// The entry of a partition in one fetch session.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Reader {
     pub connection: ConnectionId,
     /// `None` for a consumer.
@@ -105,21 +105,21 @@ pub(super) struct Reader {
 }
 
 /// A batch in the current produce request of a connection.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct BatchId {
     pub socket: Socket,
     pub index: usize,
 }
 
 /// A batch that waits for the high watermark to reach `end`.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Waiter {
     pub batch: BatchId,
     pub end: Offset,
 }
 
 /// The state that a leader drops when it resigns.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Leadership {
     /// The values from earlier steps that the property checks compare against.
     pub previous: InvariantState,

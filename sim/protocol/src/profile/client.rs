@@ -8,7 +8,7 @@ use crate::client::{ClientRules, ProducerSettings, Stickiness};
 use crate::time::SimDuration;
 
 /// `auto.offset.reset`: where a consumer continues if its offset is out of range.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum OffsetReset {
     Latest,
     Earliest,
@@ -16,7 +16,7 @@ pub enum OffsetReset {
 
 /// The consumer settings that affect fetches. Backoffs and `metadata.max.age.ms` come from the
 /// producer settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ConsumerSettings {
     pub fetch_min_bytes: u64,
     pub fetch_max_wait: SimDuration,

@@ -5,6 +5,7 @@
 //!
 //! The *maximal ISR* is the committed ISR plus any follower that the leader has proposed to add.
 
+pub mod partition;
 pub mod timestamps;
 
 pub use crate::property::Property;

@@ -28,7 +28,7 @@ const STORED_BATCH_BYTES: u32 = 16 * 1024;
 const MERGED_BYTES_MAX: u64 = 64 * 1024;
 
 /// The size of a batch. A fetch never splits a batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BatchSize {
     /// Bytes per record; 0 in [`BatchSize::MIXED`].
     pub record_bytes: u32,

@@ -10,10 +10,10 @@ use crate::cluster::observer::{
     Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange,
     Observer, ReplicaSample, Sample,
 };
-use crate::cluster::properties::{self, ReplicaState};
 use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{Allowance, Cause, Evidence, Span, Status};
+use crate::properties::partition::PartitionView;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
@@ -496,32 +496,19 @@ impl Monitor {
 
     fn check_properties(&mut self, view: &View<'_>, partition: PartitionIndex, at: SimTime) {
         let record = &self.partitions[partition];
-        let replicas = view.config.partitions[partition].hosts.iter().map(|host| {
-            let broker = &view.brokers[host.broker.index()];
-            let replica = broker.replica(host.replica);
-            ReplicaState {
-                log: (replica.term(), replica.log().log_end_offset),
-                high_watermark: replica.log().high_watermark,
-                is_serving: broker.is_serving(),
-                leader: Some(replica.state()).filter(|state| state.is_leading()),
-            }
-        });
-        let is_current = |&slot: &ReplicaSlot| {
-            view.replica(partition, slot).leader_epoch() == record.leader_epoch
-        };
-        let state = properties::PartitionState {
+        let hosts = view.config.partitions[partition].hosts.iter();
+        let state = PartitionView {
             history: view.history,
-            replicas: replicas.collect(),
-            committed: Vec::new(),
-            isr: record.isr,
+            replicas: hosts
+                .map(|host| view.brokers[host.broker.index()].view(host.replica))
+                .collect(),
+            leader_epoch: record.leader_epoch,
             candidates: record.isr.union(record.elr),
-            elected: record.leader.into_iter().collect(),
-            true_leader: record.leader.into_iter().filter(is_current).collect(),
         };
         self.stats
             .properties
             .resize_with(self.partitions.len(), Default::default);
-        self.stats.properties[partition].record(at, state);
+        self.stats.properties[partition].record(at, &state);
     }
 
     pub fn sample(&mut self, view: &View<'_>, at: SimTime, observer: &mut dyn Observer) {

@@ -835,6 +835,10 @@ pub enum ScriptedStep {
     LagTimeout { follower: i32 },
     /// Producers take their metadata from this broker.
     MetadataRefresh,
+    /// The broker's session with the controller or ZooKeeper ends.
+    SessionExpiry,
+    /// The broker sends a heartbeat.
+    Heartbeat,
 }
 
 /// An end of a connection.

@@ -17,15 +17,13 @@ use crate::cluster::timestamps::Timestamps;
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
 use crate::history::{CheckerConfig, Evidence, PartitionInfo, ProducerInfo, RecordEvent};
 use crate::protocol::client::{Leader, VersionedLeaders};
-use crate::protocol::controller::kraft::{
-    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
-};
+use crate::protocol::controller::kraft::BrokerEpoch;
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::criterion::LagLimits;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
     Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, Pace,
-    PartitionConfig, Proposal, ReplicaIndex, fetcher_number,
+    PartitionConfig, Proposal, ReplicaIndex, fetcher_number, setup,
 };
 use crate::protocol::partition::Epochs;
 use crate::protocol::records::Records;
@@ -42,7 +40,9 @@ impl Cluster {
     pub(crate) fn new(spec: &ClusterSpec, seed: u64) -> Result<Cluster, SpecError> {
         spec.check()?;
         let (streams, config, mut arena) = (Streams::new(seed), config(spec), Arena::default());
-        let (mut controller, epochs) = controller(spec, &config);
+        let assigned =
+            all_partitions(spec).map(|(topic, number)| topic.partitions[number].replicas.len());
+        let (mut controller, epochs) = setup::controller(&config, assigned);
         let (mut replicas, mut leaders) = (vec![Vec::new(); config.brokers], Vec::new());
         for (partition, (topic, number)) in (0..).map(PartitionIndex).zip(all_partitions(spec)) {
             let (partition_spec, stored) =
@@ -415,68 +415,6 @@ fn divide_page_caches(spec: &ClusterSpec, partitions: &mut [PartitionConfig]) {
     }
 }
 
-/// Returns a controller with all brokers and partitions registered, and the broker epochs.
-fn controller(spec: &ClusterSpec, config: &Config) -> (Controller, Vec<BrokerEpoch>) {
-    let settings = ControllerSettings {
-        session_timeout_ms: config.session_timeout().as_millis() as i64,
-        leader_balance_interval_ms: spec
-            .replication
-            .leader_imbalance_check_interval
-            .map(|interval| interval.as_millis() as i64),
-        ..ControllerSettings::default()
-    };
-    let mut controller = Controller::new(spec.profile.controller, settings);
-    let brokers = (0..config.brokers as u16).map(BrokerId);
-    let register = |broker| {
-        controller.register_broker(
-            0,
-            &BrokerRegistration {
-                broker,
-                incarnation: 0,
-                previous_epoch: None,
-            },
-        )
-    };
-    let epochs: Vec<_> = brokers
-        .clone()
-        .map(register)
-        .map(|epoch| epoch.expect("a first registration"))
-        .collect();
-    for (broker, &epoch) in brokers.zip(&epochs) {
-        let metadata_offset = controller.next_offset() - 1;
-        let heartbeat = BrokerHeartbeat {
-            broker,
-            epoch,
-            metadata_offset,
-            want_fence: false,
-            want_shut_down: false,
-        };
-        controller
-            .heartbeat(0, &heartbeat)
-            .expect("a registered broker");
-    }
-    // The controller treats each partition as its own topic, so that partitions of one topic can
-    // have different settings.
-    for (partition, partition_spec) in config
-        .partitions
-        .iter()
-        .zip(spec.topics.iter().flat_map(|topic| &topic.partitions))
-    {
-        let replicas: Vec<_> = partition.hosts[..partition_spec.replicas.len()]
-            .iter()
-            .map(|host| host.broker)
-            .collect();
-        let settings = TopicSettings {
-            min_insync_replicas: Some(partition.leader.min_insync_replicas),
-            unclean_leader_election: Some(config.settings.unclean_leader_election),
-        };
-        controller
-            .create_partition(&replicas, settings)
-            .expect("a checked assignment");
-    }
-    (controller, epochs)
-}
-
 /// Gives the controller the initial ISR of a leader. Returns the leader epoch and the partition
 /// epoch. `epochs` holds the broker epochs, indexed by `BrokerId`.
 fn set_isr(
@@ -523,21 +461,11 @@ fn initial_states(
     records: &mut Records,
 ) -> Vec<ReplicaState> {
     let (clock, all) = (CLOCK_AT_START_MS, ReplicaSet::first(spec.replicas.len()));
-    let mut states: Vec<_> = all
-        .iter()
-        .map(|slot| {
-            let mut state = PartitionLeader::new(config.hosts.len(), slot, clock);
-            state.set_log(FollowerLog {
-                log_end_offset: stored,
-                high_watermark: stored,
-            });
-            (state, stored_term)
-        })
-        .collect();
+    let states = setup::replicas(config, all.len(), stored);
+    let mut states = Vec::from_iter(states.map(|state| (state, stored_term)));
     let ([(leader, term)], followers) = states
         .split_first_chunk_mut()
         .expect("a partition has a replica");
-    leader.set_replicas(all);
     let mut isr = all;
     if let PartitionStart::ElectedAfter(earlier) = &spec.start {
         let EarlierTerms {

@@ -703,6 +703,13 @@ impl Cluster {
     /// Runs one protocol step now. Saved counterexamples consist of such steps.
     fn take_step(&mut self, id: BrokerId, step: ScriptedStep, observer: &mut dyn Observer) -> bool {
         match step {
+            ScriptedStep::SessionExpiry => {
+                self.controller(observer, |node, cx| node.expire_session(id, cx))
+            }
+            ScriptedStep::Heartbeat => {
+                !self.environment.machines[id].is_paused()
+                    && self.broker(id, observer, Broker::heartbeat_now)
+            }
             _ if !self.is_responsive(id) => false,
             ScriptedStep::LagTimeout { follower } => {
                 let follower = self.spec.broker_index(follower);

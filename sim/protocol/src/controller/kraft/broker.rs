@@ -118,7 +118,12 @@ impl KraftController {
         if same_process.is_none() && self.has_session(now_ms, broker) {
             return Err(ControllerError::DuplicateBrokerRegistration);
         }
-        let epoch = same_process.map_or(self.next_offset, |previous| previous.epoch);
+        let counted = previous
+            .filter(|_| self.is_normalised)
+            .map(|it| it.epoch + 1);
+        let epoch = same_process.map_or(counted.unwrap_or(self.next_offset), |previous| {
+            previous.epoch
+        });
         let count = self.brokers.len().max(broker.index() + 1);
         self.brokers.resize(count, None);
         self.index.add_broker(broker);
@@ -280,6 +285,39 @@ impl KraftController {
             .map(|_| self.sessions.remove(0))?;
         self.fence(now_ms, stale);
         Some(stale)
+    }
+
+    pub(crate) fn session_owner(&self, broker: BrokerId) -> Option<u32> {
+        self.sessions
+            .contains(&broker)
+            .then_some(self.broker(broker)?.incarnation)
+    }
+
+    pub(crate) fn expire_session(&mut self, now_ms: TimeMs, broker: BrokerId) {
+        self.end_session(broker);
+        self.fence(now_ms, broker);
+    }
+
+    /// Resets what has no effect while the clock stands still.
+    pub(crate) fn normalise(&mut self) {
+        self.is_normalised = true;
+        self.sessions.sort();
+        // An unfenced broker has read its registration.
+        for state in self.brokers.iter_mut().flatten().filter(|it| !it.fenced) {
+            state.registered_at = 0;
+        }
+        self.tasks = Default::default();
+        // A later shutdown waits for a record that no broker has yet.
+        if self
+            .brokers
+            .iter()
+            .flatten()
+            .all(|it| it.shutdown_offset.is_none())
+        {
+            for state in self.brokers.iter_mut().flatten() {
+                state.metadata_offset = UNKNOWN_OFFSET;
+            }
+        }
     }
 
     /// KAFKA-13173: fences all brokers whose sessions have expired. Each decision uses the state

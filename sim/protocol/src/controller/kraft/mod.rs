@@ -52,6 +52,8 @@ pub struct KraftController {
     brokers: Vec<Option<BrokerState>>,
     /// Brokers with a session, ordered by last contact.
     sessions: Vec<BrokerId>,
+    /// New broker epochs count the processes of their broker, and so do not record the order of events.
+    is_normalised: bool,
     topics: Vec<Topic>,
     topic_defaults: TopicSettings,
     partitions: Vec<Partition>,
@@ -95,6 +97,7 @@ impl KraftController {
             settings,
             brokers: Vec::new(),
             sessions: Vec::new(),
+            is_normalised: false,
             topics: Vec::new(),
             topic_defaults: TopicSettings::default(),
             partitions: Vec::new(),

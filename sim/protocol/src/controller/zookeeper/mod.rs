@@ -377,6 +377,27 @@ impl ZooKeeperController {
         start_ms + (timeout_since_start_ms / TICK_MS + 1) * TICK_MS
     }
 
+    pub(super) fn session_owner(&self, broker: BrokerId) -> Option<u32> {
+        let broker = self.brokers.get(broker.index())?;
+        broker.has_session.then_some(broker.incarnation)
+    }
+
+    pub(super) fn expire_session(&mut self, _: TimeMs, broker: BrokerId) {
+        self.brokers[broker].has_session = false;
+    }
+
+    /// Completes the removals of reassignments, and ends the backoffs of controlled shutdowns.
+    pub fn end_waits(&mut self, now_ms: TimeMs) {
+        self.finish_removals();
+        for (_, due_ms) in self
+            .brokers
+            .iter_mut()
+            .filter_map(|it| it.shutdown.as_mut())
+        {
+            *due_ms = now_ms;
+        }
+    }
+
     /// Ends the sessions that have expired by `now_ms`.
     fn end_sessions(&mut self, now_ms: TimeMs) {
         for index in 0..self.brokers.len() {

@@ -24,11 +24,11 @@ use crate::truncation::{EndOfEpoch, TruncationStep, truncation_step};
 use crate::{FollowerLog, FollowerTruncation, Offset, TermId};
 
 /// The fetchers of one process (`ReplicaFetcherManager`).
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Fetchers(Vec<Fetcher>);
 
 /// One thread that fetches from one leader. It has at most one request in flight.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Fetcher {
     id: FetcherIndex,
     /// The process that it belongs to.
@@ -307,6 +307,40 @@ impl Fetchers {
         let is_overdue = fetcher.disconnect_if_overdue(replicas, cx);
         fetcher.timeout_at = None;
         (!is_overdue).then_some(fetcher)
+    }
+
+    pub fn awaited_timers(&self) -> impl Iterator<Item = BrokerTimer> {
+        let backs_off = |it: &&Fetcher| {
+            let has_work = !it.members.is_empty() || !it.joining.is_empty();
+            !it.delayed.is_empty() || (has_work && !it.is_busy)
+        };
+        self.0
+            .iter()
+            .filter(backs_off)
+            .map(|it| BrokerTimer::Fetch(it.id, it.timer_generation))
+    }
+
+    /// See [`Broker::normalise`]. Afterwards every fetch has its position, so a leader need not keep an
+    /// idle session.
+    pub fn normalise(&mut self, index: ReplicaIndex, replica: &mut Replica) {
+        let current = replica.following.map(|it| it.fetcher);
+        self.0
+            .retain(|it| it.is_busy || it.has_queried || Some(it.id) == current);
+        self.0.sort_by_key(|it| it.leader);
+        for (id, fetcher) in (0..).map(FetcherIndex).zip(&mut self.0) {
+            if let Some(following) = replica
+                .following
+                .as_mut()
+                .filter(|_| Some(fetcher.id) == current)
+            {
+                following.fetcher = id;
+            }
+            (fetcher.id, fetcher.timer_generation) = (id, Generation::default());
+            (fetcher.timeout_at, fetcher.timeout) = (None, Deadline::NONE);
+            fetcher.changed = vec![index; fetcher.members.len()];
+            fetcher.forgotten.clear();
+            fetcher.may_lag = true;
+        }
     }
 
     pub fn set_broker_epoch(&mut self, epoch: BrokerEpoch) {

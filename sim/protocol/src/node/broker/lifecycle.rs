@@ -34,7 +34,7 @@ pub enum Disk<'a> {
     Empty,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Lifecycle {
     is_running: bool,
     /// It accepts connections.
@@ -78,6 +78,23 @@ impl Lifecycle {
             is_caught_up: true,
             ..Lifecycle::default()
         }
+    }
+
+    pub fn awaited_timer(&self) -> Option<BrokerTimer> {
+        self.is_running.then_some(match self.epoch {
+            Some(_) => BrokerTimer::Heartbeat(self.heartbeat),
+            None => BrokerTimer::Register,
+        })
+    }
+
+    /// See [`Broker::normalise`]. Failures after the first only lengthen the backoff.
+    pub fn normalise(&mut self) {
+        if !self.awaits_heartbeat {
+            self.heartbeat = 0;
+        }
+        self.failures = self.failures.min(1);
+        // These two only choose the time of the next heartbeat.
+        (self.is_caught_up, self.is_shutdown_deferred) = (true, false);
     }
 
     fn awaits(&self, heartbeat: u32) -> bool {

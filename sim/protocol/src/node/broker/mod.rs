@@ -33,10 +33,11 @@ use super::{
 };
 use crate::controller::kraft::BrokerEpoch;
 use crate::controller::{BrokerId, PartitionIndex};
+use crate::properties::partition::ReplicaView;
 use crate::time::SimTime;
 use crate::{FollowerState, ReplicaSlot};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Broker {
     id: BrokerId,
     replicas: Replicas,
@@ -48,7 +49,7 @@ pub struct Broker {
 }
 
 /// Every replica that a broker hosts at some time, in partition order, and their throttles.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct Replicas {
     broker: BrokerId,
     list: Vec<Replica>,
@@ -81,7 +82,7 @@ impl Replicas {
 }
 
 /// The state that a crash loses.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct Process {
     lifecycle: lifecycle::Lifecycle,
     metadata: metadata::Metadata,
@@ -93,7 +94,7 @@ struct Process {
     fetchers: fetcher::Fetchers,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum BrokerTimer {
     /// The process starts.
     Start,
@@ -130,7 +131,7 @@ pub enum BrokerTimer {
 }
 
 /// A sparse map from links to values.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 struct ByConnection<T>(Vec<Option<Box<T>>>);
 
 impl<T> Default for ByConnection<T> {
@@ -219,6 +220,18 @@ impl Broker {
             .follower(&self.replicas[index], slot, config)
     }
 
+    /// Returns the part of a replica that the properties of its partition read.
+    #[inline]
+    pub fn view(&self, index: ReplicaIndex) -> ReplicaView {
+        let replica = &self.replicas[index];
+        ReplicaView {
+            term: replica.term,
+            log: replica.log(),
+            is_serving: self.is_serving(),
+            leads_in: replica.state.is_leading().then_some(replica.leader_epoch),
+        }
+    }
+
     pub fn incarnation(&self) -> Generation {
         self.incarnation
     }
@@ -226,6 +239,46 @@ impl Broker {
     /// Whether it accepts connections.
     pub fn is_serving(&self) -> bool {
         self.process.lifecycle.is_serving
+    }
+
+    /// Whether a controlled shutdown has begun.
+    pub fn is_stopping(&self) -> bool {
+        self.process.lifecycle.is_stopping
+    }
+
+    /// Returns the timers that end a wait or a backoff, for a caller whose clock stands still.
+    /// Request timeouts and periodic tasks other than heartbeats are left out.
+    pub fn awaited_timers(&self) -> impl Iterator<Item = BrokerTimer> {
+        let process = &self.process;
+        (process.lifecycle.awaited_timer().into_iter())
+            .chain(process.proposals.awaited_timer())
+            .chain(process.sessions.awaited_timers())
+            .chain(process.fetchers.awaited_timers())
+    }
+
+    /// Resets what only records how this state was reached, so that a search meets it again.
+    ///
+    /// This changes no behaviour if all brokers are normalised, the clock stands still, messages have
+    /// no size, and all later timers come from [`Self::awaited_timers`].
+    ///
+    /// # Panics
+    /// Unless the broker has exactly one replica.
+    pub fn normalise(&mut self, cx: &Context<'_>) {
+        assert_eq!(self.replicas.len(), 1, "one partition");
+        let index = ReplicaIndex(0);
+        self.process
+            .sessions
+            .activate_readers(index, &mut self.replicas, cx);
+        let replica = &mut self.replicas[index];
+        if !replica.state.is_leading() {
+            replica.leadership = Default::default();
+        }
+        if replica.proposed_member().is_none() {
+            replica.leadership.joining = None;
+        }
+        self.process.sessions.normalise(replica);
+        self.process.fetchers.normalise(index, replica);
+        self.process.lifecycle.normalise();
     }
 
     pub fn on_message(&mut self, connection: ConnectionId, message: Message, cx: &mut Context<'_>) {

@@ -82,6 +82,12 @@ impl Broker {
         followed
     }
 
+    /// Sends the next heartbeat now. Returns whether the process has registered.
+    pub fn heartbeat_now(&mut self, cx: &mut Context<'_>) -> bool {
+        self.send_heartbeat(cx);
+        self.process.lifecycle.epoch.is_some()
+    }
+
     /// Makes a follower's lag time run out, and checks the ISRs.
     pub fn time_out(&mut self, follower: BrokerId, cx: &mut Context<'_>) -> bool {
         let followed = self.followed_by(follower, cx);

@@ -8,7 +8,7 @@
 //! A *reader* is a follower or consumer that has the partition in its session.
 //! A *slot* is the index of a replica among the replicas of its partition.
 
-use super::{ByConnection, Replica, Replicas};
+use super::{BrokerTimer, ByConnection, Replica, Replicas};
 use crate::controller::PartitionIndex;
 use crate::node::replica::Reader;
 use crate::node::{
@@ -18,7 +18,7 @@ use crate::node::{
 use crate::time::SimTime;
 use crate::{FollowerState, Offset, ReplicaSlot, TimeMs};
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) enum Stage {
     /// The broker has no fetch of this session.
     #[default]
@@ -29,7 +29,7 @@ pub(super) enum Stage {
     Waiting(SimTime),
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Session {
     pub socket: Socket,
     pub client: Option<FetchClient>,
@@ -92,6 +92,30 @@ impl Sessions {
             socket: session.socket,
             ..Session::default()
         };
+    }
+
+    pub fn awaited_timers(&self) -> impl Iterator<Item = BrokerTimer> {
+        self.iter()
+            .filter(|(_, session)| matches!(session.stage, Stage::Waiting(_)))
+            .map(|(link, session)| BrokerTimer::FetchExpires(link, session.socket.generation))
+    }
+
+    /// See [`super::Broker::normalise`]. The partition must be active.
+    pub fn normalise(&mut self, replica: &mut Replica) {
+        for entry in &mut self.0 {
+            entry.take_if(|session| session.stage == Stage::Idle);
+            let Some(session) = entry else { continue };
+            (session.fetches, session.next_order, session.has_timer) = (0, 0, false);
+            session.active.iter_mut().for_each(|(order, _)| *order = 0);
+            session.results.clear();
+        }
+        while self.0.pop_if(|entry| entry.is_none()).is_some() {}
+        replica
+            .readers
+            .retain(|reader| self.get(reader.connection).is_some());
+        for reader in &mut replica.readers {
+            (reader.order, reader.sent_high_watermark) = (0, -1);
+        }
     }
 
     fn forget(

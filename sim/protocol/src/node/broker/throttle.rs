@@ -10,7 +10,7 @@ use crate::quota::{RateMeter, ThrottleSide};
 use crate::time::{SimDuration, SimTime};
 
 /// The settings and the statistics of one side. They survive a restart; the counted bytes do not.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Throttle {
     /// Bytes per second; `None` for no limit.
     rate: Option<u64>,

@@ -1,0 +1,241 @@
+//! Titles, variables and conclusions of counterexamples.
+
+use isrlab_checker::trace::{COMMAND_MARK, PathStep, Value, Variable};
+use isrlab_checker::{Describe, Indexed, PropertyInfo, PropertyResults, variant_names};
+use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::node::broker::BrokerTimer::{Fetch, FetchExpires};
+use isrlab_sim::protocol::properties::Property;
+use itertools::Itertools;
+use strum::IntoDiscriminant;
+
+use super::bounds::Fault;
+use super::effects::Effect;
+use super::model::{Action, Cluster};
+use super::nodes::REPLICA;
+use super::properties::Guarantee;
+use super::step::{Step, follower_of};
+use super::story::{self, broker};
+use super::world::{Moment, State};
+
+impl Indexed for Cluster {
+    fn condition(&self, index: usize, state: &State) -> bool {
+        self.results(state).condition(index)
+    }
+}
+
+impl Describe for Cluster {
+    const EVALUATES_IN_ONE_PASS: bool = true;
+
+    fn title(&self) -> String {
+        format!("cluster {}", self.bound())
+    }
+
+    fn bound(&self) -> String {
+        let script = if self.script.is_some() {
+            ", only the given steps"
+        } else {
+            ""
+        };
+        format!("{}, {}{script}", self.bounds.version(), self.bounds)
+    }
+
+    fn property_info(&self) -> Vec<PropertyInfo> {
+        self.guarantees.iter().map(|it| it.info()).collect()
+    }
+
+    fn evaluate(&self, state: &State) -> PropertyResults {
+        self.results(state)
+    }
+
+    fn action_kinds(&self) -> Vec<String> {
+        variant_names::<Step>()
+    }
+
+    fn action_kind(&self, action: &Action) -> usize {
+        action.step.discriminant() as usize
+    }
+
+    /// Selects the kinds that the bounds ask for. The others only follow from them.
+    fn has_kind(&self, kind: &str) -> bool {
+        let budget = &self.bounds.budget;
+        self.script.is_none()
+            && match kind {
+                "produce" => self.bounds.records > 0,
+                "deliver" => budget.delays != Some(0),
+                "fence" => budget.allows(Fault::Fencing),
+                "crash" => budget.allows(Fault::Crash),
+                "lose-disk" => budget.allows(Fault::DiskLoss),
+                "shut-down" => budget.allows(Fault::Shutdown),
+                "lag-timeout" => budget.allows(Fault::LagTimeout),
+                "elect" => budget.allows(Fault::Election),
+                "reassign" => budget.allows(Fault::Reassignment),
+                "min-isr" => budget.allows(Fault::MinIsrChange),
+                _ => false,
+            }
+    }
+
+    fn start(&self, state: &State) -> String {
+        format!(
+            "the partition is empty, and has {}",
+            story::leadership(state.nodes.partition())
+        )
+    }
+
+    fn action_label(&self, from: &State, action: &Action) -> String {
+        story::label(from, action.step, &self.moments(from, action))
+    }
+
+    fn participants(&self) -> Vec<String> {
+        let brokers = (0..self.bounds.brokers.into()).map(BrokerId).map(broker);
+        ["client", "controller"]
+            .map(String::from)
+            .into_iter()
+            .chain(brokers)
+            .collect()
+    }
+
+    fn message(&self, action: &Action) -> Option<(usize, usize)> {
+        let column = |node: Option<BrokerId>| node.map_or(1, |id| id.index() + 2);
+        let node = column(action.step.node());
+        Some(match action.step {
+            Step::Deliver(lane) => lane.ends().map(column).into(),
+            Step::Produce(..)
+            | Step::Elect(_)
+            | Step::Reassign(_)
+            | Step::Cancel
+            | Step::MinIsr(_) => (0, node),
+            Step::Timer(_, FetchExpires(link, _)) => (node, column(Some(follower_of(link)))),
+            Step::Timer(_, Fetch(..)) => (node, node),
+            Step::Timer(..) | Step::Start(_) | Step::ShutDown(_) => (node, column(None)),
+            _ => (node, node),
+        })
+    }
+
+    fn variables(&self, state: &State) -> Vec<Variable> {
+        let (nodes, records) = (&state.nodes, (1u32..).zip(&state.ledger.records));
+        let acknowledged = records
+            .filter(|(_, it)| it.is_acknowledged)
+            .map(|(number, _)| number);
+        let mut variables = vec![
+            Variable::new("partition", story::leadership(nodes.partition())),
+            Variable::new("replicas", story::assignment(nodes.partition())),
+            Variable::new("min.insync.replicas", state.ledger.min_isr),
+            Variable::new("acknowledged", Value::set(acknowledged)),
+            Variable::new("delayed", Value::set(state.delayed().map(story::message))),
+        ];
+        variables.extend(nodes.iter().flat_map(|(id, _)| broker_variables(state, id)));
+        variables
+    }
+
+    fn conclusion(&self, property: usize, path: &[PathStep<State, Action>]) -> Vec<String> {
+        let [
+            ..,
+            before,
+            PathStep {
+                action: Some(action),
+                state,
+            },
+        ] = path
+        else {
+            return Vec::new();
+        };
+        // A later message of the same step can end the violation.
+        let moments = self.moments(&before.state, action);
+        let first = moments.iter().find_map(|moment| match moment {
+            Moment::Handled { state, effects, .. } if state.violated >> property & 1 == 1 => {
+                Some((&**state, &effects[..]))
+            }
+            _ => None,
+        });
+        let (state, effects) = first.unwrap_or((state, &[]));
+        let reported = effects.iter().filter_map(|effect| match effect {
+            Effect::Violated(property) => {
+                Some(format!("A node's check of {} fails.", property.name()))
+            }
+            _ => None,
+        });
+        let mut sentences = Vec::from_iter(missing_record(self.guarantees[property], state));
+        sentences.extend(reported.dedup());
+        let partition = state.nodes.partition();
+        let verb = if first.is_some() { "has" } else { "stays with" };
+        sentences.push(format!(
+            "The partition {verb} {}, replicas {}.",
+            story::leadership(partition),
+            story::assignment(partition)
+        ));
+        let mut logs = state
+            .nodes
+            .iter()
+            .map(|(id, _)| format!("{:?} on {}", story::log(state, id), broker(id)));
+        sentences.push(format!("The logs are {}.", logs.join(", ")));
+        let steps = path.iter().filter_map(|it| it.action.as_ref()).join(",");
+        sentences.push(format!(
+            "{COMMAND_MARK}{} --steps {steps}",
+            self.bounds.command()
+        ));
+        sentences
+    }
+}
+
+fn broker_variables(state: &State, id: BrokerId) -> [Variable; 4] {
+    let node = &state.nodes.brokers[id.index()];
+    let (replica, leader) = (node.replica(REPLICA), node.replica(REPLICA).state());
+    let process = match node {
+        _ if state.nodes.is_up(id) => "up",
+        it if !it.is_running() => "down",
+        it if it.is_stopping() => "stopping",
+        it if it.is_serving() => "fenced",
+        _ => "starting",
+    };
+    let role = match replica.leader_epoch() {
+        epoch if leader.is_leading() => format!(
+            "leads epoch {epoch}, maximal ISR {}",
+            story::set(leader.maximal_isr())
+        ),
+        epoch if replica.is_following() => format!("follows epoch {epoch}"),
+        _ => "none".to_owned(),
+    };
+    [
+        ("process", process.into()),
+        ("role", role.into()),
+        ("log", Value::seq(story::log(state, id))),
+        ("high watermark", leader.high_watermark().into()),
+    ]
+    .map(|(name, value)| Variable::new(format!("{}: {name}", broker(id)), value))
+}
+
+/// Names the record that violates a guarantee, if that is about single records.
+fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
+    let (view, records) = (state.nodes.view(), (1..).zip(&state.ledger.records));
+    records
+        .filter(|(_, it)| it.is_committed && it.is_guaranteed())
+        .find_map(|(number, record)| {
+            let problem = match guarantee {
+                Guarantee::CandidatesComplete => format!(
+                    "broker {} can be elected without it",
+                    view.incomplete_candidate(record.id)? + 1
+                ),
+                Guarantee::Common(Property::AcknowledgedIsKept) if !record.is_acknowledged => {
+                    return None;
+                }
+                Guarantee::Common(Property::AcknowledgedIsKept | Property::ReadIsKept)
+                    if view.is_lost(record.id) =>
+                {
+                    let is_stored = (0..view.replicas.len()).any(|slot| view.has(slot, record.id));
+                    (if is_stored {
+                        "the leader lacks it"
+                    } else {
+                        "no broker has it"
+                    })
+                    .to_owned()
+                }
+                _ => return None,
+            };
+            let status = if record.is_acknowledged {
+                "acknowledged"
+            } else {
+                "readable"
+            };
+            Some(format!("Record {number} was {status}, but {problem}."))
+        })
+}

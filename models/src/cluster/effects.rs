@@ -1,0 +1,173 @@
+//! Collects the effects of one handler. The clock stands still, and nothing takes time.
+
+use std::collections::VecDeque;
+
+use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::controller::kraft::ControllerError;
+use isrlab_sim::protocol::node::broker::BrokerTimer;
+use isrlab_sim::protocol::node::{
+    AlteredPartition, Arena, Body, BrokerChangeKind, Config, ConnectionId, Context, ControllerNode,
+    Delay, Effects, Event, Generation, Message, ProduceBatch, Proposal, Timer,
+};
+use isrlab_sim::protocol::properties::Property;
+use isrlab_sim::protocol::properties::partition::RecordId;
+use isrlab_sim::protocol::time::{SimDuration, SimTime};
+use isrlab_sim::protocol::{Offset, ProduceError};
+
+use super::choices::Choices;
+use super::shared::Shared;
+use super::step::{FIRST_PRODUCER_LINK, Lane};
+
+pub const NOW: SimTime = SimTime::ZERO;
+
+/// An effect of a handler outside its node.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Effect {
+    Send(Lane, Shared<Message>),
+    /// A leader has appended a record under this `min.insync.replicas`.
+    Appended(RecordId, u8),
+    /// Has the index of the record.
+    Acknowledged(usize),
+    Stopped(BrokerId),
+    Halted(BrokerId),
+    Violated(Property),
+    WroteZooKeeper,
+}
+
+pub struct Recorder<'a> {
+    config: &'a Config,
+    /// The node whose handler runs. `None` is the controller.
+    node: Option<BrokerId>,
+    races: &'a mut Choices,
+    /// A copy of the controller, if the broker writes its ISRs there.
+    pub zookeeper: Option<ControllerNode>,
+    pub effects: Vec<Effect>,
+    /// The timers that fire within the same step. The search chooses when the others do.
+    pub due: VecDeque<(Generation, BrokerTimer)>,
+}
+
+impl<'a> Recorder<'a> {
+    pub fn new(config: &'a Config, node: Option<BrokerId>, races: &'a mut Choices) -> Self {
+        Recorder {
+            config,
+            node,
+            races,
+            zookeeper: None,
+            effects: Vec::new(),
+            due: VecDeque::new(),
+        }
+    }
+
+    pub fn context<'b>(&'b mut self, arena: &'b mut Arena) -> Context<'b> {
+        Context {
+            now: NOW,
+            config: self.config,
+            arena,
+            effects: self,
+        }
+    }
+
+    fn broker(&self) -> BrokerId {
+        self.node.expect("only brokers fetch and write ISRs")
+    }
+
+    fn send(&mut self, link: ConnectionId, is_request: bool, mut message: Message) {
+        // Messages have no size here, and equal fetches must be equal states.
+        if let Body::Fetch(fetch) = &mut message.body {
+            fetch.partitions = 0;
+            fetch.changed.dedup_by_key(|it| it.partition);
+        }
+        if link.0 < FIRST_PRODUCER_LINK {
+            let lane = Lane::of(link, is_request, &message.body);
+            self.effects.push(Effect::Send(lane, Shared::new(message)));
+        }
+    }
+}
+
+impl Effects for Recorder<'_> {
+    fn request(&mut self, link: ConnectionId, message: Message) {
+        self.send(link, true, message);
+    }
+
+    fn respond(&mut self, link: ConnectionId, message: Message, _: SimTime) {
+        self.send(link, false, message);
+    }
+
+    fn notify(&mut self, link: ConnectionId, message: Message) {
+        self.send(link, true, message);
+    }
+
+    fn set_timer(&mut self, at: SimTime, timer: Timer) {
+        if let Timer::Broker(incarnation, timer) = timer
+            && (at == NOW || timer == BrokerTimer::OpenPorts)
+        {
+            self.due.push_back((incarnation, timer));
+        }
+    }
+
+    fn emit(&mut self, event: Event<'_>) {
+        self.effects.push(match event {
+            Event::Appended { replica, .. } => Effect::Appended(
+                (replica.term(), replica.log().log_end_offset - 1),
+                replica.settings(self.config).min_insync_replicas as u8,
+            ),
+            Event::BatchCommitted(batch) => Effect::Acknowledged(batch.producer as usize),
+            Event::Process(id, BrokerChangeKind::Stopped) => Effect::Stopped(id),
+            Event::Process(id, BrokerChangeKind::Halted) => Effect::Halted(id),
+            Event::Violated { property, .. } => Effect::Violated(property),
+            _ => return,
+        });
+    }
+
+    fn connect(&mut self, leader: BrokerId, _: u32) -> (ConnectionId, Generation) {
+        (
+            Lane::fetch(self.broker(), leader, true).link(),
+            Generation::default(),
+        )
+    }
+
+    fn write_zookeeper(
+        &mut self,
+        proposal: &Proposal,
+    ) -> Result<AlteredPartition, ControllerError> {
+        self.effects.push(Effect::WroteZooKeeper);
+        let broker = self.broker();
+        let zookeeper = self
+            .zookeeper
+            .as_mut()
+            .expect("the version has no AlterPartition");
+        zookeeper.write_isr(broker, proposal, NOW, self.config).0
+    }
+
+    fn race(&mut self, count: usize) -> usize {
+        self.races.choose(count)
+    }
+
+    fn emits_unchanged(&self) -> bool {
+        false
+    }
+
+    fn fetch_time(&mut self, _: ConnectionId) -> Option<SimTime> {
+        Some(NOW)
+    }
+
+    fn write_to_disk(&mut self) -> Option<SimTime> {
+        None
+    }
+
+    fn zookeeper_blocks_until(&mut self) -> Option<SimTime> {
+        None
+    }
+
+    fn occupy_handler(&mut self) -> Option<SimTime> {
+        None
+    }
+
+    fn draw(&mut self, _: Delay) -> SimDuration {
+        SimDuration::ZERO
+    }
+
+    fn check_timestamps(&mut self, _: &ProduceBatch, _: Offset) -> Result<(), ProduceError> {
+        Ok(())
+    }
+}

@@ -1,0 +1,197 @@
+//! Searches the simulator's own brokers and controller.
+//!
+//! This model has no rule for ISRs, elections or truncation. It is only the environment of the
+//! [nodes](isrlab_sim::protocol::node): a network, faults, and a clock that stands still.
+//!
+//! A *step* is a record, a fault, a timer or a late message. The messages that it causes arrive
+//! within the same step, except for those that the search *delays*. Those arrive in any later step.
+
+mod bounds;
+mod choices;
+mod describe;
+mod effects;
+mod model;
+mod nodes;
+mod properties;
+mod scenario;
+mod shared;
+mod step;
+mod story;
+mod survey;
+mod world;
+
+#[cfg(test)]
+mod tests;
+
+use isrlab_checker::Verdict;
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::Defect;
+use itertools::Itertools;
+
+use crate::check::{Check, Models, Results, StateSpace, summary};
+use crate::parameter::{Parameter, ParameterError, Values};
+use bounds::Bounds;
+use model::Cluster;
+use survey::{Rule, rules};
+
+const LEFT_OUT: &str = "Left out: controller failover, unclean elections, late heartbeats, request timeouts, \
+    periodic checkpoints, partial log loss, client retries, several partitions.";
+
+pub static CHECK: Check = Check {
+    name: "cluster",
+    about: "Data safety of the simulator's own brokers and controller, under faults and late messages",
+    parameters: &[
+        Parameter::names(
+            "rule",
+            || rules().map(|it| it.name).collect(),
+            "Take the version and bounds of this search of the survey; repeatable. Other options change them",
+        ),
+        Parameter::flag("all", "Add the large searches to the survey").keeps_survey(),
+        Parameter::names(
+            "profile",
+            || Profile::all().map(|it| it.name).collect(),
+            "Version of Kafka; repeatable [default: the latest]",
+        ),
+        Parameter::names(
+            "defect",
+            || Defect::NAMES.to_vec(),
+            "Add this defect; repeatable",
+        ),
+        Parameter::names(
+            "fixed",
+            || Defect::NAMES.to_vec(),
+            "Remove this defect; repeatable",
+        ),
+        Parameter::number("brokers", 2, "Number of brokers (2 to 4)"),
+        Parameter::optional("replicas", "Replicas at the start [default: all brokers]"),
+        Parameter::number("min-isr", 2, "min.insync.replicas at the start"),
+        Parameter::number(
+            "records",
+            1,
+            "Records that are written with acks=all (0 to 9)",
+        ),
+        Parameter::number(
+            "delays",
+            0,
+            "Messages that may be late, for any time (0 to 9)",
+        ),
+        Parameter::flag(
+            "every-order",
+            "Every message may be late; overrides --delays",
+        ),
+        Parameter::names(
+            "late",
+            || bounds::MESSAGE_KINDS.to_vec(),
+            "Delay only this kind of message; repeatable",
+        ),
+        Parameter::optional(
+            "faults",
+            "Faults in all (0 to 9), and the default of each kind below except disk losses [default: 2, unless a kind is given]",
+        ),
+        Parameter::optional("fencings", "Sessions that expire while their broker runs"),
+        Parameter::optional("crashes", "Crashes that keep the log"),
+        Parameter::optional("disk-losses", "Crashes that lose the log"),
+        Parameter::optional("shutdowns", "Controlled shutdowns"),
+        Parameter::optional(
+            "lag-timeouts",
+            "Times that replica.lag.time.max.ms runs out for a follower",
+        ),
+        Parameter::optional("elections", "Times that an operator moves the leadership"),
+        Parameter::optional("reassignments", "Reassignments that start or are cancelled"),
+        Parameter::optional("min-isr-changes", "Changes of min.insync.replicas"),
+        Parameter::names(
+            "steps",
+            Vec::new,
+            "Take only these steps, as printed below a counterexample",
+        )
+        .any_text("LIST"),
+    ],
+    models: Models::Listed(models),
+    summarize,
+};
+
+fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
+    let is_survey = !CHECK
+        .parameters
+        .iter()
+        .any(|it| it.selects && values.is_given(it.name));
+    if is_survey || values.is_given("rule") {
+        let rules = values.chosen_or(
+            "rule",
+            &rules().collect_vec(),
+            |it| it.name,
+            |it| !it.is_large,
+        );
+        let space = |rule: Rule| {
+            let values = rule.values(values);
+            state_space(rule.name, profiles(&values).last(), &values)
+        };
+        return rules.into_iter().map(space).collect();
+    }
+    let mut profiles = profiles(values).unique_by(|it| it.name).collect_vec();
+    profiles.extend(profiles.is_empty().then(latest));
+    profiles
+        .into_iter()
+        .map(|it| state_space(it.name, Some(it), values))
+        .collect()
+}
+
+fn latest() -> Profile {
+    Profile::latest(None, Some(false))
+}
+
+fn profiles(values: &Values) -> impl Iterator<Item = Profile> {
+    values
+        .names("profile")
+        .into_iter()
+        .filter_map(|name| name.parse().ok())
+}
+
+fn state_space(
+    rule: &str,
+    profile: Option<Profile>,
+    values: &Values,
+) -> Result<StateSpace, ParameterError> {
+    let mut model = Cluster::new(Bounds::new(profile.unwrap_or_else(latest), values)?);
+    if values.is_given("steps") {
+        model = model.following(values.names("steps").iter().flat_map(|it| it.split(',')))?;
+    }
+    Ok(StateSpace::new(rule, model))
+}
+
+fn summarize(results: &mut Results) {
+    if results.survey {
+        let violating = summary::rules_with(results, Verdict::Violated);
+        let (bugs, controls): (Vec<_>, Vec<_>) = results
+            .matrix
+            .iter()
+            .map(|it| &*it.rule)
+            .unique()
+            .partition(|it| !it.ends_with("-fixed"));
+        let passes = |rule: &&&str| {
+            results
+                .matrix
+                .iter()
+                .all(|it| it.rule != **rule || it.verdict <= Verdict::Holds)
+        };
+        results.summary = vec![
+            format!(
+                "{} of {} known defects violate a guarantee.",
+                bugs.iter().filter(|it| violating.contains(it)).count(),
+                bugs.len()
+            ),
+            format!(
+                "{} of {} searches with fixes are complete and find no violation, within their bounds.",
+                controls.iter().filter(passes).count(),
+                controls.len()
+            ),
+        ];
+        let cells = results.matrix.iter().unique_by(|it| &it.rule);
+        results.searched = cells
+            .map(|it| format!("{}: {}.", it.rule, results.report(it).bound))
+            .collect();
+    } else {
+        summary::guarantees(results);
+    }
+    results.searched.push(LEFT_OUT.to_owned());
+}

@@ -1,0 +1,316 @@
+//! The stateright model: which steps a state allows, and which properties it violates.
+
+use std::fmt;
+
+use isrlab_checker::PropertyResults;
+use isrlab_sim::protocol::ReplicaSet;
+use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::node::broker::BrokerTimer;
+use isrlab_sim::protocol::node::{Body, Broker};
+use isrlab_sim::protocol::properties::Property;
+use itertools::Itertools;
+use stateright::Model;
+
+use super::bounds::{Bounds, Budget, Fault};
+use super::choices::Choices;
+use super::nodes::{Handlers, REPLICA, message};
+use super::properties::{Guarantee, Ledger};
+use super::shared::Shared;
+use super::step::{Channel, Lane, Step, brokers_of};
+use super::world::{Envelope, Moment, Run, State};
+use crate::parameter::ParameterError;
+
+/// A step, with its choices: which messages are delayed, and how each race ends.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Action {
+    pub step: Step,
+    choices: Choices,
+    /// The choices are only known after taking the step, so its result is kept.
+    pub next: State,
+}
+
+/// Writes its name in `--steps`, such as `fence-2:01`.
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(format!("{}:{}", self.step, self.choices.digits()).trim_end_matches(':'))
+    }
+}
+
+#[derive(Clone)]
+pub struct Cluster {
+    pub bounds: Bounds,
+    pub handlers: Handlers,
+    pub guarantees: Vec<Guarantee>,
+    /// The only run of the model, if the user has given one.
+    pub script: Option<Vec<Action>>,
+}
+
+impl Cluster {
+    pub fn new(bounds: Bounds) -> Self {
+        Cluster {
+            handlers: Handlers::new(&bounds),
+            guarantees: Guarantee::all(&bounds),
+            script: None,
+            bounds,
+        }
+    }
+
+    /// Restricts the model to the actions with these names. Fails if one of them is not possible.
+    pub fn following<'a>(
+        self,
+        names: impl Iterator<Item = &'a str>,
+    ) -> Result<Self, ParameterError> {
+        let (mut state, mut script) = (self.initial_state(), Vec::new());
+        for (number, name) in (1..).zip(names) {
+            let mut actions = Vec::new();
+            self.actions(&state, &mut actions);
+            let Some(action) = actions.iter_mut().find(|it| it.to_string() == name) else {
+                let accepted = actions.iter().map(|it| it.step).dedup().join(", ");
+                return Err(ParameterError::ImpossibleStep {
+                    number,
+                    name: name.to_owned(),
+                    accepted,
+                });
+            };
+            action.next.position = number;
+            state = action.next.clone();
+            script.push(action.clone());
+        }
+        Ok(Cluster {
+            script: Some(script),
+            ..self
+        })
+    }
+
+    /// Returns a healthy cluster in which every fetch waits for records.
+    pub fn initial_state(&self) -> State {
+        let nodes = self.handlers.healthy_nodes(self.bounds.replicas.into());
+        let offset = nodes.controller().next_offset() - 1;
+        let metadata_fetches = nodes.iter().map(|(client, _)| Envelope {
+            lane: Lane {
+                channel: Channel::Metadata,
+                client,
+                is_request: true,
+            },
+            is_delayed: false,
+            message: Shared::new(message(Body::FetchMetadata(Some(offset)))),
+        });
+        let state = State {
+            in_flight: metadata_fetches.collect(),
+            nodes,
+            ledger: Ledger::new(self.bounds.min_isr),
+            budget: Budget::NOTHING,
+            halted: ReplicaSet::EMPTY,
+            violated: 0,
+            position: 0,
+        };
+        State {
+            budget: self.bounds.budget,
+            ..self.after_timers(state)
+        }
+    }
+
+    /// Returns the steps that the budget allows. A node may still refuse one.
+    pub fn steps(&self, state: &State) -> Vec<Step> {
+        let mut steps = Vec::with_capacity(32);
+        steps.extend(state.delayed().map(|it| Step::Deliver(it.lane)));
+        for (id, broker) in state.nodes.iter() {
+            self.add_broker_steps(state, id, broker, &mut steps);
+        }
+        let partition = state.nodes.partition();
+        if state.budget.allows(Fault::Reassignment) {
+            let targets = (1..1 << self.bounds.brokers).map(ReplicaSet::from_bits);
+            let is_new = |it: &ReplicaSet| {
+                partition.is_reassigning() || partition.replicas[..] != brokers_of(*it)
+            };
+            steps.extend(
+                targets
+                    .filter(is_new)
+                    .map(Step::Reassign)
+                    .chain([Step::Cancel]),
+            );
+        }
+        let values = (1..=self.bounds.brokers).filter(|&it| it != state.ledger.min_isr);
+        steps.extend(values.map(Step::MinIsr));
+        steps.retain(|step| step.fault().is_none_or(|it| state.budget.allows(it)));
+        steps
+    }
+
+    fn add_broker_steps(
+        &self,
+        state: &State,
+        id: BrokerId,
+        broker: &Broker,
+        steps: &mut Vec<Step>,
+    ) {
+        let (nodes, leader) = (&state.nodes, broker.replica(REPLICA).state());
+        if leader.is_leading() && broker.is_serving() {
+            let record = state.ledger.records.len() as u8;
+            steps.extend((record < self.bounds.records).then_some(Step::Produce(id, record)));
+            steps.extend(leader.follower_slots().map(|slot| Step::LagTimeout {
+                leader: id,
+                follower: BrokerId(slot as u16),
+            }));
+        }
+        match nodes.controller().session_owner(id) {
+            Some(owner) if owner == u32::from(broker.incarnation().0) => {
+                steps.push(Step::Fence(id))
+            }
+            Some(_) => steps.push(Step::Expire(id)),
+            None => {}
+        }
+        steps.extend((nodes.partition().leader != Some(id)).then_some(Step::Elect(id)));
+        if broker.is_running() {
+            steps.extend([Step::Crash(id), Step::LoseDisk(id)]);
+            steps.extend((!broker.is_stopping()).then_some(Step::ShutDown(id)));
+        } else if !state.halted.contains(id.index()) {
+            steps.push(Step::Start(id));
+        }
+        // The heartbeat of a healthy broker only matters to another broker's shutdown.
+        let skips_heartbeat = nodes.is_up(id) && !nodes.brokers.iter().any(|it| it.is_stopping());
+        let timers = broker
+            .awaited_timers()
+            .filter(|it| !(skips_heartbeat && matches!(it, BrokerTimer::Heartbeat(_))));
+        steps.extend(timers.map(|timer| Step::Timer(id, timer)));
+    }
+
+    fn take(
+        &self,
+        state: &State,
+        step: Step,
+        choices: &mut Choices,
+        moments: Option<&mut Vec<Moment>>,
+    ) -> Option<State> {
+        let run = Run {
+            handlers: &self.handlers,
+            guarantees: &self.guarantees,
+            late: &self.bounds.late,
+            state: state.clone(),
+            choices,
+            moments,
+            urgent: Default::default(),
+        };
+        run.take(step)
+    }
+
+    /// Calls `visit` with each possible action, even if it changes nothing.
+    pub fn for_each_action(&self, state: &State, mut visit: impl FnMut(Action)) {
+        for step in self.steps(state) {
+            Choices::for_each(|choices| {
+                if let Some(next) = self.take(state, step, choices, None) {
+                    visit(Action {
+                        step,
+                        choices: choices.rewound(),
+                        next,
+                    });
+                }
+            });
+        }
+    }
+
+    /// Returns all that happens within an action.
+    pub fn moments(&self, from: &State, action: &Action) -> Vec<Moment> {
+        let mut moments = Vec::new();
+        self.take(
+            from,
+            action.step,
+            &mut action.choices.rewound(),
+            Some(&mut moments),
+        );
+        moments
+    }
+
+    /// Fires each timer once, and delivers each late message. The state must have no budget.
+    fn after_timers(&self, mut state: State) -> State {
+        for step in self.steps(&state) {
+            if !matches!(step, Step::Produce(..)) && self.steps(&state).contains(&step) {
+                state = self
+                    .take(&state, step, &mut Choices::default(), None)
+                    .unwrap_or(state);
+            }
+        }
+        state
+    }
+
+    /// Whether the partition stays unhealthy forever if no fault, record or delay follows.
+    fn is_stuck(&self, state: &State) -> bool {
+        let is_healthy = |state: &State| {
+            let it = state.nodes.partition();
+            it.leader.is_some() && it.isr.len() >= it.replicas.len() && !it.is_reassigning()
+        };
+        if is_healthy(state) {
+            return false;
+        }
+        let (mut state, mut seen) = (
+            State {
+                budget: Budget::NOTHING,
+                ..state.clone()
+            },
+            Vec::new(),
+        );
+        while !is_healthy(&state) && !seen.contains(&state) {
+            seen.push(state.clone());
+            state = self.after_timers(state);
+        }
+        !is_healthy(&state)
+    }
+
+    pub fn results(&self, state: &State) -> PropertyResults {
+        let State { nodes, ledger, .. } = state;
+        let records = || ledger.records.iter().filter(|it| it.is_guaranteed());
+        let had_fault = state.budget.faults < self.bounds.budget.faults;
+        PropertyResults::of(self.guarantees.iter().enumerate().map(|(bit, guarantee)| {
+            let premise = match guarantee {
+                Guarantee::Common(Property::AcknowledgedIsKept) => {
+                    records().any(|it| it.is_acknowledged)
+                }
+                Guarantee::Common(Property::ReadIsKept) | Guarantee::CandidatesComplete => {
+                    records().any(|it| it.is_committed)
+                }
+                Guarantee::Common(Property::LogsAgree) => {
+                    let logs = nodes.brokers.iter().map(|it| it.replica(REPLICA).log());
+                    logs.filter(|it| it.high_watermark > 0).count() > 1
+                }
+                Guarantee::Common(Property::Recovers) => {
+                    let is_back = |(id, _): (BrokerId, _)| {
+                        nodes.is_up(id) || state.halted.contains(id.index())
+                    };
+                    let is_quiet =
+                        had_fault && state.delayed().next().is_none() && nodes.iter().all(is_back);
+                    return (is_quiet, is_quiet && self.is_stuck(state));
+                }
+                Guarantee::RecoveryQuorum => {
+                    nodes.partition().partition_epoch > 0 && !ledger.is_reconfigured
+                }
+                _ => had_fault || !ledger.records.is_empty(),
+            };
+            (premise, state.violated >> bit & 1 == 1)
+        }))
+    }
+}
+
+impl Model for Cluster {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        vec![self.initial_state()]
+    }
+
+    fn actions(&self, state: &State, actions: &mut Vec<Action>) {
+        match &self.script {
+            Some(script) => actions.extend(script.get(state.position as usize).cloned()),
+            None => self.for_each_action(state, |it| {
+                actions.extend((it.next != *state).then_some(it))
+            }),
+        }
+    }
+
+    fn next_state(&self, _: &State, action: Action) -> Option<State> {
+        Some(action.next)
+    }
+
+    fn properties(&self) -> Vec<stateright::Property<Self>> {
+        isrlab_checker::indexed_properties(self)
+    }
+}

@@ -1,0 +1,404 @@
+//! Calls the handlers of the protocol's brokers and controller.
+//!
+//! A node has far fewer states than the cluster, so the result of each call is cached.
+
+use std::cell::RefCell;
+use std::hash::{Hash, Hasher};
+use std::rc::Rc;
+
+use ahash::HashMap;
+use isrlab_sim::protocol::client::{RequestKind, VersionedLeaders};
+use isrlab_sim::protocol::controller::kraft::PartitionState;
+use isrlab_sim::protocol::controller::{BrokerId, Controller, PartitionIndex};
+use isrlab_sim::protocol::node::broker::{BrokerTimer, Disk};
+use isrlab_sim::protocol::node::{
+    Arena, Body, Broker, CLOCK_AT_START_MS, Config, ConnectionId, Context, ControllerNode,
+    Generation, Host, Message, PartitionConfig, ProduceBatch, ProduceRequest, Replica,
+    ReplicaIndex, ReplicationSettings, setup,
+};
+use isrlab_sim::protocol::partition::Epochs;
+use isrlab_sim::protocol::properties::partition::PartitionView;
+use isrlab_sim::protocol::records::Records;
+use isrlab_sim::protocol::{Acks, LeaderSettings, TermId};
+use smallvec::SmallVec;
+
+use super::bounds::{BROKERS_MAX, Bounds};
+use super::choices::Choices;
+use super::effects::{Effect, NOW, Recorder};
+use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
+use super::step::{FIRST_PRODUCER_LINK, Lane, Step, brokers_of};
+
+const PARTITION: PartitionIndex = PartitionIndex(0);
+pub const REPLICA: ReplicaIndex = ReplicaIndex(0);
+
+thread_local! {
+    /// The outcomes of each call, by the fingerprint of all that it can read.
+    static OUTCOMES: RefCell<HashMap<u64, Rc<[Outcome]>>> = RefCell::default();
+}
+
+/// The terms of all logs. Every record has one byte and no sequence number.
+#[derive(Clone, Debug)]
+struct Logs(Records);
+
+impl Hash for Logs {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.0.history.hash(hasher);
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Nodes {
+    pub brokers: SmallVec<[Shared<Broker>; BROKERS_MAX]>,
+    controller: Shared<ControllerNode>,
+    logs: Shared<Logs>,
+}
+
+impl Nodes {
+    pub fn controller(&self) -> &Controller {
+        self.controller.state()
+    }
+
+    /// Returns the controller's state of the partition.
+    pub fn partition(&self) -> &PartitionState {
+        self.controller()
+            .partition(PARTITION)
+            .expect("it is never deleted")
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (BrokerId, &Broker)> {
+        (0..).map(BrokerId).zip(self.brokers.iter().map(|it| &**it))
+    }
+
+    /// Whether a broker serves clients, and may lead.
+    pub fn is_up(&self, id: BrokerId) -> bool {
+        let broker = &self.brokers[id.index()];
+        broker.is_serving() && !broker.is_stopping() && self.controller().active_epoch(id).is_some()
+    }
+
+    pub fn view(&self) -> PartitionView<'_> {
+        let partition = self.partition();
+        PartitionView {
+            history: &self.logs.0.history,
+            replicas: self.brokers.iter().map(|it| it.view(REPLICA)).collect(),
+            leader_epoch: partition.leader_epoch,
+            candidates: partition
+                .isr
+                .iter()
+                .chain(&partition.elr)
+                .map(|id| id.index())
+                .collect(),
+        }
+    }
+
+    pub fn apply(&mut self, outcome: &Outcome) {
+        if let Some((id, broker, logs)) = &outcome.broker {
+            self.brokers[id.index()].set(broker);
+            self.logs.set(logs);
+        }
+        if let Some(controller) = &outcome.controller {
+            self.controller.set(controller);
+        }
+    }
+}
+
+/// The input of one handler.
+#[derive(Debug, Hash)]
+pub enum Input {
+    /// Any step but [`Step::Deliver`].
+    Step(Step),
+    Message(Lane, Shared<Message>),
+    /// The controller reacts to a leader's write to ZooKeeper.
+    Watch,
+}
+
+impl Input {
+    /// `None` is the controller.
+    pub fn node(&self) -> Option<BrokerId> {
+        match self {
+            Input::Step(step) => step.node(),
+            Input::Message(lane, _) => lane.ends()[1],
+            Input::Watch => None,
+        }
+    }
+}
+
+/// The new nodes and the effects of one call.
+#[derive(PartialEq)]
+pub struct Outcome {
+    broker: Option<(BrokerId, Shared<Broker>, Shared<Logs>)>,
+    controller: Option<Shared<ControllerNode>>,
+    pub effects: Vec<Effect>,
+}
+
+#[derive(Clone)]
+pub struct Handlers {
+    config: Config,
+    /// Distinguishes the configurations in the cache.
+    key: u64,
+    /// Without normalisation the states never repeat. A test compares both.
+    pub normalises: bool,
+}
+
+impl Handlers {
+    pub fn new(bounds: &Bounds) -> Self {
+        let profile = bounds.profile;
+        let host = |id| Host {
+            broker: BrokerId(id),
+            replica: REPLICA,
+        };
+        let partition = PartitionConfig {
+            hosts: (0..bounds.brokers.into()).map(host).collect(),
+            leader: LeaderSettings {
+                min_insync_replicas: bounds.min_isr.into(),
+                ..LeaderSettings::with_controller(&profile)
+            },
+            retention: None,
+            fetcher: 0,
+            cached_bytes: u64::MAX,
+        };
+        let settings = ReplicationSettings {
+            unclean_leader_election: false,
+            leader_imbalance_check_interval: None,
+            replica_fetch_max_bytes: 1,
+            ..ReplicationSettings::of_profile(&profile)
+        };
+        Handlers {
+            config: Config {
+                profile,
+                settings,
+                brokers: bounds.brokers.into(),
+                partitions: vec![partition],
+            },
+            key: fingerprint(bounds.command()),
+            normalises: true,
+        }
+    }
+
+    /// Returns a healthy cluster whose brokers have sent no fetch yet, for records or for metadata.
+    pub fn healthy_nodes(&self, replicas: usize) -> Nodes {
+        let (config, partition) = (&self.config, &self.config.partitions[PARTITION]);
+        let (mut controller, epochs) = setup::controller(config, [replicas]);
+        controller.run_tasks(0);
+        controller.take_records();
+        let offset = controller.next_offset() - 1;
+        let mut controller = ControllerNode::new(controller, config.brokers);
+        let mut states = Vec::from_iter(setup::replicas(partition, replicas, 0));
+        let isr = states[0].replicas();
+        states[0].become_leader(&partition.leader, isr, CLOCK_AT_START_MS);
+        let (mut arena, mut races) = (Arena::default(), Choices::default());
+        let brokers = partition.hosts.iter().map(|&Host { broker: id, .. }| {
+            let mut replica = Replica::new(PARTITION, id.index(), config, CLOCK_AT_START_MS);
+            if let Some(&state) = states.get(id.index()) {
+                let first = Epochs {
+                    leader: 0,
+                    partition: 0,
+                };
+                replica = replica.with_state(state, TermId::EMPTY, first, &mut arena.records);
+            }
+            let mut broker = Broker::running(id, vec![replica], &epochs, offset);
+            if (1..replicas).contains(&id.index()) {
+                let mut recorder = Recorder::new(config, Some(id), &mut races);
+                broker.assign_fetcher(REPLICA, BrokerId(0), &mut recorder.context(&mut arena));
+            }
+            controller.expect_metadata_fetch(id, offset);
+            Shared::new(broker)
+        });
+        Nodes {
+            brokers: brokers.collect(),
+            controller: self.share(controller),
+            logs: Shared::new(Logs(arena.records)),
+        }
+    }
+
+    /// Returns an outcome for each distinct result of the handler's races; none if it refuses a command.
+    pub fn call(&self, nodes: &Nodes, input: &Input) -> Rc<[Outcome]> {
+        let node = input.node();
+        let broker = node.map(|id| (&nodes.brokers[id.index()], &nodes.logs));
+        let controller = (node.is_none() || self.writes_zookeeper()).then_some(&nodes.controller);
+        let key = fingerprint((self.key, self.normalises, input, broker, controller));
+        let compute = || {
+            let mut outcomes = Vec::new();
+            Choices::for_each(|races| {
+                let recorder = Recorder::new(&self.config, node, races);
+                outcomes.extend(match node {
+                    Some(id) => Some(self.call_broker(nodes, id, input, recorder)),
+                    None => self.call_controller(nodes, input, recorder),
+                });
+            });
+            outcomes.dedup();
+            outcomes.into()
+        };
+        OUTCOMES.with_borrow_mut(|cache| {
+            if cache.len() >= CACHE_ENTRIES_MAX {
+                cache.clear();
+            }
+            Rc::clone(cache.entry(key).or_insert_with(compute))
+        })
+    }
+
+    fn writes_zookeeper(&self) -> bool {
+        !self.config.partitions[PARTITION]
+            .leader
+            .uses_alter_partition
+    }
+
+    fn call_broker(
+        &self,
+        nodes: &Nodes,
+        id: BrokerId,
+        input: &Input,
+        mut recorder: Recorder<'_>,
+    ) -> Outcome {
+        let mut broker = Broker::clone(&nodes.brokers[id.index()]);
+        let mut arena = Arena {
+            records: nodes.logs.0.clone(),
+            ..Arena::default()
+        };
+        recorder.zookeeper = self.writes_zookeeper().then(|| (*nodes.controller).clone());
+        handle(&mut broker, input, &mut recorder.context(&mut arena));
+        while let Some((incarnation, timer)) = recorder.due.pop_front() {
+            // A refused registration is repeated in a later step.
+            if timer != BrokerTimer::Register || matches!(input, Input::Step(Step::Start(_))) {
+                broker.on_timer(incarnation, timer, &mut recorder.context(&mut arena));
+            }
+        }
+        if self.normalises {
+            broker.normalise(&recorder.context(&mut arena));
+        }
+        Outcome {
+            broker: Some((id, Shared::new(broker), Shared::new(Logs(arena.records)))),
+            controller: recorder.zookeeper.map(|it| self.share(it)),
+            effects: recorder.effects,
+        }
+    }
+
+    fn call_controller(
+        &self,
+        nodes: &Nodes,
+        input: &Input,
+        mut recorder: Recorder<'_>,
+    ) -> Option<Outcome> {
+        let mut node = ControllerNode::clone(&nodes.controller);
+        // The controller writes the metadata of clients, which nothing here reads.
+        let mut arena = Arena {
+            metadata: VersionedLeaders::new(0, [0]),
+            ..Arena::default()
+        };
+        let cx = &mut recorder.context(&mut arena);
+        match *input {
+            Input::Message(lane, ref message) => {
+                node.on_message(lane.client, Message::clone(message), cx)
+            }
+            Input::Step(Step::Fence(id) | Step::Expire(id)) => _ = node.expire_session(id, cx),
+            Input::Step(step) => node
+                .administer(cx, |it| administer(it, step))
+                .then_some(())?,
+            Input::Watch => _ = node.administer(cx, |_| true),
+        }
+        if self.config.profile.controller.has_zookeeper() {
+            node.administer(cx, end_waits);
+        }
+        // The controller need not keep the records that it has sent, because no response is lost.
+        for effect in recorder.effects.iter().filter(|_| self.normalises) {
+            if let Effect::Send(lane, message) = effect
+                && let Body::MetadataUpdate(update) = &message.body
+            {
+                node.expect_metadata_fetch(lane.client, update.offset);
+            }
+        }
+        Some(Outcome {
+            broker: None,
+            controller: Some(self.share(node)),
+            effects: recorder.effects,
+        })
+    }
+
+    fn share(&self, mut controller: ControllerNode) -> Shared<ControllerNode> {
+        if self.normalises {
+            controller.normalise();
+        }
+        Shared::new(controller)
+    }
+}
+
+fn handle(broker: &mut Broker, input: &Input, cx: &mut Context<'_>) {
+    match *input {
+        Input::Message(lane, ref message) => {
+            broker.on_message(lane.link(), Message::clone(message), cx)
+        }
+        Input::Step(Step::Produce(_, record)) => produce(broker, record.into(), cx),
+        Input::Step(Step::Crash(_)) => _ = broker.crash(Disk::Kept, None, cx),
+        Input::Step(Step::LoseDisk(_)) => _ = broker.crash(Disk::Empty, None, cx),
+        Input::Step(Step::ShutDown(_)) => _ = broker.shut_down(None, cx),
+        Input::Step(Step::Start(_)) => broker.start(cx),
+        Input::Step(Step::LagTimeout { follower, .. }) => _ = broker.time_out(follower, cx),
+        Input::Step(Step::Timer(_, timer)) => {
+            // These two compare the clock with a deadline. They store no time but a request's timeout.
+            match timer {
+                BrokerTimer::Fetch(..) => cx.now = NOW + cx.config.settings.replica_fetch_backoff,
+                BrokerTimer::FetchExpires(..) => {
+                    cx.now = NOW + cx.config.settings.replica_fetch_wait_max
+                }
+                _ => {}
+            }
+            broker.on_timer(broker.incarnation(), timer, cx);
+        }
+        _ => unreachable!("the controller handles {input:?}"),
+    }
+}
+
+/// Sends one record with `acks=all`. Each record has its own producer.
+fn produce(broker: &mut Broker, producer: u32, cx: &mut Context<'_>) {
+    let batch = ProduceBatch {
+        producer,
+        partition: PARTITION,
+        records: 1,
+        bytes: 1,
+        acks: Acks::All,
+        sequence: None,
+        is_first_of_epoch: false,
+        first_record: 0,
+        created: NOW,
+        attempts: 0,
+        error: None,
+    };
+    let request = ProduceRequest {
+        kind: RequestKind::Produce,
+        correlation: 0,
+        batches: vec![batch],
+        metadata: 0,
+    };
+    let link = ConnectionId(FIRST_PRODUCER_LINK + producer);
+    broker.accept(link);
+    broker.on_message(link, message(Body::Produce(request)), cx);
+}
+
+/// Returns a message on the first connection of its link.
+pub fn message(body: Body) -> Message {
+    Message {
+        generation: Generation::default(),
+        body,
+    }
+}
+
+/// Returns whether the controller accepted the command.
+fn administer(controller: &mut Controller, step: Step) -> bool {
+    match step {
+        Step::Elect(id) => controller.prefer_leader(PARTITION, id),
+        Step::Reassign(target) => controller.reassign(PARTITION, &brokers_of(target)).is_ok(),
+        Step::Cancel => controller.cancel_reassignment(PARTITION).is_ok(),
+        Step::MinIsr(value) => {
+            controller.set_min_insync_replicas(PARTITION, value.into());
+            true
+        }
+        _ => unreachable!("{step} is no command"),
+    }
+}
+
+/// Only a failover can interrupt the end of a reassignment with ZooKeeper, so it needs no step.
+fn end_waits(controller: &mut Controller) -> bool {
+    if let Controller::ZooKeeper(controller) = controller {
+        controller.end_waits(0);
+    }
+    true
+}

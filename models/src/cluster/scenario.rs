@@ -1,0 +1,259 @@
+//! Exports a counterexample as a timed scenario, with about one fault for each step.
+//!
+//! The simulator has its own timers and latencies, so it may take another path. A scenario is only
+//! returned if its run violates the same property.
+
+use std::error::Error;
+
+use isrlab_checker::retrace;
+use isrlab_checker::trace::{COMMAND_MARK, PathStep, Trace};
+use isrlab_scenarios::file::{BrokerRef, Duration, Expect, Fault, FaultKind, Named, ScenarioFile};
+use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Scenario};
+use isrlab_sim::Simulation;
+use isrlab_sim::cluster::spec::MessageKind;
+use isrlab_sim::cluster::{NoObserver, PropertyHistory, RunOptions};
+use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::node::Body;
+use isrlab_sim::protocol::node::broker::BrokerTimer;
+use itertools::Itertools;
+
+use super::model::{Action, Cluster};
+use super::step::{Lane, Step, brokers_of, number};
+use super::world::{Envelope, Moment, State};
+use crate::replay::{Replay, ReplayError, timed_step};
+
+/// The time between two steps. All times here are in milliseconds.
+const TICK: u64 = 100;
+/// The wait and the backoff of fetches. They rarely end before a step asks for that.
+const FETCH_WAIT: u64 = 3_000;
+/// A hold takes the first message of its kind, but a step can have several. So holds are tried
+/// with each start up to this long after their step.
+const HOLD_OFFSET_MAX: u64 = 8;
+
+impl Replay for Cluster {
+    fn scenario(&self, trace: &Trace) -> Result<String, ReplayError> {
+        let path = retrace(self, trace).ok_or(ReplayError::InvalidTrace)?;
+        for hold_offset in 0..=HOLD_OFFSET_MAX {
+            let timeline = Timeline::new(self, trace, &path, hold_offset);
+            if let Some(file) = timeline
+                .confirmed(self, trace)
+                .map_err(ReplayError::Simulation)?
+            {
+                return Ok(file.to_toml());
+            }
+        }
+        Err(ReplayError::Unsupported(
+            "a timed run of these steps does not show the violation; --traces FOLDER saves the counterexample with a command that repeats it",
+        ))
+    }
+}
+
+#[derive(Default)]
+struct Timeline {
+    now: u64,
+    /// Each fault, and the step that must still end it.
+    faults: Vec<(Fault, Option<Step>)>,
+    writes: Vec<u64>,
+    about: String,
+}
+
+impl Timeline {
+    fn new(
+        model: &Cluster,
+        trace: &Trace,
+        path: &[PathStep<State, Action>],
+        hold_offset: u64,
+    ) -> Self {
+        let mut timeline = Timeline {
+            now: TICK,
+            ..Timeline::default()
+        };
+        let actions = path.iter().filter_map(|it| it.action.as_ref());
+        for ((before, action), told) in path.iter().zip(actions).zip(&trace.steps[1..]) {
+            timeline.about += &timed_step(
+                SimDuration::from_millis(timeline.now),
+                told.number,
+                &told.action,
+            );
+            for moment in model.moments(&before.state, action) {
+                if let Moment::Delayed(envelope) = moment {
+                    timeline.hold(&envelope, hold_offset);
+                }
+            }
+            timeline.take(action.step);
+        }
+        timeline.now += TICK;
+        timeline.end(|_| true);
+        timeline
+    }
+
+    fn add(
+        &mut self,
+        kind: FaultKind,
+        broker: Option<BrokerId>,
+        ended_by: Option<Step>,
+    ) -> &mut Fault {
+        let fault = Fault {
+            name: format!("{}-{}", kind.name(), self.faults.len() + 1),
+            kind,
+            at: Duration::from_millis(self.now),
+            broker: broker.map(|id| BrokerRef::Id(number(id).into())),
+            ..Fault::default()
+        };
+        &mut self.faults.push_mut((fault, ended_by)).0
+    }
+
+    /// Ends the earlier faults that wait for such a step.
+    fn end(&mut self, is_taken: impl Fn(Step) -> bool) {
+        let now = SimDuration::from_millis(self.now);
+        for (fault, ended_by) in self.faults.iter_mut().filter(|it| it.0.at.0 < now) {
+            match ended_by.take_if(|step| is_taken(*step)) {
+                Some(Step::Start(_)) => fault.restart_after = Some((now - fault.at.0).into()),
+                Some(_) => fault.length = Some((now - fault.at.0).into()),
+                None => {}
+            }
+        }
+    }
+
+    fn hold(&mut self, envelope: &Envelope, offset: u64) {
+        let lane @ Lane { client, .. } = envelope.lane;
+        let message = match envelope.message.body {
+            Body::Offsets(_) => Some(MessageKind::OffsetForLeaderEpoch),
+            Body::OffsetsResponse(_) => Some(MessageKind::OffsetForLeaderEpochResponse),
+            _ => lane.kind().parse().ok(),
+        };
+        let (kind, offset) =
+            message.map_or((FaultKind::MetadataDelay, 0), |_| (FaultKind::Hold, offset));
+        let fault = self.add(kind, Some(client), Some(Step::Deliver(lane)));
+        fault.message = message.map(Named);
+        fault.at.0 += SimDuration::from_millis(offset);
+    }
+
+    fn take(&mut self, step: Step) {
+        use FaultKind::*;
+        self.end(|it| it == step);
+        let (node, id) = (step.node(), |broker| i32::from(number(broker)));
+        let start = node.map(Step::Start);
+        match step {
+            Step::Produce(..) => {
+                self.add(MetadataRefresh, node, None);
+                self.writes.push(self.now + 1);
+            }
+            Step::Fence(broker) | Step::Expire(broker) => {
+                _ = self.add(SessionExpiry, Some(broker), None)
+            }
+            Step::Crash(_) => _ = self.add(Crash, node, start),
+            Step::LoseDisk(_) => _ = self.add(DiskLoss, node, start),
+            Step::ShutDown(_) => _ = self.add(Shutdown, node, start),
+            Step::LagTimeout { follower, .. } => {
+                self.add(LagTimeout, node, None).follower = Some(id(follower))
+            }
+            Step::Elect(leader) => self.add(Election, None, None).leader = Some(id(leader)),
+            Step::Reassign(target) => {
+                self.add(Reassignment, None, None).replicas =
+                    Some(brokers_of(target).into_iter().map(id).collect())
+            }
+            Step::Cancel => _ = self.add(CancelReassignment, None, None),
+            Step::MinIsr(value) => {
+                self.add(MinIsrChange, None, None).min_insync_replicas = Some(value.into())
+            }
+            Step::Timer(_, BrokerTimer::Heartbeat(_)) => _ = self.add(Heartbeat, node, None),
+            Step::Timer(..) => self.now += 2 * FETCH_WAIT,
+            Step::Deliver(_) | Step::Start(_) => {}
+        }
+        self.now += TICK;
+    }
+
+    /// Returns the scenario without faults. No heartbeat or timeout comes before the last step.
+    fn cluster(&self, model: &Cluster) -> String {
+        let (bounds, heartbeat) = (&model.bounds, self.now + TICK);
+        let (session, timeout) = (3 * heartbeat, (3 * heartbeat).max(30_000));
+        let sessions = match bounds.profile.controller.has_zookeeper() {
+            true => format!("'zookeeper.session.timeout.ms' = {session}"),
+            false => format!(
+                "'broker.session.timeout.ms' = {session}\n'broker.heartbeat.interval.ms' = {heartbeat}"
+            ),
+        };
+        let brokers = (1..=bounds.brokers).map(|id| format!(
+            "[[broker]]\nid = {id}\n'heartbeat.phase' = '{}ms'\n'startup.time' = '1ms'\n'recovery.time' = '1ms'\n", self.now));
+        let producers = (1..).zip(&self.writes).map(|(number, at)| format!(
+            "[[producer]]\nname = 'app-{number}'\narrivals = {{ kind = 'recorded', times = ['{at}ms'] }}\n\
+             'record.bytes' = 100\nacks = 'all'\n'enable.idempotence' = false\nretries = 0\n'linger.ms' = 0\n"));
+        format!(
+            "title = 'counterexample'\nduration = '{}ms'\n'sample.every' = '{TICK}ms'\ncompare = ['{}']\n\
+             [settings]\n{sessions}\n'min.insync.replicas' = {}\n'unclean.leader.election.enable' = false\n\
+             'replica.lag.time.max.ms' = {timeout}\n'replica.fetch.max.bytes' = 100\n\
+             'replica.fetch.wait.max.ms' = {FETCH_WAIT}\n'replica.fetch.backoff.ms' = {FETCH_WAIT}\n\
+             [[topic]]\nname = 'orders'\nreplicas = {:?}\n{}",
+            self.now + 3 * timeout,
+            bounds.profile.name,
+            bounds.min_isr,
+            Vec::from_iter(1..=bounds.replicas),
+            brokers.chain(producers).format(""),
+        )
+    }
+
+    /// Runs the scenario. Returns it, with an expectation for each violation, if it shows that of `trace`.
+    fn confirmed(
+        &self,
+        model: &Cluster,
+        trace: &Trace,
+    ) -> Result<Option<ScenarioFile>, Box<dyn Error + Send + Sync>> {
+        let (property, base) = (
+            trace.violated.name,
+            Scenario::parse(&self.cluster(model), "counterexample")?,
+        );
+        let mut conclusion = trace
+            .conclusion
+            .iter()
+            .filter(|it| !it.starts_with(COMMAND_MARK));
+        let mut file = ScenarioFile {
+            title: format!("{}: {property} is violated", trace.model),
+            about: Some(format!(
+                "These are the steps of the model. The timed run violates the same property, but may differ in detail.\n\n{}{}\n",
+                self.about,
+                conclusion.join("\n")
+            )),
+            defects: model.bounds.defects.iter().copied().map(Named).collect(),
+            fixed: model.bounds.fixed.iter().copied().map(Named).collect(),
+            faults: self.faults.iter().map(|it| it.0.clone()).collect(),
+            ..base.file().clone()
+        };
+        let (is_sampled, end) = (PropertyHistory::NAMES.contains(&property), self.now - TICK);
+        let expect = |that, name: &str, when| Expect {
+            that,
+            violates: Some(name.into()),
+            when,
+            ..Expect::default()
+        };
+        let marked = format!("{COUNTEREXAMPLE_MARK}{property} is violated");
+        file.expectations
+            .extend(is_sampled.then(|| expect(marked, property, Some(Duration::from_millis(end)))));
+        let scenario = base.with_file(file.clone())?;
+        let spec = scenario.cluster_spec(&scenario.variants()[0])?;
+        let options = RunOptions {
+            sample_every: Some(scenario.sample_every()),
+        };
+        let (_, summary) =
+            Simulation::new(&spec, scenario.seed())?
+                .run(&options, &mut NoObserver, &mut |_| true)?;
+        let violated = summary
+            .history
+            .violations
+            .iter()
+            .map(|it| it.property.name())
+            .unique()
+            .collect_vec();
+        file.expectations.extend(
+            violated
+                .iter()
+                .map(|name| expect(format!("the run violates {name}"), name, None)),
+        );
+        let shown = match is_sampled {
+            true => summary.properties[0].violated_at(SimTime::from_millis(end)),
+            false => &violated,
+        };
+        Ok(shown.contains(&property).then_some(file))
+    }
+}

@@ -1,0 +1,80 @@
+//! Values that many states share.
+
+use std::any::Any;
+use std::cell::RefCell;
+use std::hash::{Hash, Hasher};
+use std::ops::Deref;
+use std::sync::Arc;
+
+use ahash::{HashMap, RandomState};
+
+/// A cache is emptied at this size. That costs time, and changes no result.
+pub const CACHE_ENTRIES_MAX: usize = 1 << 19;
+
+thread_local! {
+    /// Each search has its own thread, so its values are freed when it ends.
+    static VALUES: RefCell<HashMap<u64, Arc<dyn Any + Send + Sync>>> = RefCell::default();
+}
+
+/// Returns a hash that is the same throughout this process. No order or output may depend on it.
+pub fn fingerprint(value: impl Hash) -> u64 {
+    RandomState::with_seeds(1, 2, 3, 4).hash_one(value)
+}
+
+/// An interned value. Like stateright's states, two are equal if their 64-bit fingerprints are.
+#[derive(Clone, Debug)]
+pub struct Shared<T> {
+    fingerprint: u64,
+    value: Arc<T>,
+}
+
+impl<T: Hash + Any + Send + Sync> Shared<T> {
+    pub fn new(value: T) -> Self {
+        let fingerprint = fingerprint(&value);
+        let value = VALUES.with_borrow_mut(|values| {
+            if values.len() >= CACHE_ENTRIES_MAX {
+                values.clear();
+            }
+            let known = values
+                .get(&fingerprint)
+                .and_then(|it| it.clone().downcast().ok());
+            known.unwrap_or_else(|| {
+                let value = Arc::new(value);
+                values.insert(fingerprint, value.clone());
+                value
+            })
+        });
+        Shared { fingerprint, value }
+    }
+}
+
+impl<T: Clone> Shared<T> {
+    /// Assigns `other`. If that is equal, no reference count is touched.
+    pub fn set(&mut self, other: &Self) {
+        if self != other {
+            *self = other.clone();
+        }
+    }
+}
+
+impl<T> Deref for Shared<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.value
+    }
+}
+
+impl<T> Hash for Shared<T> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u64(self.fingerprint);
+    }
+}
+
+impl<T> PartialEq for Shared<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.fingerprint == other.fingerprint
+    }
+}
+
+impl<T> Eq for Shared<T> {}

@@ -1,0 +1,211 @@
+//! The steps that the search chooses from, and the lanes that messages travel in.
+
+use std::fmt;
+
+use isrlab_sim::protocol::ReplicaSet;
+use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::node::broker::BrokerTimer;
+use isrlab_sim::protocol::node::{Body, ConnectionId};
+use itertools::Itertools;
+
+use super::bounds::{BROKERS_MAX, Fault, MESSAGE_KINDS};
+
+/// The links to the controller come first, then those between brokers, then one for each record.
+pub const FIRST_PRODUCER_LINK: u32 = (BROKERS_MAX * (BROKERS_MAX + 1)) as u32;
+
+/// The requests that share a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Channel {
+    AlterPartition,
+    Metadata,
+    /// Fetches and offset queries to this leader.
+    Fetch(BrokerId),
+    /// Registrations and heartbeats.
+    Session,
+}
+
+/// One direction of a connection. Its messages arrive in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Lane {
+    pub channel: Channel,
+    pub client: BrokerId,
+    pub is_request: bool,
+}
+
+impl Lane {
+    pub fn fetch(follower: BrokerId, leader: BrokerId, is_request: bool) -> Self {
+        Lane {
+            channel: Channel::Fetch(leader),
+            client: follower,
+            is_request,
+        }
+    }
+
+    /// Returns the lane of a message on a link below [`FIRST_PRODUCER_LINK`].
+    pub fn of(link: ConnectionId, is_request: bool, body: &Body) -> Self {
+        let broker = BrokerId((link.index() % BROKERS_MAX) as u16);
+        let channel = match body {
+            _ if link.index() >= BROKERS_MAX => {
+                return Lane::fetch(follower_of(link), broker, is_request);
+            }
+            Body::AlterPartition { .. } | Body::AlterPartitionResponse(_) => {
+                Channel::AlterPartition
+            }
+            Body::FetchMetadata(_) | Body::MetadataUpdate(_) => Channel::Metadata,
+            _ => Channel::Session,
+        };
+        Lane {
+            channel,
+            client: broker,
+            is_request,
+        }
+    }
+
+    pub fn link(self) -> ConnectionId {
+        match self.server() {
+            Some(leader) => {
+                ConnectionId(((self.client.index() + 1) * BROKERS_MAX + leader.index()) as u32)
+            }
+            None => ConnectionId::to_controller(self.client),
+        }
+    }
+
+    /// `None` is the controller.
+    pub fn server(self) -> Option<BrokerId> {
+        match self.channel {
+            Channel::Fetch(leader) => Some(leader),
+            _ => None,
+        }
+    }
+
+    /// Returns the sender and the receiver. `None` is the controller.
+    pub fn ends(self) -> [Option<BrokerId>; 2] {
+        match self.is_request {
+            true => [Some(self.client), self.server()],
+            false => [self.server(), Some(self.client)],
+        }
+    }
+
+    /// Returns the kind of its messages, such as `fetch-response`.
+    pub fn kind(self) -> &'static str {
+        let request = match self.channel {
+            Channel::AlterPartition => 0,
+            Channel::Metadata => 2,
+            Channel::Fetch(_) => 4,
+            Channel::Session => return "heartbeat",
+        };
+        MESSAGE_KINDS[request + usize::from(!self.is_request)]
+    }
+}
+
+/// Returns the client of a link between two brokers.
+pub fn follower_of(link: ConnectionId) -> BrokerId {
+    BrokerId((link.index() / BROKERS_MAX - 1) as u16)
+}
+
+/// Returns the `broker.id`, which counts from 1.
+pub fn number(broker: BrokerId) -> u16 {
+    broker.0 + 1
+}
+
+/// An event from outside the nodes. The messages that it causes belong to the same step.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    Hash,
+    strum::EnumDiscriminants,
+    strum::VariantNames,
+    strum::IntoStaticStr,
+)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Step {
+    /// A producer sends the record with this index.
+    Produce(BrokerId, u8),
+    /// The session of a running process expires.
+    Fence(BrokerId),
+    Crash(BrokerId),
+    LoseDisk(BrokerId),
+    ShutDown(BrokerId),
+    LagTimeout {
+        leader: BrokerId,
+        follower: BrokerId,
+    },
+    Elect(BrokerId),
+    Reassign(ReplicaSet),
+    Cancel,
+    MinIsr(u8),
+    /// The first message of a lane arrives late.
+    Deliver(Lane),
+    Timer(BrokerId, BrokerTimer),
+    /// The session of a process that has ended expires.
+    Expire(BrokerId),
+    Start(BrokerId),
+}
+
+impl Step {
+    pub fn fault(self) -> Option<Fault> {
+        Some(match self {
+            Step::Fence(_) => Fault::Fencing,
+            Step::Crash(_) => Fault::Crash,
+            Step::LoseDisk(_) => Fault::DiskLoss,
+            Step::ShutDown(_) => Fault::Shutdown,
+            Step::LagTimeout { .. } => Fault::LagTimeout,
+            Step::Elect(_) => Fault::Election,
+            Step::Reassign(_) | Step::Cancel => Fault::Reassignment,
+            Step::MinIsr(_) => Fault::MinIsrChange,
+            _ => return None,
+        })
+    }
+
+    /// Returns the node that handles it. `None` is the controller.
+    pub fn node(self) -> Option<BrokerId> {
+        match self {
+            Step::Produce(id, _)
+            | Step::Crash(id)
+            | Step::LoseDisk(id)
+            | Step::ShutDown(id)
+            | Step::LagTimeout { leader: id, .. }
+            | Step::Timer(id, _)
+            | Step::Start(id) => Some(id),
+            Step::Deliver(lane) => lane.ends()[1],
+            _ => None,
+        }
+    }
+}
+
+/// Writes its name in `--steps`, such as `fence-2`.
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (name, brokers): (&str, _) = match *self {
+            Step::Deliver(lane) => (lane.kind(), lane.ends().into_iter().flatten().collect()),
+            Step::Timer(id, BrokerTimer::FetchExpires(link, _)) => {
+                ("respond", vec![id, follower_of(link)])
+            }
+            Step::Timer(id, BrokerTimer::Heartbeat(_)) => ("heartbeat", vec![id]),
+            Step::Timer(id, BrokerTimer::Register) => ("register", vec![id]),
+            Step::Timer(id, BrokerTimer::AlterPartition) => ("propose", vec![id]),
+            Step::Timer(id, _) => ("retry", vec![id]),
+            Step::Fence(id) | Step::Expire(id) | Step::Elect(id) => (self.into(), vec![id]),
+            Step::LagTimeout { leader, follower } => (self.into(), vec![leader, follower]),
+            Step::Reassign(target) => (self.into(), brokers_of(target)),
+            Step::MinIsr(value) => return write!(f, "min-isr-{value}"),
+            _ => (self.into(), Vec::from_iter(self.node())),
+        };
+        write!(
+            f,
+            "{name}{}",
+            brokers
+                .iter()
+                .map(|&id| format!("-{}", number(id)))
+                .format("")
+        )
+    }
+}
+
+/// In this model, a replica's slot is the index of its broker.
+pub fn brokers_of(slots: ReplicaSet) -> Vec<BrokerId> {
+    slots.iter().map(|slot| BrokerId(slot as u16)).collect()
+}

@@ -1,0 +1,77 @@
+//! The searches of `isrlab check cluster` without options: known defects, each at bounds that show it.
+//!
+//! A rule whose name ends in `-fixed` is a control. It has the same bounds, and violates nothing.
+
+use crate::parameter::Values;
+
+#[derive(Clone, Copy)]
+pub struct Rule {
+    pub name: &'static str,
+    version: &'static str,
+    bounds: &'static str,
+    /// Only `--all` includes it.
+    pub is_large: bool,
+}
+
+impl Rule {
+    /// Returns its options, followed by the user's.
+    pub fn values(&self, given: &Values) -> Values {
+        given
+            .after(self.version)
+            .after(self.bounds)
+            .after("--profile kafka-4.4")
+    }
+}
+
+/// Lists rules from rows of `name: bounds, version with the defect => version without it;`.
+macro_rules! pairs {
+    ($($name:literal: $bounds:literal, $with:literal $(=> $without:literal)?;)*) => {
+        &[$(($name, $with, $bounds), $((concat!($name, "-fixed"), $without, $bounds),)?)*]
+    };
+}
+
+const PAIRS: &[(&str, &str, &str)] = pairs! {
+    "removed-replica-elected": "--fencings 2 --reassignments 2", "" => "--fixed removed-replica-elected";
+    "cleared-elr": "--fencings 2 --min-isr-changes 1", "" => "--fixed cleared-elr";
+    "stale-min-isr": "--min-isr 1 --fencings 1 --min-isr-changes 1 --delays 2", "" => "--fixed stale-min-isr";
+    "forgotten-proposal": "--min-isr 1 --lag-timeouts 2 --records 2 --every-order", "" => "--fixed forgotten-proposal";
+    "stale-fetch-offset": "--brokers 3 --elections 1 --fencings 1 --delays 2", "" => "--fixed stale-fetch-offset";
+    "disk-loss-and-crash": "--disk-losses 1 --crashes 1", "";
+    "truncate-to-hw": "--min-isr 1 --elections 3 --delays 2", "--profile kafka-0.10.2" => "--profile kafka-2.1";
+    "kip-101": "--min-isr 1 --elections 3 --delays 2 --records 2", "--profile kafka-1.1" => "--profile kafka-2.1";
+    "early-join": "--brokers 3 --min-isr 1 --elections 1 --lag-timeouts 1 --delays 2",
+        "--profile kafka-2.0" => "--profile kafka-2.0.1";
+    "kip-497-shrink-at-once": "--profile kafka-2.7 --min-isr 1 --lag-timeouts 1 --every-order",
+        "--defect kip-497-shrink-at-once" => "";
+    "last-replica": "--disk-losses 1 --fencings 1", "--profile kafka-3.5" => "";
+    // Its control is `last-replica-fixed`.
+    "no-unclean-check": "--disk-losses 1 --fencings 1", "--defect no-unclean-check";
+    "no-epoch-start-check": "--disk-losses 1 --fencings 1 --delays 1", "--defect no-epoch-start-check" => "";
+    "no-high-watermark-check": "--min-isr 1 --lag-timeouts 1 --records 2 --delays 2",
+        "--defect no-high-watermark-check" => "";
+    "no-min-isr-guard": "--fencings 2 --delays 1", "--defect no-min-isr-guard" => "";
+    "KAFKA-14139": "--profile kafka-3.9-zk --brokers 3 --disk-losses 1 --fencings 1 --delays 2 \
+        --late alter-partition --late fetch", "--defect KAFKA-14139" => "";
+};
+
+/// Kafka 4.4 with all proposed fixes, under every kind of fault but a lost disk.
+const ALL_FIXED: (&str, &str, &str) = (
+    "kafka-4.4-fixed",
+    "--fixed forgotten-proposal --fixed removed-replica-elected --fixed stale-fetch-offset --fixed stale-min-isr \
+     --fixed cleared-elr --fixed stuck-reassignment --fixed reassigned-below-min-isr",
+    "--brokers 3 --faults 2",
+);
+
+const LARGE: [&str; 2] = ["stale-fetch-offset-fixed", "KAFKA-14139-fixed"];
+
+pub fn rules() -> impl Iterator<Item = Rule> {
+    PAIRS
+        .iter()
+        .chain([&ALL_FIXED])
+        .map(|&(name, version, bounds)| Rule {
+            name,
+            version,
+            bounds,
+            is_large: LARGE.contains(&name),
+        })
+}

@@ -1,0 +1,233 @@
+//! The state of the cluster, and the network that carries one step's messages.
+
+use isrlab_sim::protocol::ReplicaSet;
+use isrlab_sim::protocol::controller::BrokerId;
+use isrlab_sim::protocol::node::{Body, Message};
+use smallvec::SmallVec;
+
+use super::bounds::Budget;
+use super::choices::Choices;
+use super::effects::Effect;
+use super::nodes::{Handlers, Input, Nodes, message};
+use super::properties::{Guarantee, Ledger};
+use super::shared::Shared;
+use super::step::{Channel, Lane, Step};
+
+/// Two nodes can exchange messages forever. After this many in one step, the others count as delayed
+/// without using the budget. Later steps deliver them, so no state is lost.
+const DELIVERIES_PER_STEP: usize = 100;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Envelope {
+    pub lane: Lane,
+    pub is_delayed: bool,
+    pub message: Shared<Message>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct State {
+    pub nodes: Nodes,
+    /// By lane, and then in the order of sending.
+    pub in_flight: Vec<Envelope>,
+    pub ledger: Ledger,
+    pub budget: Budget,
+    /// The brokers that have stopped themselves, and stay down (KAFKA-3410).
+    pub halted: ReplicaSet,
+    /// A bit for each guarantee that was violated at some moment of the last step.
+    pub violated: u32,
+    /// The number of given steps that were taken; 0 in a search.
+    pub position: u32,
+}
+
+impl State {
+    pub fn delayed(&self) -> impl Iterator<Item = &Envelope> {
+        self.in_flight.iter().filter(|it| it.is_delayed)
+    }
+
+    /// Returns the index of the next message to deliver or delay.
+    ///
+    /// A metadata fetch stays in flight until there are new records. So the search can delay it
+    /// then, and its response can have several changes.
+    fn due(&self) -> Option<usize> {
+        let last = self.nodes.controller().next_offset() - 1;
+        let mut previous = None;
+        self.in_flight.iter().position(|it| {
+            previous.replace(it.lane) != Some(it.lane)
+                && !it.is_delayed
+                && !matches!(it.message.body, Body::FetchMetadata(Some(offset)) if offset >= last)
+        })
+    }
+}
+
+/// A part of a step, for its story.
+pub enum Moment {
+    /// A handler has run, with this state as the result. `race` is `None` if it had no race.
+    Handled {
+        input: Input,
+        race: Option<usize>,
+        effects: Vec<Effect>,
+        state: Box<State>,
+    },
+    Delayed(Envelope),
+}
+
+/// One step while it is being taken.
+pub struct Run<'a> {
+    pub handlers: &'a Handlers,
+    pub guarantees: &'a [Guarantee],
+    /// The kinds of message that may be delayed.
+    pub late: &'a [&'static str],
+    pub state: State,
+    pub choices: &'a mut Choices,
+    pub moments: Option<&'a mut Vec<Moment>>,
+    /// The inputs that cannot be delayed, oldest first.
+    pub urgent: SmallVec<[Input; 4]>,
+}
+
+impl Run<'_> {
+    /// Takes a step, and delivers or delays each message that follows. Returns `None` if a node
+    /// refuses the step.
+    pub fn take(mut self, step: Step) -> Option<State> {
+        let state = &mut self.state;
+        state.violated = 0;
+        state.ledger.before_step(step, &state.nodes);
+        if let Some(fault) = step.fault() {
+            state.budget.spend(fault);
+        }
+        match step {
+            Step::Deliver(lane) => {
+                self.deliver(self.state.in_flight.partition_point(|it| it.lane < lane))?
+            }
+            _ => self.handle(Input::Step(step))?,
+        }
+        if let Step::Produce(_, record) = step {
+            self.state.ledger.records.get(usize::from(record))?;
+        }
+        for count in 0.. {
+            while !self.urgent.is_empty() {
+                let input = self.urgent.remove(0);
+                self.handle(input)?;
+            }
+            match self.state.due() {
+                Some(index) if count >= DELIVERIES_PER_STEP || self.chooses_delay(index) => {
+                    self.delay(index)
+                }
+                Some(index) => self.deliver(index)?,
+                None => break,
+            }
+        }
+        Some(self.state)
+    }
+
+    fn chooses_delay(&mut self, index: usize) -> bool {
+        if self.state.budget.delays == Some(0)
+            || !self.late.contains(&self.state.in_flight[index].lane.kind())
+        {
+            return false;
+        }
+        let Some(left) = &mut self.state.budget.delays else {
+            return true;
+        };
+        let delays = self.choices.choose(2) == 1;
+        *left -= u8::from(delays);
+        delays
+    }
+
+    fn delay(&mut self, index: usize) {
+        let envelope = &mut self.state.in_flight[index];
+        envelope.is_delayed = true;
+        if let Some(moments) = &mut self.moments {
+            moments.push(Moment::Delayed(envelope.clone()));
+        }
+    }
+
+    fn deliver(&mut self, index: usize) -> Option<()> {
+        let Envelope { lane, message, .. } = self.state.in_flight.remove(index);
+        self.handle(Input::Message(lane, message))
+    }
+
+    fn handle(&mut self, input: Input) -> Option<()> {
+        let outcomes = self.handlers.call(&self.state.nodes, &input);
+        let race = (outcomes.len() > 1).then(|| self.choices.choose(outcomes.len()));
+        let outcome = outcomes.get(race.unwrap_or(0))?;
+        self.state.nodes.apply(outcome);
+        outcome.effects.iter().for_each(|effect| self.apply(effect));
+        let state = &mut self.state;
+        state.ledger.check(&state.nodes, |it| {
+            state.violated |= bit(self.guarantees, it).unwrap_or(0)
+        });
+        if let Some(moments) = &mut self.moments {
+            moments.push(Moment::Handled {
+                input,
+                race,
+                effects: outcome.effects.clone(),
+                state: Box::new(state.clone()),
+            });
+        }
+        Some(())
+    }
+
+    fn apply(&mut self, effect: &Effect) {
+        match *effect {
+            Effect::Send(lane, ref message) => self.send(lane, message.clone()),
+            Effect::Appended(id, min_isr) => self.state.ledger.append(id, min_isr),
+            Effect::Acknowledged(record) => {
+                self.state.ledger.records[record].is_acknowledged = true
+            }
+            Effect::Stopped(id) => self.close_connections(id),
+            Effect::Halted(id) => self.state.halted.insert(id.index()),
+            Effect::WroteZooKeeper => self.urgent.push(Input::Watch),
+            Effect::Violated(property) => {
+                self.state.violated |= bit(self.guarantees, Guarantee::Common(property))
+                    .or(bit(self.guarantees, Guarantee::NodeChecks))
+                    .expect("every model has the second");
+            }
+        }
+    }
+
+    fn send(&mut self, lane: Lane, message: Shared<Message>) {
+        let State {
+            nodes, in_flight, ..
+        } = &mut self.state;
+        // A closed port refuses a connection immediately.
+        let is_refused = lane
+            .server()
+            .is_some_and(|id| !nodes.brokers[id.index()].is_serving());
+        if lane.channel == Channel::Session || is_refused {
+            return self.urgent.push(Input::Message(lane, message));
+        }
+        let at = in_flight.partition_point(|it| it.lane <= lane);
+        match in_flight[..at].last_mut().filter(|it| it.lane == lane) {
+            // The controller keeps only the latest metadata fetch of a broker.
+            Some(last) if lane.channel == Channel::Metadata && lane.is_request => {
+                last.message = message
+            }
+            _ => in_flight.insert(
+                at,
+                Envelope {
+                    lane,
+                    is_delayed: false,
+                    message,
+                },
+            ),
+        }
+    }
+
+    /// Drops the messages of a process that has ended. Its ISR proposal can still arrive.
+    fn close_connections(&mut self, id: BrokerId) {
+        self.state.in_flight.retain(|Envelope { lane, .. }| {
+            (lane.channel == Channel::AlterPartition && lane.is_request)
+                || !lane.ends().contains(&Some(id))
+        });
+        let closed = Shared::new(message(Body::Closed));
+        for (other, _) in self.state.nodes.iter().filter(|(other, _)| *other != id) {
+            let lanes = [Lane::fetch(id, other, true), Lane::fetch(other, id, false)];
+            self.urgent
+                .extend(lanes.map(|lane| Input::Message(lane, closed.clone())));
+        }
+    }
+}
+
+fn bit(all: &[Guarantee], guarantee: Guarantee) -> Option<u32> {
+    Some(1 << all.iter().position(|it| *it == guarantee)?)
+}

@@ -1,0 +1,134 @@
+//! `check cluster` finds each known defect, and nothing with its fix.
+
+use isrlab_checker::Verdict;
+use isrlab_models::check::{Comparison, Results, table};
+use isrlab_sim::protocol::Profile;
+
+use crate::command::results;
+
+/// Rules of the survey, and a property that each must violate.
+const SMALL: [(&str, &str); 13] = [
+    ("removed-replica-elected", "committed-is-kept"),
+    ("cleared-elr", "recovers"),
+    ("stale-min-isr", "candidates-complete"),
+    ("forgotten-proposal", "candidates-complete"),
+    ("disk-loss-and-crash", "committed-is-kept"),
+    ("truncate-to-hw", "committed-is-kept"),
+    ("kip-101", "committed-is-kept"),
+    ("kip-497-shrink-at-once", "candidates-complete"),
+    ("last-replica", "committed-is-kept"),
+    ("no-unclean-check", "committed-is-kept"),
+    ("no-epoch-start-check", "candidates-complete"),
+    ("no-high-watermark-check", "candidates-complete"),
+    ("no-min-isr-guard", "read-consistent"),
+];
+
+fn violated(results: &Results) -> Vec<&'static str> {
+    let cells = results
+        .matrix
+        .iter()
+        .filter(|it| it.verdict == Verdict::Violated);
+    cells.map(|it| it.property).collect()
+}
+
+#[test]
+fn small_defects_are_found_and_their_counterexamples_can_be_repeated() {
+    for (rule, property) in SMALL {
+        let found = results(&format!("cluster --rule {rule} --property {property}"));
+        assert!(
+            found
+                .matrix
+                .iter()
+                .all(|it| it.comparison == Comparison::AsExpected),
+            "{rule}"
+        );
+        let trace = found
+            .trace(found.selected_cells().next().unwrap())
+            .expect(rule);
+        let command = trace
+            .conclusion
+            .last()
+            .unwrap()
+            .strip_prefix("$ isrlab check ")
+            .unwrap();
+        let repeated = results(&format!("{command} --property {property}"));
+        let again = repeated
+            .trace(repeated.selected_cells().next().unwrap())
+            .expect(command);
+        assert_eq!(again.steps, trace.steps);
+        assert_eq!(
+            repeated.reports[0].distinct_states,
+            trace.steps.len() as u64
+        );
+    }
+}
+
+#[test]
+#[ignore = "a large search: .ci/full searches"]
+fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
+    let results = results("cluster --all");
+    for cells in results.matrix.chunk_by(|a, b| a.rule == b.rule) {
+        let rule = &cells[0].rule;
+        assert!(
+            cells
+                .iter()
+                .all(|it| it.comparison == Comparison::AsExpected),
+            "{rule}"
+        );
+        assert_eq!(
+            cells.iter().all(|it| it.verdict == Verdict::Holds),
+            rule.ends_with("-fixed"),
+            "{rule}"
+        );
+    }
+    let rows = table()
+        .into_iter()
+        .filter(|it| it.model.starts_with("cluster"));
+    assert_eq!(rows.count(), results.matrix.len());
+}
+
+#[test]
+fn every_profile_survives_one_fault() {
+    for Profile { name, .. } in Profile::all() {
+        let results = results(&format!(
+            "cluster --profile {name} --faults 1 --fixed removed-replica-elected"
+        ));
+        assert!(results.reports[0].is_complete());
+        assert_eq!(violated(&results), [""; 0], "{name}");
+    }
+}
+
+#[test]
+fn a_loss_is_allowed_after_as_many_lost_disks_as_min_insync_replicas() {
+    let violated = |options| violated(&results(&format!("cluster --profile kafka-3.5 {options}")));
+    assert!(violated("--min-isr 2 --fencings 1 --disk-losses 1").contains(&"committed-is-kept"));
+    assert_eq!(
+        violated("--min-isr 1 --fencings 1 --disk-losses 1"),
+        [""; 0]
+    );
+    assert_eq!(
+        violated("--disk-losses 2 --steps produce-1,lose-disk-1,lose-disk-2"),
+        [""; 0]
+    );
+}
+
+#[test]
+fn a_result_says_what_was_not_searched() {
+    let results =
+        results("cluster --fencings 1 --fixed KAFKA-14359 --fixed KAFKA-1211 --max-states 5");
+    let notes = results.searched.join("\n");
+    for part in [
+        "KAFKA-1211 (no effect",
+        "KAFKA-14359 (not tested",
+        "1 fencing, no delay",
+        "Left out:",
+    ] {
+        assert!(notes.contains(part), "{notes}");
+    }
+    assert!(
+        results
+            .matrix
+            .iter()
+            .all(|it| it.verdict == Verdict::Inconclusive)
+    );
+}

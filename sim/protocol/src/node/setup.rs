@@ -1,0 +1,87 @@
+//! The healthy cluster with which simulations and searches start.
+
+use super::{CLOCK_AT_START_MS, Config, PartitionConfig, REPLICAS_MAX};
+use crate::controller::kraft::{
+    BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
+};
+use crate::controller::{BrokerId, Controller};
+use crate::{FollowerLog, Offset, PartitionLeader, ReplicaSet};
+
+/// Returns a controller with all brokers unfenced and all partitions created, and the broker epochs.
+/// `replica_counts` says for each partition how many of its hosts have a replica.
+///
+/// # Panics
+/// If a count is 0 or above the number of hosts, or a partition has a broker twice.
+pub fn controller(
+    config: &Config,
+    replica_counts: impl IntoIterator<Item = usize>,
+) -> (Controller, Vec<BrokerEpoch>) {
+    let balance_interval = config.settings.leader_imbalance_check_interval;
+    let settings = ControllerSettings {
+        session_timeout_ms: config.session_timeout().as_millis() as i64,
+        leader_balance_interval_ms: balance_interval.map(|it| it.as_millis() as i64),
+        ..ControllerSettings::default()
+    };
+    let mut controller = Controller::new(config.profile.controller, settings);
+    let epochs = add_brokers(&mut controller, config.brokers);
+    // The controller treats each partition as its own topic, so that partitions of one topic can
+    // have different settings.
+    for (partition, count) in config.partitions.iter().zip(replica_counts) {
+        let replicas = Vec::from_iter(partition.hosts[..count].iter().map(|host| host.broker));
+        let settings = TopicSettings {
+            min_insync_replicas: Some(partition.leader.min_insync_replicas),
+            unclean_leader_election: Some(config.settings.unclean_leader_election),
+        };
+        controller
+            .create_partition(&replicas, settings)
+            .expect("a valid assignment");
+    }
+    (controller, epochs)
+}
+
+fn add_brokers(controller: &mut Controller, count: usize) -> Vec<BrokerEpoch> {
+    let brokers = (0..count as u16).map(BrokerId);
+    let epochs = Vec::from_iter(brokers.clone().map(|broker| {
+        let registration = BrokerRegistration {
+            broker,
+            incarnation: 0,
+            previous_epoch: None,
+        };
+        controller
+            .register_broker(0, &registration)
+            .expect("a first registration")
+    }));
+    for (broker, &epoch) in brokers.zip(&epochs) {
+        let heartbeat = BrokerHeartbeat {
+            broker,
+            epoch,
+            metadata_offset: controller.next_offset() - 1,
+            want_fence: false,
+            want_shut_down: false,
+        };
+        controller
+            .heartbeat(0, &heartbeat)
+            .expect("a registered broker");
+    }
+    epochs
+}
+
+/// Returns the first `count` replicas of a partition, each with `stored` committed records. The
+/// first one knows the assignment, and is ready for [`PartitionLeader::become_leader`].
+pub fn replicas(
+    config: &PartitionConfig,
+    count: usize,
+    stored: Offset,
+) -> impl Iterator<Item = PartitionLeader<REPLICAS_MAX>> {
+    (0..count).map(move |slot| {
+        let mut state = PartitionLeader::new(config.hosts.len(), slot, CLOCK_AT_START_MS);
+        state.set_log(FollowerLog {
+            log_end_offset: stored,
+            high_watermark: stored,
+        });
+        if slot == 0 {
+            state.set_replicas(ReplicaSet::first(count));
+        }
+        state
+    })
+}

@@ -1,0 +1,92 @@
+//! The properties that compare the replicas of a partition at one moment.
+//!
+//! `check cluster` evaluates them after each handler, and the simulator at each sampling time.
+
+use smallvec::SmallVec;
+
+use crate::{FollowerLog, History, Offset, ReplicaSet, ReplicaSlot, TermId};
+
+/// The name of the property that [`PartitionView::incomplete_candidate`] checks. A violation is the
+/// last step before a loss, so timed runs check it only on request.
+pub const CANDIDATES_COMPLETE: &str = "candidates-complete";
+
+/// Identifies a record: the term in which a leader wrote it (see [`crate::log`]), and its offset.
+pub type RecordId = (TermId, Offset);
+
+/// The part of a replica that the properties read.
+#[derive(Clone, Copy, Debug)]
+pub struct ReplicaView {
+    /// The last term of its log.
+    pub term: TermId,
+    pub log: FollowerLog,
+    /// Its broker accepts connections.
+    pub is_serving: bool,
+    /// The epoch in which it acts as the leader; `None` if it does not.
+    pub leads_in: Option<i32>,
+}
+
+/// One partition on all brokers and in the controller.
+#[derive(Debug)]
+pub struct PartitionView<'a> {
+    pub history: &'a History,
+    /// Indexed by slot.
+    pub replicas: SmallVec<[ReplicaView; 4]>,
+    /// The controller's leader epoch.
+    pub leader_epoch: i32,
+    /// The controller's ISR and eligible leader replicas.
+    pub candidates: ReplicaSet,
+}
+
+impl PartitionView<'_> {
+    /// Whether a replica's log has the record.
+    pub fn has(&self, slot: ReplicaSlot, (term, offset): RecordId) -> bool {
+        let replica = &self.replicas[slot];
+        self.history
+            .contains(replica.term, replica.log.log_end_offset, term, offset)
+    }
+
+    /// Returns the records that consumers can read now, with repetitions: for each serving leader,
+    /// its last term and its high watermark.
+    pub fn readable(&self) -> impl Iterator<Item = (TermId, Offset)> {
+        self.replicas
+            .iter()
+            .filter(|it| it.is_serving && it.leads_in.is_some())
+            .map(|it| (it.term, it.log.high_watermark))
+    }
+
+    /// Whether no replica has a record, or the leader of the latest epoch serves without it.
+    ///
+    /// That violates `committed-is-kept` if it was acknowledged, and `read-consistent` if it was readable.
+    pub fn is_lost(&self, record: RecordId) -> bool {
+        let leads = |it: &ReplicaView| it.is_serving && it.leads_in == Some(self.leader_epoch);
+        match self.replicas.iter().position(leads) {
+            Some(leader) => !self.has(leader, record),
+            None => !(0..self.replicas.len()).any(|slot| self.has(slot, record)),
+        }
+    }
+
+    /// Returns a serving replica that can be elected although it lacks the record.
+    pub fn incomplete_candidate(&self, record: RecordId) -> Option<ReplicaSlot> {
+        self.candidates
+            .iter()
+            .find(|&slot| self.replicas[slot].is_serving && !self.has(slot, record))
+    }
+
+    /// Whether `no-divergence` is violated.
+    pub fn logs_diverge(&self) -> bool {
+        self.any_pair(|one, other| {
+            let end = one.log.high_watermark.min(other.log.high_watermark);
+            self.history.difference(one.term, other.term, end).is_some()
+        })
+    }
+
+    /// Whether `one-leader-per-epoch` is violated.
+    pub fn leaders_share_epoch(&self) -> bool {
+        self.any_pair(|one, other| one.leads_in.is_some() && one.leads_in == other.leads_in)
+    }
+
+    fn any_pair(&self, test: impl Fn(&ReplicaView, &ReplicaView) -> bool) -> bool {
+        let mut replicas = self.replicas.iter().enumerate();
+        replicas.any(|(slot, one)| self.replicas[..slot].iter().any(|other| test(one, other)))
+    }
+}
