@@ -27,7 +27,7 @@ pub(super) struct Environment {
     /// Indexed by broker.
     pub machines: Vec<Machine>,
     pub monitor: Monitor,
-    /// The random stream that decides races between threads.
+    /// The random stream that decides the controller's races.
     pub races: Stream,
     /// `None` unless a topic has a timestamp policy.
     pub timestamps: Option<Box<Timestamps>>,
@@ -57,12 +57,7 @@ impl Environment {
     }
 
     /// Reports a message that bypasses the network. It is sent and arrives now.
-    pub fn report_direct(
-        &self,
-        envelope: &Envelope,
-        is_deferred: bool,
-        observer: &mut dyn Observer,
-    ) {
+    pub fn report_direct(&self, envelope: &Envelope, observer: &mut dyn Observer) {
         if self.monitor.interest.messages {
             let (message, departs) = (
                 self.network.describe_as(u32::MAX, envelope),
@@ -73,7 +68,7 @@ impl Environment {
                 departs,
                 observer::Event::MessageArrived {
                     message,
-                    is_deferred,
+                    is_deferred: false,
                 },
             );
         }
@@ -302,7 +297,11 @@ impl Effects for NodeEffects<'_> {
     }
 
     fn race(&mut self, count: usize) -> usize {
-        self.environment.races.below(count as u64) as usize
+        let races = match self.node {
+            NodeId::Broker(_) => &mut self.machine().races,
+            _ => &mut self.environment.races,
+        };
+        races.below(count as u64) as usize
     }
 
     fn occupy_handler(&mut self) -> Option<SimTime> {

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::event::Event;
 use super::sampler::Sampler;
 use super::spec::BrokerSpec;
-use crate::engine::{Distribution, SimDuration, SimTime, Streams};
+use crate::engine::{Distribution, SimDuration, SimTime, Stream, Streams};
 use crate::protocol::node::Delay;
 
 /// The time to reconnect to ZooKeeper. Recorded brokers took 1 to 2 s.
@@ -27,6 +27,8 @@ pub(super) struct Machine {
     handlers: Vec<SimTime>,
     /// One sampler for each [`Delay`], indexed by its discriminant.
     delays: [Sampler; 5],
+    /// The random stream that decides the broker's races.
+    pub races: Stream,
     /// The time between ISR checks.
     check_period: SimDuration,
     /// When the next ISR check is due.
@@ -35,8 +37,8 @@ pub(super) struct Machine {
 
 impl Machine {
     pub fn new(spec: &BrokerSpec, check_period: SimDuration, streams: &Streams) -> Self {
-        let sampler =
-            |time, purpose| Sampler::new(time, streams, &format!("broker {}", spec.id), purpose);
+        let actor = format!("broker {}", spec.id);
+        let sampler = |time, purpose| Sampler::new(time, streams, &actor, purpose);
         Machine {
             pauses: Vec::new(),
             deferred: VecDeque::new(),
@@ -50,6 +52,7 @@ impl Machine {
                 sampler(spec.handover_time, "handover time"),
                 sampler(spec.shutdown_time, "shutdown time"),
             ],
+            races: streams.stream(&actor, "races"),
             check_period,
             next_check: spec
                 .isr_check_first

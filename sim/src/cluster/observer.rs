@@ -134,7 +134,7 @@ pub enum Event<'a> {
     },
     /// A message reached its destination, which may be stopped. Some messages never arrive.
     ///
-    /// A message that bypasses the network, such as a `Withdraw`, arrives when it is sent.
+    /// A message that bypasses the network, such as a client's `Closed`, arrives when it is sent.
     MessageArrived {
         message: SentMessage<'a>,
         /// The broker is paused. The message arrives again when the pause ends.

@@ -412,7 +412,6 @@ impl Consumer {
             broker,
             Body::Fetch(FetchRequest {
                 client,
-                number: 0,
                 partitions,
                 forgotten,
                 changed,

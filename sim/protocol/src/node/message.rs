@@ -42,12 +42,6 @@ pub enum Body {
     ProduceResponse(ProduceRequest),
     Fetch(FetchRequest),
     FetchResponse(FetchResponse),
-    /// A follower stops fetching a partition. The leader also ignores the partition in requests
-    /// that are still in flight: those whose [`FetchRequest::number`] is at most `fetch`.
-    Withdraw {
-        partition: PartitionIndex,
-        fetch: u64,
-    },
     /// OffsetForLeaderEpoch and ListOffsets, which a follower sends before it fetches.
     Offsets(Vec<OffsetQuery>),
     OffsetsResponse(Vec<(OffsetQuery, Result<OffsetResult, FetchError>)>),
@@ -155,8 +149,6 @@ pub struct ProduceBatch {
 pub struct FetchRequest {
     #[serde(skip)]
     pub client: FetchClient,
-    /// Counts a follower's fetches on the link, from 1. Always 0 for a consumer.
-    pub number: u64,
     /// The number of partitions on the wire. Before KIP-227 these are all of the session.
     #[serde(skip)]
     pub partitions: usize,

@@ -5,8 +5,8 @@
 //! and [`Effects`]. Effects send messages, set timers and emit events. They cannot read another
 //! node. The producer works the same way, see [`crate::client`].
 //!
-//! Three operations take no time: closing a connection and withdrawing a partition from a fetch
-//! (both [`Effects::notify`]), and writing to ZooKeeper ([`Effects::write_zookeeper`]).
+//! Two operations take no time: closing a connection ([`Effects::notify`]), and writing to
+//! ZooKeeper ([`Effects::write_zookeeper`]).
 
 pub mod broker;
 mod config;
@@ -151,7 +151,7 @@ pub trait Effects {
     /// Returns until when a write to ZooKeeper would block; `None` if ZooKeeper is reachable.
     fn zookeeper_blocks_until(&mut self) -> Option<SimTime>;
 
-    /// Decides a race between `count` threads. Returns the index of the winner.
+    /// Decides a race within this node that has `count` outcomes. Returns one of `0..count`.
     fn race(&mut self, count: usize) -> usize;
 
     /// Occupies one of `num.io.threads`. Returns when it is done; `None` if the request takes no time.

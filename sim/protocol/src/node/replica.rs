@@ -64,7 +64,7 @@ pub(super) struct Following {
     /// Whether its log ended below the high watermark of the latest response; `None` before the
     /// first. Only a throttled replica updates it.
     pub has_lag: Option<bool>,
-    /// The number of the latest fetch that returned records. Only a throttled replica updates it.
+    /// The fetcher's latest round that returned records. Only a throttled replica updates it.
     pub served_by: u64,
 }
 

@@ -694,7 +694,7 @@ impl Cluster {
                 is_request: false,
                 message,
             };
-            self.environment.report_direct(&envelope, false, observer);
+            self.environment.report_direct(&envelope, observer);
             self.deliver(envelope, observer);
         }
         self.controller(observer, |node, cx| node.administer(cx, |_| true));
@@ -732,7 +732,7 @@ impl Cluster {
                         is_request: true,
                         message,
                     };
-                    self.environment.report_direct(&envelope, false, observer);
+                    self.environment.report_direct(&envelope, observer);
                     let leader = self.environment.network.link(connection).broker;
                     self.broker(leader, observer, |broker, cx| {
                         broker.serve_now(connection, envelope.message, cx)

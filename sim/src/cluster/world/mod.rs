@@ -383,18 +383,8 @@ impl Cluster {
                 (self.environment.network).abort(envelope.connection, envelope.message.generation);
                 self.environment.advance_transfers();
             }
-            let environment = &mut self.environment;
-            let broker = environment.network.link(envelope.connection).broker;
-            // `Withdraw` can complete a fetch, which a paused leader must not do.
-            let is_deferred = matches!(envelope.message.body, Body::Withdraw { .. })
-                && environment.machines[broker].is_paused();
-            environment.report_direct(&envelope, is_deferred, observer);
-            if is_deferred {
-                let id = environment.network.store(envelope);
-                environment.machines[broker].defer(Event::Deliver(id));
-            } else {
-                self.deliver(envelope, observer);
-            }
+            self.environment.report_direct(&envelope, observer);
+            self.deliver(envelope, observer);
         }
     }
 

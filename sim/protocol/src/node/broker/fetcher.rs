@@ -49,8 +49,6 @@ pub(super) struct Fetcher {
     timeout: Deadline,
     /// The response that it is writing to the disk.
     writing: Vec<FetchResult>,
-    /// The sequence number of its latest fetch, from 1; 0 before the first.
-    fetches: u64,
     /// The partitions in its fetch session.
     members: Vec<PartitionIndex>,
     /// Replicas whose position the next fetch must send.
@@ -71,6 +69,8 @@ pub(super) struct Fetcher {
     may_lag: bool,
     /// The end of its latest backoff with nothing but throttled replicas.
     throttled_until: SimTime,
+    /// Counts the rounds, so that throttled replicas take turns. Stays 0 without a throttle.
+    throttled_rounds: u64,
 }
 
 impl Replica {
@@ -234,7 +234,7 @@ impl Broker {
                 .is_some(),
         );
         if is_fetching {
-            self.process.fetchers.remove(index, &mut self.replicas, cx);
+            self.process.fetchers.remove(index, &mut self.replicas);
             let stage = FetchStage::Stalled(fault);
             self.replicas[index].following = following.map(|it| Following { stage, ..it });
             cx.emit(Event::RoleChanged(self.replicas[index].partition));
@@ -339,7 +339,10 @@ impl Fetchers {
         Some(self.0[following.fetcher].leader)
     }
 
-    pub fn remove(&mut self, index: ReplicaIndex, replicas: &mut Replicas, cx: &mut Context<'_>) {
+    /// Stops fetching a replica (`AbstractFetcherThread.removePartitions`). The leader learns of
+    /// that from the next fetch, so a fetch in flight still counts there. Its result is dropped:
+    /// a replica that is added again stays in [`FetchStage::Joining`] until the next request.
+    pub fn remove(&mut self, index: ReplicaIndex, replicas: &mut Replicas) {
         let replica = &mut replicas[index];
         let Some(following) = replica.following.take() else {
             return;
@@ -354,14 +357,8 @@ impl Fetchers {
             list.retain(|&other| other != index);
         }
         fetcher.delayed.retain(|&(_, other)| other != index);
-        fetcher.members.retain(|&member| member != partition);
-        cx.notify(
-            fetcher.socket,
-            Body::Withdraw {
-                partition,
-                fetch: fetcher.fetches,
-            },
-        );
+        let removed = fetcher.members.extract_if(.., |it| *it == partition);
+        fetcher.forgotten.extend(removed);
     }
 }
 
@@ -455,6 +452,7 @@ impl Fetcher {
     /// Leaves out the throttled replicas that lag while the quota is exceeded, and adds them back
     /// afterwards (`RemoteLeaderEndPoint.shouldFollowerThrottle`).
     fn apply_throttle(&mut self, replicas: &mut Replicas, cx: &Context<'_>) {
+        self.throttled_rounds += 1;
         let candidates = if self.may_lag { &self.members[..] } else { &[] };
         let mut lagging = Vec::from_iter(candidates.iter().map(|&it| replicas.index_of(it, cx)));
         lagging.retain(|&index| {
@@ -505,7 +503,7 @@ impl Fetcher {
             return;
         };
         if result.records() > 0 {
-            following.served_by = self.fetches;
+            following.served_by = self.throttled_rounds;
         }
         following.has_lag = match rules.lag_without_records {
             _ if result.records() > 0 => Some(has_lag),
@@ -545,7 +543,7 @@ impl Fetcher {
     }
 
     fn next_fetch(&mut self, replicas: &Replicas, cx: &mut Context<'_>) -> (ConnectionId, Message) {
-        (self.is_busy, self.fetches) = (true, self.fetches + 1);
+        self.is_busy = true;
         let mut changed = cx.arena.positions.take();
         changed.extend(self.changed.drain(..).map(|index| {
             let Replica {
@@ -564,7 +562,6 @@ impl Fetcher {
         }));
         let request = FetchRequest {
             client: FetchClient::Follower(replicas.broker, self.broker_epoch),
-            number: self.fetches,
             partitions: match cx.config.profile.has_fetch_sessions {
                 true => changed.len() + self.forgotten.len(),
                 false => self.members.len(),

@@ -347,7 +347,7 @@ impl Broker {
             // to the ISR again.
             if cx.has_zookeeper() {
                 self.indices()
-                    .for_each(|index| self.process.fetchers.remove(index, &mut self.replicas, cx));
+                    .for_each(|index| self.process.fetchers.remove(index, &mut self.replicas));
             }
         }
         let lifecycle = &self.process.lifecycle;

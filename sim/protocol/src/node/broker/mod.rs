@@ -244,9 +244,6 @@ impl Broker {
                     fetcher.on_fetch_response(response.results, replicas, cx);
                 }
             }
-            Body::Withdraw { partition, fetch } => process
-                .sessions
-                .on_withdraw(socket, partition, fetch, replicas, cx),
             Body::Offsets(queries) => self.on_offsets(socket, queries, cx),
             Body::OffsetsResponse(results) => {
                 if let Some(fetcher) = process.fetchers.for_response(socket, replicas, cx)

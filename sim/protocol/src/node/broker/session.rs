@@ -47,9 +47,6 @@ pub(super) struct Session {
     /// An expiry timer is pending. One that fires too early is set again, so most fetches need no
     /// timer of their own.
     pub has_timer: bool,
-    /// Partitions that the follower has stopped fetching, each with the number of the last fetch
-    /// request in which to ignore it.
-    withdrawn: Vec<(PartitionIndex, u64)>,
     /// The results of the latest read, in the order of `active`.
     pub results: Vec<FetchResult>,
 }
@@ -113,27 +110,6 @@ impl Sessions {
         session.active.retain(|&(_, member)| member != index);
     }
 
-    /// Removes a partition that the follower has stopped fetching. Requests with a sequence number
-    /// up to `fetch` may still arrive, and must not add it again.
-    pub fn on_withdraw(
-        &mut self,
-        socket: Socket,
-        partition: PartitionIndex,
-        fetch: u64,
-        replicas: &mut Replicas,
-        cx: &mut Context<'_>,
-    ) {
-        let connection = socket.connection;
-        self.open(socket, replicas, cx)
-            .withdrawn
-            .push((partition, fetch));
-        self.forget(connection, partition, replicas, cx);
-        let session = self.entry(connection);
-        if matches!(session.stage, Stage::Waiting(_)) && session.members.is_empty() {
-            session.complete_waiting_fetch(replicas, cx);
-        }
-    }
-
     /// Applies the changes in a request to its session, which is then ready to be served.
     pub fn update(
         &mut self,
@@ -144,9 +120,6 @@ impl Sessions {
     ) {
         let (connection, session) = (socket.connection, self.open(socket, replicas, cx));
         session.stage = Stage::Handling;
-        let mut withdrawn = std::mem::take(&mut session.withdrawn);
-        withdrawn.retain(|&(_, fetch)| request.number <= fetch);
-        withdrawn.sort_unstable();
         // A follower has registered again.
         if let (Some(FetchClient::Follower(_, old)), FetchClient::Follower(_, new)) =
             (session.client.replace(request.client), request.client)
@@ -163,12 +136,7 @@ impl Sessions {
             .iter()
             .for_each(|&partition| self.forget(connection, partition, replicas, cx));
         for &position in &request.changed {
-            if withdrawn
-                .binary_search_by_key(&position.partition, |&(partition, _)| partition)
-                .is_err()
-            {
-                self.set_position(connection, request.client, position, replicas, cx);
-            }
+            self.set_position(connection, request.client, position, replicas, cx);
         }
         cx.arena.positions.put(request.changed);
     }
