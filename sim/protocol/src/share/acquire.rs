@@ -2,9 +2,9 @@
 //!
 //! *In-flight* records are those from the share partition's start offset up to its end offset.
 
-use super::partition::{SharePartition, ShareSettings, ShareStatus};
+use super::partition::{SharePartition, ShareStatus};
 use super::record::{Lock, MemberId, OffsetRange, Record, RecordState};
-use super::rules::AcquireMode;
+use super::rules::{AcquireMode, ShareSettings};
 use crate::{Offset, TimeMs};
 
 /// Acquired records with the same delivery count.

@@ -22,10 +22,10 @@ pub mod wire;
 pub use acknowledge::AcknowledgeBatch;
 pub use acquire::AcquiredRange;
 pub use coordinator::{ShareOffset, UNKNOWN_LAG, lag_of, share_offset};
-pub use partition::{ShareDefects, ShareError, SharePartition, ShareSettings, ShareStatus};
+pub use partition::{ShareError, SharePartition, ShareStatus};
 pub use persister::{
     PersisterError, ShareState, StateBatch, StateSummary, StateWrite, UNINITIALIZED_OFFSET,
     UNKNOWN_COUNT,
 };
 pub use record::{AcknowledgeType, Lock, MemberId, NO_MEMBER, OffsetRange, Record, RecordState};
-pub use rules::{AcquireMode, ShareRules};
+pub use rules::{AcquireMode, ShareDefects, ShareRules, ShareSettings};
