@@ -321,11 +321,11 @@ fn a_replaced_broker_copies_everything_again() {
 
 #[test]
 fn a_reassignment_moves_a_limited_number_of_partitions_at_a_time() {
-    // Each move needs at least one round trip of two seconds.
+    // Each move needs at least one fetch, which takes two seconds to arrive.
     let took_ms = |concurrency: &str| {
         let keys = format!("kind = 'reassignment', at = '1s', remove = 3, add = 4{concurrency}");
         let text = text(&[&keys]).replace("[1, 2, 3]", "[1, 2, 3], partitions = 6");
-        let slow = "link.slow = { client.broker = 4, latency = '1s' }";
+        let slow = "link.slow = { client.broker = 4, latency = '2s' }";
         let summary = run_text("4.4", &format!("{text}\n{slow}")).summary;
         assert_eq!((summary.isr_expands, summary.operations[0].steps), (6, 6));
         summary.operations[0].duration().unwrap().as_millis()

@@ -121,3 +121,17 @@ fn a_leader_that_forgets_old_fetch_offsets_loses_nothing() {
     let text = include_str!("../../library/stale-fetch-offset.toml");
     assert_fixed(text, "stale-fetch-offset", "forgotten-proposal");
 }
+
+/// Real brokers lost a record in this scenario. The seed decides whether the leader merges.
+#[test]
+fn a_leader_that_merges_metadata_loses_a_record_only_without_the_fix() {
+    let text = include_str!("../../../kafka/validation/outcomes/stale-fetch-offset.toml");
+    let mut outcomes = std::collections::BTreeSet::new();
+    for seed in 1..=16 {
+        let text = format!("seed = {seed}\n{text}");
+        outcomes.insert(causes(&text));
+        let with_fix = causes(&format!("fixed = \"stale-fetch-offset\"\n{text}"));
+        assert!(with_fix.is_empty(), "seed {seed}: {with_fix:?}");
+    }
+    assert_eq!(outcomes, [vec![], vec!["stale-fetch-offset"]].into());
+}

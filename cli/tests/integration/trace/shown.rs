@@ -215,7 +215,6 @@ fn messages_that_bypass_the_network_are_shown() {
     );
     for args in [
         "case.toml --kind Fetch",
-        "evicted-batches --kind Withdraw --from 18s --to 19s",
         "evicted-batches --kind Closed --from 40s --to 40.005s",
         "stale-fetch-offset --kind MetadataUpdate --from 19s --to 19s",
     ] {

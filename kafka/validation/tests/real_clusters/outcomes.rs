@@ -36,12 +36,6 @@ const DISAGREEMENTS: &[(&str, &str)] = &[
          simulations do not take the recorded length of a shutdown. With a later restart they have the same leaders.",
     ),
     (
-        "stale-fetch-offset-4.4.0",
-        "The real leader lost a record. It read two changes of its partition together after the network had returned, and merged them. \
-         The simulator merges them only after a `metadata-delay`, which the harness cannot apply. With that fault, the library \
-         scenario of the same name loses one record too.",
-    ),
-    (
         "stale-min-isr-4.4.0",
         "The real leader lost more records. It logged the smaller ISR 26 ms before the higher `min.insync.replicas`, and refused the \
          first request after 89 ms. By then it had accepted the producer's backlog. The simulator applies both changes at the same time.",
