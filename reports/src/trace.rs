@@ -171,6 +171,7 @@ impl Observer for Tracer<'_> {
                     has_effect: true, ..
                 }
                 | Evidence::FinalLog { .. }
+                | Evidence::IntactReplica { .. }
                 | Evidence::StatusChanged { .. },
             ) => {}
             Event::Record(RecordEvent::HighWatermark { from, offset, .. })

@@ -12,6 +12,7 @@
 //! This crate reads and writes no files, and does not know which Kafka version has which rule.
 
 pub mod cluster;
+mod confirm;
 pub mod engine;
 pub mod history;
 pub mod invariant;

@@ -1,8 +1,9 @@
 //! A cluster together with the checker of its history.
 
 use crate::cluster::{
-    Cluster, ClusterSpec, Observer, RunEnd, RunOptions, RunSummary, SpecError, Tee,
+    Cluster, ClusterSpec, NoObserver, Observer, RunEnd, RunOptions, RunSummary, SpecError, Tee,
 };
+use crate::confirm::confirm_causes;
 use crate::engine::SimTime;
 use crate::history::{CheckerConfig, HistoryChecker, Violation};
 
@@ -11,6 +12,7 @@ use crate::history::{CheckerConfig, HistoryChecker, Violation};
 pub struct Simulation {
     cluster: Cluster,
     checker: HistoryChecker,
+    seed: u64,
 }
 
 /// isrlab contradicted itself, so the results of the run cannot be trusted.
@@ -31,7 +33,11 @@ impl Simulation {
         let mut cluster = Cluster::new(spec, seed)?;
         let mut checker = HistoryChecker::new(cluster.checker_config());
         cluster.emit_initial_state(&mut checker);
-        Ok(Simulation { cluster, checker })
+        Ok(Simulation {
+            cluster,
+            checker,
+            seed,
+        })
     }
 
     /// Returns the settings of this run's history checker. They also fit a real cluster with the same scenario.
@@ -45,9 +51,43 @@ impl Simulation {
     /// violated guarantee of Kafka does not stop the run. It is reported in
     /// [`RunSummary::history`].
     ///
+    /// If a violation seems to come from a known defect, the run is repeated with that defect fixed. The
+    /// cause is `unknown` if the violation stays. The observer gets no events of a repetition, and
+    /// `keep_going` gets the time of the end. The causes of a run that did not finish are not confirmed.
+    ///
     /// # Errors
     /// If a self-check of isrlab failed.
     pub fn run(
+        &mut self,
+        options: &RunOptions,
+        observer: &mut dyn Observer,
+        keep_going: &mut dyn FnMut(SimTime) -> bool,
+    ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
+        let (mut end, mut summary) = self.run_once(options, observer, keep_going)?;
+        if end == RunEnd::Finished {
+            let spec = self.cluster.spec();
+            confirm_causes(&mut summary.history, spec.profile, |profile| {
+                let fixed = ClusterSpec {
+                    profile,
+                    invariants: Vec::new(),
+                    ..spec.clone()
+                };
+                let keep_going = &mut |_| keep_going(SimTime::ZERO + spec.duration);
+                let mut repetition = Simulation::new(&fixed, self.seed).ok()?;
+                let run = repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going);
+                match run.ok()? {
+                    (RunEnd::Finished, summary) => return Some(summary.history.violations),
+                    (RunEnd::Interrupted, _) => end = RunEnd::Interrupted,
+                    (RunEnd::Overloaded(_), _) => {}
+                }
+                None
+            });
+        }
+        Ok((end, summary))
+    }
+
+    /// Like [`Self::run`], with the causes that the events suggest.
+    fn run_once(
         &mut self,
         options: &RunOptions,
         observer: &mut dyn Observer,

@@ -26,7 +26,7 @@ fn lab_with(tables: &str) -> Lab {
 }
 
 #[test]
-fn a_broken_rule_is_found_and_can_be_allowed() {
+fn a_broken_rule_is_found_and_only_a_known_cause_is_suggested() {
     let lab = lab_with("[fuzz]\nkinds = [\"crash\", \"partition\"]\n");
     let search =
         "isrlab fuzz c.toml --seeds 40 --set defects=no-high-watermark-check --no-shrink --out f";
@@ -39,11 +39,14 @@ fn a_broken_rule_is_found_and_can_be_allowed() {
     lab.run_line(replay.unwrap())
         .code(1)
         .out_has("high-watermark-within-isr");
+    assert!(!got.out.contains("--allow"), "{}", got.shown());
+    let search = "isrlab fuzz --seeds 24 --set defects=KAFKA-13173 --no-shrink --out g";
+    let got = lab.run_line(search).code(1).out_has("--allow KAFKA-13173");
     let hint = got.out.lines().find(|line| line.starts_with("    --allow"));
     let hint = hint.unwrap_or_else(|| panic!("{}", got.shown()));
     lab.run_line(&format!("{search} {hint} --allow KAFKA-1211 --force"))
         .code(0)
-        .out_has("! No new failure in 40 runs")
+        .out_has("! No new failure in 24 runs")
         .out_has("Allowed, but never found: KAFKA-1211.");
 }
 

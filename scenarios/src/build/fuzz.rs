@@ -84,7 +84,8 @@ fn properties_and_causes<'a>() -> (Vec<&'a str>, Vec<&'a str>) {
 }
 
 fn finding_names() -> String {
-    let (properties, causes) = properties_and_causes();
+    let (properties, mut causes) = properties_and_causes();
+    causes.retain(|&cause| cause != Cause::Unknown.name());
     format!(
         "a property ({}), a cause ({}), PROPERTY:CAUSE, the name of an invariant, or the sentence of an expectation",
         properties.join(", "),

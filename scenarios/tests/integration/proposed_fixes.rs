@@ -135,3 +135,28 @@ fn a_leader_that_merges_metadata_loses_a_record_only_without_the_fix() {
     }
     assert_eq!(outcomes, [vec![], vec!["stale-fetch-offset"]].into());
 }
+
+#[test]
+fn a_known_defect_does_not_mask_a_new_bug() {
+    let text = include_str!("../../library/stale-min-isr.toml");
+    let text = format!("{text}\n[[consumer]]\nname = 'c'\ntopic = 'orders'");
+    assert_eq!(causes(&text), ["stale-min-isr"; 2]);
+    // With this bug the fix prevents the acknowledgement, but the consumer still reads the lost record.
+    let broken = format!("defects = 'no-min-isr-guard'\n{text}");
+    assert_eq!(causes(&broken), ["stale-min-isr", "unknown"]);
+}
+
+#[test]
+fn lost_data_is_a_cause_only_if_the_version_cannot_survive_it() {
+    let text = include_str!("../../library/kip-966-last-replica.toml");
+    assert_eq!(
+        causes(&format!("defects = \"no-unclean-check\"\n{text}")),
+        ["unknown"]
+    );
+    let without_elr = format!("settings.\"eligible.leader.replicas.version\" = 0\n{text}");
+    assert_eq!(causes(&without_elr), ["power-loss"]);
+    let no_intact_replica = text
+        .replace("kind = \"pause\"", "kind = \"crash\"")
+        .replace("for = ", "\"restart.after\" = ");
+    assert_eq!(causes(&no_intact_replica), ["power-loss"]);
+}

@@ -4,7 +4,7 @@
 
 use crate::protocol::profile::Defect;
 
-/// The reason for a violation, as far as the events show it.
+/// The reason for a violation. The events suggest it, and [`crate::Simulation::run`] confirms a defect with its fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     AcksZero,
@@ -78,7 +78,7 @@ impl Cause {
             Cause::Defect(defect) => (defect.name(), defect.description()),
             Cause::Unknown => (
                 "unknown",
-                "The events match no known cause. It may be a new bug in Kafka, in a custom ISR rule, or in isrlab.",
+                "No known cause explains it. It may be a new bug in Kafka, in a custom ISR rule, or in isrlab.",
             ),
         }
     }

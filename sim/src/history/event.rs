@@ -140,6 +140,12 @@ pub enum Evidence {
     ReassignedBelowMinIsr {
         partition: u32,
     },
+    /// While one `exists`, the controller must elect a replica that has all committed records, so the partition
+    /// must survive lost disks. Precedes the election in the same change.
+    IntactReplica {
+        partition: u32,
+        exists: bool,
+    },
     StatusChanged {
         partition: u32,
         status: Status,

@@ -178,6 +178,23 @@ impl Findings {
             .filter(|violation| violation.allowed_by.is_none())
     }
 
+    /// Gives each violation, and its losses, the cause that `cause_of` returns.
+    pub(crate) fn replace_causes(&mut self, cause_of: impl FnMut(&Violation) -> Cause) {
+        let causes = Vec::from_iter(self.violations.iter().map(cause_of));
+        if self.violations.iter().map(|it| &it.cause).eq(&causes) {
+            return;
+        }
+        for (old, cause) in std::mem::take(&mut self.violations).into_iter().zip(causes) {
+            let losses = self.losses.iter_mut().filter(|it| {
+                old.property == Property::AcknowledgedIsKept
+                    && (it.partition, it.cause, it.allowed_by)
+                        == (old.partition, old.cause, old.allowed_by)
+            });
+            losses.for_each(|loss| loss.cause = cause);
+            self.add(Violation { cause, ..old });
+        }
+    }
+
     /// Adds a violation, or its records to an equal one of the same partition.
     pub(super) fn add(&mut self, violation: Violation) {
         let key = |violation: &Violation| {

@@ -97,9 +97,12 @@ impl RecoveryCheck {
             .or(Some(at))
             .filter(|_| is_reassigning);
         health.caught_up_at = None;
-        // A halted broker stays down, although its partitions look healthy until its session ends.
-        health.stalled_by = health.stalled_by.filter(|&cause| {
-            status.is_failing() || is_reassigning || cause == Cause::Defect(Defect::Kafka3410)
+        health.stalled_by = health.stalled_by.filter(|cause| match cause {
+            // A halted broker stays down, although its partitions look healthy until its session ends.
+            Cause::Defect(Defect::Kafka3410) => true,
+            // These only prevent an election.
+            Cause::Defect(Defect::ClearedElr | Defect::RemovedReplicaElected) => status.is_offline,
+            _ => status.is_failing() || is_reassigning,
         });
     }
 

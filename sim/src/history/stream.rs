@@ -40,8 +40,8 @@ pub(super) struct Copies {
     pub outcome: Outcome,
     /// A broker may append it after the producer has its outcome.
     is_uncertain: bool,
-    /// The producer has given it new sequence numbers.
-    is_renumbered: bool,
+    /// How often the producer has given it new sequence numbers. Each time explains one more copy in a log.
+    renumberings: u16,
     /// The term and offsets of each append of the batch, oldest first.
     pub spans: SmallVec<[Span; 1]>,
 }
@@ -198,7 +198,8 @@ impl StreamHistory {
     }
 
     pub fn mark_renumbered(&mut self, batch: Batch) {
-        self.copies(batch).is_renumbered = true;
+        let count = &mut self.copies(batch).renumberings;
+        *count = count.saturating_add(1);
     }
 
     pub fn mark_unchecked(&mut self, batch: Batch) {
@@ -216,15 +217,21 @@ impl StreamHistory {
     /// Returns the defect that made a leader append a batch twice, or else after a later one.
     #[cold]
     fn defect(&mut self, batch: Batch, is_duplicate: bool, log: &Log) -> Option<Defect> {
-        let is_renumbered = self.copies(batch).is_renumbered;
+        let copies = self.copies(batch);
+        let in_log = copies.spans.iter().filter(|&&span| log.overlaps(span));
+        let is_renumbered = in_log.count() <= copies.renumberings.into();
         let state = self.irregularities.get_or_insert_default();
         let overtook = |&(first, span): &(u64, Span)| first > batch.first && log.overlaps(span);
-        if !is_duplicate && state.unchecked.iter().any(overtook) {
-            Some(Defect::Kafka14359)
+        if !is_duplicate {
+            state
+                .unchecked
+                .iter()
+                .any(overtook)
+                .then_some(Defect::Kafka14359)
         } else if batch.first < state.misrouted_end {
-            Some(Defect::RebootstrapDuplicates)
+            is_renumbered.then_some(Defect::RebootstrapDuplicates)
         } else {
-            (is_duplicate && is_renumbered).then_some(Defect::RenumberedDuplicates)
+            is_renumbered.then_some(Defect::RenumberedDuplicates)
         }
     }
 
@@ -302,7 +309,7 @@ impl Copies {
             records,
             outcome: Outcome::Pending,
             is_uncertain: false,
-            is_renumbered: false,
+            renumberings: 0,
             spans: SmallVec::new(),
         }
     }

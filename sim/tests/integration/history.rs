@@ -294,6 +294,50 @@ fn a_new_producer_epoch_explains_only_duplicates_of_its_batches() {
 }
 
 #[test]
+fn the_producer_is_not_blamed_if_a_leader_did_not_recognise_a_retry() {
+    let (mut script, term) = Script::new();
+    let (batch, cause) = (script.send(0), Cause::Unknown);
+    script.append(batch, term, 0, &[1]);
+    script.event(Evidence::Violated {
+        partition: 0,
+        property: Property::RetryIsRecognised,
+        cause,
+    });
+    script.event(Evidence::Renumbered { batch });
+    script.append(batch, term, 1, &[1]);
+    let duplicate = (Property::NoDuplicates, cause, None);
+    assert_eq!(script.violations()[1], duplicate);
+}
+
+#[test]
+fn each_duplicate_needs_its_own_renumbering() {
+    let (mut script, term) = Script::new();
+    let batch = script.send(0);
+    script.append(batch, term, 0, &[1]);
+    script.event(Evidence::LeaderEpochFell {
+        stream: batch.stream,
+    });
+    script.event(Evidence::Renumbered { batch });
+    script.append(batch, term, 1, &[1]);
+    script.append(batch, term, 2, &[1]);
+    let causes = [Cause::Defect(Defect::RebootstrapDuplicates), Cause::Unknown];
+    assert_eq!(
+        script.violations(),
+        causes.map(|cause| (Property::NoDuplicates, cause, None))
+    );
+}
+
+#[test]
+fn a_lost_disk_does_not_explain_a_record_that_was_never_replicated() {
+    let (mut script, term) = Script::new();
+    script.write(0, term, 0, &[1]);
+    script.remove(1, Removal::DiskLoss);
+    script.elect(2, false);
+    let expected = (Property::AcknowledgedIsKept, Cause::Unknown, None);
+    assert_eq!(script.violations(), [expected]);
+}
+
+#[test]
 fn an_unchecked_sequence_explains_only_earlier_batches_in_the_same_log() {
     let blamed = Cause::Defect(Defect::Kafka14359);
     // Broker 1 appends batch 1 unchecked. Broker 2 may copy it, and then leads.

@@ -142,7 +142,8 @@ pub fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
         .iter()
         .filter(|(_, totals)| totals[0].outcome == Outcome::Failed);
     let options = failures
-        .map(|(finding, _)| format!("--allow {}", quoted(&allow_name(finding))))
+        .filter_map(|(finding, _)| allow_name(finding))
+        .map(|name| format!("--allow {}", quoted(&name)))
         .unique()
         .join(" ");
     commands.extend(
@@ -252,10 +253,10 @@ fn coverage(results: &Results) -> Vec<Block> {
     blocks
 }
 
-/// Returns the name that allows a finding. The cause `unknown` alone would allow too much.
-fn allow_name(finding: &Finding) -> String {
-    match ["", Cause::Unknown.name()].contains(&finding.cause.as_str()) {
-        true => finding.to_string(),
-        false => finding.cause.clone(),
+/// Returns the name that allows a finding; `None` for an unknown cause, because that would allow every new bug.
+fn allow_name(finding: &Finding) -> Option<String> {
+    match finding.cause.as_str() {
+        "" => Some(finding.to_string()),
+        cause => (cause != Cause::Unknown.name()).then(|| cause.to_owned()),
     }
 }

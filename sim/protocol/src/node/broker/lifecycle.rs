@@ -371,6 +371,7 @@ impl Broker {
         let is_running = self.process.lifecycle.is_running;
         if is_running {
             self.process.lifecycle.restart_after = restart_after;
+            cx.emit(Event::StoppedUncleanly(self.id));
             self.stop(None, disk, cx);
         }
         is_running
@@ -379,6 +380,7 @@ impl Broker {
     /// Gives a broker without a process an empty disk.
     pub fn replace_disk(&mut self, cx: &mut Context<'_>) {
         self.clean_epoch = None;
+        cx.emit(Event::StoppedUncleanly(self.id));
         for index in self.indices() {
             self.replicas[index].checkpoint = 0;
             self.replicas[index].truncate(0, Removal::DiskLoss, cx);

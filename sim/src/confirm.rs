@@ -1,0 +1,148 @@
+//! Confirms the causes of violations by repeating the run with their fixes.
+//!
+//! The history checker names a defect if the events show its mechanism. That can be a coincidence, and a
+//! new bug would then pass as a known one. So the violation must also go away with the defect's fix.
+
+use crate::history::{Cause, Findings, Violation};
+use crate::protocol::criterion::{IsrCriterion, JoinRule};
+use crate::protocol::profile::{Defect, Profile};
+
+/// Replaces each cause in `findings` that its fix does not confirm.
+///
+/// `repeat` returns the violations of the same run under another profile; `None` if that run has no valid
+/// result, which confirms nothing. It is called once for each profile, and only if a cause has a fix.
+pub(crate) fn confirm_causes(
+    findings: &mut Findings,
+    profile: Profile,
+    mut repeat: impl FnMut(Profile) -> Option<Vec<Violation>>,
+) {
+    let mut runs: Vec<(Profile, Option<Vec<Violation>>)> = Vec::new();
+    findings.replace_causes(|violation| {
+        confirmed_cause(violation, profile, |fixed| {
+            let known = runs.iter().position(|run| run.0 == fixed);
+            let index = known.unwrap_or_else(|| {
+                runs.push((fixed, repeat(fixed)));
+                runs.len() - 1
+            });
+            let key = |it: &Violation| (it.partition, it.property, it.allowed_by);
+            let found = runs[index].1.as_ref()?.iter().copied();
+            Some(found.filter(|it| key(it) == key(violation)).collect())
+        })
+    });
+}
+
+/// Returns the cause of one violation. `remaining` returns the violations like it under another profile.
+///
+/// A second defect can violate the same property once the first is fixed. It is then fixed too, and so on,
+/// because each of them could mask a new bug.
+fn confirmed_cause(
+    violation: &Violation,
+    mut profile: Profile,
+    mut remaining: impl FnMut(Profile) -> Option<Vec<Violation>>,
+) -> Cause {
+    let mut left = vec![*violation];
+    while let Some(fixed) = left.iter().find_map(|it| with_fix(profile, it.cause)) {
+        // An unchanged profile does not have the defect that the events suggest.
+        let found = (fixed != profile).then(|| remaining(fixed)).flatten();
+        match found.filter(|found| found.iter().all(|it| it.cause != Cause::Unknown)) {
+            Some(found) => (profile, left) = (fixed, found),
+            None => return Cause::Unknown,
+        }
+    }
+    // Only faults and settings are left. One that does the same harm without the defect is the true cause.
+    let is_same = |it: &&Violation| (it.at, it.records) == (violation.at, violation.records);
+    left.iter().find(is_same).unwrap_or(violation).cause
+}
+
+/// Returns the profile without a bug; `None` if the cause is not a known bug.
+fn with_fix(mut profile: Profile, cause: Cause) -> Option<Profile> {
+    use Defect::{Kafka1211, Kafka6361, Kafka7395};
+    match cause {
+        // The truncation of KIP-320 builds on those of KIP-101 and KIP-279.
+        Cause::Defect(Kafka7395) => {
+            Some(profile.with_defects(&[], &[Kafka1211, Kafka6361, Kafka7395]))
+        }
+        Cause::Defect(defect) => Some(profile.with_defects(&[], &[defect])),
+        // KAFKA-7128 has no switch. Its fix is the ISR rule of Kafka 2.0.1.
+        Cause::JoinedEarly => {
+            if profile.criterion.rules().join != JoinRule::AtHighWatermarkAndEpochStart {
+                profile.criterion = IsrCriterion::EpochStart;
+            }
+            Some(profile)
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::SimTime;
+    use crate::history::Cause::{DiskLoss, Unknown};
+    use crate::properties::Property;
+
+    const FIRST: Cause = Cause::Defect(Defect::ForgottenProposal);
+    const SECOND: Cause = Cause::Defect(Defect::StaleMinIsr);
+
+    /// Losses, each as its cause, partition and number of records.
+    type Run<'a> = &'a [(Cause, usize, u64)];
+
+    fn violations(run: Run<'_>) -> Vec<Violation> {
+        Vec::from_iter(run.iter().map(|&(cause, partition, records)| Violation {
+            property: Property::AcknowledgedIsKept,
+            cause,
+            allowed_by: None,
+            at: SimTime::ZERO,
+            partition,
+            records,
+        }))
+    }
+
+    /// Asserts the result under the latest version, and that it takes exactly these repetitions.
+    #[track_caller]
+    fn check(run: Run<'_>, repetitions: &[Run<'_>], expected: Run<'_>) {
+        let mut findings = Findings {
+            violations: violations(run),
+            ..Findings::default()
+        };
+        let mut repetitions = repetitions.iter();
+        confirm_causes(&mut findings, Profile::latest(None, None), |_| {
+            Some(violations(repetitions.next().expect("no further run")))
+        });
+        assert_eq!(findings.violations, violations(expected));
+        assert_eq!(repetitions.len(), 0);
+    }
+
+    #[test]
+    fn a_run_is_repeated_once_for_each_defect() {
+        let others = &[(DiskLoss, 0, 1), (Unknown, 0, 1)];
+        check(others, &[], others);
+        let two = &[(FIRST, 0, 1), (FIRST, 1, 1), (SECOND, 2, 1)];
+        check(two, &[&two[2..], &two[..2]], two);
+    }
+
+    #[test]
+    fn a_violation_that_outlives_its_fix_loses_its_cause() {
+        let (named, unknown) = (&[(FIRST, 0, 5)], &[(Unknown, 0, 5)]);
+        check(named, &[named], unknown);
+        check(named, &[&[(Unknown, 0, 1)]], unknown);
+        check(named, &[&[(Unknown, 1, 5)]], named);
+        check(named, &[&[(DiskLoss, 0, 5)]], &[(DiskLoss, 0, 5)]);
+        check(named, &[&[(DiskLoss, 0, 1)]], named);
+        check(&[(FIRST, 0, 2), (Unknown, 0, 3)], &[unknown], unknown);
+    }
+
+    #[test]
+    fn a_second_defect_is_fixed_too() {
+        let (named, unknown) = (&[(FIRST, 0, 1)], &[(Unknown, 0, 1)]);
+        check(named, &[&[(SECOND, 0, 1)], &[]], named);
+        check(named, &[&[(SECOND, 0, 1)], unknown], unknown);
+    }
+
+    #[test]
+    fn a_bug_that_the_version_does_not_have_is_no_cause() {
+        for cause in [Cause::JoinedEarly, Cause::Defect(Defect::Kafka7395)] {
+            check(&[(cause, 0, 1)], &[], &[(Unknown, 0, 1)]);
+        }
+    }
+}
