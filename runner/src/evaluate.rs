@@ -1,8 +1,8 @@
 //! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::{InvariantResult, LimitKind, Metric, RunSummary};
-use isrlab_sim::history::{Findings, RecordCounts, Recovery};
+use isrlab_sim::cluster::{ClusterSpec, InvariantResult, LimitKind, Metric, RunSummary};
+use isrlab_sim::history::{RecordCounts, Recovery};
 use isrlab_sim::properties::Property;
 
 use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation};
@@ -13,7 +13,7 @@ pub const OVERLOAD: &str = "the cluster cannot keep up";
 /// Returns the checks of a run that reached its end.
 pub fn checks(cell: &Cell, expectations: &ExpectationObserver, summary: &RunSummary) -> Vec<Check> {
     let scenario = &cell.scenario;
-    let mut checks = properties(cell, &summary.history);
+    let mut checks = properties(cell, summary);
     checks.extend(
         summary
             .invariants
@@ -66,8 +66,9 @@ pub fn checks(cell: &Cell, expectations: &ExpectationObserver, summary: &RunSumm
     checks
 }
 
-/// Returns a check for each violated property and cause, and then one for each other property.
-fn properties(cell: &Cell, findings: &Findings) -> Vec<Check> {
+/// Returns a check for each violated property and cause, and then one for each other property that applies.
+fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
+    let findings = &summary.history;
     let kind_of = |property: Property, is_allowed| match is_allowed {
         _ if property.is_self_check() => CheckKind::SelfCheck,
         true => CheckKind::AllowedLoss,
@@ -111,9 +112,10 @@ fn properties(cell: &Cell, findings: &Findings) -> Vec<Check> {
     checks.sort_by_key(|check| check.violation.as_ref().map(|it| it.records == 0));
     let others = Property::ALL
         .iter()
+        .filter(|&&property| applies(property, &cell.spec))
         .filter(|&&property| findings.violations.iter().all(|it| it.property != property));
     checks.extend(others.map(|&property| {
-        let (status, reason) = untested(property, findings)
+        let (status, reason) = untested(property, summary)
             .map_or((Status::Held, String::new()), |reason| {
                 (Status::NotTested, reason)
             });
@@ -122,8 +124,27 @@ fn properties(cell: &Cell, findings: &Findings) -> Vec<Check> {
     checks
 }
 
+/// Whether the cluster has the mirror, the share group or the timestamps that a property is about.
+fn applies(property: Property, spec: &ClusterSpec) -> bool {
+    use Property::*;
+    let (has_mirror, has_group) = (
+        !spec.lag.mirrors.is_empty(),
+        !spec.lag.share_groups.is_empty(),
+    );
+    match property {
+        LagNeverUnderstated | LagNeverNegative | LagMonotone => has_mirror || has_group,
+        LagReachesZero => has_mirror,
+        LagExact | StartOffsetNeverBack | NoRecordSkipped | AcquiredUntilExpiry => has_group,
+        CreateTimeWithinLimits | LogAppendTimeMonotonic => {
+            spec.topics.iter().any(|it| it.timestamps.is_some())
+        }
+        _ => true,
+    }
+}
+
 /// Returns the reason if the run did not test a property.
-fn untested(property: Property, findings: &Findings) -> Option<String> {
+fn untested(property: Property, summary: &RunSummary) -> Option<String> {
+    let (findings, timestamps) = (&summary.history, &summary.timestamps);
     let RecordCounts { kept, lost, .. } = findings.records;
     let reason = match property {
         Property::AcknowledgedIsKept if kept + lost == 0 => "nothing was acknowledged",
@@ -141,6 +162,26 @@ fn untested(property: Property, findings: &Findings) -> Option<String> {
             Recovery::AtCapacity => "a network card, disk or socket buffer is still the limit",
             Recovery::Held | Recovery::Violated => return None,
         },
+        Property::CreateTimeWithinLimits
+            if timestamps.records_accepted == timestamps.records_overwritten =>
+        {
+            "no CreateTime was stored"
+        }
+        Property::LogAppendTimeMonotonic if timestamps.records_overwritten == 0 => {
+            "no LogAppendTime was stored"
+        }
+        _ if summary.exercised.premises.contains(property) => return None,
+        Property::LeavesInTime => "no removal was due",
+        Property::ReassignedInSync => "no replica was added",
+        Property::RetryIsRecognised => "no such retry",
+        Property::LagNeverUnderstated
+        | Property::LagNeverNegative
+        | Property::LagMonotone
+        | Property::LagReachesZero
+        | Property::LagExact
+        | Property::StartOffsetNeverBack
+        | Property::NoRecordSkipped
+        | Property::AcquiredUntilExpiry => "the premise never held",
         _ => return None,
     };
     Some(reason.to_owned())

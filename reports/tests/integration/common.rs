@@ -327,6 +327,7 @@ pub fn summary() -> RunSummary {
             invariant_checks: 9_000,
             hw_within_isr_premise: 8_000,
             acks_all_acknowledged: 1,
+            ..Exercised::default()
         },
         ..RunSummary::default()
     }

@@ -8,6 +8,7 @@ use isrlab_scenarios::{Scenario, library};
 use isrlab_sim::cluster::{Change, Event, NoObserver, Observer};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::Recovery;
+use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::{Acks, Profile};
 use proptest::prelude::*;
 use proptest::sample::{Index, select, subsequence};
@@ -87,8 +88,48 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
         let recovery = case.run(&mut NoObserver, None).history.recovery;
         tested += u32::from(matches!(recovery, Recovery::Held | Recovery::Violated));
     }
+    // Few profiles have share groups.
+    for seed in 0..300 {
+        let case = Case::draw(&base, &base.variants()[0], seed);
+        undrawn.retain(|kind| case.file().faults.iter().all(|fault| fault.kind != *kind));
+    }
     assert_eq!(undrawn, []);
     assert!(tested >= 270, "{tested} of 300 runs tested recovery");
+}
+
+/// The properties whose premises the simulator reports.
+const WITH_PREMISE: [Property; 11] = {
+    use Property::*;
+    [
+        LeavesInTime,
+        ReassignedInSync,
+        RetryIsRecognised,
+        LagNeverUnderstated,
+        LagNeverNegative,
+        LagMonotone,
+        LagReachesZero,
+        LagExact,
+        StartOffsetNeverBack,
+        NoRecordSkipped,
+        AcquiredUntilExpiry,
+    ]
+};
+
+#[test]
+fn by_default_some_runs_meet_each_premise_and_reject_timestamps() {
+    let base = random_cluster();
+    let run = |seed| Case::draw(&base, &base.variants()[0], seed).run(&mut NoObserver, None);
+    let runs = Vec::from_iter((0..200).map(run));
+    for property in WITH_PREMISE {
+        let tested = runs
+            .iter()
+            .filter(|it| it.exercised.premises.contains(property));
+        assert!((1..runs.len()).contains(&tested.count()), "{property:?}");
+    }
+    assert!(
+        runs.iter()
+            .any(|it| it.timestamps.batches_rejected > 0 && it.timestamps.batches_accepted > 0)
+    );
 }
 
 /// The brokers that faults affected, by the index of the fault.
@@ -109,6 +150,12 @@ impl Observer for Victims {
 
 proptest! {
     #![proptest_config(config(100))]
+
+    #[test]
+    fn no_profile_or_fault_violates_a_property_whose_premise_holds(case in any_cluster()) {
+        let violations = case.run(&mut NoObserver, None).history.violations;
+        prop_assert!(violations.iter().all(|it| !WITH_PREMISE.contains(&it.property)), "{violations:?}");
+    }
 
     #[test]
     fn any_profile_that_fits_the_base_gives_valid_scenarios(

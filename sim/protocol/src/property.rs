@@ -47,6 +47,19 @@ properties! {
     FencedNotInIsr, false, "fenced-not-in-isr", "no fenced broker is in the ISR, unless it is the last member";
     IsrAndElrDisjoint, false, "isr-and-elr-apart",
         "no broker is both in the ISR and among the eligible leader replicas";
+    LeavesInTime, false, "leaves-in-time",
+        "an ISR check removes each follower that has lacked a record for longer than replica.lag.time.max.ms";
+    ReassignedInSync, false, "reassigned-in-sync", "a reassignment completes only with its added replicas in the ISR";
+    RetryIsRecognised, false, "retry-is-recognised",
+        "a leader recognises a retry of one of the last five batches of an idempotent producer";
+    LagNeverUnderstated, false, "never-understated", "the lag of a mirror or share group is never below its backlog";
+    LagNeverNegative, false, "never-negative", "the lag of a mirror or share group is at least 0";
+    LagMonotone, false, "monotone", "without new records, the lag of a mirror or share group never rises";
+    LagReachesZero, false, "reaches-zero", "the lag of a mirror becomes 0 when nothing is left to copy";
+    LagExact, false, "exact", "with no write in flight, the lag of a share group equals its backlog";
+    StartOffsetNeverBack, false, "start-offset-never-back", "no write lowers the start offset of a share group's leader";
+    NoRecordSkipped, false, "no-record-lost", "the leader of a share group skips no unfinished record";
+    AcquiredUntilExpiry, false, "acquired-until-expiry", "every acquired record of a share group has a running lock";
     CreateTimeWithinLimits, false, "create-time-within-limits",
         "every stored CreateTime is within the limits of the leader's clock at its append";
     LogAppendTimeMonotonic, false, "log-append-time-holds", "LogAppendTime never falls under one leader";
@@ -71,6 +84,20 @@ impl Property {
         Property::CreateTimeWithinLimits,
         Property::LogAppendTimeMonotonic,
     ];
+}
+
+/// A set of properties that does not allocate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PropertySet(u64);
+
+impl PropertySet {
+    pub fn insert(&mut self, property: Property) {
+        self.0 |= 1 << property as u32;
+    }
+
+    pub fn contains(self, property: Property) -> bool {
+        self.0 & (1 << property as u32) != 0
+    }
 }
 
 impl std::fmt::Display for Property {

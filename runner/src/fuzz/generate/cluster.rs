@@ -7,18 +7,16 @@ use isrlab_scenarios::file::*;
 use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::share::ShareRules;
+use isrlab_sim::protocol::timestamp::{Compression, TimestampKey, TimestampType};
 use isrlab_sim::protocol::{Acks, Profile};
 
 use super::Random;
 
-/// Replaces the cluster of `file`. Its settings stay. `kinds` are the faults that it may get.
-pub fn draw(
-    file: &mut ScenarioFile,
-    profile: &Profile,
-    is_safe: bool,
-    kinds: &[FaultKind],
-    random: &mut Random,
-) {
+/// The time between two samples of a lag. The default would take most of the time of a run.
+const LAG_SAMPLE_MS: u64 = 2_000;
+
+/// Replaces the cluster of `file`. Its settings stay.
+pub fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &mut Random) {
     let has_short_timeouts = !random.one_in(4);
     let settings = file.settings.get_or_insert_default();
     draw_settings(settings, profile, is_safe, random);
@@ -64,7 +62,6 @@ pub fn draw(
         ..Consumer::default()
     }));
     (file.mirrors, file.share_groups) = Default::default();
-    add_readers(file, profile, kinds);
 }
 
 /// Gives a few clusters stored records, and half of those a retention limit.
@@ -259,28 +256,79 @@ fn producer(
     producer
 }
 
-/// Adds a mirror or a share group if one of `kinds` needs it.
-fn add_readers(file: &mut ScenarioFile, profile: &Profile, kinds: &[FaultKind]) {
-    let interval = SimDuration::from_millis(500);
-    if kinds.iter().any(|kind| kind.needs_mirror()) {
-        let replicas = file.topics[0].replicas[0].iter().rev().copied().collect();
-        file.topics.push(topic("b", vec![replicas]));
-        file.mirrors.push(Mirror {
-            name: "m".into(),
-            source: "a".into(),
-            target: "b".into(),
-            poll_interval: Some(interval.into()),
-            ..Mirror::default()
-        });
+pub fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
+    let replicas = file.topics[0].replicas[0].iter().rev().copied().collect();
+    file.topics.push(topic("b", vec![replicas]));
+    file.sample_every
+        .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
+    file.mirrors.push(Mirror {
+        name: "m".into(),
+        source: "a".into(),
+        target: "b".into(),
+        poll_interval: Some(Duration::from_millis(random.pick(&[500, 1_500]))),
+        lag_refresh_interval: Some(Duration::from_millis(1_000)),
+        offset_flush_interval_ms: random.maybe(2, &[Millis(3_000)]),
+        gap_every: random.maybe(4, &[3]),
+        ..Mirror::default()
+    });
+}
+
+pub fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
+    let draft = Named(Some(ShareRules::Draft2024));
+    file.sample_every
+        .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
+    file.share_groups.push(ShareGroup {
+        name: "s".into(),
+        topic: Some("a".into()),
+        rules: profile.share.is_none().then_some(draft),
+        members: random.maybe(2, &[2]),
+        fetch_interval: Some(Duration::from_millis(random.pick(&[500, 2_000]))),
+        process_time: Vec::from_iter(random.maybe(2, &[Duration::from_millis(700)])),
+        write_latency: random.maybe(2, &[Duration::from_millis(300)]),
+        release_every: random.pick(&[None, Some(2), Some(3)]),
+        reject_every: random.maybe(4, &[5]),
+        forget_every: random.maybe(8, &[20]),
+        ..ShareGroup::default()
+    });
+}
+
+/// Sets timestamp limits, and adds a producer whose batches can have records on both sides of one.
+pub fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
+    let Some(rules) = profile.timestamp_rules else {
+        return;
+    };
+    let limit_ms = random.pick(&[5_000, 20_000]);
+    let (settings, limit) = (
+        file.settings.get_or_insert_default(),
+        Some(Millis(limit_ms)),
+    );
+    if rules.has(TimestampKey::Before) {
+        set(&mut settings.log_message_timestamp_before_max_ms, limit);
+        set(&mut settings.log_message_timestamp_after_max_ms, limit);
+    } else {
+        set(&mut settings.log_message_timestamp_difference_max_ms, limit);
     }
-    if kinds.iter().any(|kind| kind.needs_share_group()) {
-        let draft = Named(Some(ShareRules::Draft2024));
-        file.share_groups.push(ShareGroup {
-            name: "s".into(),
-            topic: Some("a".into()),
-            fetch_interval: Some(interval.into()),
-            rules: profile.share.is_none().then_some(draft),
-            ..ShareGroup::default()
-        });
-    }
+    set(
+        &mut settings.log_message_timestamp_type,
+        random.maybe(6, &[Named(TimestampType::LogAppendTime)]),
+    );
+    let offset_ms = random.pick(&[-1, -1, 1]) * limit_ms as i64 + random.pick(&[500, 1_500, 1_500]);
+    file.producers.push(Producer {
+        name: "skewed".into(),
+        topic: Some("a".into()),
+        partition: Some(Partitioner::Fixed(0)),
+        acks: Some(Named(Acks::All)),
+        arrivals: Some(Arrivals {
+            kind: Some(ArrivalKind::Poisson),
+            rate: Some(Rate::Events(1.0)),
+            ..Arrivals::default()
+        }),
+        linger_ms: Some(Millis(1_000)),
+        record_spacing: Some(Duration::from_millis(400)),
+        clock_offset: Some(SignedDuration {
+            nanos: offset_ms * 1_000_000,
+        }),
+        compression_type: random.maybe(3, &[Named(Compression::Gzip)]),
+        ..Producer::default()
+    });
 }

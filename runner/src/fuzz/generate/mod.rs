@@ -20,6 +20,9 @@ use super::Corpus;
 const FAULTS_MAX: usize = 16;
 const LENGTH_MAX: SimDuration = SimDuration::from_secs(60);
 
+/// One in this many random clusters gets a mirror. The same holds for a share group, and for timestamp limits.
+const EXTRAS_ONE_IN: u64 = 16;
+
 /// Time before the quiet phase, in which a broker can shut down and register again. Its start comes on top.
 const RESTART_TIME: SimDuration = SimDuration::from_secs(7);
 
@@ -89,11 +92,18 @@ impl Generator {
         if !self.limits.kinds.is_empty() {
             return self.limits.kinds.clone();
         }
+        let (has_mirror, has_group) = match self.has_random_cluster() {
+            true => (true, self.profile.share.is_some()),
+            false => (
+                !self.template.mirrors.is_empty(),
+                !self.template.share_groups.is_empty(),
+            ),
+        };
         let can_happen = |kind: &FaultKind| {
             weight(*kind) > 0
                 && !(*kind == FaultKind::UncleanElection && self.is_safe())
-                && !(kind.needs_mirror() && self.template.mirrors.is_empty())
-                && !(kind.needs_share_group() && self.template.share_groups.is_empty())
+                && (has_mirror || !kind.needs_mirror())
+                && (has_group || !kind.needs_share_group())
         };
         FaultKind::all()
             .iter()
@@ -122,9 +132,7 @@ impl Generator {
         if parent.is_none() {
             file.seed = Some(seed & i64::MAX as u64);
             if self.has_random_cluster() {
-                cluster::draw(&mut file, &self.profile, self.is_safe(), &kinds, random);
-                let stream = Streams::new(seed).stream("fuzz", "storage");
-                cluster::draw_storage(&mut file, &mut Random(stream));
+                self.draw_cluster(&mut file, &mut kinds, seed, random);
             }
         }
         let spec = match self.has_random_cluster() {
@@ -171,6 +179,43 @@ impl Generator {
         self.base.with_file(file)
     }
 
+    /// Replaces the cluster of `file`. If that gets a mirror or a share group, `kinds` gets one of its faults.
+    fn draw_cluster(
+        &self,
+        file: &mut ScenarioFile,
+        kinds: &mut Vec<FaultKind>,
+        seed: u64,
+        random: &mut Random,
+    ) {
+        let stream = |purpose| Random(Streams::new(seed).stream("fuzz", purpose));
+        cluster::draw(file, &self.profile, self.is_safe(), random);
+        cluster::draw_storage(file, &mut stream("storage"));
+        let random = &mut stream("extras");
+        if self.draws_extras() {
+            for needs in [FaultKind::needs_mirror, FaultKind::needs_share_group] {
+                if random.one_in(EXTRAS_ONE_IN) {
+                    let choices =
+                        Vec::from_iter(self.kinds().into_iter().filter(|&kind| needs(kind)));
+                    kinds.extend(random.subset(&choices, 1));
+                }
+            }
+            if random.one_in(EXTRAS_ONE_IN) {
+                cluster::add_timestamps(file, &self.profile, random);
+            }
+        }
+        if kinds.iter().any(|kind| kind.needs_mirror()) {
+            cluster::add_mirror(file, random);
+        }
+        if kinds.iter().any(|kind| kind.needs_share_group()) {
+            cluster::add_share_group(file, &self.profile, random);
+        }
+    }
+
+    /// Whether some clusters get mirrors, share groups and timestamp limits that `fuzz.kinds` does not ask for.
+    fn draws_extras(&self) -> bool {
+        self.has_random_cluster() && self.limits.kinds.is_empty()
+    }
+
     fn has_random_cluster(&self) -> bool {
         self.limits.random_cluster.unwrap_or(false)
     }
@@ -185,6 +230,9 @@ impl Generator {
     fn swarm(&self, random: &mut Random) -> Vec<FaultKind> {
         let weight_max = random.pick(&[1, usize::MAX, usize::MAX, usize::MAX]);
         let weighted: Vec<FaultKind> = (self.kinds().into_iter())
+            .filter(|kind| {
+                !(self.draws_extras() && (kind.needs_mirror() || kind.needs_share_group()))
+            })
             .flat_map(|kind| std::iter::repeat_n(kind, weight(kind).clamp(1, weight_max)))
             .collect();
         (0..random.between(1, 6))

@@ -249,6 +249,11 @@ impl Controller {
         either!(self, controller => controller.partition(partition))
     }
 
+    /// Returns the partitions that have violated `reassigned-in-sync` since the last call.
+    pub(crate) fn take_completed_early(&mut self) -> Vec<PartitionIndex> {
+        either!(self, controller => std::mem::take(&mut controller.completed_early))
+    }
+
     pub(crate) fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         either!(self, controller => controller.violated_invariant(partition))
     }

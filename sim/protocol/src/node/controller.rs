@@ -505,6 +505,13 @@ impl ControllerNode {
             }
             self.log.push_back(record);
         }
+        for partition in self.state.take_completed_early() {
+            cx.emit(Event::Violated {
+                partition,
+                property: Property::ReassignedInSync,
+                known_cause: None,
+            });
+        }
         for (partition, is_unclean) in changed {
             if cx.has(Defect::Kafka14424) && self.has_removed_leader(partition) {
                 cx.emit(Event::Stalled(partition, Defect::Kafka14424));

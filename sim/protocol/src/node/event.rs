@@ -7,7 +7,7 @@ use super::replica::Replica;
 use super::{ProduceBatch, ProduceRequest, REPLICAS_MAX};
 use crate::controller::kraft::{ControllerError, PartitionState};
 use crate::controller::{BrokerId, PartitionIndex};
-use crate::log::Span;
+use crate::log::{History, Span};
 use crate::profile::Defect;
 use crate::property::Property;
 use crate::time::{SimDuration, SimTime};
@@ -17,6 +17,8 @@ use crate::{FollowerLog, FollowerState, Offset, PartitionLeader, ReplicaSet, Rep
 #[derive(Clone, Copy, Debug)]
 pub enum Event<'a> {
     Process(BrokerId, BrokerChangeKind),
+    /// A broker crashed, or lost the disk that recorded its clean shutdown.
+    StoppedUncleanly(BrokerId),
     /// A broker has restarted. Not emitted if it is already shutting down again.
     LogsLoaded(BrokerId),
     PortsOpened(BrokerId),
@@ -34,6 +36,12 @@ pub enum Event<'a> {
         replica: &'a Replica,
         records: Offset,
         bytes: u64,
+        batch: &'a ProduceBatch,
+    },
+    /// A leader is about to check the sequence number of a batch that was sent before.
+    Retried {
+        replica: &'a Replica,
+        history: &'a History,
         batch: &'a ProduceBatch,
     },
     /// The leader had no state of the producer, so it appended the batch without its predecessors.

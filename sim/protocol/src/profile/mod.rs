@@ -147,6 +147,8 @@ pub struct Profile {
     /// Fetches and their responses carry only the partitions that have changed (KIP-227, 1.1 and
     /// later).
     pub has_fetch_sessions: bool,
+    /// Kafka recognises retries of an idempotent producer's last five batches (KAFKA-5494, 1.0 and later).
+    pub keeps_five_batches: bool,
     /// `None` before replication throttles (KIP-73, 0.10.1).
     pub throttle: Option<ThrottleRules>,
     /// `None` before 0.10.0, whose records have no timestamps.

@@ -44,6 +44,7 @@ const OLDEST: Profile = Profile {
     follower_truncation: FollowerTruncation::ToHighWatermark,
     fetch_size_rule: FetchSizeRule::PartitionLimit,
     has_fetch_sessions: false,
+    keeps_five_batches: false,
     throttle: None,
     timestamp_rules: None,
     high_watermark_frozen_below_min_isr: false,
@@ -122,7 +123,9 @@ impl Profile {
                 timestamp_rules = Some(TimestampRules::V0_11);
                 defaults.unclean_leader_election_enable = false;
             }
-            "kafka-1.0", "No change to replication.", {}
+            "kafka-1.0", "No change to replication.", {
+                keeps_five_batches = true;
+            }
             "kafka-1.1", "A ZooKeeper controller that was replaced during a pause does nothing more when it wakes \
                           (KAFKA-2729). Fetches carry only the partitions that have changed (KIP-227).", {
                 has_fetch_sessions = true;

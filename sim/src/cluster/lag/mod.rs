@@ -213,7 +213,14 @@ impl LagActors {
             };
             observer.emit(now, event);
         }
-        if !group.step(now, access.high_watermark, records, observer) {
+        let is_sample = group.step(now, access.high_watermark, records, observer);
+        monitor.judge(
+            PartitionIndex(partition as u32),
+            group.results.drain(..),
+            now,
+            observer,
+        );
+        if !is_sample {
             return false;
         }
         group

@@ -7,12 +7,17 @@
 
 mod availability;
 mod catch_up;
+mod intact;
 mod invariants;
 mod partition;
+mod removal;
+mod retries;
 mod state;
 
 use invariants::InvariantChecker;
 use partition::{IsrUpdate, PartitionRecord, lag_ms};
+use removal::Progress;
+use retries::Retries;
 
 use super::machine::Machine;
 use super::network::{Envelope, Network, Peer};
@@ -31,7 +36,7 @@ use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
     Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
 };
-use crate::protocol::{Acks, History, ReplicaSet, ReplicaSlot};
+use crate::protocol::{Acks, History, ProduceError, ReplicaSet, ReplicaSlot};
 
 /// A replica that leaves an ISR less than this long before the end has no chance to rejoin. It is
 /// the default of `replica.fetch.backoff.ms`.
@@ -94,6 +99,9 @@ pub(super) struct Monitor {
     /// By producer: the number of the record after its latest committed batch.
     pub committed: Vec<u64>,
     partitions: Vec<PartitionRecord>,
+    /// By partition.
+    progress: Vec<Progress>,
+    retries: Retries,
     backlog: catch_up::BacklogReadings,
     /// The changes that [`Self::flush`] has not reported yet.
     isr_updates: Vec<IsrUpdate>,
@@ -136,6 +144,7 @@ impl Monitor {
             brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica)
         });
         let mut partitions: Vec<_> = leaders
+            .clone()
             .map(|leader| PartitionRecord::new(leader, config))
             .collect();
         let acks_all = spec
@@ -158,6 +167,10 @@ impl Monitor {
             producers: spec.producers.len(),
             committed: vec![0; spec.producers.len()],
             partitions,
+            progress: leaders
+                .map(|leader| Progress::new(leader.state(), SimTime::ZERO))
+                .collect(),
+            retries: Retries::new(spec),
             is_serving: vec![true; brokers.len()],
             is_fenced: vec![false; brokers.len()],
             replicated: vec![(0, 0); brokers.len()],
@@ -177,6 +190,43 @@ impl Monitor {
         out.observer.event(out.now, &event);
         if self.has_triggers {
             self.for_triggers.push(event);
+        }
+    }
+
+    /// Reports for properties whose premises hold whether each is kept.
+    pub fn judge(
+        &mut self,
+        PartitionIndex(partition): PartitionIndex,
+        results: impl IntoIterator<Item = (Property, bool)>,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
+        for (property, holds) in results {
+            self.stats.exercised.premises.insert(property);
+            if !holds {
+                let cause = Cause::Unknown;
+                observer.emit(
+                    now,
+                    Evidence::Violated {
+                        partition,
+                        property,
+                        cause,
+                    },
+                );
+            }
+        }
+    }
+
+    /// Judges a leader's reaction to a batch, if that is a retry which it must recognise.
+    #[inline]
+    fn judge_retry(&mut self, batch: &ProduceBatch, holds: bool, out: &mut Reporter<'_>) {
+        if self.retries.is_duplicate(batch) {
+            self.judge(
+                batch.partition,
+                [(Property::RetryIsRecognised, holds)],
+                out.now,
+                out.observer,
+            );
         }
     }
 
@@ -291,6 +341,9 @@ impl Monitor {
                 self.partitions[replica.partition()].behind_since[replica.slot()]
                     .get_or_insert(now);
                 let (term, end) = (replica.term(), replica.log().log_end_offset);
+                self.progress[replica.partition()].on_append(now);
+                self.retries.on_append(batch, term, end - 1);
+                self.judge_retry(batch, false, out);
                 self.publish(
                     RecordEvent::Appended {
                         replica: id(replica),
@@ -327,6 +380,7 @@ impl Monitor {
                 ..
             } => {
                 let offset = state.follower(slot).log_end_offset;
+                self.progress[partition].on_fetch(slot, offset);
                 stats.max_lag_messages = stats.max_lag_messages.max(log.log_end_offset - offset);
                 stats.exercised.hw_within_isr_premise +=
                     u64::from(was_in_isr && !is_unchanged && state.high_watermark() > 0);
@@ -443,6 +497,7 @@ impl Monitor {
             }
             Event::IsrRefused(replica, error) => {
                 stats.isr_changes_refused += 1;
+                self.progress[replica.partition()].on_refused();
                 out.emit(Change::IsrRefused {
                     partition: replica.partition().index(),
                     broker: broker_id,
@@ -487,7 +542,11 @@ impl Monitor {
                 };
                 self.publish(Change::Broker(change), out);
                 self.on_process(broker, kind);
+                if kind == BrokerChangeKind::Registered {
+                    self.set_unclean(broker, false, out);
+                }
             }
+            Event::StoppedUncleanly(broker) => self.set_unclean(broker, true, out),
             Event::LogsLoaded(_) => out.emit(Evidence::LogsLoaded { broker: broker_id }),
             Event::PortsOpened(broker) => self.changed_brokers.push(broker),
             Event::Checkpointed(_) => out.emit(RecordEvent::Checkpointed { broker: broker_id }),
@@ -500,7 +559,22 @@ impl Monitor {
             Event::SequenceUnchecked(batch) => out.emit(Evidence::SequenceUnchecked {
                 batch: records_of(batch),
             }),
-            Event::BatchRejected(batch) => discard(batch, out),
+            Event::Retried {
+                replica,
+                history,
+                batch,
+            } => {
+                let (start, end) = (replica.log_start_offset(), replica.log().log_end_offset);
+                self.retries.on_retry(batch, |term, offset| {
+                    offset >= start && history.contains(replica.term(), end, term, offset)
+                });
+                self.judge_retry(batch, true, out);
+            }
+            Event::BatchRejected(batch) => {
+                let is_refused = batch.error == Some(ProduceError::OutOfOrderSequenceNumber);
+                self.judge_retry(batch, !is_refused, out);
+                discard(batch, out);
+            }
             Event::Read {
                 consumer,
                 partition,
@@ -635,6 +709,7 @@ impl Monitor {
             }
             if record.epochs[record.latest] <= epoch || record.latest == slot {
                 (record.latest, record.final_log) = (slot, None);
+                self.progress[partition] = Progress::new(state.state(), now);
             }
             record.epochs[slot] = epoch;
         } else {

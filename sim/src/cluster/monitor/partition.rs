@@ -14,6 +14,7 @@ use crate::cluster::properties::{self, ReplicaState};
 use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
 use crate::history::{Allowance, Cause, Evidence, Span, Status};
+use crate::properties::Property;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::Replica;
@@ -54,6 +55,12 @@ pub(super) struct PartitionRecord {
     pub isr: ReplicaSet,
     /// The eligible leader replicas (KIP-966).
     pub elr: ReplicaSet,
+    /// See [`super::intact`].
+    pub intact: ReplicaSet,
+    /// Whether `intact` had a member when it was last reported.
+    pub has_intact: bool,
+    /// The replicas whose brokers have not registered since an unclean stop.
+    pub unclean: ReplicaSet,
     /// The members of `elr` that a reassignment has removed. They may be replicas again.
     removed_elr: ReplicaSet,
     /// The members that a change of `min.insync.replicas` took from `elr`, while the ISR is too small.
@@ -114,6 +121,7 @@ impl PartitionRecord {
             lowest_min_isr: min_isr,
             replication_factor: state.replicas().len() as u32,
             isr: state.isr(),
+            intact: state.isr(),
             committed: state.high_watermark(),
             ..Self::default()
         };
@@ -242,6 +250,12 @@ impl Monitor {
         let original = record.original_replicas;
         if !state.is_reassigning() && replicas != original {
             record.original_replicas = replicas;
+            if !replicas.is_subset_of(original) {
+                self.stats
+                    .exercised
+                    .premises
+                    .insert(Property::ReassignedInSync);
+            }
             let [added, removed] = [replicas.without(original), original.without(replicas)]
                 .map(|slots| self.ids_of(config, partition, slots));
             self.publish(
@@ -253,20 +267,25 @@ impl Monitor {
                 out,
             );
         }
+        // Without an eligible replica, the controller elects the last known leader even if
+        // unclean elections are disabled.
+        let allowance = if author == IsrAuthor::UNCLEAN_ELECTION {
+            Some(Allowance::RequestedUncleanElection)
+        } else {
+            config
+                .settings
+                .unclean_leader_election
+                .then_some(Allowance::UncleanElection)
+        };
+        let allowed_by = allowance.filter(|_| unclean);
+        if allowed_by.is_some() {
+            self.partitions[partition].intact = ReplicaSet::EMPTY;
+        }
+        self.update_intact(partition, isr, out);
         if leader != old_leader {
             self.stats.leader_changes += 1;
             let [from, to] = [old_leader, leader]
                 .map(|slot| slot.map(|slot| self.id_of(config, partition, slot).broker));
-            // Without an eligible replica, the controller elects the last known leader even if
-            // unclean elections are disabled.
-            let allowance = if author == IsrAuthor::UNCLEAN_ELECTION {
-                Some(Allowance::RequestedUncleanElection)
-            } else {
-                config
-                    .settings
-                    .unclean_leader_election
-                    .then_some(Allowance::UncleanElection)
-            };
             let election = LeaderChange {
                 partition: partition.index(),
                 from,
@@ -275,7 +294,7 @@ impl Monitor {
                 partition_epoch: state.partition_epoch,
                 unclean,
                 by: Some(by),
-                allowed_by: allowance.filter(|_| unclean),
+                allowed_by,
                 defect,
             };
             self.publish(Change::Election(election), out);
@@ -312,11 +331,13 @@ impl Monitor {
         let rules = &out.config.profile.controller;
         if rules.clears_elr_below_min_isr() && (record.isr.len() as u32) < min_isr {
             record.cleared_elr = record.cleared_elr.union(record.elr);
+            record.intact = record.intact.intersection(record.isr);
             if record.isr.is_empty() {
                 let (partition, cause) = (partition.0, Cause::Defect(defect));
                 out.emit(Evidence::Stalled { partition, cause });
             }
         }
+        self.update_intact(partition, self.partitions[partition].isr, out);
     }
 
     /// Reports the records from offset `from` on that a leader has committed without a replica that
@@ -349,6 +370,9 @@ impl Monitor {
         );
         for slot in state.isr().without(state.awaited_members(&settings)).iter() {
             report(slot, Defect::UnassignedIsrMember);
+        }
+        for slot in leader.forgotten().without(state.maximal_isr()).iter() {
+            report(slot, Defect::ForgottenProposal);
         }
         // The controller saw an ISR below a raised `min.insync.replicas`, and the leader did not.
         if record.has_raised_min_isr

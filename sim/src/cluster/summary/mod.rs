@@ -20,6 +20,7 @@ use super::properties::PropertyHistory;
 use super::resource::ResourceUsage;
 use crate::engine::SimTime;
 use crate::history::Findings;
+use crate::properties::PropertySet;
 use crate::protocol::ProduceError;
 use crate::protocol::quota::ThrottleSide;
 use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
@@ -291,6 +292,8 @@ pub struct Exercised {
     pub hw_within_isr_premise: u64,
     /// Requests acknowledged with acks=all.
     pub acks_all_acknowledged: u64,
+    /// The properties of removals, reassignments, retries and lags whose premises held.
+    pub premises: PropertySet,
 }
 
 /// The positions and waits of all consumers. [`crate::history::ReadCounts`] counts the records

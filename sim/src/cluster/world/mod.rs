@@ -226,6 +226,10 @@ impl Cluster {
         }
     }
 
+    pub(crate) fn spec(&self) -> &ClusterSpec {
+        &self.spec
+    }
+
     fn now(&self) -> SimTime {
         self.environment.scheduler.now()
     }
@@ -309,7 +313,7 @@ impl Cluster {
                     producer.on_timer(broker, timer, now, cx)
                 });
             }
-            Event::IsrCheck(id) => self.broker(id, observer, Broker::check_isrs),
+            Event::IsrCheck(id) => self.check_isrs(id, observer),
             Event::FaultStarts(fault) => {
                 self.environment.monitor.restart_trend();
                 self.start_fault(fault, observer);
@@ -348,6 +352,19 @@ impl Cluster {
         }
         self.settle(observer);
         self.check_invariants();
+    }
+
+    /// Runs a broker's periodic ISR check, and lets the monitor judge it.
+    #[inline(never)]
+    fn check_isrs(&mut self, id: BrokerId, observer: &mut dyn Observer) {
+        let (now, monitor) = (self.now(), &mut self.environment.monitor);
+        let must_remove = monitor.before_isr_check(&self.brokers[id], &self.config, now);
+        self.broker(id, observer, Broker::check_isrs);
+        if must_remove {
+            self.environment
+                .monitor
+                .after_isr_check(&self.brokers[id], now, observer);
+        }
     }
 
     /// Evaluates the invariants of the partitions that have changed.
@@ -542,6 +559,10 @@ impl Cluster {
             },
         };
         let result = handler(mirror, clients);
+        let now = self.environment.scheduler.now();
+        self.environment
+            .monitor
+            .judge(mirror.source, mirror.results.drain(..), now, observer);
         mirror.schedule(index, &mut self.environment.scheduler);
         result
     }

@@ -60,6 +60,8 @@ pub struct KraftController {
     next_offset: Offset,
     /// Records that [`KraftController::take_records`] has not drained yet.
     records: Vec<MetadataRecord>,
+    /// The violations of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
+    pub(super) completed_early: Vec<PartitionIndex>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -102,6 +104,7 @@ impl KraftController {
             tasks: Tasks::default(),
             next_offset: 1,
             records: Vec::new(),
+            completed_early: Vec::new(),
         }
     }
 
@@ -270,6 +273,9 @@ impl KraftController {
     /// Stores the new state of a partition, updates the indexes, and logs the change.
     fn write(&mut self, partition: PartitionIndex, new: PartitionState) {
         let old = &mut self.partitions[partition].state;
+        if new.completes_early(old) {
+            self.completed_early.push(partition);
+        }
         self.index.update(partition, old, &new);
         old.clone_from(&new);
         self.log(MetadataChange::PartitionChanged(partition, new));

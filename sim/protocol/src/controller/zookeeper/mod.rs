@@ -53,6 +53,8 @@ pub struct ZooKeeperController {
     dead_before: Vec<BrokerId>,
     /// Partitions whose reassignment has not ended.
     reassigning: Vec<PartitionIndex>,
+    /// The violations of `reassigned-in-sync` that the node has not reported yet. Empty between two handlers.
+    pub(super) completed_early: Vec<PartitionIndex>,
     /// The number of the latest session of any broker. Session numbers serve as broker epochs.
     last_session: BrokerEpoch,
     next_offset: Offset,
@@ -105,6 +107,7 @@ impl ZooKeeperController {
             is_new: false,
             dead_before: Vec::new(),
             reassigning: Vec::new(),
+            completed_early: Vec::new(),
             last_session: 0,
             next_offset: 1,
             records: Vec::new(),

@@ -163,11 +163,14 @@ impl ZooKeeperController {
             added,
             ..
         } = &mut self.partitions[partition];
-        let is_finished = state.removing.is_empty();
+        let (old, is_finished) = (state.clone(), state.removing.is_empty());
         *removal_ms = (!is_finished).then_some(now_ms + REMOVAL_MS);
         state.replicas = replicas;
         *added = std::mem::take(&mut state.adding);
         self.write(partition, leader, isr, recovery);
+        if self.partitions[partition].state.completes_early(&old) {
+            self.completed_early.push(partition);
+        }
         is_finished
     }
 }

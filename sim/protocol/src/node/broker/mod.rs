@@ -223,6 +223,11 @@ impl Broker {
         self.incarnation
     }
 
+    /// Whether an ISR write to ZooKeeper blocks its ISR checks (up to Kafka 2.6).
+    pub fn waits_for_zookeeper(&self) -> bool {
+        self.process.lock.is_some()
+    }
+
     /// Whether it accepts connections.
     pub fn is_serving(&self) -> bool {
         self.process.lifecycle.is_serving

@@ -24,20 +24,6 @@ pub(super) struct Inputs {
     lro: Option<Offset>,
 }
 
-impl Meter {
-    /// Calls `update`, which passes `log_end` to the rule. If it returns `true`, stores `log_end`
-    /// and the rule's last replicated offset as the new inputs.
-    fn read(&mut self, log_end: Reading, update: impl FnOnce(&mut LagMeter) -> bool) {
-        if update(&mut self.lag) {
-            let lro = self.lag.state().lro.map(|lro| lro.offset);
-            self.inputs = Some(Inputs {
-                log_end: log_end.offset,
-                lro,
-            });
-        }
-    }
-}
-
 pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
     Reading {
         offset,
@@ -46,6 +32,21 @@ pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
 }
 
 impl Mirror {
+    /// Calls `update` to pass `log_end` to each rule. If it returns `true`, stores the rule's new inputs and
+    /// checks its lag.
+    fn read(&mut self, log_end: Reading, update: impl Fn(&mut Meter) -> bool) {
+        for index in 0..self.meters.len() {
+            let meter = &mut self.meters[index];
+            let before = *meter.lag.state();
+            if update(meter) {
+                let (lag, log_end) = (meter.lag, log_end.offset);
+                let lro = lag.state().lro.map(|lro| lro.offset);
+                meter.inputs = Some(Inputs { log_end, lro });
+                self.check_lag(lag, before, log_end);
+            }
+        }
+    }
+
     /// Passes the offsets from the task's position up to `end` to the task, and the poll to every
     /// rule. `log_end` is the end offset in the response.
     pub(super) fn take_poll(&mut self, end: Offset, log_end: Reading) {
@@ -54,16 +55,17 @@ impl Mirror {
         let records = offsets.filter(|&offset| !self.backlog.is_gap(offset));
         let ends = records.clone().next().zip(records.clone().next_back());
         self.task.polled(records, end);
-        for meter in &mut self.meters {
+        self.read(log_end, |meter| {
             // `last-polled` ignores an empty poll. Its inputs are renewed anyway, so that its old
             // lag counts as wrong and not merely as stale.
             let is_due = meter.inputs.is_some() && meter.lag.rule() == LagRule::LastPolled;
-            meter.read(log_end, |lag| lag.polled(log_end, ends) || is_due);
-        }
+            meter.lag.polled(log_end, ends) || is_due
+        });
     }
 
     /// Runs the producer's callback for the record at a source offset.
     pub(super) fn acknowledge(&mut self, offset: Offset, now: SimTime) {
+        self.has_gone_back |= self.task.in_flight_records().next() != Some((offset, false));
         self.task.acknowledged(offset);
         for meter in &mut self.meters {
             meter.lag.replicated(offset, millis(now));
@@ -77,13 +79,9 @@ impl Mirror {
         now: SimTime,
         reaches: fn(LagRule) -> bool,
     ) {
-        for meter in self
-            .meters
-            .iter_mut()
-            .filter(|meter| reaches(meter.lag.rule()))
-        {
-            meter.read(log_end, |lag| lag.sampled(log_end, millis(now)));
-        }
+        self.read(log_end, |meter| {
+            reaches(meter.lag.rule()) && meter.lag.sampled(log_end, millis(now))
+        });
     }
 
     /// Emits one sample for each rule.

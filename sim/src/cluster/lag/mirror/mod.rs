@@ -8,6 +8,7 @@
 mod backlog;
 mod clients;
 mod meters;
+mod properties;
 
 use self::backlog::Backlog;
 pub(in crate::cluster) use self::clients::MirrorClients;
@@ -20,6 +21,7 @@ use crate::cluster::observer;
 use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec};
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::history::{RecordEvent, Span, Stream};
+use crate::properties::Property;
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
 use crate::protocol::node::PollResult;
@@ -132,6 +134,10 @@ pub(in crate::cluster) struct Mirror {
     /// The simulated offset that is offset 0 of the source. Recreating the source moves it to the
     /// high watermark.
     base: Offset,
+    /// The source has replaced records, or callbacks came out of order. No rule promises a correct lag then.
+    has_gone_back: bool,
+    /// The properties that the current step has tested, and whether each held.
+    pub results: Vec<(Property, bool)>,
 }
 
 impl Mirror {
@@ -162,6 +168,8 @@ impl Mirror {
                 inputs: None,
             }),
             base: 0,
+has_gone_back: false,
+results: Vec::new(),
         };
         mirror
             .timers
@@ -369,6 +377,7 @@ impl Mirror {
     fn truncate_backlog(&mut self, offset: Offset) {
         self.add_to_target(self.next_record);
         self.backlog.truncate(offset);
+        self.has_gone_back = true;
     }
 
     /// Records that the target has the records with numbers below `end`.

@@ -5,10 +5,12 @@
 //! it.
 
 mod member;
+mod properties;
 mod writes;
 
 use std::collections::VecDeque;
 
+use self::properties::Premises;
 use self::writes::{WriteFaults, WriteOutcome};
 use super::timer_queue::TimerQueue;
 use super::{Process, SampleTimes, millis};
@@ -16,13 +18,14 @@ use crate::cluster::observer::Observer;
 use crate::cluster::spec::ShareGroupSpec;
 use crate::cluster::summary::ShareCounts;
 use crate::engine::SimTime;
+use crate::properties::Property;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::profile::OffsetReset;
 use crate::protocol::records::Records;
 use crate::protocol::share::{
-    AcquiredRange, MemberId, PersisterError, ShareOffset, SharePartition, ShareState, StateSummary,
-    StateWrite, UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
+    AcquiredRange, MemberId, PersisterError, RecordState, ShareOffset, SharePartition, ShareState,
+    StateSummary, StateWrite, UNINITIALIZED_OFFSET, UNKNOWN_COUNT, share_offset,
 };
 use crate::protocol::{Offset, TermId};
 
@@ -152,6 +155,9 @@ pub(super) struct ShareGroup {
     pub(super) faults: WriteFaults,
     /// The arrival time of the most recently sent write.
     last_arrival: SimTime,
+    premises: Premises,
+    /// The properties that the current step has tested, and whether each held.
+    pub(super) results: Vec<(Property, bool)>,
 }
 
 // Kafka's ids of the acknowledgement types (KIP-932).
@@ -201,6 +207,8 @@ impl ShareGroup {
             counts: ShareCounts::default(),
             faults: WriteFaults::default(),
             last_arrival: SimTime::ZERO,
+            premises: Premises::default(),
+            results: Vec::new(),
         };
         group.take_over();
         group
@@ -250,6 +258,7 @@ impl ShareGroup {
             start: leader.log_start_offset(),
             high_watermark: leader.log().high_watermark,
         };
+        self.premises.end_max = self.premises.end_max.max(self.log.high_watermark);
         if std::mem::replace(&mut self.led_by, process) != process {
             self.take_over();
         } else if !self.has_started {
@@ -266,6 +275,7 @@ impl ShareGroup {
 
     /// Tells the leader the log start offset, unless it has to find out by a fetch.
     fn notice_log_start(&mut self) {
+        self.premises.log_start_max = self.premises.log_start_max.max(self.log_start());
         if !self.spec.settings.rules.notices_deletion_by_fetch() {
             self.leader.log_start_moved(self.log_start());
         }
@@ -360,6 +370,7 @@ impl ShareGroup {
             }
             Step::LockCheck => self.expire_locks(now),
             Step::FirstRead => {
+                self.check_records();
                 self.timers.add(
                     now + self.spec.describe_gap,
                     Step::SecondRead {
@@ -386,6 +397,7 @@ impl ShareGroup {
             Step::Alter(offset) => {
                 self.persisted.alter(offset);
                 self.last_lag = None;
+                self.premises.was_altered = true;
                 self.read_state();
             }
             Step::SampleLag => return true,
@@ -414,9 +426,15 @@ impl ShareGroup {
     /// Ignores the result and returns false if the leader epoch or the state epoch has changed.
     /// Write numbers restart in each epoch, so the number could now identify a different write.
     fn complete_write(&mut self, write: &StateWrite, written: bool) -> bool {
+        self.premises.writes_in_flight -= 1;
         let is_current = (write.leader_epoch, write.state_epoch) == self.leader.epochs();
         if is_current {
+            let (start, finished_end) = (
+                self.leader.start_offset(),
+                self.end_of(RecordState::is_terminal),
+            );
             self.leader.complete_write(write.number, written);
+            self.check_advance(start, finished_end);
         }
         is_current
     }
@@ -447,6 +465,9 @@ impl ShareGroup {
             self.counts.quiet_rises += 1;
             self.counts.quiet_rise_max = self.counts.quiet_rise_max.max(lag - previous_lag);
         }
+        if let Some(lag) = lag {
+            self.check_lag(lag, summary, end);
+        }
         self.last_lag = lag.map(|lag| (lag, end));
         self.reported = ReportedLag {
             lag,
@@ -460,6 +481,7 @@ impl ShareGroup {
     /// Sends a write to the share coordinator. The faults that are active now decide its outcome.
     fn send(&mut self, write: StateWrite, now: SimTime) {
         self.counts.writes += 1;
+        self.premises.writes_in_flight += 1;
         let (outcome, extra) = (self.faults.outcome(), self.faults.extra());
         self.counts.writes_failed += u64::from(outcome != WriteOutcome::Arrives);
         self.counts.writes_late += u64::from(!extra.is_zero());

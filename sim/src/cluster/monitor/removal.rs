@@ -1,0 +1,166 @@
+//! The property `leaves-in-time`: an ISR check removes each follower that has lacked a record for longer than
+//! `replica.lag.time.max.ms` (KIP-16; the comment of `Partition.getOutOfSyncReplicas`).
+//!
+//! It uses only the times of appends and the offsets of fetches, not the leader's caught-up times.
+
+use super::Monitor;
+use crate::cluster::observer::Observer;
+use crate::engine::SimTime;
+use crate::properties::Property;
+use crate::protocol::node::{Broker, Config, REPLICAS_MAX, Replica, clock_ms};
+use crate::protocol::profile::Defect;
+use crate::protocol::{
+    IsrCriterion, Offset, PartitionLeader, Profile, ReplicaSet, ReplicaSlot, TimeMs,
+};
+
+type Leader = PartitionLeader<REPLICAS_MAX>;
+
+/// The progress of the followers of a partition's latest leader.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Progress {
+    leader: ReplicaSlot,
+    /// The time of the last append, or the start of the epoch if that is later.
+    appended_at: SimTime,
+    /// By slot: the highest fetch offset. A follower that loses records gets the usual time to fetch them again.
+    fetched: [Offset; REPLICAS_MAX],
+    /// The log end offsets at recent checks, and when the log reached them. Three are enough for two checks per
+    /// lag time. With more checks, a violation is noticed later.
+    ends: [Option<(Offset, TimeMs)>; 3],
+    /// The records below this offset are older than the lag time.
+    overdue_end: Offset,
+    /// The followers that the current check must remove.
+    due: ReplicaSet,
+}
+
+impl Progress {
+    /// Starts a leader epoch, in which every follower gets the full lag time.
+    pub fn new(leader: &Leader, now: SimTime) -> Self {
+        Progress {
+            leader: leader.slot(),
+            appended_at: now,
+            fetched: leader.followers().map(|it| it.log_end_offset.max(0)),
+            ..Progress::default()
+        }
+    }
+
+    #[inline]
+    pub fn on_append(&mut self, now: SimTime) {
+        self.appended_at = now;
+    }
+
+    #[inline]
+    pub fn on_fetch(&mut self, follower: ReplicaSlot, offset: Offset) {
+        self.fetched[follower] = self.fetched[follower].max(offset);
+    }
+
+    /// Excuses the current check, because ZooKeeper has refused its change.
+    pub fn on_refused(&mut self) {
+        self.due = ReplicaSet::EMPTY;
+    }
+
+    /// Returns the ISR members that have lacked a record for more than `lag_max` ms. Call it at each check.
+    fn overdue(&mut self, leader: &Leader, now: SimTime, lag_max: TimeMs) -> ReplicaSet {
+        if let Some(free) = self.ends.iter_mut().find(|end| end.is_none()) {
+            *free = Some((leader.log_end_offset(), clock_ms(self.appended_at)));
+        }
+        for end in &mut self.ends {
+            if let Some((offset, _)) = end.take_if(|(_, at)| clock_ms(now) - *at > lag_max) {
+                self.overdue_end = self.overdue_end.max(offset);
+            }
+        }
+        leader
+            .follower_slots()
+            .filter(|&slot| leader.isr().contains(slot) && self.fetched[slot] < self.overdue_end)
+            .collect()
+    }
+}
+
+/// Whether a profile promises the property. Other rules, and KIP-501, keep such a follower on purpose.
+fn is_promised(profile: &Profile) -> bool {
+    use IsrCriterion::{MaxMessages, Proposed4485};
+    profile.custom.is_none()
+        && !matches!(profile.criterion, MaxMessages | Proposed4485)
+        && profile.defects.contains(Defect::Kafka8733)
+}
+
+impl Monitor {
+    /// Notes the followers that a broker's ISR check must remove. Returns whether there are any.
+    pub fn before_isr_check(&mut self, broker: &Broker, config: &Config, now: SimTime) -> bool {
+        let is_removing = |it: &Replica| !it.state().isr().is_subset_of(it.state().replicas());
+        let may_fail = config.profile.defects.contains(Defect::Kafka9672)
+            && broker.replicas().iter().any(is_removing);
+        if may_fail || !is_promised(&config.profile) {
+            return false;
+        }
+        let mut is_any_due = false;
+        for replica in broker.replicas() {
+            let (state, partition) = (replica.state(), replica.partition());
+            let progress = &mut self.progress[partition];
+            if state.is_leading() && progress.leader == state.slot() {
+                let lag_max = config.partitions[partition].leader.lag.time_max;
+                let overdue = progress.overdue(state, now, lag_max);
+                // A leader has only one proposal at a time.
+                if state.proposed_isr().is_none() {
+                    progress.due = overdue;
+                    is_any_due |= !overdue.is_empty();
+                }
+            }
+        }
+        is_any_due
+    }
+
+    /// Checks that the broker has removed those followers, or has asked the controller to.
+    pub fn after_isr_check(&mut self, broker: &Broker, now: SimTime, observer: &mut dyn Observer) {
+        for replica in broker.replicas() {
+            let (state, partition) = (replica.state(), replica.partition());
+            let due = std::mem::take(&mut self.progress[partition].due);
+            if !due.is_empty() && !broker.waits_for_zookeeper() {
+                let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
+                self.judge(
+                    partition,
+                    [(Property::LeavesInTime, kept.is_empty())],
+                    now,
+                    observer,
+                );
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::FollowerLog;
+
+    /// The leader appends a record in the middle of each second, and checks every 5 s. Returns the second at
+    /// which the follower is overdue with a lag time of 10 s.
+    fn overdue_at(fetch_offset: fn(Offset) -> Offset) -> Option<Offset> {
+        let leader = |log_end_offset| {
+            let log = FollowerLog {
+                log_end_offset,
+                high_watermark: 0,
+            };
+            Leader::restored(2, 0, log, 0, ReplicaSet::first(2))
+        };
+        let mut progress = Progress::new(&leader(0), SimTime::ZERO);
+        (1..100).find(|&second| {
+            let now = SimTime::from_secs(second as u64);
+            progress.on_append(SimTime::from_millis(now.as_millis() - 500));
+            progress.on_fetch(1, fetch_offset(second));
+            second % 5 == 0 && !progress.overdue(&leader(second), now, 10_000).is_empty()
+        })
+    }
+
+    #[test]
+    fn stalled_and_slow_followers_are_overdue_at_the_first_check_after_the_lag_time() {
+        assert_eq!(overdue_at(|end| end.min(19)), Some(30));
+        assert_eq!(overdue_at(|end| end.min(20)), Some(35));
+        assert_eq!(overdue_at(|end| end - 11), Some(15));
+        assert_eq!(overdue_at(|end| end - 10), None);
+    }
+
+    #[test]
+    fn a_follower_that_loses_its_log_gets_the_full_lag_time() {
+        assert_eq!(overdue_at(|end| if end > 20 { 0 } else { end }), Some(35));
+    }
+}
