@@ -759,7 +759,9 @@ impl Fetcher {
             _ if !is_epoch_query && to == 0 && result.log_end_offset > 0 => Some(Defect::Kafka2143),
             _ if cx.config.fences_followers() => None,
             FollowerTruncation::ToHighWatermark => Some(Defect::Kafka1211),
-            _ if is_epoch_query && result.end_of_epoch.is_none() => Some(Defect::Kafka7415),
+            _ if is_epoch_query && result.end_of_epoch.is_none() && cx.has(Defect::Kafka7415) => {
+                Some(Defect::Kafka7415)
+            }
             FollowerTruncation::EpochEnd if is_epoch_query => Some(Defect::Kafka6361),
             _ => Some(Defect::Kafka7395),
         };
