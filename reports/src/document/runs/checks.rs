@@ -101,9 +101,7 @@ pub fn blocks(results: &Results) -> Vec<Block> {
     let sentences = [
         (!counts.is_empty()).then(|| format!("{counts} held.")),
         (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
-        is_example.then(|| {
-            "For other rules and versions, add --profile, as in --profile kafka-4.4.".to_owned()
-        }),
+        is_example.then(|| "Also try --profile kafka-4.4.".to_owned()),
         (!results.is_complete())
             .then(|| "The same command continues the runs, unless it writes no files.".to_owned()),
     ];
