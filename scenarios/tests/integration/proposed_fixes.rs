@@ -121,3 +121,42 @@ fn a_leader_that_forgets_old_fetch_offsets_loses_nothing() {
     let text = include_str!("../../library/stale-fetch-offset.toml");
     assert_fixed(text, "stale-fetch-offset", "forgotten-proposal");
 }
+
+/// Real brokers lost a record in this scenario. The seed decides whether the leader merges.
+#[test]
+fn a_leader_that_merges_metadata_loses_a_record_only_without_the_fix() {
+    let text = include_str!("../../../kafka/validation/outcomes/stale-fetch-offset.toml");
+    let mut outcomes = std::collections::BTreeSet::new();
+    for seed in 1..=16 {
+        let text = format!("seed = {seed}\n{text}");
+        outcomes.insert(causes(&text));
+        let with_fix = causes(&format!("fixed = \"stale-fetch-offset\"\n{text}"));
+        assert!(with_fix.is_empty(), "seed {seed}: {with_fix:?}");
+    }
+    assert_eq!(outcomes, [vec![], vec!["stale-fetch-offset"]].into());
+}
+
+#[test]
+fn a_known_defect_does_not_mask_a_new_bug() {
+    let text = include_str!("../../library/stale-min-isr.toml");
+    let text = format!("{text}\n[[consumer]]\nname = 'c'\ntopic = 'orders'");
+    assert_eq!(causes(&text), ["stale-min-isr"; 2]);
+    // With this bug the fix prevents the acknowledgement, but the consumer still reads the lost record.
+    let broken = format!("defects = 'no-min-isr-guard'\n{text}");
+    assert_eq!(causes(&broken), ["stale-min-isr", "unknown"]);
+}
+
+#[test]
+fn lost_data_is_a_cause_only_if_the_version_cannot_survive_it() {
+    let text = include_str!("../../library/kip-966-last-replica.toml");
+    assert_eq!(
+        causes(&format!("defects = \"no-unclean-check\"\n{text}")),
+        ["unknown"]
+    );
+    let without_elr = format!("settings.\"eligible.leader.replicas.version\" = 0\n{text}");
+    assert_eq!(causes(&without_elr), ["power-loss"]);
+    let no_intact_replica = text
+        .replace("kind = \"pause\"", "kind = \"crash\"")
+        .replace("for = ", "\"restart.after\" = ");
+    assert_eq!(causes(&no_intact_replica), ["power-loss"]);
+}
