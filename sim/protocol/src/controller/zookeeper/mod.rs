@@ -313,6 +313,13 @@ impl ZooKeeperController {
     pub fn run_tasks(&mut self, now_ms: TimeMs) -> Option<TimeMs> {
         self.ticks_since_ms.get_or_insert(now_ms);
         self.end_sessions(now_ms);
+        if self
+            .brokers
+            .iter()
+            .any(|it| it.live != it.has_session.then_some(it.epoch))
+        {
+            self.finish_removals();
+        }
         if self.rules.detects_bounces && !self.is_new {
             self.handle_bounced_brokers();
         }

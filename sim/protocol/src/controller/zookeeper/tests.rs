@@ -511,3 +511,14 @@ fn rules_change_in_the_versions_that_introduced_them() {
         [None, Some(0)]
     );
 }
+
+#[test]
+fn a_reassignment_ends_before_the_controller_handles_a_lost_session() {
+    let mut controller = controller((2, 8), false);
+    controller.reassign(FIRST, &ids(&[0])).unwrap();
+    controller.run_tasks(0);
+    controller.brokers[0].has_session = false;
+    controller.run_tasks(1);
+    controller.run_tasks(10);
+    assert_eq!(controller.partition(FIRST).unwrap().isr, ids(&[0]));
+}
