@@ -135,6 +135,12 @@ impl Values {
         values
     }
 
+    /// Whether `name` has an argument after all those of `other`.
+    pub(crate) fn is_given_after(&self, name: &str, other: &str) -> bool {
+        let last = |name| self.arguments.iter().rposition(|it| it.0 == name);
+        last(name) > last(other)
+    }
+
     /// Returns the arguments of one parameter.
     pub fn arguments(&self, name: &str) -> impl Iterator<Item = &Argument> {
         self.arguments

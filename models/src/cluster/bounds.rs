@@ -80,7 +80,9 @@ impl Budget {
         Ok(Budget {
             by_kind,
             faults: total.unwrap_or(by_kind.iter().sum()),
-            delays: count("delays")?.filter(|_| !values.is_given("every-order")),
+            delays: count("delays")?.filter(|_| {
+                values.is_given_after("delays", "every-order") || !values.is_given("every-order")
+            }),
         })
     }
 
@@ -133,7 +135,7 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// Fails if a number is out of range, or if the profile cannot have one of the defects.
+    /// Fails if a number is out of range, or if the profile or the model cannot have one of the defects.
     pub fn new(profile: Profile, values: &Values) -> Result<Self, ParameterError> {
         let [defects, fixed] = ["defect", "fixed"].map(|option| {
             let names = values.names(option);
@@ -146,6 +148,16 @@ impl Bounds {
         if let Some(defect) = defects.iter().find(|it| !it.occurs_in(&profile)) {
             let what = format!("{defect} under {}; choose another --profile", profile.name);
             return Err(ParameterError::Unrepresentable(what));
+        }
+        for defect in &defects {
+            let what = match missing_feature(*defect) {
+                _ if fixed.contains(defect) => {
+                    "as both added and fixed; give only one of them".to_owned()
+                }
+                Some(feature) => format!("because it has no {feature}; use `fuzz` or `replay`"),
+                None => continue,
+            };
+            return Err(ParameterError::Unrepresentable(format!("{defect} {what}")));
         }
         let [brokers, records, min_isr] =
             ["brokers", "records", "min-isr"].map(|name| values.number::<u8>(name));

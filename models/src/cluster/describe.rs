@@ -40,7 +40,10 @@ impl Describe for Cluster {
     }
 
     fn property_info(&self) -> Vec<PropertyInfo> {
-        self.guarantees.iter().map(|it| it.info()).collect()
+        self.guarantees
+            .iter()
+            .map(|it| it.info(&self.bounds))
+            .collect()
     }
 
     fn evaluate(&self, state: &State) -> PropertyResults {

@@ -35,7 +35,8 @@ use model::Cluster;
 use survey::{Rule, rules};
 
 const LEFT_OUT: &str = "Left out: controller failover, unclean elections, late heartbeats, request timeouts, \
-    periodic checkpoints, partial log loss, client retries, several partitions.";
+    periodic checkpoints, partial log loss, client retries, several partitions, fetches of several records, \
+    fetches that outlive their process.";
 
 pub static CHECK: Check = Check {
     name: "cluster",
@@ -115,6 +116,10 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         .parameters
         .iter()
         .any(|it| it.selects && values.is_given(it.name));
+    if values.is_given("rule") && values.names("profile").len() > 1 {
+        let what = "one --rule under several profiles; give one --profile".to_owned();
+        return Err(ParameterError::Unrepresentable(what));
+    }
     if is_survey || values.is_given("rule") {
         let rules = values.chosen_or(
             "rule",

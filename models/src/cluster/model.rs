@@ -20,6 +20,10 @@ use super::step::{Channel, Lane, Step, brokers_of};
 use super::world::{Envelope, Moment, Run, State};
 use crate::parameter::ParameterError;
 
+/// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
+/// raises an epoch never repeats a state.
+const RECOVERY_ROUNDS_MAX: usize = 100;
+
 /// A step, with its choices: which messages are delayed, and how each race ends.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Action {
@@ -236,7 +240,10 @@ impl Cluster {
     fn is_stuck(&self, state: &State) -> bool {
         let is_healthy = |state: &State| {
             let it = state.nodes.partition();
-            it.leader.is_some() && it.isr.len() >= it.replicas.len() && !it.is_reassigning()
+            it.leader.is_some()
+                && it.isr.len() >= it.replicas.len()
+                && !it.is_reassigning()
+                && it.replicas.iter().all(|&id| state.nodes.is_up(id))
         };
         if is_healthy(state) {
             return false;
@@ -248,7 +255,7 @@ impl Cluster {
             },
             Vec::new(),
         );
-        while !is_healthy(&state) && !seen.contains(&state) {
+        while !is_healthy(&state) && !seen.contains(&state) && seen.len() < RECOVERY_ROUNDS_MAX {
             seen.push(state.clone());
             state = self.after_timers(state);
         }
@@ -269,15 +276,16 @@ impl Cluster {
                 }
                 Guarantee::Common(Property::LogsAgree) => {
                     let logs = nodes.brokers.iter().map(|it| it.replica(REPLICA).log());
-                    logs.filter(|it| it.high_watermark > 0).count() > 1
+                    ledger.logs_must_agree() && logs.filter(|it| it.high_watermark > 0).count() > 1
                 }
                 Guarantee::Common(Property::Recovers) => {
-                    let is_back = |(id, _): (BrokerId, _)| {
-                        nodes.is_up(id) || state.halted.contains(id.index())
-                    };
-                    let is_quiet =
-                        had_fault && state.delayed().next().is_none() && nodes.iter().all(is_back);
+                    let is_quiet = had_fault && state.delayed().next().is_none();
                     return (is_quiet, is_quiet && self.is_stuck(state));
+                }
+                Guarantee::Common(Property::ReassignedInSync) => {
+                    let is_added = |it: &BrokerId| it.0 >= self.bounds.replicas.into();
+                    !nodes.partition().is_reassigning()
+                        && nodes.partition().replicas.iter().any(is_added)
                 }
                 Guarantee::RecoveryQuorum => {
                     nodes.partition().partition_epoch > 0 && !ledger.is_reconfigured

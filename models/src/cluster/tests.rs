@@ -98,3 +98,13 @@ fn a_violation_that_a_node_reports_counts_even_without_its_own_row() {
         .retain(|it| *it != properties::Guarantee::Common(Property::HighWatermarkWithinIsr));
     assert_eq!(verdicts(&model), [None, Some(Verdict::Violated)]);
 }
+
+#[test]
+fn a_defect_that_cannot_be_searched_is_refused() {
+    for options in [
+        "--defect KAFKA-13173",
+        "--defect cleared-elr --fixed cleared-elr",
+    ] {
+        assert!(Bounds::new(latest(), &Values::new(CHECK.parameters).after(options)).is_err());
+    }
+}

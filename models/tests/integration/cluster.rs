@@ -132,3 +132,21 @@ fn a_result_says_what_was_not_searched() {
             .all(|it| it.verdict == Verdict::Inconclusive)
     );
 }
+
+#[test]
+fn divergence_is_found_with_two_records_and_not_claimed_with_one() {
+    let command = "cluster --rule truncate-to-hw --elections 2";
+    assert!(violated(&results(&format!("{command} --records 2"))).contains(&"no-divergence"));
+    assert!(
+        results(command)
+            .matrix
+            .iter()
+            .all(|it| it.property != "no-divergence")
+    );
+}
+
+#[test]
+fn a_number_of_delays_replaces_every_order_of_a_rule() {
+    let results = results("cluster --rule forgotten-proposal --delays 0");
+    assert!(results.reports[0].bound.ends_with("no delay"));
+}
