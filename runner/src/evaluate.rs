@@ -115,7 +115,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
         .filter(|&&property| applies(property, &cell.spec))
         .filter(|&&property| findings.violations.iter().all(|it| it.property != property));
     checks.extend(others.map(|&property| {
-        let (status, reason) = untested(property, summary)
+        let (status, reason) = untested(property, &cell.spec, summary)
             .map_or((Status::Held, String::new()), |reason| {
                 (Status::NotTested, reason)
             });
@@ -143,7 +143,10 @@ fn applies(property: Property, spec: &ClusterSpec) -> bool {
 }
 
 /// Returns the reason if the run did not test a property.
-fn untested(property: Property, summary: &RunSummary) -> Option<String> {
+fn untested(property: Property, spec: &ClusterSpec, summary: &RunSummary) -> Option<String> {
+    if let Some(reason) = summary.exercised.suspended.reason(property) {
+        return Some(reason.to_owned());
+    }
     let (findings, timestamps) = (&summary.history, &summary.timestamps);
     let RecordCounts { kept, lost, .. } = findings.records;
     let reason = match property {
@@ -173,6 +176,11 @@ fn untested(property: Property, summary: &RunSummary) -> Option<String> {
         _ if summary.exercised.premises.contains(property) => return None,
         Property::LeavesInTime => "no removal was due",
         Property::ReassignedInSync => "no replica was added",
+        Property::RetryIsRecognised
+            if findings.has_idempotence && !spec.profile.keeps_five_batches =>
+        {
+            "not promised by this version"
+        }
         Property::RetryIsRecognised => "no such retry",
         Property::LagNeverUnderstated
         | Property::LagNeverNegative

@@ -11,47 +11,56 @@ use crate::protocol::profile::{Defect, Profile};
 ///
 /// `repeat` returns the violations of the same run under another profile; `None` if that run has no valid
 /// result, which confirms nothing. It is called once for each profile, and only if a cause has a fix.
-pub(crate) fn confirm_causes(
+///
+/// # Errors
+/// The first error of `repeat`. No repetition follows it, and `findings` is unchanged.
+pub(crate) fn confirm_causes<E>(
     findings: &mut Findings,
     profile: Profile,
-    mut repeat: impl FnMut(Profile) -> Option<Vec<Violation>>,
-) {
+    mut repeat: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
+) -> Result<(), E> {
     let mut runs: Vec<(Profile, Option<Vec<Violation>>)> = Vec::new();
-    findings.replace_causes(|violation| {
+    let causes = findings.violations.iter().map(|violation| {
         confirmed_cause(violation, profile, |fixed| {
             let known = runs.iter().position(|run| run.0 == fixed);
-            let index = known.unwrap_or_else(|| {
-                runs.push((fixed, repeat(fixed)));
-                runs.len() - 1
-            });
+            let index = known.unwrap_or(runs.len());
+            if known.is_none() {
+                runs.push((fixed, repeat(fixed)?));
+            }
             let key = |it: &Violation| (it.partition, it.property, it.allowed_by);
-            let found = runs[index].1.as_ref()?.iter().copied();
-            Some(found.filter(|it| key(it) == key(violation)).collect())
+            let is_alike = |it: &Violation| key(it) == key(violation);
+            let found = runs[index].1.as_ref();
+            Ok(found.map(|found| found.iter().copied().filter(is_alike).collect()))
         })
     });
+    let causes = causes.collect::<Result<_, E>>()?;
+    findings.replace_causes(causes);
+    Ok(())
 }
 
 /// Returns the cause of one violation. `remaining` returns the violations like it under another profile.
 ///
 /// A second defect can violate the same property once the first is fixed. It is then fixed too, and so on,
 /// because each of them could mask a new bug.
-fn confirmed_cause(
+fn confirmed_cause<E>(
     violation: &Violation,
     mut profile: Profile,
-    mut remaining: impl FnMut(Profile) -> Option<Vec<Violation>>,
-) -> Cause {
+    mut remaining: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
+) -> Result<Cause, E> {
     let mut left = vec![*violation];
     while let Some(fixed) = left.iter().find_map(|it| with_fix(profile, it.cause)) {
         // An unchanged profile does not have the defect that the events suggest.
-        let found = (fixed != profile).then(|| remaining(fixed)).flatten();
-        match found.filter(|found| found.iter().all(|it| it.cause != Cause::Unknown)) {
+        if fixed == profile {
+            return Ok(Cause::Unknown);
+        }
+        match remaining(fixed)?.filter(|found| found.iter().all(|it| it.cause != Cause::Unknown)) {
             Some(found) => (profile, left) = (fixed, found),
-            None => return Cause::Unknown,
+            None => return Ok(Cause::Unknown),
         }
     }
     // Only faults and settings are left. One that does the same harm without the defect is the true cause.
     let is_same = |it: &&Violation| (it.at, it.records) == (violation.at, violation.records);
-    left.iter().find(is_same).unwrap_or(violation).cause
+    Ok(left.iter().find(is_same).unwrap_or(violation).cause)
 }
 
 /// Returns the profile without a bug; `None` if the cause is not a known bug.
@@ -107,8 +116,11 @@ mod tests {
         };
         let mut repetitions = repetitions.iter();
         confirm_causes(&mut findings, Profile::latest(None, None), |_| {
-            Some(violations(repetitions.next().expect("no further run")))
-        });
+            Ok::<_, ()>(Some(violations(
+                repetitions.next().expect("no further run"),
+            )))
+        })
+        .unwrap();
         assert_eq!(findings.violations, violations(expected));
         assert_eq!(repetitions.len(), 0);
     }
@@ -130,6 +142,22 @@ mod tests {
         check(named, &[&[(DiskLoss, 0, 5)]], &[(DiskLoss, 0, 5)]);
         check(named, &[&[(DiskLoss, 0, 1)]], named);
         check(&[(FIRST, 0, 2), (Unknown, 0, 3)], &[unknown], unknown);
+    }
+
+    #[test]
+    fn an_error_ends_the_repetitions_and_keeps_the_causes() {
+        let run = &[(FIRST, 0, 1), (SECOND, 1, 1)];
+        let mut findings = Findings {
+            violations: violations(run),
+            ..Findings::default()
+        };
+        let mut calls = 0;
+        let result = confirm_causes(&mut findings, Profile::latest(None, None), |_| {
+            calls += 1;
+            Err("stopped")
+        });
+        assert_eq!((result, calls), (Err("stopped"), 1));
+        assert_eq!(findings.violations, violations(run));
     }
 
     #[test]

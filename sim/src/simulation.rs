@@ -24,6 +24,12 @@ pub struct SelfCheckFailure {
     pub summary: RunSummary,
 }
 
+/// Why a repetition ended the confirmation of causes.
+enum Abort {
+    Interrupted,
+    SelfCheck(Box<SelfCheckFailure>),
+}
+
 impl Simulation {
     /// Builds the cluster and schedules its first events.
     ///
@@ -56,34 +62,40 @@ impl Simulation {
     /// `keep_going` gets the time of the end. The causes of a run that did not finish are not confirmed.
     ///
     /// # Errors
-    /// If a self-check of isrlab failed.
+    /// If a self-check of isrlab failed, in the run or in a repetition.
     pub fn run(
         &mut self,
         options: &RunOptions,
         observer: &mut dyn Observer,
         keep_going: &mut dyn FnMut(SimTime) -> bool,
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
-        let (mut end, mut summary) = self.run_once(options, observer, keep_going)?;
-        if end == RunEnd::Finished {
-            let spec = self.cluster.spec();
-            confirm_causes(&mut summary.history, spec.profile, |profile| {
-                let fixed = ClusterSpec {
-                    profile,
-                    invariants: Vec::new(),
-                    ..spec.clone()
-                };
-                let keep_going = &mut |_| keep_going(SimTime::ZERO + spec.duration);
-                let mut repetition = Simulation::new(&fixed, self.seed).ok()?;
-                let run = repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going);
-                match run.ok()? {
-                    (RunEnd::Finished, summary) => return Some(summary.history.violations),
-                    (RunEnd::Interrupted, _) => end = RunEnd::Interrupted,
-                    (RunEnd::Overloaded(_), _) => {}
-                }
-                None
-            });
+        let (end, mut summary) = self.run_once(options, observer, keep_going)?;
+        if end != RunEnd::Finished {
+            return Ok((end, summary));
         }
-        Ok((end, summary))
+        let spec = self.cluster.spec();
+        let confirmed = confirm_causes(&mut summary.history, spec.profile, |profile| {
+            let fixed = ClusterSpec {
+                profile,
+                invariants: Vec::new(),
+                ..spec.clone()
+            };
+            let keep_going = &mut |_| keep_going(SimTime::ZERO + spec.duration);
+            let Ok(mut repetition) = Simulation::new(&fixed, self.seed) else {
+                return Ok(None);
+            };
+            let run = repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going);
+            match run.map_err(Abort::SelfCheck)? {
+                (RunEnd::Finished, summary) => Ok(Some(summary.history.violations)),
+                (RunEnd::Interrupted, _) => Err(Abort::Interrupted),
+                (RunEnd::Overloaded(_), _) => Ok(None),
+            }
+        });
+        match confirmed {
+            Ok(()) => Ok((end, summary)),
+            Err(Abort::Interrupted) => Ok((RunEnd::Interrupted, summary)),
+            Err(Abort::SelfCheck(failure)) => Err(failure),
+        }
     }
 
     /// Like [`Self::run`], with the causes that the events suggest.

@@ -71,3 +71,28 @@ fn the_library_has_an_explicit_scope() {
         );
     }
 }
+
+#[test]
+fn a_suspended_property_is_not_tested_and_says_why() {
+    for (scenario, property, reason) in [
+        ("share-lag-failed-writes", "exact", "a failed write"),
+        ("share-lag-loses-acquired", "no-record-lost", "this version"),
+        (
+            "mirror-lag-source-recreated",
+            "monotone",
+            "replaced records",
+        ),
+        ("kafka-9672", "leaves-in-time", "KAFKA-9672"),
+        ("kafka-12751", "leaves-in-time", "is pending"),
+        ("kafka-2729", "leaves-in-time", "ZooKeeper"),
+    ] {
+        let line = format!("isrlab replay {scenario} --format json");
+        let json = Lab::new().run_line(&line).json();
+        let check = &total(&json, property)["check"];
+        assert_eq!(check["status"], "not-tested", "{scenario}");
+        assert!(
+            check["evidence"].as_str().unwrap().contains(reason),
+            "{check}"
+        );
+    }
+}

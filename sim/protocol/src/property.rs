@@ -53,9 +53,11 @@ properties! {
     RetryIsRecognised, false, "retry-is-recognised",
         "a leader recognises a retry of one of the last five batches of an idempotent producer";
     LagNeverUnderstated, false, "never-understated", "the lag of a mirror or share group is never below its backlog";
-    LagNeverNegative, false, "never-negative", "the lag of a mirror or share group is at least 0";
+    LagNeverNegative, false, "never-negative",
+        "the lag of a share group, or of a mirror under the rule jira-corrected, is at least 0";
     LagMonotone, false, "monotone", "without new records, the lag of a mirror or share group never rises";
-    LagReachesZero, false, "reaches-zero", "the lag of a mirror becomes 0 when nothing is left to copy";
+    LagReachesZero, false, "reaches-zero",
+        "the lag of a mirror under the rule jira-corrected becomes 0 when nothing is left to copy";
     LagExact, false, "exact", "with no write in flight, the lag of a share group equals its backlog";
     StartOffsetNeverBack, false, "start-offset-never-back", "no write lowers the start offset of a share group's leader";
     NoRecordSkipped, false, "no-record-lost", "the leader of a share group skips no unfinished record";
@@ -97,6 +99,33 @@ impl PropertySet {
 
     pub fn contains(self, property: Property) -> bool {
         self.0 & (1 << property as u32) != 0
+    }
+}
+
+/// The properties whose checks were skipped, each with the first reason.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Suspended(Vec<(Property, &'static str)>);
+
+impl Suspended {
+    /// `reason` is a clause for reports, as in "not promised after a failed write".
+    pub fn add(&mut self, properties: &[Property], reason: &'static str) {
+        for &property in properties {
+            if self.reason(property).is_none() {
+                self.0.push((property, reason));
+            }
+        }
+    }
+
+    /// Moves the entries of `other` here.
+    pub fn append(&mut self, other: &mut Suspended) {
+        for (property, reason) in other.0.drain(..) {
+            self.add(&[property], reason);
+        }
+    }
+
+    /// Returns `None` if no check of the property was skipped.
+    pub fn reason(&self, property: Property) -> Option<&'static str> {
+        self.0.iter().find(|it| it.0 == property).map(|it| it.1)
     }
 }
 

@@ -178,9 +178,8 @@ impl Findings {
             .filter(|violation| violation.allowed_by.is_none())
     }
 
-    /// Gives each violation, and its losses, the cause that `cause_of` returns.
-    pub(crate) fn replace_causes(&mut self, cause_of: impl FnMut(&Violation) -> Cause) {
-        let causes = Vec::from_iter(self.violations.iter().map(cause_of));
+    /// Sets the cause of each violation, in order, and of its losses. Merges violations that become equal.
+    pub(crate) fn replace_causes(&mut self, causes: Vec<Cause>) {
         if self.violations.iter().map(|it| &it.cause).eq(&causes) {
             return;
         }

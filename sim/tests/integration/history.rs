@@ -200,6 +200,30 @@ fn a_loss_is_allowed_only_by_the_three_rules() {
 }
 
 #[test]
+fn destroyed_copies_allow_a_loss_but_do_not_explain_it_if_a_replica_was_intact() {
+    for (exists, elected, cause) in [
+        (false, 2, Cause::DiskLoss),
+        (true, 2, Cause::Unknown),
+        (false, 3, Cause::Unknown),
+    ] {
+        let (mut script, term) = Script::new();
+        script.write(0, term, 0, if exists { &[1, 2, 3] } else { &[1, 2] });
+        script.event(Evidence::IntactReplica {
+            partition: 0,
+            exists,
+        });
+        script.remove(1, Removal::DiskLoss);
+        script.remove(2, Removal::DiskLoss);
+        script.elect(elected, false);
+        let allowed = Some(Allowance::DestroyedCopies(2));
+        assert_eq!(
+            script.violations(),
+            [(Property::AcknowledgedIsKept, cause, allowed)]
+        );
+    }
+}
+
+#[test]
 fn a_reassignment_is_blamed_only_for_a_forbidden_loss_before_the_isr_recovers() {
     let defect = Cause::Defect(Defect::ReassignedBelowMinIsr);
     let allowed = Some(Allowance::DestroyedCopies(2));

@@ -88,7 +88,10 @@ pub fn blocks(results: &Results) -> Vec<Block> {
     let untested = untested
         .iter()
         .filter(|totals| totals.len() == results.cells.len())
-        .map(|totals| (&totals[0].check.evidence, &totals[0].check.name));
+        .map(|totals| {
+            let reasons = totals.iter().map(|total| &total.check.evidence);
+            (reasons.unique().join(", or "), &totals[0].check.name)
+        });
     // An introductory example has room for a hint, but not for the reasons.
     let is_example = has_true_summary(results);
     let untested = grouped(untested)

@@ -123,7 +123,7 @@ impl Profile {
                 timestamp_rules = Some(TimestampRules::V0_11);
                 defaults.unclean_leader_election_enable = false;
             }
-            "kafka-1.0", "No change to replication.", {
+            "kafka-1.0", "A leader recognises retries of an idempotent producer's last five batches (KAFKA-5494).", {
                 keeps_five_batches = true;
             }
             "kafka-1.1", "A ZooKeeper controller that was replaced during a pause does nothing more when it wakes \

@@ -7,7 +7,7 @@
 
 pub mod timestamps;
 
-pub use crate::property::{Property, PropertySet};
+pub use crate::property::{Property, PropertySet, Suspended};
 use crate::{Offset, PartitionLeader, ReplicaSet};
 
 /// The state that [`check_step`] carries from one step to the next under one leader.

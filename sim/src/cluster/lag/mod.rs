@@ -214,6 +214,11 @@ impl LagActors {
             observer.emit(now, event);
         }
         let is_sample = group.step(now, access.high_watermark, records, observer);
+        monitor
+            .stats
+            .exercised
+            .suspended
+            .append(&mut group.suspended);
         monitor.judge(
             PartitionIndex(partition as u32),
             group.results.drain(..),

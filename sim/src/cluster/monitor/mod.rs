@@ -497,7 +497,7 @@ impl Monitor {
             }
             Event::IsrRefused(replica, error) => {
                 stats.isr_changes_refused += 1;
-                self.progress[replica.partition()].on_refused();
+                self.excuse_refused_removal(replica.partition());
                 out.emit(Change::IsrRefused {
                     partition: replica.partition().index(),
                     broker: broker_id,

@@ -7,6 +7,7 @@ use super::Monitor;
 use crate::cluster::observer::Observer;
 use crate::engine::SimTime;
 use crate::properties::Property;
+use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Broker, Config, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::profile::Defect;
 use crate::protocol::{
@@ -53,11 +54,6 @@ impl Progress {
         self.fetched[follower] = self.fetched[follower].max(offset);
     }
 
-    /// Excuses the current check, because ZooKeeper has refused its change.
-    pub fn on_refused(&mut self) {
-        self.due = ReplicaSet::EMPTY;
-    }
-
     /// Returns the ISR members that have lacked a record for more than `lag_max` ms. Call it at each check.
     fn overdue(&mut self, leader: &Leader, now: SimTime, lag_max: TimeMs) -> ReplicaSet {
         if let Some(free) = self.ends.iter_mut().find(|end| end.is_none()) {
@@ -84,12 +80,28 @@ fn is_promised(profile: &Profile) -> bool {
 }
 
 impl Monitor {
+    fn suspend_removals(&mut self, reason: &'static str) {
+        let suspended = &mut self.stats.exercised.suspended;
+        suspended.add(&[Property::LeavesInTime], reason);
+    }
+
+    /// Excuses the current check, because ZooKeeper has refused its change.
+    pub(super) fn excuse_refused_removal(&mut self, partition: PartitionIndex) {
+        if !std::mem::take(&mut self.progress[partition].due).is_empty() {
+            self.suspend_removals("not promised when ZooKeeper refuses the change");
+        }
+    }
+
     /// Notes the followers that a broker's ISR check must remove. Returns whether there are any.
     pub fn before_isr_check(&mut self, broker: &Broker, config: &Config, now: SimTime) -> bool {
         let is_removing = |it: &Replica| !it.state().isr().is_subset_of(it.state().replicas());
         let may_fail = config.profile.defects.contains(Defect::Kafka9672)
             && broker.replicas().iter().any(is_removing);
-        if may_fail || !is_promised(&config.profile) {
+        if !is_promised(&config.profile) {
+            self.suspend_removals("not promised by this version or rule");
+            return false;
+        } else if may_fail {
+            self.suspend_removals("not promised during a reassignment with KAFKA-9672");
             return false;
         }
         let mut is_any_due = false;
@@ -103,6 +115,8 @@ impl Monitor {
                 if state.proposed_isr().is_none() {
                     progress.due = overdue;
                     is_any_due |= !overdue.is_empty();
+                } else if !overdue.is_empty() {
+                    self.suspend_removals("not promised while an ISR change is pending");
                 }
             }
         }
@@ -114,7 +128,12 @@ impl Monitor {
         for replica in broker.replicas() {
             let (state, partition) = (replica.state(), replica.partition());
             let due = std::mem::take(&mut self.progress[partition].due);
-            if !due.is_empty() && !broker.waits_for_zookeeper() {
+            if due.is_empty() {
+                continue;
+            }
+            if broker.waits_for_zookeeper() {
+                self.suspend_removals("not promised while ZooKeeper blocks the leader");
+            } else {
                 let kept = due.intersection(state.proposed_isr().unwrap_or(state.isr()));
                 self.judge(
                     partition,

@@ -563,6 +563,8 @@ impl Cluster {
         self.environment
             .monitor
             .judge(mirror.source, mirror.results.drain(..), now, observer);
+        let suspended = &mut self.environment.monitor.stats.exercised.suspended;
+        suspended.append(&mut mirror.suspended);
         mirror.schedule(index, &mut self.environment.scheduler);
         result
     }

@@ -21,7 +21,7 @@ use crate::cluster::observer;
 use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec};
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::history::{RecordEvent, Span, Stream};
-use crate::properties::Property;
+use crate::properties::{Property, Suspended};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
 use crate::protocol::node::PollResult;
@@ -138,6 +138,8 @@ pub(in crate::cluster) struct Mirror {
     has_gone_back: bool,
     /// The properties that the current step has tested, and whether each held.
     pub results: Vec<(Property, bool)>,
+    /// The properties that the current step has skipped.
+    pub suspended: Suspended,
 }
 
 impl Mirror {
@@ -168,8 +170,9 @@ impl Mirror {
                 inputs: None,
             }),
             base: 0,
-has_gone_back: false,
-results: Vec::new(),
+            has_gone_back: false,
+            results: Vec::new(),
+            suspended: Suspended::default(),
         };
         mirror
             .timers

@@ -9,7 +9,21 @@ impl Mirror {
     /// Checks the lag that a rule has just computed from the end offset `end`. `before` is its previous state.
     pub(super) fn check_lag(&mut self, meter: LagMeter, before: MeterState, end: Offset) {
         let (rule, lag) = (meter.rule(), meter.state().reported);
-        if self.has_gone_back || rule == LagRule::LastPolled {
+        if self.has_gone_back {
+            use Property::*;
+            let reason = "not promised after replaced records or reordered callbacks";
+            self.suspended.add(
+                &[
+                    LagNeverUnderstated,
+                    LagNeverNegative,
+                    LagMonotone,
+                    LagReachesZero,
+                ],
+                reason,
+            );
+            return;
+        }
+        if rule == LagRule::LastPolled {
             return;
         }
         let is_corrected = rule == LagRule::JiraCorrected;

@@ -18,7 +18,7 @@ use crate::cluster::observer::Observer;
 use crate::cluster::spec::ShareGroupSpec;
 use crate::cluster::summary::ShareCounts;
 use crate::engine::SimTime;
-use crate::properties::Property;
+use crate::properties::{Property, Suspended};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::profile::OffsetReset;
@@ -158,6 +158,8 @@ pub(super) struct ShareGroup {
     premises: Premises,
     /// The properties that the current step has tested, and whether each held.
     pub(super) results: Vec<(Property, bool)>,
+    /// The properties that the current step has skipped.
+    pub(super) suspended: Suspended,
 }
 
 // Kafka's ids of the acknowledgement types (KIP-932).
@@ -209,7 +211,9 @@ impl ShareGroup {
             last_arrival: SimTime::ZERO,
             premises: Premises::default(),
             results: Vec::new(),
+            suspended: Suspended::default(),
         };
+        group.suspend_for_defects();
         group.take_over();
         group
             .timers

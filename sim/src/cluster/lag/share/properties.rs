@@ -15,7 +15,35 @@ pub(super) struct Premises {
     pub writes_in_flight: u32,
 }
 
+/// The properties of the lag that need every write to succeed.
+const ACCURACY: &[Property] = &[
+    Property::LagNeverUnderstated,
+    Property::LagMonotone,
+    Property::LagExact,
+];
+
 impl ShareGroup {
+    /// Suspends the properties that the known bugs of this version can break.
+    pub(super) fn suspend_for_defects(&mut self) {
+        let (defects, reason) = (self.spec.settings.defects, "not promised by this version");
+        if !self.keeps_offsets() {
+            self.suspend_lag(reason);
+            self.suspended.add(&[Property::NoRecordSkipped], reason);
+        }
+        if defects.start_offset_moves_back {
+            self.suspended
+                .add(&[Property::StartOffsetNeverBack], reason);
+        }
+        if defects.keeps_expired_locks {
+            self.suspended.add(&[Property::AcquiredUntilExpiry], reason);
+        }
+    }
+
+    fn suspend_lag(&mut self, reason: &'static str) {
+        self.suspended.add(ACCURACY, reason);
+        self.suspended.add(&[Property::LagNeverNegative], reason);
+    }
+
     /// Whether the leader lacks the known bugs that skip records or move the start offset back.
     fn keeps_offsets(&self) -> bool {
         let defects = self.spec.settings.defects;
@@ -39,11 +67,13 @@ impl ShareGroup {
     /// up to `finished_end` were finished.
     pub(super) fn check_advance(&mut self, start: Offset, finished_end: Offset) {
         let new_start = self.leader.start_offset();
+        if !self.spec.settings.defects.start_offset_moves_back && new_start != start {
+            self.results
+                .push((Property::StartOffsetNeverBack, new_start > start));
+        }
         if self.keeps_offsets() && new_start != start {
-            self.results.extend([
-                (Property::StartOffsetNeverBack, new_start > start),
-                (Property::NoRecordSkipped, new_start <= finished_end),
-            ]);
+            self.results
+                .push((Property::NoRecordSkipped, new_start <= finished_end));
         }
     }
 
@@ -70,11 +100,17 @@ impl ShareGroup {
         let premises = self.premises;
         // A new leader can have a lower high watermark, and scenarios can set offsets above it.
         let is_end_behind = end < premises.end_max.max(premises.log_start_max);
-        if is_end_behind || premises.was_altered || !self.keeps_offsets() {
+        if !self.keeps_offsets() {
             return;
+        } else if premises.was_altered {
+            return self.suspend_lag("not promised after an altered offset");
+        } else if is_end_behind {
+            return self.suspend_lag("not promised while the high watermark is behind");
         }
         self.results.push((Property::LagNeverNegative, lag >= 0));
         if self.counts.writes_failed > 0 {
+            self.suspended
+                .add(ACCURACY, "not promised after a failed write");
             return;
         }
         // The share coordinator stores a write before the leader gets the response.
@@ -86,10 +122,10 @@ impl ShareGroup {
         if let Some((previous, _)) = self.last_lag.filter(|last| last.1 == end) {
             self.results.push((Property::LagMonotone, lag <= previous));
         }
-        if premises.writes_in_flight == 0
-            && premises.log_start_max == 0
-            && summary == self.summary()
-        {
+        if premises.log_start_max > 0 {
+            self.suspended
+                .add(&[Property::LagExact], "not promised after a deletion");
+        } else if premises.writes_in_flight == 0 && summary == self.summary() {
             self.results.push((Property::LagExact, lag == backlog));
         }
     }
