@@ -283,7 +283,7 @@ impl Cluster {
                     return (is_quiet, is_quiet && self.is_stuck(state));
                 }
                 Guarantee::Common(Property::ReassignedInSync) => {
-                    let is_added = |it: &BrokerId| it.0 >= self.bounds.replicas.into();
+                    let is_added = |it: &BrokerId| it.0 >= u16::from(self.bounds.replicas);
                     !nodes.partition().is_reassigning()
                         && nodes.partition().replicas.iter().any(is_added)
                 }
