@@ -241,6 +241,8 @@ pub enum ParameterError {
     StateTooLarge { bits: u32, max: u32 },
     #[error("the model cannot represent {0}")]
     Unrepresentable(String),
+    #[error("--late has no effect without delays; add --delays N or --every-order")]
+    LateWithoutDelays,
     #[error(
         "--steps: step {number}, {name:?}, is not possible in this model; possible are: {accepted}"
     )]

@@ -2,6 +2,7 @@
 
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{ClusterSpec, InvariantResult, LimitKind, Metric, RunSummary};
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{RecordCounts, Recovery};
 use isrlab_sim::properties::Property;
 
@@ -34,6 +35,9 @@ pub fn checks(cell: &Cell, expectations: &ExpectationObserver, summary: &RunSumm
             _ => (Status::Held, verdict.got),
         };
         let expectation = &scenario.expectations()[verdict.index];
+        if let (Status::Held, Some((property, at))) = (status, expectation.violation_at()) {
+            add_expected_violation(&mut checks, property, at);
+        }
         let place = scenario.location_of(expectation);
         checks.push(Check {
             place,
@@ -64,6 +68,22 @@ pub fn checks(cell: &Cell, expectations: &ExpectationObserver, summary: &RunSumm
         harms(cell, summary).map(|name| Check::new(CheckKind::Harm, name, Status::Allowed, "")),
     );
     checks
+}
+
+/// Reports a property that was violated at one moment, unless the history shows a violation too.
+fn add_expected_violation(checks: &mut Vec<Check>, property: &str, at: SimTime) {
+    let is_same = |it: &Check| {
+        matches!(it.kind, CheckKind::Guarantee | CheckKind::AllowedLoss) && it.name == property
+    };
+    checks.retain(|it| !is_same(it) || it.status >= Status::Allowed);
+    if !checks.iter().any(is_same) {
+        checks.push(Check::new(
+            CheckKind::Guarantee,
+            property,
+            Status::Allowed,
+            format!("at {at}"),
+        ));
+    }
 }
 
 /// Returns a check for each violated property and cause, and then one for each other property that applies.

@@ -56,7 +56,7 @@ pub struct Common {
     /// Stop everything after this time, such as 90s or 5m
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
-    /// Exit with 3 if no search takes some action or tests some property
+    /// Exit with 1 on a loss that the settings allow, and with 3 if no search takes some action or tests some property
     #[arg(long, help_heading = "Exit code")]
     pub strict: bool,
     /// Fail if this property is violated, even if it is a probe or the violation is documented; repeatable
@@ -149,6 +149,7 @@ impl CheckArgs {
             properties: self.options.properties.clone(),
             required: self.options.require.clone(),
             allowed: self.options.allow.clone(),
+            strict: self.options.strict,
         })
     }
 }

@@ -42,9 +42,9 @@ impl ProgressPrinter {
         self.last_line_at = if is_final { Duration::ZERO } else { elapsed };
         let seconds = elapsed.as_secs_f64();
         let line = format!(
-            "{finished} of {searches} searches: {}{states} states, {seconds:.2} s, {:.2} M states/s",
-            if is_final { "done, " } else { "" },
-            states as f64 / seconds.max(1e-3) / 1e6
+            "{finished} of {searches} searches: {}{states} states, {seconds:.2} s, {:.0} states/s",
+            if is_final { "ended, " } else { "" },
+            states as f64 / seconds.max(1e-3)
         );
         let _ = if self.terminal {
             // Return to the start of the line, write, and erase the rest of it.
@@ -84,8 +84,8 @@ mod tests {
     fn only_the_final_line_may_follow_within_a_second() {
         assert_eq!(
             printed(false, &[0, 1, 2]),
-            "0 of 2 searches: 1000000 states, 2.00 s, 0.50 M states/s\n\
-             2 of 2 searches: done, 1000000 states, 2.00 s, 0.50 M states/s\n"
+            "0 of 2 searches: 1000000 states, 2.00 s, 500000 states/s\n\
+             2 of 2 searches: ended, 1000000 states, 2.00 s, 500000 states/s\n"
         );
     }
 
@@ -93,7 +93,7 @@ mod tests {
     fn a_terminal_line_overwrites_the_previous_one() {
         assert_eq!(
             printed(true, &[2]),
-            "\r2 of 2 searches: done, 1000000 states, 2.00 s, 0.50 M states/s\x1b[K\n"
+            "\r2 of 2 searches: ended, 1000000 states, 2.00 s, 500000 states/s\x1b[K\n"
         );
     }
 }

@@ -104,7 +104,7 @@ fn a_counterexample_shows_actions_and_changes_or_whole_states() {
     assert_eq!(code, ExitCode::Violated as u8);
     assert_data_eq!(out, file!["../golden/check-counterexample.txt"].raw());
     assert!(
-        progress.contains("2 of 2 searches: done, 20576 states"),
+        progress.contains("2 of 2 searches: ended, 20576 states"),
         "{progress}"
     );
     let full = run(&format!("{SMALL} kip-101 --show full")).1;
@@ -357,8 +357,8 @@ fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
 fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
     let line = "mirror-lag --records 2 --condition no-fault --rule jira --rule last-polled";
     let (_, _, progress) = run(line);
-    assert!(progress.contains("2 of 2 searches: done, "), "{progress}");
-    assert_eq!(progress.matches("done").count(), 1, "{progress}");
+    assert!(progress.contains("2 of 2 searches: ended, "), "{progress}");
+    assert_eq!(progress.matches("ended").count(), 1, "{progress}");
     assert_eq!(run(&format!("{line} --quiet")).2, "");
 }
 

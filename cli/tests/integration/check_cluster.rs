@@ -1,6 +1,6 @@
 //! The files and errors of `isrlab check cluster`.
 
-use crate::common::Lab;
+use crate::common::{Lab, unwrapped};
 
 #[test]
 fn a_saved_scenario_shows_the_violation_and_not_with_the_fix() {
@@ -31,6 +31,7 @@ fn a_counterexample_that_no_timed_run_shows_is_not_saved() {
 #[test]
 fn bad_options_are_refused() {
     for (options, error) in [
+        ("--late fetch", "--late has no effect without delays"),
         ("--brokers 5", "accepted are 2 to 4"),
         ("--replicas 3", "accepted are 1 to 2"),
         ("--crashes 300", "--crashes 300 is out of range"),
@@ -47,5 +48,105 @@ fn bad_options_are_refused() {
             .run_line(&format!("isrlab check cluster {options}"))
             .code(2)
             .err_has(error);
+    }
+}
+
+#[track_caller]
+fn says(lab: &Lab, line: &str, code: i32, parts: &[&str]) {
+    let text = unwrapped(&lab.run_line(&format!("isrlab {line}")).code(code).shown());
+    for part in parts {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+}
+
+#[test]
+fn an_allowed_loss_is_reported_and_fails_only_with_strict() {
+    let lab = Lab::new();
+    let line = "check cluster --profile kafka-3.9 --shutdowns 1 --disk-losses 1";
+    let allowed = "! Violated, but allowed: nothing-is-lost";
+    for (options, code, part) in [
+        ("1 --save run.toml", 0, allowed),
+        ("1 --show story", 0, "Record 1 was acknowledged, but"),
+        ("1 --strict", 1, "✗ kafka-3.9 violates nothing-is-lost"),
+        ("1 --strict --allow nothing-is-lost", 0, allowed),
+        ("2 --property nothing-is-lost", 2, "no such property"),
+    ] {
+        says(&lab, &format!("{line} --min-isr {options}"), code, &[part]);
+    }
+}
+
+#[test]
+fn a_failed_recovery_is_told_to_its_end() {
+    let (lab, line) = (Lab::new(), "check cluster --property recovers");
+    says(
+        &lab,
+        &format!("{line} --records 0"),
+        1,
+        &[
+            "Then broker 1 starts",
+            "In the end, the partition has no leader",
+        ],
+    );
+    says(
+        &lab,
+        &format!("{line} --profile kafka-0.10.2 --disk-losses 1 --shutdowns 1"),
+        1,
+        &["is halted."],
+    );
+}
+
+#[test]
+fn a_replay_names_the_violation_that_it_expects_at_one_moment() {
+    let lab = Lab::new();
+    says(
+        &lab,
+        "check cluster --faults 1 --show story --save run.toml",
+        1,
+        &["once a reassignment adds that broker again"],
+    );
+    says(
+        &lab,
+        "replay run.toml",
+        0,
+        &["seed 1 ! ", "candidates-complete is violated as expected"],
+    );
+}
+
+#[test]
+fn a_requested_story_explains_an_unclean_election_and_is_open_on_the_page() {
+    let lab = Lab::new();
+    says(
+        &lab,
+        "check cluster --disk-losses 2 --property committed-is-kept --out o",
+        1,
+        &[
+            "broker 2 is refused registration",
+            "elects broker 1 uncleanly, as the last known leader",
+            "At its end, the logs are [] on broker 1, [] on broker 2.",
+        ],
+    );
+    let page = lab.read("o/report.html");
+    assert!(page.contains(r#"id="trace-0" open>"#) && page.contains(r#"id="trace-1">"#));
+}
+
+#[test]
+fn the_headline_names_switches_and_given_steps() {
+    for (options, part) in [
+        (
+            "--faults 1",
+            "under kafka-4.4 without removed-replica-elected,",
+        ),
+        ("--steps fence-1", "elected (only the given steps),"),
+        (
+            "--rule removed-replica-elected",
+            "(kafka-4.4 without removed-replica-elected),",
+        ),
+    ] {
+        says(
+            &Lab::new(),
+            &format!("check cluster --fixed removed-replica-elected {options}"),
+            0,
+            &[part],
+        );
     }
 }

@@ -79,10 +79,25 @@ fn a_budget_ends_normally_and_names_its_seeds() {
 fn an_allowed_loss_fails_only_with_strict() {
     let lab = lab_with("[fuzz]\nkinds = \"partition\"\n");
     let search = "isrlab fuzz c.toml --seeds 20 --no-shrink --set producer.p.acks=1";
-    lab.run_line(search).code(0).out_has("! committed-is-kept");
+    lab.run_line(search)
+        .code(0)
+        .out_has("! committed-is-kept")
+        .out_has("--strict fails");
     lab.run_line(&format!("{search} --strict"))
         .code(1)
         .out_has("--allow acks=1");
+    lab.run_line(&format!("{search} --strict --allow acks=1 --force"))
+        .code(0)
+        .out_has("! is allowed by name.");
+}
+
+#[test]
+fn the_header_names_a_few_profiles() {
+    lab_with("")
+        .run_line(
+            "isrlab fuzz c.toml --seeds 1 --no-shrink --profile kafka-3.9 --profile kafka-4.4",
+        )
+        .out_has("runs under kafka-3.9 and kafka-4.4");
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
         let (code, told) = isrlab(check);
         assert!([0, 1].contains(&code), "{check:?}: {code}, {told}");
         assert!(
-            told.contains(": done, ") && told.contains(" states"),
+            told.contains(": ended, ") && told.contains(" states"),
             "{check:?}: {told}"
         );
         assert!(

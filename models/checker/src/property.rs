@@ -14,6 +14,8 @@ use crate::MAX_PROPERTIES;
 pub enum PropertyKind {
     /// It should hold, and a violation fails the check.
     Guarantee,
+    /// A violation is a loss that the settings allow. With `--strict` it is a guarantee.
+    AllowedLoss,
     /// It tests a hypothesis, such as a tighter bound. A violation is only reported.
     Probe,
 }

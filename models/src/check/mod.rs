@@ -11,7 +11,7 @@ pub(crate) mod summary;
 use std::sync::Arc;
 
 pub use expected::{Comparison, Expectation, compare, table};
-use isrlab_checker::{Checker, Describe, Limits};
+use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use itertools::Itertools;
 pub use results::{Cell, Results, RuleResult, Sentence};
 pub use search::Progress;
@@ -59,6 +59,8 @@ pub struct Request {
     pub required: Vec<String>,
     /// The guarantees that may be violated. `all` stands for each one that is not required.
     pub allowed: Vec<String>,
+    /// Whether a loss that the settings allow violates a guarantee.
+    pub strict: bool,
 }
 
 impl Request {
@@ -98,6 +100,15 @@ impl Request {
 
     pub(crate) fn requires(&self, property: &str) -> bool {
         self.required.iter().any(|name| name == property)
+    }
+
+    /// Returns the kind that a property has under this request.
+    fn kind_of(&self, property: &str, kind: PropertyKind) -> PropertyKind {
+        if self.requires(property) || self.strict && kind == PropertyKind::AllowedLoss {
+            PropertyKind::Guarantee
+        } else {
+            kind
+        }
     }
 
     fn allows(&self, property: &str) -> bool {
@@ -171,6 +182,8 @@ pub(crate) struct StateSpace {
     pub(crate) checker: Arc<Checker>,
     /// The name of the version of the rules, such as `kip-320`.
     pub(crate) rule: String,
+    /// The rule in a summary, with the user's changes to it.
+    pub(crate) subject: String,
     /// The value of the parameter `condition` that selects it.
     pub(crate) condition: Option<&'static str>,
     /// The condition as a phrase, such as "after a task restart". May be empty.
@@ -185,6 +198,7 @@ impl StateSpace {
         Self {
             checker,
             rule: rule.to_owned(),
+            subject: rule.to_owned(),
             condition: None,
             when: String::new(),
             replay,

@@ -35,6 +35,9 @@ pub struct Results {
     pub sentences: Vec<Sentence>,
     /// For some rules, where they come from in a word or two, such as "since 2.1".
     pub origins: BTreeMap<&'static str, &'static str>,
+    /// For some rules, their longer names in the summary.
+    #[serde(skip)]
+    pub subjects: BTreeMap<String, String>,
     /// The bounds of the search, in sentences.
     pub searched: Vec<String>,
     /// The individual results, in display order.
@@ -131,7 +134,7 @@ pub struct Sentence {
     pub sentence: String,
     pub property: &'static str,
     pub kind: PropertyKind,
-    /// Whether it is a guarantee that [`Request::allowed`] excuses.
+    /// Whether it is an allowed loss, or a guarantee that [`Request::allowed`] excuses.
     pub allowed: bool,
     pub results: Vec<RuleResult>,
 }
@@ -201,6 +204,8 @@ impl Results {
                     )
                 });
             }
+            self.subjects
+                .insert(space.rule.clone(), space.subject.clone());
             self.reports.push(report);
         }
         self.searched = self
@@ -214,17 +219,13 @@ impl Results {
     /// Fills in the fields that depend on all searches.
     pub(super) fn finish(&mut self, request: &Request) {
         for cell in &mut self.matrix {
-            if request.requires(cell.property) {
-                cell.kind = PropertyKind::Guarantee;
-            }
+            cell.kind = request.kind_of(cell.property, cell.kind);
             cell.fails = cell.is_failure(self.survey, request);
         }
         for sentence in &mut self.sentences {
-            if request.requires(sentence.property) {
-                sentence.kind = PropertyKind::Guarantee;
-            }
-            sentence.allowed =
-                sentence.kind == PropertyKind::Guarantee && request.allows(sentence.property);
+            sentence.kind = request.kind_of(sentence.property, sentence.kind);
+            sentence.allowed = sentence.kind == PropertyKind::AllowedLoss
+                || sentence.kind == PropertyKind::Guarantee && request.allows(sentence.property);
         }
         self.selected = self.select(&request.properties);
         self.lacks_required =
@@ -277,6 +278,7 @@ impl Results {
     fn check_of(&self, cell: &Cell, story: impl Fn(&Trace) -> String) -> Check {
         let kind = match cell.kind {
             PropertyKind::Probe if !cell.fails => CheckKind::Probe,
+            PropertyKind::AllowedLoss if !cell.fails => CheckKind::AllowedLoss,
             _ => CheckKind::Guarantee,
         };
         let (status, mut evidence) = match cell.verdict {
@@ -343,7 +345,7 @@ impl Results {
             (
                 !cell.fails,
                 cell.verdict != Verdict::Violated,
-                cell.kind == PropertyKind::Probe,
+                cell.kind != PropertyKind::Guarantee,
             )
         }))
     }

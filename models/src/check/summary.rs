@@ -98,6 +98,14 @@ pub(crate) fn rules_with(results: &Results, verdict: Verdict) -> Vec<&str> {
         .collect()
 }
 
+/// Lists rules with the user's changes to them.
+fn subjects(results: &Results, rules: &[&str], conjunction: &str) -> String {
+    let names = rules
+        .iter()
+        .map(|&rule| results.subjects.get(rule).map_or(rule, String::as_str));
+    listed(&names.collect_vec(), conjunction)
+}
+
 /// Says which rules keep all [`enforced`] guarantees, and which violations are allowed.
 pub(crate) fn passing(results: &Results) -> Option<String> {
     let others = [Verdict::Violated, Verdict::Inconclusive]
@@ -115,7 +123,7 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
     } else {
         ""
     };
-    match (&*listed(&rules, "or"), &*allowed) {
+    match (&*subjects(results, &rules, "or"), &*allowed) {
         ("", "") => None,
         ("", _) => Some(format!("Violated, but allowed: {allowed}.")),
         (rules, "") => Some(format!(
@@ -158,9 +166,13 @@ pub(crate) fn guarantees(results: &mut Results) {
             let violated =
                 enforced(results).filter(|it| !it.rules_with(Verdict::Violated).is_empty());
             let names = violated.map(|it| it.property).collect_vec();
+            let rule = subjects(results, &[rule], "and");
             Some(format!("{rule} violates {}.", listed(&names, "and")))
         }
-        rules => Some(format!("{} violate a guarantee.", listed(rules, "and"))),
+        rules => Some(format!(
+            "{} violate a guarantee.",
+            subjects(results, rules, "and")
+        )),
     };
     results
         .summary

@@ -169,6 +169,7 @@ impl Bounds {
         let switched = profile.with_defects(&defects, &fixed);
         let is_redundant =
             |&it: &Defect| profile.defects.contains(it) == switched.defects.contains(it);
+        let budget = Budget::new(values)?;
         Ok(Bounds {
             redundant: defects
                 .iter()
@@ -183,9 +184,25 @@ impl Bounds {
             replicas,
             records,
             min_isr,
-            late: values.chosen("late", &MESSAGE_KINDS, |it| it),
-            budget: Budget::new(values)?,
+            late: match budget.delays {
+                Some(0) => MESSAGE_KINDS.to_vec(),
+                _ => values.chosen("late", &MESSAGE_KINDS, |it| it),
+            },
+            budget,
         })
+    }
+
+    /// Whether faults can destroy as many copies of a record as Kafka promises.
+    pub fn can_destroy_promised_copies(&self) -> bool {
+        let budget = &self.budget;
+        let can_lower = budget.faults > 1
+            && (budget.allows(Fault::MinIsrChange) || budget.allows(Fault::Reassignment));
+        let copies = if can_lower {
+            1
+        } else {
+            self.min_isr.min(self.replicas)
+        };
+        self.records > 0 && budget.by_kind[Fault::DiskLoss as usize] >= copies
     }
 
     /// Returns the profile and its switches, such as `kafka-4.4 without cleared-elr`.

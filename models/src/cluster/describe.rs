@@ -13,9 +13,13 @@ use super::effects::Effect;
 use super::model::{Action, Cluster};
 use super::nodes::REPLICA;
 use super::properties::Guarantee;
-use super::step::{Step, follower_of};
+use super::step::{Step, follower_of, number};
 use super::story::{self, broker};
 use super::world::{Moment, State};
+use crate::text::capitalize;
+
+/// A livelock has no last step, so a story tells only this many steps of a failed recovery.
+const RECOVERY_STEPS_MAX: usize = 12;
 
 impl Indexed for Cluster {
     fn condition(&self, index: usize, state: &State) -> bool {
@@ -142,35 +146,10 @@ impl Describe for Cluster {
         else {
             return Vec::new();
         };
-        // A later message of the same step can end the violation.
-        let moments = self.moments(&before.state, action);
-        let first = moments.iter().find_map(|moment| match moment {
-            Moment::Handled { state, effects, .. } if state.violated >> property & 1 == 1 => {
-                Some((&**state, &effects[..]))
-            }
-            _ => None,
-        });
-        let (state, effects) = first.unwrap_or((state, &[]));
-        let reported = effects.iter().filter_map(|effect| match effect {
-            Effect::Violated(property) => {
-                Some(format!("A node's check of {} fails.", property.name()))
-            }
-            _ => None,
-        });
-        let mut sentences = Vec::from_iter(missing_record(self.guarantees[property], state));
-        sentences.extend(reported.dedup());
-        let partition = state.nodes.partition();
-        let verb = if first.is_some() { "has" } else { "stays with" };
-        sentences.push(format!(
-            "The partition {verb} {}, replicas {}.",
-            story::leadership(partition),
-            story::assignment(partition)
-        ));
-        let mut logs = state
-            .nodes
-            .iter()
-            .map(|(id, _)| format!("{:?} on {}", story::log(state, id), broker(id)));
-        sentences.push(format!("The logs are {}.", logs.join(", ")));
+        let mut sentences = match self.guarantees[property] {
+            Guarantee::Common(Property::Recovers) => self.recovery_sentences(state),
+            _ => self.violation_sentences(property, &before.state, action),
+        };
         let steps = path.iter().filter_map(|it| it.action.as_ref()).join(",");
         sentences.push(format!(
             "{COMMAND_MARK}{} --steps {steps}",
@@ -180,16 +159,96 @@ impl Describe for Cluster {
     }
 }
 
-fn broker_variables(state: &State, id: BrokerId) -> [Variable; 4] {
-    let node = &state.nodes.brokers[id.index()];
-    let (replica, leader) = (node.replica(REPLICA), node.replica(REPLICA).state());
-    let process = match node {
+impl Cluster {
+    /// Describes the first moment of an action that violates a property. A later message can end the violation.
+    fn violation_sentences(&self, property: usize, from: &State, action: &Action) -> Vec<String> {
+        let moments = self.moments(from, action);
+        let first = moments.iter().find_map(|moment| match moment {
+            Moment::Handled { state, effects, .. } if state.violated >> property & 1 == 1 => {
+                Some((&**state, &effects[..]))
+            }
+            _ => None,
+        });
+        let (state, effects) = first.unwrap_or((&action.next, &[]));
+        let reported = effects.iter().filter_map(|effect| match effect {
+            Effect::Violated(property) => {
+                Some(format!("A node's check of {} fails.", property.name()))
+            }
+            _ => None,
+        });
+        let mut sentences = Vec::from_iter(missing_record(self.guarantees[property], state));
+        sentences.extend(reported.dedup());
+        let [then, last] = [state, &action.next].map(partition_and_logs);
+        let mut later = last.iter().filter(|it| !then.contains(it));
+        let later = later.join(", and ");
+        sentences.extend(then.map(|it| capitalize(&it) + "."));
+        if !later.is_empty() {
+            sentences.push(format!(
+                "That is a moment within the last step. At its end, {later}."
+            ));
+        }
+        sentences
+    }
+
+    /// Tells what restarts and timers lead to, from a state that violates `recovers`.
+    fn recovery_sentences(&self, state: &State) -> Vec<String> {
+        let mut sentences = Vec::new();
+        let last = self.failed_recovery(state, &mut |from, action| {
+            if matches!(action.step, Step::Start(_) | Step::Expire(_))
+                || self.variables(from) != self.variables(&action.next)
+            {
+                sentences.push(format!("Then {}.", self.action_label(from, action)));
+            }
+        });
+        if sentences.len() > RECOVERY_STEPS_MAX {
+            let more = sentences.split_off(RECOVERY_STEPS_MAX - 1).len();
+            sentences.push(format!("{more} more steps follow."));
+        }
+        let last = last.as_ref().unwrap_or(state);
+        let [partition, logs] = partition_and_logs(last);
+        sentences.push(format!(
+            "No further restart or timer helps. In the end, {partition}."
+        ));
+        let absent = last.nodes.iter().filter(|(id, _)| !last.nodes.is_up(*id));
+        sentences.extend(
+            absent.map(|(id, _)| format!("Broker {} is {}.", number(id), process(last, id))),
+        );
+        sentences.push(capitalize(&logs) + ".");
+        sentences
+    }
+}
+
+/// Returns a clause for each.
+fn partition_and_logs(state: &State) -> [String; 2] {
+    let partition = state.nodes.partition();
+    let mut logs = state
+        .nodes
+        .iter()
+        .map(|(id, _)| format!("{:?} on {}", story::log(state, id), broker(id)));
+    [
+        format!(
+            "the partition has {}, replicas {}",
+            story::leadership(partition),
+            story::assignment(partition)
+        ),
+        format!("the logs are {}", logs.join(", ")),
+    ]
+}
+
+fn process(state: &State, id: BrokerId) -> &'static str {
+    match &state.nodes.brokers[id.index()] {
         _ if state.nodes.is_up(id) => "up",
+        _ if state.halted.contains(id.index()) => "halted",
         it if !it.is_running() => "down",
         it if it.is_stopping() => "stopping",
         it if it.is_serving() => "fenced",
         _ => "starting",
-    };
+    }
+}
+
+fn broker_variables(state: &State, id: BrokerId) -> [Variable; 4] {
+    let replica = state.nodes.brokers[id.index()].replica(REPLICA);
+    let leader = replica.state();
     let role = match replica.leader_epoch() {
         epoch if leader.is_leading() => format!(
             "leads epoch {epoch}, maximal ISR {}",
@@ -199,7 +258,7 @@ fn broker_variables(state: &State, id: BrokerId) -> [Variable; 4] {
         _ => "none".to_owned(),
     };
     [
-        ("process", process.into()),
+        ("process", process(state, id).into()),
         ("role", role.into()),
         ("log", Value::seq(story::log(state, id))),
         ("high watermark", leader.high_watermark().into()),
@@ -211,17 +270,24 @@ fn broker_variables(state: &State, id: BrokerId) -> [Variable; 4] {
 fn missing_record(guarantee: Guarantee, state: &State) -> Option<String> {
     let (view, records) = (state.nodes.view(), (1..).zip(&state.ledger.records));
     records
-        .filter(|(_, it)| it.is_committed && it.is_guaranteed())
+        .filter(|(_, it)| {
+            it.is_committed && it.is_guaranteed() != (guarantee == Guarantee::NothingIsLost)
+        })
         .find_map(|(number, record)| {
             let problem = match guarantee {
-                Guarantee::CandidatesComplete => format!(
-                    "broker {} can be elected without it",
-                    view.incomplete_candidate(record.id)? + 1
-                ),
+                Guarantee::CandidatesComplete => {
+                    let id = BrokerId(view.incomplete_candidate(record.id)? as u16);
+                    let condition = match state.nodes.partition().replicas.contains(&id) {
+                        true => "",
+                        false => " once a reassignment adds that broker again",
+                    };
+                    format!("{} can be elected without it{condition}", broker(id))
+                }
                 Guarantee::Common(Property::AcknowledgedIsKept) if !record.is_acknowledged => {
                     return None;
                 }
                 Guarantee::Common(Property::AcknowledgedIsKept | Property::ReadIsKept)
+                | Guarantee::NothingIsLost
                     if view.is_lost(record.id) =>
                 {
                     let is_stored = (0..view.replicas.len()).any(|slot| view.has(slot, record.id));

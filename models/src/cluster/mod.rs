@@ -34,9 +34,12 @@ use bounds::Bounds;
 use model::Cluster;
 use survey::{Rule, rules};
 
-const LEFT_OUT: &str = "Left out: controller failover, unclean elections, late heartbeats, request timeouts, \
+const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.enable, late heartbeats, request timeouts, \
     periodic checkpoints, partial log loss, client retries, several partitions, fetches of several records, \
     fetches that outlive their process.";
+
+const ALLOWED_LOSS: &str =
+    "A committed record is lost after min.insync.replicas disks lose it. The settings allow that.";
 
 pub static CHECK: Check = Check {
     name: "cluster",
@@ -128,8 +131,8 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
             |it| !it.is_large,
         );
         let space = |rule: Rule| {
-            let values = rule.values(values);
-            state_space(rule.name, profiles(&values).last(), &values)
+            let merged = rule.values(values);
+            state_space(rule.name, profiles(&merged).last(), &merged, values)
         };
         return rules.into_iter().map(space).collect();
     }
@@ -137,7 +140,7 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
     profiles.extend(profiles.is_empty().then(latest));
     profiles
         .into_iter()
-        .map(|it| state_space(it.name, Some(it), values))
+        .map(|it| state_space(it.name, Some(it), values, values))
         .collect()
 }
 
@@ -152,16 +155,36 @@ fn profiles(values: &Values) -> impl Iterator<Item = Profile> {
         .filter_map(|name| name.parse().ok())
 }
 
+/// `values` has the options of the rule, and then the user's. `given` has only the user's.
 fn state_space(
     rule: &str,
     profile: Option<Profile>,
     values: &Values,
+    given: &Values,
 ) -> Result<StateSpace, ParameterError> {
     let mut model = Cluster::new(Bounds::new(profile.unwrap_or_else(latest), values)?);
+    let bounds = &model.bounds;
+    if given.is_given("late") && bounds.budget.delays == Some(0) {
+        return Err(ParameterError::LateWithoutDelays);
+    }
+    let mut subject = if rule == bounds.profile.name {
+        bounds.version()
+    } else if ["profile", "defect", "fixed"]
+        .iter()
+        .any(|it| given.is_given(it))
+    {
+        format!("{rule} ({})", bounds.version())
+    } else {
+        rule.to_owned()
+    };
     if values.is_given("steps") {
+        subject += " (only the given steps)";
         model = model.following(values.names("steps").iter().flat_map(|it| it.split(',')))?;
     }
-    Ok(StateSpace::new(rule, model))
+    Ok(StateSpace {
+        subject,
+        ..StateSpace::new(rule, model)
+    })
 }
 
 fn summarize(results: &mut Results) {
@@ -197,6 +220,13 @@ fn summarize(results: &mut Results) {
             .collect();
     } else {
         summary::guarantees(results);
+    }
+    let mut losses = results
+        .matrix
+        .iter()
+        .filter(|it| it.property == properties::NOTHING_IS_LOST);
+    if losses.any(|it| it.verdict == Verdict::Violated) {
+        results.summary.push(ALLOWED_LOSS.to_owned());
     }
     results.searched.push(LEFT_OUT.to_owned());
 }

@@ -110,7 +110,7 @@ impl Cluster {
         };
         State {
             budget: self.bounds.budget,
-            ..self.after_timers(state)
+            ..self.after_timers(state, &mut |_, _| ())
         }
     }
 
@@ -225,19 +225,31 @@ impl Cluster {
     }
 
     /// Fires each timer once, and delivers each late message. The state must have no budget.
-    fn after_timers(&self, mut state: State) -> State {
+    fn after_timers(&self, mut state: State, visit: &mut dyn FnMut(&State, &Action)) -> State {
         for step in self.steps(&state) {
-            if !matches!(step, Step::Produce(..)) && self.steps(&state).contains(&step) {
-                state = self
-                    .take(&state, step, &mut Choices::default(), None)
-                    .unwrap_or(state);
+            if !matches!(step, Step::Produce(..))
+                && self.steps(&state).contains(&step)
+                && let Some(next) = self.take(&state, step, &mut Choices::default(), None)
+            {
+                let action = Action {
+                    step,
+                    choices: Choices::default(),
+                    next,
+                };
+                visit(&state, &action);
+                state = action.next;
             }
         }
         state
     }
 
-    /// Whether the partition stays unhealthy forever if no fault, record or delay follows.
-    fn is_stuck(&self, state: &State) -> bool {
+    /// Returns the last state if the partition stays unhealthy although no fault, record or delay follows.
+    /// Calls `visit` with each action on the way, and the state before it.
+    pub fn failed_recovery(
+        &self,
+        state: &State,
+        visit: &mut dyn FnMut(&State, &Action),
+    ) -> Option<State> {
         let is_healthy = |state: &State| {
             let it = state.nodes.partition();
             it.leader.is_some()
@@ -246,7 +258,7 @@ impl Cluster {
                 && it.replicas.iter().all(|&id| state.nodes.is_up(id))
         };
         if is_healthy(state) {
-            return false;
+            return None;
         }
         let (mut state, mut seen) = (
             State {
@@ -257,9 +269,9 @@ impl Cluster {
         );
         while !is_healthy(&state) && !seen.contains(&state) && seen.len() < RECOVERY_ROUNDS_MAX {
             seen.push(state.clone());
-            state = self.after_timers(state);
+            state = self.after_timers(state, visit);
         }
-        !is_healthy(&state)
+        (!is_healthy(&state)).then_some(state)
     }
 
     pub fn results(&self, state: &State) -> PropertyResults {
@@ -280,13 +292,15 @@ impl Cluster {
                 }
                 Guarantee::Common(Property::Recovers) => {
                     let is_quiet = had_fault && state.delayed().next().is_none();
-                    return (is_quiet, is_quiet && self.is_stuck(state));
+                    let is_stuck = || self.failed_recovery(state, &mut |_, _| ()).is_some();
+                    return (is_quiet, is_quiet && is_stuck());
                 }
                 Guarantee::Common(Property::ReassignedInSync) => {
                     let is_added = |it: &BrokerId| it.0 >= u16::from(self.bounds.replicas);
                     !nodes.partition().is_reassigning()
                         && nodes.partition().replicas.iter().any(is_added)
                 }
+                Guarantee::NothingIsLost => ledger.records.iter().any(|it| it.is_committed),
                 Guarantee::RecoveryQuorum => {
                     nodes.partition().partition_epoch > 0 && !ledger.is_reconfigured
                 }

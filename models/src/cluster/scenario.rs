@@ -16,9 +16,11 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
+use isrlab_sim::protocol::properties::Property;
 use itertools::Itertools;
 
 use super::model::{Action, Cluster};
+use super::properties::NOTHING_IS_LOST;
 use super::step::{Lane, Step, brokers_of, number};
 use super::world::{Envelope, Moment, State};
 use crate::replay::{Replay, ReplayError, timed_step};
@@ -200,10 +202,12 @@ impl Timeline {
         model: &Cluster,
         trace: &Trace,
     ) -> Result<Option<ScenarioFile>, Box<dyn Error + Send + Sync>> {
-        let (property, base) = (
-            trace.violated.name,
-            Scenario::parse(&self.cluster(model), "counterexample")?,
-        );
+        // A timed run reports an allowed loss under the name of the guarantee.
+        let property = match trace.violated.name {
+            NOTHING_IS_LOST => Property::AcknowledgedIsKept.name(),
+            name => name,
+        };
+        let base = Scenario::parse(&self.cluster(model), "counterexample")?;
         let mut conclusion = trace
             .conclusion
             .iter()
@@ -220,7 +224,10 @@ impl Timeline {
             faults: self.faults.iter().map(|it| it.0.clone()).collect(),
             ..base.file().clone()
         };
-        let (is_sampled, end) = (PropertyHistory::NAMES.contains(&property), self.now - TICK);
+        let (is_sampled, end) = (
+            PropertyHistory::NAMES.contains(&trace.violated.name),
+            self.now - TICK,
+        );
         let expect = |that, name: &str, when| Expect {
             that,
             violates: Some(name.into()),

@@ -2,7 +2,7 @@
 
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerId;
-use isrlab_sim::protocol::controller::kraft::PartitionState;
+use isrlab_sim::protocol::controller::kraft::{LastKnownLeader, LeaderRecovery, PartitionState};
 use isrlab_sim::protocol::node::Body;
 use isrlab_sim::protocol::node::broker::BrokerTimer;
 use itertools::Itertools;
@@ -103,7 +103,9 @@ pub fn label(from: &State, step: Step, moments: &[Moment]) -> String {
                             .then(|| format!("{} {}", broker(id), verbs.join(" and "))),
                     );
                 }
-                clauses.extend(decision(before.nodes.partition(), state.nodes.partition()));
+                let (old, new) = (before.nodes.partition(), state.nodes.partition());
+                clauses.extend(unclean_election(old, new));
+                clauses.extend(decision(old, new));
                 before = state;
             }
         }
@@ -156,6 +158,7 @@ fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
             format!("reads min.insync.replicas {}", update.min_isrs.last()?.2)
         }
         Body::RegisterResponse(Ok(_)) => "registers".to_owned(),
+        Body::RegisterResponse(Err(error)) => format!("is refused registration ({error:?})"),
         Body::AlterPartitionResponse(results) => {
             format!("gets the error {:?}", results.first()?.1.err()?)
         }
@@ -208,6 +211,21 @@ fn effect(effect: &Effect, step: Step) -> Option<String> {
         Effect::Halted(_) => "stays down, because its log is longer than the leader's".to_owned(),
         _ => return None,
     })
+}
+
+/// With an empty ISR and ELR, this election needs no `unclean.leader.election.enable` (KIP-966).
+fn unclean_election(old: &PartitionState, new: &PartitionState) -> Option<String> {
+    let id = new.leader.filter(|_| new.leader != old.leader)?;
+    let was_candidate = old.isr.contains(&id) || old.elr.contains(&id);
+    let starts_recovery =
+        new.recovery == LeaderRecovery::Recovering && new.recovery != old.recovery;
+    (old.last_known_leader == LastKnownLeader::Broker(id) && (starts_recovery || !was_candidate))
+        .then(|| {
+            format!(
+                "the controller elects {} uncleanly, as the last known leader",
+                broker(id)
+            )
+        })
 }
 
 fn decision(old: &PartitionState, new: &PartitionState) -> Option<String> {

@@ -104,11 +104,11 @@ fn a_loss_is_allowed_after_as_many_lost_disks_as_min_insync_replicas() {
     assert!(violated("--min-isr 2 --fencings 1 --disk-losses 1").contains(&"committed-is-kept"));
     assert_eq!(
         violated("--min-isr 1 --fencings 1 --disk-losses 1"),
-        [""; 0]
+        ["nothing-is-lost"]
     );
     assert_eq!(
         violated("--disk-losses 2 --steps produce-1,lose-disk-1,lose-disk-2"),
-        [""; 0]
+        ["nothing-is-lost"]
     );
 }
 

@@ -43,7 +43,7 @@ pub fn document(check: &Results, outcome: Outcome, view: &CheckView) -> Document
         Section::new(
             "counterexamples",
             "Counterexamples",
-            counterexample_diagrams(check),
+            counterexample_diagrams(check, view),
         ),
         Section::new("results", "Single results", [result_table(check, view)]),
         match searches(check, view) {
@@ -254,14 +254,26 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
     view.properties.iter().map(first).collect()
 }
 
-/// Shows the counterexample of each rule to each property under each condition.
-fn counterexample_diagrams(check: &Results) -> Vec<Block> {
+/// Shows the counterexample of each rule to each property under each condition. The requested ones are open.
+fn counterexample_diagrams(check: &Results, view: &CheckView) -> Vec<Block> {
+    let first_of = |name: &String| {
+        check
+            .selected
+            .iter()
+            .find(|&&it| check.matrix[it].property == *name)
+    };
+    let requested = view.properties.iter().filter_map(first_of).collect_vec();
     let block = |index: usize| {
         let result = &check.matrix[index];
         let title = format!("{}: {}", result.property, result.model);
         Some(Block::Rendered(
             String::new(),
-            diagram(check.trace(result)?, index, &title),
+            diagram(
+                check.trace(result)?,
+                index,
+                &title,
+                requested.contains(&&index),
+            ),
         ))
     };
     let results = check.sentences.iter().flat_map(|it| &it.results);

@@ -80,10 +80,10 @@ fn variables(step: &Step, detail: Detail) -> Vec<String> {
     }
 }
 
-/// Renders a collapsed sequence diagram. `index` is that of the result, and gives the anchor.
-pub fn diagram(trace: &Trace, index: usize, title: &str) -> Markup {
+/// Renders a collapsible sequence diagram. `index` is that of the result, and gives the anchor.
+pub fn diagram(trace: &Trace, index: usize, title: &str, is_open: bool) -> Markup {
     let columns = trace.participants.len().max(1);
-    html! { details.trace id={ "trace-" (index) } {
+    html! { details.trace id={ "trace-" (index) } open[is_open] {
         summary { (title) }
         p { @if trace.holds { "Holds: " } @else { "Violated: " } (trace.violated.statement) }
         @for sentence in &trace.conclusion { p { (sentence) } }

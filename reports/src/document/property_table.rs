@@ -29,7 +29,7 @@ pub struct PropertyTable {
     titles: Vec<Vec<String>>,
     /// Whether the first of these columns lists rules.
     lists_rules: bool,
-    /// The guarantees and the probes, each after its heading.
+    /// The properties of each kind, after their heading.
     groups: Vec<(&'static str, Vec<Row>)>,
 }
 
@@ -167,6 +167,10 @@ impl PropertyTable {
         };
         let groups = [
             ("Guarantees", PropertyKind::Guarantee),
+            (
+                "Allowed losses, which fail only with --strict",
+                PropertyKind::AllowedLoss,
+            ),
             (
                 "Probes, which fail only with --require",
                 PropertyKind::Probe,

@@ -111,6 +111,19 @@ impl Expectation {
         }
     }
 
+    /// Returns the property in `violates` and the time in `when`, if it has both.
+    pub fn violation_at(&self) -> Option<(&str, SimTime)> {
+        let Check::State(check) = &self.check else {
+            return None;
+        };
+        check.expected.iter().find_map(|entry| match entry {
+            ("violates", StateValue::Name(name)) if name != "nothing" => {
+                Some((name.as_str(), check.at))
+            }
+            _ => None,
+        })
+    }
+
     /// Whether the run must sample its partitions for this expectation.
     pub fn needs_samples(&self) -> bool {
         self.in_scope

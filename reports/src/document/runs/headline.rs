@@ -16,7 +16,7 @@ use crate::wording;
 /// The number of clauses about checks and harms.
 const CLAUSES_MAX: usize = 2;
 /// More profiles than this are counted, not named.
-const NAMED_MAX: usize = 3;
+pub const NAMED_MAX: usize = 3;
 
 /// Results that are no harm: the metric, another that must be above 0, and the clause.
 #[rustfmt::skip]

@@ -128,6 +128,9 @@ fn scope(grid: &Grid<'_>) -> String {
     let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
     let profiles = match &plan.profiles[..] {
         [only] => only.name.to_owned(),
+        few if plan.kind == FolderKind::Fuzz && few.len() <= headline::NAMED_MAX => {
+            human::listed(few.iter().map(|it| it.name))
+        }
         all => counted(all.len(), "profile"),
     };
     let keys = grid

@@ -11,6 +11,9 @@ use crate::document::{self, Block, Cell, Section, TableBuilder, play_command};
 use crate::group::grouped;
 use crate::human::{count, counted};
 
+const LOSS_NOTE: &str = "! is allowed by name, or is a loss that the settings allow. \
+    --strict fails on such a loss, unless it is allowed by name.";
+
 /// Returns each finding with its checks under all profiles, the most serious first.
 fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
     grouped(
@@ -82,11 +85,14 @@ pub fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
         });
     }
     let mut notes = Vec::new();
-    if findings
+    let tolerated = findings
         .iter()
-        .any(|(_, totals)| totals[0].outcome < Outcome::Failed)
-    {
-        notes.push("! is allowed by name, or is a loss that the settings allow. --strict fails on such a loss.".to_owned());
+        .map(|(_, totals)| totals[0])
+        .filter(|it| it.outcome < Outcome::Failed);
+    match tolerated.map(|it| it.check.status).max() {
+        Some(Status::Violated) => notes.push(LOSS_NOTE.to_owned()),
+        Some(_) => notes.push("! is allowed by name.".to_owned()),
+        None => {}
     }
     for example in examples() {
         let file = &example.files[0];
