@@ -1,6 +1,7 @@
 //! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
+use isrlab_sim::cluster::spec::{FaultKind, Operation};
 use isrlab_sim::cluster::{ClusterSpec, InvariantResult, LimitKind, Metric, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{RecordCounts, Recovery};
@@ -154,6 +155,13 @@ fn applies(property: Property, spec: &ClusterSpec) -> bool {
     match property {
         LagNeverUnderstated | LagNeverNegative | LagMonotone => has_mirror || has_group,
         LagReachesZero => has_mirror,
+        ReassignedInSync => spec.faults.iter().any(|it| {
+            matches!(
+                it.kind,
+                FaultKind::Reassignment { .. }
+                    | FaultKind::Operation(Operation::Reassignment { .. })
+            )
+        }),
         LagExact | StartOffsetNeverBack | NoRecordSkipped | AcquiredUntilExpiry => has_group,
         CreateTimeWithinLimits | LogAppendTimeMonotonic => {
             spec.topics.iter().any(|it| it.timestamps.is_some())
@@ -194,14 +202,14 @@ fn untested(property: Property, spec: &ClusterSpec, summary: &RunSummary) -> Opt
             "no LogAppendTime was stored"
         }
         _ if summary.exercised.premises.contains(property) => return None,
-        Property::LeavesInTime => "no removal was due",
+        Property::LeavesInTime => "never due",
         Property::ReassignedInSync => "no replica was added",
         Property::RetryIsRecognised
             if findings.has_idempotence && !spec.profile.keeps_five_batches =>
         {
             "not promised by this version"
         }
-        Property::RetryIsRecognised => "no such retry",
+        Property::RetryIsRecognised => "never due",
         Property::LagNeverUnderstated
         | Property::LagNeverNegative
         | Property::LagMonotone

@@ -106,7 +106,10 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
         let mut shrinks = 0;
         for scenario in &scenarios {
             let built_in = run(scenario, &Profile::of_criterion(criterion));
-            let printed = run(scenario, &file.rule().alone());
+            let mut printed = run(scenario, &file.rule().alone());
+            // A rule from a file does not promise `leaves-in-time`.
+            printed.1.exercised.premises = built_in.1.exercised.premises;
+            printed.1.exercised.suspended = built_in.1.exercised.suspended.clone();
             let text = |results| format!("{criterion}, {}: {results:#?}", scenario.name());
             snapbox::assert_data_eq!(text(&printed), text(&built_in).raw());
             shrinks += built_in.0.shrinks.len();

@@ -231,7 +231,7 @@ fn a_model_needs_no_other_trait_for_limits_shortest_paths_and_coverage() {
         .iter()
         .map(|action| (action.kind.as_str(), action.taken))
         .collect();
-    assert_eq!(taken, [("Right", 90), ("Up", 90)]);
+    assert_eq!(taken, [("Right", 90), ("Up", 90), ("Jump", 0)]);
     let verdict = |name| {
         report
             .property(name)
