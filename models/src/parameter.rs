@@ -179,6 +179,12 @@ impl Values {
         error
     }
 
+    /// Whether no argument [selects](Parameter::selects) a rule or a bound.
+    pub(crate) fn is_survey(&self) -> bool {
+        let selects = |it: &Parameter| it.selects && self.is_given(it.name);
+        !self.parameters.iter().any(selects)
+    }
+
     pub(crate) fn is_given(&self, name: &str) -> bool {
         self.arguments(name).next().is_some()
     }

@@ -139,14 +139,10 @@ impl Check {
     ) -> Result<Results, CheckError> {
         let values = &request.values;
         let search = &mut Search::new(request, on_progress);
-        let survey = !self
-            .parameters
-            .iter()
-            .any(|parameter| parameter.selects && values.is_given(parameter.name));
         let mut results = Results {
             check: self.name,
             about: self.about,
-            survey,
+            survey: values.is_survey(),
             ..Results::default()
         };
         match self.models {

@@ -112,15 +112,11 @@ pub static CHECK: Check = Check {
 };
 
 fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
-    let is_survey = !CHECK
-        .parameters
-        .iter()
-        .any(|it| it.selects && values.is_given(it.name));
     if values.is_given("rule") && values.names("profile").len() > 1 {
         let what = "one --rule under several profiles; give one --profile".to_owned();
         return Err(ParameterError::Unrepresentable(what));
     }
-    if is_survey || values.is_given("rule") {
+    if values.is_survey() || values.is_given("rule") {
         let rules = values.chosen_or(
             "rule",
             &rules().collect_vec(),

@@ -79,7 +79,7 @@ pub struct Fault {
     pub partition: Option<usize>,
     /// The new leader; it must have a replica of the partition. Default: none.
     pub leader: Option<i32>,
-    /// The follower that sent the late fetch, or that times out. Default: none.
+    /// The follower that times out. Default: none.
     pub follower: Option<i32>,
     /// The brokers that are to have a replica, the preferred leader first. Default: none.
     #[schemars(length(min = 1, max = REPLICAS_MAX))]

@@ -73,21 +73,6 @@ properties! {
         "every record has exactly one outcome, and the final logs match the events";
 }
 
-impl Property {
-    /// The properties that a single leader can violate.
-    pub const LEADER_PROPERTIES: [Property; 9] = [
-        Property::HighWatermarkMonotonic,
-        Property::HighWatermarkWithinIsr,
-        Property::LogEndMonotonic,
-        Property::IsrContainsLeader,
-        Property::IsrWithinReplicas,
-        Property::AcknowledgedIsCommitted,
-        Property::AcknowledgedIsKept,
-        Property::CreateTimeWithinLimits,
-        Property::LogAppendTimeMonotonic,
-    ];
-}
-
 /// A set of properties that does not allocate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PropertySet(u64);

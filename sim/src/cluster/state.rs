@@ -1,7 +1,7 @@
 //! Abstract protocol states, which measure how much of the protocol a run has covered.
 //!
 //! An abstract state drops all offsets, epochs and times. It keeps only yes-or-no [`Condition`]s
-//! about each replica, in the terms of the replication models.
+//! about each replica.
 
 use serde::Serialize;
 

@@ -43,7 +43,7 @@ impl InvariantState {
 /// Checks a leader's offsets after a step, and updates `previous` for the next one.
 ///
 /// # Errors
-/// The first violated property, in the order of [`Property::LEADER_PROPERTIES`].
+/// The first violated property.
 #[inline(always)]
 pub fn check_step<const R: usize>(
     leader: &PartitionLeader<R>,

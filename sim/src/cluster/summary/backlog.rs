@@ -15,9 +15,6 @@ const GAIN_MIN: i64 = 10;
 /// A backlog of records in flight must also grow by more than this fraction of the throughput to
 /// count as growing. This excludes the small growth that a rising load causes.
 const GROWTH_SHARE_MIN: f64 = 0.02;
-/// A past peak shows that the reader caught up only if it exceeds the current backlog by more than
-/// this factor.
-const PEAK_FACTOR_MIN: i64 = 10;
 
 /// The future of a backlog, if the rates at the end of the run continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -279,13 +276,6 @@ impl Backlog {
             }
             _ => Outlook::Steady,
         }
-    }
-
-    /// Whether the reader keeps up now, but was behind or had a far larger backlog before.
-    pub fn has_caught_up(&self) -> bool {
-        let had_peak = self.records_max > PEAK_FACTOR_MIN * self.records.max(1)
-            && self.exceeds(self.records_max, IN_FLIGHT_MIN);
-        matches!(self.outlook(), Outlook::KeepsUp(since) if since.is_some() || had_peak)
     }
 
     /// Whether `records` are more than the reader processes in `time`.
