@@ -68,7 +68,7 @@ proptest! {
         for (step, race, dice) in walk {
             let mut both = [actions(&normal, &states[0]), actions(&plain, &states[1])];
             let [left, right] = both.each_ref().map(|it| it.iter().flatten().map(|it| &it.0).dedup().collect_vec());
-            prop_assert_eq!(left.iter().zip_longest(&right).find(|it| it.clone().both().is_none_or(|(a, b)| a != b)), None);
+            prop_assert_eq!(left.iter().zip_longest(&right).find(|it| it.both().is_none_or(|(a, b)| a != b)), None);
             // Most steps are faults, so a uniform choice would use them up at the start.
             both[0].retain(|it| dice < 40 || it[0].1.step.fault().is_none());
             if both[0].is_empty() { continue; }
