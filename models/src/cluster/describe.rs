@@ -209,6 +209,9 @@ impl Cluster {
         sentences.push(format!(
             "No further restart or timer helps. In the end, {partition}."
         ));
+        if last.delayed().next().is_some() {
+            sentences.push("Two nodes exchange messages forever, without progress.".to_owned());
+        }
         let absent = last.nodes.iter().filter(|(id, _)| !last.nodes.is_up(*id));
         sentences.extend(
             absent.map(|(id, _)| format!("Broker {} is {}.", number(id), process(last, id))),

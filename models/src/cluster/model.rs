@@ -106,6 +106,7 @@ impl Cluster {
             budget: Budget::NOTHING,
             halted: ReplicaSet::EMPTY,
             violated: 0,
+            is_endless: false,
             position: 0,
         };
         State {
@@ -252,7 +253,9 @@ impl Cluster {
     ) -> Option<State> {
         let is_healthy = |state: &State| {
             let it = state.nodes.partition();
-            it.leader.is_some()
+            // Without a budget, a message is only late in an endless exchange.
+            state.delayed().next().is_none()
+                && it.leader.is_some()
                 && it.isr.len() >= it.replicas.len()
                 && !it.is_reassigning()
                 && it.replicas.iter().all(|&id| state.nodes.is_up(id))
@@ -291,7 +294,9 @@ impl Cluster {
                     ledger.logs_must_agree() && logs.filter(|it| it.high_watermark > 0).count() > 1
                 }
                 Guarantee::Common(Property::Recovers) => {
-                    let is_quiet = had_fault && state.delayed().next().is_none();
+                    // In other states the search delivers the late messages, and checks the result.
+                    let may_stay_late = state.is_endless || state.budget.delays.is_none();
+                    let is_quiet = had_fault && (may_stay_late || state.delayed().next().is_none());
                     let is_stuck = || self.failed_recovery(state, &mut |_, _| ()).is_some();
                     return (is_quiet, is_quiet && is_stuck());
                 }

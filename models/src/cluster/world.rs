@@ -35,6 +35,8 @@ pub struct State {
     pub halted: ReplicaSet,
     /// A bit for each guarantee that was violated at some moment of the last step.
     pub violated: u32,
+    /// The last step reached [`DELIVERIES_PER_STEP`].
+    pub is_endless: bool,
     /// The number of given steps that were taken; 0 in a search.
     pub position: u32,
 }
@@ -108,6 +110,7 @@ impl Run<'_> {
                 let input = self.urgent.remove(0);
                 self.handle(input)?;
             }
+            self.state.is_endless = count > DELIVERIES_PER_STEP;
             match self.state.due() {
                 Some(index) if count >= DELIVERIES_PER_STEP || self.chooses_delay(index) => {
                     self.delay(index)
