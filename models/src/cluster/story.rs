@@ -98,6 +98,13 @@ pub fn label(from: &State, step: Step, moments: &[Moment]) -> String {
                     let mut verbs = Vec::from_iter(reaction(input, *race));
                     verbs.extend(broker_changes(before, state, id));
                     verbs.extend(effects.iter().filter_map(|it| effect(it, step)));
+                    // Kafka applies the settings after the partitions.
+                    if let Input::Message(_, message) = input
+                        && let Body::MetadataUpdate(update) = &message.body
+                        && let Some((.., value)) = update.min_isrs.last()
+                    {
+                        verbs.push(format!("reads min.insync.replicas {value}"));
+                    }
                     clauses.extend(
                         (!verbs.is_empty())
                             .then(|| format!("{} {}", broker(id), verbs.join(" and "))),
@@ -154,9 +161,6 @@ fn reaction(input: &Input, race: Option<usize>) -> Option<String> {
     };
     Some(match &message.body {
         Body::MetadataUpdate(_) if race == Some(0) => "skips to the latest metadata".to_owned(),
-        Body::MetadataUpdate(update) => {
-            format!("reads min.insync.replicas {}", update.min_isrs.last()?.2)
-        }
         Body::RegisterResponse(Ok(_)) => "registers".to_owned(),
         Body::RegisterResponse(Err(error)) => format!("is refused registration ({error:?})"),
         Body::AlterPartitionResponse(results) => {
