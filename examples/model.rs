@@ -81,7 +81,7 @@ impl Model for Partition {
 }
 
 fn main() -> Result<(), isrlab_checker::Error> {
-    let mut settings = LeaderSettings::of_profile(&Profile::of_criterion(IsrCriterion::EqualLeo));
+    let mut settings = LeaderSettings::built_in(&Profile::of_criterion(IsrCriterion::EqualLeo));
     settings.lag.time_max = 2;
     let report = Checker::new(Partition(settings))?.run(&Limits::default(), &mut |_| ());
 

@@ -16,7 +16,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let (_, summary) =
             simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true)?;
         let value = (metric.value)(&summary).ok_or("the metric has no value")?;
-        println!("{}: {} = {}", profile.name, metric.name, value.as_f64());
+        println!("{}: {} = {}", profile.name(), metric.name, value.as_f64());
         shrinks.push(value.as_f64());
     }
     assert_eq!(shrinks, [2.0, 0.0], "only the old rule removes followers");

@@ -27,7 +27,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // In this scenario a slow follower keeps joining and leaving the ISR.
     let scenario = Scenario::from_library("kafka-19996")?;
     let kafka: Profile = "kafka-4.4".parse()?;
-    let mine = kafka.with_rule("kafka-4.4+mine", &JoinNearLogEnd { records: 100 });
+    let mine = kafka.with_rule("kafka-4.4+mine", JoinNearLogEnd { records: 100 });
     let metric = Metric::find("isr_flaps").ok_or("no such metric")?;
 
     let mut flaps = Vec::new();
@@ -36,7 +36,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let (_, summary) =
             simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true)?;
         let value = (metric.value)(&summary).ok_or("the metric has no value")?;
-        println!("{}: {} = {}", profile.name, metric.name, value.as_f64());
+        println!("{}: {} = {}", profile.name(), metric.name, value.as_f64());
         flaps.push(value.as_f64());
     }
     assert!(

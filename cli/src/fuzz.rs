@@ -46,7 +46,7 @@ pub struct FuzzArgs {
 
 pub fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     let profiles = match args.all_profiles {
-        true => &Vec::from_iter(Profile::all().map(|profile| profile.name.to_owned())),
+        true => &Vec::from_iter(Profile::all().map(|profile| profile.name().to_owned())),
         false => &args.run.profile,
     };
     let scenario = match &args.scenario {

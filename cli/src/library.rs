@@ -67,11 +67,11 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
         .iter()
         .map(|entry| Scenario::from_library(entry.name));
     let scenarios = scenarios.collect::<Result<Vec<Scenario>, _>>()?;
-    let profile_names = |scenario: &Scenario| -> Vec<&str> {
+    let profile_names = |scenario: &Scenario| -> Vec<String> {
         scenario
             .variants()
             .iter()
-            .map(|profile| profile.name)
+            .map(|profile| profile.name().to_owned())
             .collect()
     };
     let text = match args.format {
@@ -126,7 +126,7 @@ fn profiles(format: Format) -> String {
         Format::Json => {
             let describe = |profile: Profile| {
                 json!({
-                    "name": profile.name,
+                    "name": profile.name(),
                     "about": about(&profile),
                     "criterion": profile.criterion.name(),
                     "defects": profile.defects.iter().map(Defect::name).collect::<Vec<_>>(),
@@ -137,11 +137,11 @@ fn profiles(format: Format) -> String {
         }
         Format::Text => {
             let width = Profile::all()
-                .map(|profile| profile.name.len())
+                .map(|profile| profile.name().len())
                 .max()
                 .unwrap_or(0);
             Profile::all()
-                .map(|profile| format!("{:width$}  {}\n", profile.name, about(&profile)))
+                .map(|profile| format!("{:width$}  {}\n", profile.name(), about(&profile)))
                 .collect()
         }
     }

@@ -117,27 +117,27 @@ fn select(
     default: ByDefault,
 ) -> Result<Selection, LoadError> {
     let rules = &scenario.rules()[scenario.rules().len() - added..];
-    let has_rule = |profile: &Profile| rules.iter().any(|own| own.is_in(profile));
+    let has_rule = |profile: &&Profile| rules.iter().any(|own| own.is_in(profile));
     let resolve = |name: &String| {
         let profile = scenario.profile(name);
         profile.map_err(|error| LoadError::in_file("--profile", error.to_string(), None))
     };
     let mut profiles: Vec<Profile> = names.iter().map(resolve).collect::<Result<_, _>>()?;
     if profiles.is_empty() && default != ByDefault::Compared {
-        profiles.extend(scenario.variants().iter().copied().filter(has_rule));
+        profiles.extend(scenario.variants().iter().filter(has_rule).cloned());
     } else if !rules.is_empty() && profiles.iter().all(|profile| profile.custom.is_none()) {
         let on_top = |profile| rules.iter().map(move |own| own.on(profile));
         profiles = profiles.iter().flat_map(on_top).collect();
     }
     let is_unused = |own: &&OwnRule| !names.is_empty() && !profiles.iter().any(|it| own.is_in(it));
     for own in rules.iter().filter(is_unused) {
-        let name = own.alone().name;
+        let name = own.alone().name().to_owned();
         output::note(&format!(
             "note: the rule {name} does not run, because no --profile names it"
         ));
     }
     let mut seen = HashSet::new();
-    profiles.retain(|profile| seen.insert(profile.name));
+    profiles.retain(|profile| seen.insert(profile.name().to_owned()));
     Ok(match default {
         ByDefault::First if profiles.is_empty() => Selection::First,
         _ => Selection::Given(profiles),

@@ -124,7 +124,7 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
                 check.status == Status::Allowed,
                 Finding::of(&check),
             );
-            found.extend(Finding::of(&check).map(|finding| (rank, *profile, finding)));
+            found.extend(Finding::of(&check).map(|finding| (rank, profile.clone(), finding)));
         }
     }
     found.sort_by_key(|((is_allowed, is_expected, finding), ..)| {
@@ -132,7 +132,7 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
     });
     let is_wanted = |finding: &Finding| name.is_none_or(|name| finding.is_named(name));
     if let Some((_, profile, finding)) = found.iter().find(|(.., finding)| is_wanted(finding)) {
-        return Ok((*profile, finding.clone()));
+        return Ok((profile.clone(), finding.clone()));
     }
     let mut names = Vec::from_iter(found.iter().map(|(.., finding)| finding.to_string()));
     names.sort();
@@ -146,7 +146,7 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
             "{} does not fail under {} with seed {}, so there is nothing to shrink; try another \
              --profile or --seed, or search for a failure with `isrlab fuzz`",
             scenario.name(),
-            listed(scenario.selected().iter().map(|profile| profile.name)),
+            listed(scenario.selected().iter().map(|profile| profile.name())),
             scenario.seed()
         ),
     }))

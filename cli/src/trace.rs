@@ -95,7 +95,7 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         Err(diagnostics) => return output::failure(diagnostics),
     };
     crate::scenario::print_unused(&scenario, &[]);
-    let profile = scenario.selected()[0];
+    let profile = scenario.selected()[0].clone();
     let spec = match scenario.cluster_spec(&profile) {
         Ok(spec) => spec,
         Err(diagnostics) => return output::failure(diagnostics),
@@ -104,12 +104,12 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         let others: Vec<&str> = scenario
             .variants()
             .iter()
-            .map(|other| other.name)
-            .filter(|&name| name != profile.name)
+            .map(|other| other.name())
+            .filter(|&name| name != profile.name())
             .collect();
         output::note(&format!(
             "note: this is the run under {}; use --profile for another: {}",
-            profile.name,
+            profile.name(),
             others.join(", ")
         ));
     }
@@ -308,7 +308,7 @@ fn write(
     };
     let (diagram, profile, seed) = (
         Diagram::new(&run.spec, filter),
-        run.spec.profile.name,
+        run.spec.profile.name(),
         run.seed,
     );
     let mut header = format!(

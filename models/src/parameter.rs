@@ -260,7 +260,7 @@ pub enum ParameterError {
     #[error(
         "the name of the invariant \"{0}\" is taken by another property; give it another `name`"
     )]
-    NameTaken(&'static str),
+    NameTaken(String),
 }
 
 /// Checks the value of the parameter `name`.

@@ -71,7 +71,7 @@ pub fn add_model_violation(results: &Results, verdict: &mut Verdict) {
             .filter(|it| it.cell == Some(cell.cell) && it.check.kind == CheckKind::Expectation);
         let all_held = checks.clone().all(|it| it.outcome == Outcome::Passed);
         let marked = checks.find_map(|it| it.check.name.split_once(COUNTEREXAMPLE_MARK));
-        Some((marked.filter(|_| all_held)?.1, cell.profile))
+        Some((marked.filter(|_| all_held)?.1, cell.profile.clone()))
     });
     if let Some((violation, profile)) = violation
         && matches!(verdict.status, Status::Ok | Status::Warning)

@@ -103,7 +103,7 @@ struct RunResponse {
     slider: Drawing,
     /// The names of the scenario's own ISR rules, alone and on top of each profile that runs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    rules: Vec<&'static str>,
+    rules: Vec<String>,
     /// Whether the profiles' results differ enough to draw them side by side.
     results_differ: bool,
     /// One for each profile.
@@ -156,7 +156,7 @@ fn try_respond(request: &str, threads: usize, control: Control<'_>) -> Result<St
             });
             json!({
                 "scenarios": Vec::from_iter(groups),
-                "profiles": Vec::from_iter(Profile::all().map(|profile| profile.name)),
+                "profiles": Vec::from_iter(Profile::all().map(|profile| profile.base_name())),
                 "settings": SETTING_TABLES.map(|header| (header, keys_of(header))),
             })
         }
@@ -214,15 +214,15 @@ fn run_scenario(
             .profiles
             .iter()
             .filter(|profile| !profile.changes.is_empty() || profile.custom.is_some())
-            .copied();
+            .cloned();
         let versions: Vec<Profile> = versions.collect();
         if versions.iter().any(|profile| !profile.changes.is_empty()) {
             plan.profiles = versions;
         }
         let built_in = plan.profiles.iter().filter(|it| it.custom.is_none());
-        let ends = [built_in.clone().next(), built_in.clone().next_back()].map(|it| it.copied());
+        let ends = [built_in.clone().next(), built_in.clone().next_back()].map(|it| it.cloned());
         plan.profiles
-            .retain(|&it| it.custom.is_some() || ends.contains(&Some(it)));
+            .retain(|it| it.custom.is_some() || ends.iter().flatten().any(|end| end == it));
         plan.profiles.truncate(PROFILES_MAX);
     } else {
         let parse = |name: &String| {
@@ -264,8 +264,12 @@ fn run_scenario(
         .collect();
     let mut rules = Vec::new();
     for own in plan.scenario.rules() {
-        rules.push(own.alone().name);
-        rules.extend(plan.profiles.iter().map(|profile| own.on(profile).name));
+        rules.push(own.alone().name().to_owned());
+        rules.extend(
+            plan.profiles
+                .iter()
+                .map(|profile| own.on(profile).name().to_owned()),
+        );
     }
     rules.sort_unstable();
     rules.dedup();

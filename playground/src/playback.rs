@@ -23,7 +23,7 @@ type Window = (f64, f64);
 /// One run. All times are milliseconds.
 #[derive(Serialize)]
 pub struct Playback {
-    profile: &'static str,
+    profile: String,
     has_zookeeper: bool,
     session_timeout: f64,
     /// `replica.lag.time.max.ms`; `None` if the ISR rule counts records.
@@ -163,7 +163,7 @@ impl Playback {
         });
         let losses = summary.history.losses.iter();
         Playback {
-            profile: spec.profile.name,
+            profile: spec.profile.name().to_owned(),
             has_zookeeper: spec.profile.controller.has_zookeeper(),
             session_timeout: ms(spec.replication.session_timeout(&spec.profile).as_nanos()),
             lag_time_max: (spec.profile.criterion != IsrCriterion::MaxMessages)

@@ -48,7 +48,6 @@ const WITHOUT_VIOLATION: [Defect; 9] = [
 ];
 
 /// One row of the table.
-#[derive(Clone, Copy)]
 struct Target {
     defect: Defect,
     /// The last version that has the defect. If none has, the last in which it can be switched on.
@@ -100,7 +99,7 @@ struct Hit {
     scenario: Scenario,
 }
 
-fn limit(target: Target, uniform: bool) -> Duration {
+fn limit(target: &Target, uniform: bool) -> Duration {
     match (uniform, DEEP.contains(&target.defect)) {
         (true, _) => UNIFORM_CPU_TIME_MAX,
         (false, true) => DEEP_CPU_TIME_MAX,
@@ -115,9 +114,12 @@ fn thread_cpu_time() -> Duration {
 /// Does what `isrlab fuzz --profile P --set defects=D --seed FIRST --threads 1` does.
 ///
 /// The command keeps only the first scenario of each finding, and [`Target::explains`] needs all.
-fn search(target: Target, first: u64, uniform: bool, limit: Duration) -> Option<Hit> {
+fn search(target: &Target, first: u64, uniform: bool, limit: Duration) -> Option<Hit> {
     let mut file = random_cluster().file().clone();
-    (file.compare, file.defects) = (vec![target.profile.name.into()], vec![Named(target.defect)]);
+    (file.compare, file.defects) = (
+        vec![target.profile.name().into()],
+        vec![Named(target.defect)],
+    );
     let base = Scenario::from_values(file, "random").expect("the defect occurs in the version");
     let (generator, started) = (Generator::new(&base, &target.profile), thread_cpu_time());
     let (mut corpus, mut next) = (Corpus::default(), Corpus::default());
@@ -164,7 +166,7 @@ fn search(target: Target, first: u64, uniform: bool, limit: Duration) -> Option<
 }
 
 /// Returns the search with the median CPU time; `None` if two of the three reach the limit.
-fn median(target: Target, uniform: bool) -> Option<Hit> {
+fn median(target: &Target, uniform: bool) -> Option<Hit> {
     let mut hits: Vec<Hit> = Vec::new();
     for (done, first) in FIRST_SEEDS.into_iter().enumerate() {
         if done - hits.len() == 2 {
@@ -178,7 +180,7 @@ fn median(target: Target, uniform: bool) -> Option<Hit> {
     hits.into_iter().nth(1)
 }
 
-fn row(target: Target) -> String {
+fn row(target: &Target) -> String {
     let (guided, uniform) = (median(target, false), median(target, true));
     let effort = |hit: &Option<Hit>, uniform| match hit {
         Some(hit) => format!("{} | {:.1}", hit.runs, hit.cpu_time.as_secs_f64()),
@@ -197,7 +199,7 @@ fn row(target: Target) -> String {
     let row = format!(
         "| {} | {} | {} | {} | {} |\n",
         target.defect,
-        target.profile.name.trim_start_matches("kafka-"),
+        target.profile.name().trim_start_matches("kafka-"),
         effort(&guided, false),
         effort(&uniform, true),
         example.as_deref().unwrap_or("not found | – | –"),
@@ -221,7 +223,7 @@ fn main() {
         .filter(|target| named.is_empty() || named.contains(&target.defect))
         .collect();
     let rows = parallel(cores(), targets.len(), |index| {
-        Ok(Some(row(targets[index])))
+        Ok(Some(row(&targets[index])))
     });
     let rows = rows.expect("no row fails").concat();
     if named.is_empty() {

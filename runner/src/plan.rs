@@ -262,11 +262,11 @@ impl Plan {
                 words.extend([option.clone(), quoted(file)]);
             }
         }
-        if self.kind == FolderKind::Fuzz && profiles.iter().copied().eq(Profile::all()) {
+        if self.kind == FolderKind::Fuzz && profiles.iter().cloned().eq(Profile::all()) {
             words.push("--all-profiles".to_owned());
         } else {
             for profile in profiles {
-                words.extend(["--profile".to_owned(), quoted(profile.name)]);
+                words.extend(["--profile".to_owned(), quoted(profile.name())]);
             }
         }
         for setting in self.overrides().iter().chain(settings) {
@@ -336,7 +336,7 @@ impl Plan {
         };
         RunError::refused(format!(
             "{what} under {} cannot be run: {reason}",
-            self.profile(cell).name
+            self.profile(cell).name()
         ))
     }
 
@@ -420,7 +420,7 @@ impl Plan {
             profiles: self
                 .profiles
                 .iter()
-                .map(|profile| profile.name.to_owned())
+                .map(|profile| profile.name().to_owned())
                 .collect(),
             vary: self
                 .axes

@@ -38,7 +38,7 @@ pub struct Results {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct CellResult {
     pub cell: usize,
-    pub profile: &'static str,
+    pub profile: String,
     /// The value of each varied key.
     pub settings: BTreeMap<String, String>,
     /// The outcome of its checks. It is at least `Incomplete` if runs are missing.
@@ -155,7 +155,7 @@ impl Results {
             return;
         }
         let (plan, number) = (&self.plan, cell.cell);
-        cell.profile = plan.profile(number).name;
+        cell.profile = plan.profile(number).name().to_owned();
         let point = plan.point(number).into_iter();
         cell.settings = point
             .map(|(axis, value)| {

@@ -339,7 +339,8 @@ impl Scenario {
                 && !self.selected().iter().any(is_used)
                 && (!is_property(name) || concerns_replication(name))
             {
-                let profiles = Vec::from_iter(self.selected().iter().map(|it| it.name)).join(", ");
+                let profiles =
+                    Vec::from_iter(self.selected().iter().map(|it| it.name())).join(", ");
                 unused.push(UnusedSetting::new(
                     name,
                     "",
@@ -581,7 +582,7 @@ impl Scenario {
             let ignoring: Vec<&str> = profiles
                 .iter()
                 .filter(is_ignored)
-                .map(|profile| profile.name)
+                .map(|profile| profile.name())
                 .collect();
             if !ignoring.is_empty() {
                 notes.push(format!("{key} has no effect under {}", ignoring.join(", ")));

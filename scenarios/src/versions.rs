@@ -33,7 +33,7 @@ pub fn versions() -> String {
         row(
             &mut page,
             &[
-                &code(profile.name),
+                &code(profile.name()),
                 &code(profile.criterion.name()),
                 profile.changes,
             ],
@@ -52,7 +52,7 @@ fn append_defaults(page: &mut String) {
         "\n## Default settings\n\n`broker.` settings are for KRaft, `zookeeper.` settings for clusters with ZooKeeper.\n\n\
          | setting | default |\n| --- | --- |\n",
     );
-    let all = Profile::VERSIONS.map(|profile| (profile.name, profile.defaults.by_name()));
+    let all = Profile::VERSIONS.map(|profile| (profile.base_name(), profile.defaults.by_name()));
     for (index, (name, first)) in all[0].1.iter().enumerate() {
         let mut text = format_default(first);
         for [(_, older), (version, newer)] in all.array_windows() {
@@ -78,7 +78,7 @@ pub(crate) fn versions_with(has: impl Fn(&Profile) -> bool) -> Option<String> {
     let mut names = Profile::VERSIONS
         .iter()
         .filter(|profile| has(profile))
-        .map(|profile| profile.name);
+        .map(|profile| profile.name());
     let first = names.next()?;
     Some(
         names
@@ -119,8 +119,8 @@ fn append_defects(page: &mut String) {
         let has_defect = |profile: &&Profile| profile.defects.contains(defect);
         let profiles: Vec<&Profile> = Profile::VERSIONS.iter().filter(has_defect).collect();
         let range = match (profiles.first(), profiles.last()) {
-            (Some(first), Some(last)) if first == last => code(first.name),
-            (Some(first), Some(last)) => format!("{} to {}", code(first.name), code(last.name)),
+            (Some(first), Some(last)) if first == last => code(first.name()),
+            (Some(first), Some(last)) => format!("{} to {}", code(first.name()), code(last.name())),
             _ => "none".into(),
         };
         row(page, &[defect.name(), &range, defect.description()]);

@@ -16,16 +16,16 @@ use crate::protocol::profile::{Defect, Profile};
 /// The first error of `repeat`. No repetition follows it, and `findings` is unchanged.
 pub(crate) fn confirm_causes<E>(
     findings: &mut Findings,
-    profile: Profile,
+    profile: &Profile,
     mut repeat: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
 ) -> Result<(), E> {
     let mut runs: Vec<(Profile, Option<Vec<Violation>>)> = Vec::new();
     let causes = findings.violations.iter().map(|violation| {
-        confirmed_cause(violation, profile, |fixed| {
+        confirmed_cause(violation, profile.clone(), |fixed| {
             let known = runs.iter().position(|run| run.0 == fixed);
             let index = known.unwrap_or(runs.len());
             if known.is_none() {
-                runs.push((fixed, repeat(fixed)?));
+                runs.push((fixed.clone(), repeat(fixed)?));
             }
             let key = |it: &Violation| (it.partition, it.property, it.allowed_by);
             let is_alike = |it: &Violation| key(it) == key(violation);
@@ -48,12 +48,17 @@ fn confirmed_cause<E>(
     mut remaining: impl FnMut(Profile) -> Result<Option<Vec<Violation>>, E>,
 ) -> Result<Cause, E> {
     let mut left = vec![*violation];
-    while let Some(fixed) = left.iter().find_map(|it| with_fix(profile, it.cause)) {
+    while let Some(fixed) = left
+        .iter()
+        .find_map(|it| with_fix(profile.clone(), it.cause))
+    {
         // An unchanged profile does not have the defect that the events suggest.
         if fixed == profile {
             return Ok(Cause::Unknown);
         }
-        match remaining(fixed)?.filter(|found| found.iter().all(|it| it.cause != Cause::Unknown)) {
+        match remaining(fixed.clone())?
+            .filter(|found| found.iter().all(|it| it.cause != Cause::Unknown))
+        {
             Some(found) => (profile, left) = (fixed, found),
             None => return Ok(Cause::Unknown),
         }
@@ -115,7 +120,7 @@ mod tests {
             ..Findings::default()
         };
         let mut repetitions = repetitions.iter();
-        confirm_causes(&mut findings, Profile::latest(None, None), |_| {
+        confirm_causes(&mut findings, &Profile::latest(None, None), |_| {
             Ok::<_, ()>(Some(violations(
                 repetitions.next().expect("no further run"),
             )))
@@ -152,7 +157,7 @@ mod tests {
             ..Findings::default()
         };
         let mut calls = 0;
-        let result = confirm_causes(&mut findings, Profile::latest(None, None), |_| {
+        let result = confirm_causes(&mut findings, &Profile::latest(None, None), |_| {
             calls += 1;
             Err("stopped")
         });

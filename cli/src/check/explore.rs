@@ -54,8 +54,11 @@ pub fn serve(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     );
     // stateright binds its port itself, so only find a free one.
     let (server, _) = listen(0)?;
+    // stateright only takes static names, so the user's invariant has a placeholder there.
+    let has_name = (cell.checker.properties.iter()).any(|it| it.name == cell.property);
+    let invariant = (!has_name).then(|| cell.property.clone());
     let proxy = move |request| {
-        forward(&request, server, &title).unwrap_or_else(|error| {
+        forward(&request, server, &title, invariant.as_deref()).unwrap_or_else(|error| {
             http::response(StatusCode::BAD_GATEWAY, "text/plain", error.to_string())
         })
     };
@@ -69,7 +72,12 @@ pub fn serve(args: &ExploreArgs) -> Result<ExitCode, RunError> {
 
 /// Sends the request's method and path to stateright's server. Buffers the whole response, so that
 /// a slow client does not block the server.
-fn forward(request: &Request, server: SocketAddr, title: &str) -> io::Result<Response> {
+fn forward(
+    request: &Request,
+    server: SocketAddr,
+    title: &str,
+    invariant: Option<&str>,
+) -> io::Result<Response> {
     let deadline = Instant::now() + START_TIMEOUT;
     let mut stream = loop {
         match TcpStream::connect(server) {
@@ -99,8 +107,25 @@ fn forward(request: &Request, server: SocketAddr, title: &str) -> io::Result<Res
         view["model"] = title.into();
         body = view.to_string().into();
     }
+    if let Some(name) = invariant
+        && let Ok(mut view) = serde_json::from_slice(&body)
+    {
+        rename_first_property(&mut view, name);
+        body = view.to_string().into();
+    }
     // stateright sends no content types. Browsers detect those of its files.
     let mut response = Response::new(body.into());
     *response.status_mut() = status;
     Ok(response)
+}
+
+/// `view` is stateright's status or a list of states. A property is `[expectation, name, path]`.
+fn rename_first_property(view: &mut serde_json::Value, name: &str) {
+    if let Some(states) = view.as_array_mut() {
+        for state in states {
+            rename_first_property(state, name);
+        }
+    } else if let Some(label) = view.pointer_mut("/properties/0/1") {
+        *label = name.into();
+    }
 }

@@ -246,7 +246,7 @@ fn counterexample_files(results: &Results, machine_readable: bool) -> Vec<(Strin
         let labels = [
             Some(cell.rule.as_str()),
             cell.condition.as_deref(),
-            Some(cell.property),
+            Some(&cell.property),
         ];
         let stem = labels.into_iter().flatten().collect::<Vec<_>>().join("-");
         let mut candidates = [stem.clone()]

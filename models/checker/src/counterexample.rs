@@ -94,8 +94,8 @@ pub fn trace<M: Describe>(
     Trace {
         model: model.title(),
         violated: ViolatedProperty {
-            name: violated.name,
-            statement: violated.statement,
+            name: violated.name.to_owned(),
+            statement: violated.statement.to_owned(),
         },
         holds: false,
         participants,

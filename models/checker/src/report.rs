@@ -74,8 +74,8 @@ impl ActionCount {
 /// The result for one property. It starts with the fields of [`PropertyInfo`](crate::PropertyInfo).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PropertyReport {
-    pub name: &'static str,
-    pub statement: &'static str,
+    pub name: String,
+    pub statement: String,
     pub premise: &'static str,
     pub kind: PropertyKind,
     pub verdict: Verdict,
@@ -126,8 +126,8 @@ impl Report {
             .into_iter()
             .enumerate()
             .map(|(i, property)| PropertyReport {
-                name: property.name,
-                statement: property.statement,
+                name: property.name.to_owned(),
+                statement: property.statement.to_owned(),
                 premise: property.premise,
                 kind: property.kind,
                 verdict: match (counts.violated[i], counts.stopped) {

@@ -77,7 +77,7 @@ impl Request {
     }
 
     /// Checks that each named property is one of `accepted`, and that none is both required and allowed.
-    pub(crate) fn validate(&self, accepted: Vec<&'static str>) -> Result<(), CheckError> {
+    pub(crate) fn validate(&self, accepted: Vec<&str>) -> Result<(), CheckError> {
         if let Some((option, name)) = self
             .named_properties()
             .find(|(_, name)| !accepted.contains(name))
@@ -85,7 +85,7 @@ impl Request {
             return Err(CheckError::UnknownProperty {
                 option,
                 name: name.to_owned(),
-                accepted,
+                accepted: accepted.into_iter().map(str::to_owned).collect(),
             });
         }
         match self
@@ -129,7 +129,7 @@ pub enum CheckError {
     UnknownProperty {
         option: &'static str,
         name: String,
-        accepted: Vec<&'static str>,
+        accepted: Vec<String>,
     },
     #[error("--require {0} contradicts --allow {0}; give only one of them")]
     RequiredAndAllowed(String),

@@ -61,7 +61,7 @@ pub struct Cell {
     pub condition: Option<String>,
     /// [`Report::model`] of its search.
     pub model: String,
-    pub property: &'static str,
+    pub property: String,
     pub kind: PropertyKind,
     pub verdict: Verdict,
     /// Whether this result fails the check.
@@ -102,7 +102,7 @@ impl Cell {
             rule: String::new(),
             condition: None,
             model: String::new(),
-            property: property.name,
+            property: property.name.clone(),
             kind: property.kind,
             verdict: property.verdict,
             fails: false,
@@ -120,10 +120,10 @@ impl Cell {
 
     fn is_failure(&self, survey: bool, request: &Request) -> bool {
         let is_documented = survey && self.comparison != Comparison::NotInTable;
-        let must_hold = request.requires(self.property)
+        let must_hold = request.requires(&self.property)
             || self.kind == PropertyKind::Guarantee
                 && !is_documented
-                && !request.allows(self.property);
+                && !request.allows(&self.property);
         must_hold && self.verdict == Verdict::Violated || survey && !self.as_expected
     }
 }
@@ -132,7 +132,7 @@ impl Cell {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Sentence {
     pub sentence: String,
-    pub property: &'static str,
+    pub property: String,
     pub kind: PropertyKind,
     /// Whether it is an allowed loss, or a guarantee that [`Request::allowed`] excuses.
     pub allowed: bool,
@@ -184,7 +184,7 @@ impl Results {
             for property in &report.properties {
                 // A model may be searched a second time with a history in its states, to check one
                 // more property. Keep only the first result of each property.
-                if !seen.insert((&space.rule, report.bound.clone(), property.name)) {
+                if !seen.insert((&space.rule, report.bound.clone(), property.name.clone())) {
                     continue;
                 }
                 let replay = Arc::clone(&space.replay);
@@ -219,17 +219,17 @@ impl Results {
     /// Fills in the fields that depend on all searches.
     pub(super) fn finish(&mut self, request: &Request) {
         for cell in &mut self.matrix {
-            cell.kind = request.kind_of(cell.property, cell.kind);
+            cell.kind = request.kind_of(&cell.property, cell.kind);
             cell.fails = cell.is_failure(self.survey, request);
         }
         for sentence in &mut self.sentences {
-            sentence.kind = request.kind_of(sentence.property, sentence.kind);
+            sentence.kind = request.kind_of(&sentence.property, sentence.kind);
             sentence.allowed = sentence.kind == PropertyKind::AllowedLoss
-                || sentence.kind == PropertyKind::Guarantee && request.allows(sentence.property);
+                || sentence.kind == PropertyKind::Guarantee && request.allows(&sentence.property);
         }
         self.selected = self.select(&request.properties);
         self.lacks_required =
-            (self.sentences.iter()).any(|it| request.requires(it.property) && it.is_untested());
+            (self.sentences.iter()).any(|it| request.requires(&it.property) && it.is_untested());
         self.untested = self.untested();
         for report in &self.reports {
             self.unexercised.extend(
@@ -295,7 +295,7 @@ impl Results {
         if let Some(trace) = self.trace(cell).filter(|_| cell.fails) {
             evidence += &format!("\n{}", story(trace));
         }
-        Check::new(kind, cell.property, status, evidence)
+        Check::new(kind, cell.property.clone(), status, evidence)
     }
 
     /// Whether any result fails the check.
@@ -311,7 +311,7 @@ impl Results {
     /// Returns the details of a cell.
     pub fn property(&self, cell: &Cell) -> &PropertyReport {
         self.report(cell)
-            .property(cell.property)
+            .property(&cell.property)
             .expect("the cell was made from this report")
     }
 
@@ -338,7 +338,7 @@ impl Results {
             properties.is_empty()
                 || properties
                     .iter()
-                    .any(|name| name == self.matrix[index].property)
+                    .any(|name| *name == self.matrix[index].property)
         });
         Vec::from_iter(indices.sorted_by_key(|&index| {
             let cell = &self.matrix[index];
@@ -360,7 +360,7 @@ impl Results {
             .sentences
             .iter()
             .filter(|it| it.is_untested())
-            .map(|it| it.property);
+            .map(|it| &*it.property);
         let counts = || self.reports.iter().flat_map(|report| &report.actions);
         let actions = counts().map(|count| &count.kind).unique();
         let actions =

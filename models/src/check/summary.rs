@@ -40,8 +40,8 @@ pub(crate) fn violated_when<'a>(cells: impl IntoIterator<Item = &'a Cell>) -> Ve
 pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
     let result = |first: &Cell| {
         let cells = results.matrix.iter().enumerate().filter(|(_, cell)| {
-            (cell.property, &cell.rule, &cell.condition)
-                == (first.property, &first.rule, &first.condition)
+            (&cell.property, &cell.rule, &cell.condition)
+                == (&first.property, &first.rule, &first.condition)
         });
         let (index, worst) = cells
             .clone()
@@ -65,8 +65,8 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
             .iter()
             .filter(|cell| cell.property == first.property);
         Sentence {
-            sentence: capitalize(results.property(first).statement) + ".",
-            property: first.property,
+            sentence: capitalize(&results.property(first).statement) + ".",
+            property: first.property.clone(),
             kind: first.kind,
             allowed: false,
             results: cells
@@ -75,7 +75,10 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
                 .collect(),
         }
     };
-    let cells = results.matrix.iter().unique_by(|cell| cell.property);
+    let cells = results
+        .matrix
+        .iter()
+        .unique_by(|cell| cell.property.as_str());
     cells
         .sorted_by_key(|cell| cell.property != MONOTONE)
         .map(sentence)
@@ -117,7 +120,7 @@ pub(crate) fn passing(results: &Results) -> Option<String> {
         .sentences
         .iter()
         .filter(|it| it.allowed && !it.rules_with(Verdict::Violated).is_empty());
-    let allowed = listed(&allowed.map(|it| it.property).collect_vec(), "and");
+    let allowed = listed(&allowed.map(|it| &*it.property).collect_vec(), "and");
     let tested = if enforced(results).any(Sentence::is_untested) {
         "tested "
     } else {
@@ -144,7 +147,7 @@ pub(super) fn lead_with_required(results: &mut Results) {
             .filter(|cell| results.survey && cell.fails && cell.as_expected)
     };
     let lines = failures()
-        .map(|cell| cell.property)
+        .map(|cell| &*cell.property)
         .unique()
         .map(|property| {
             let rules = failures()
@@ -165,7 +168,7 @@ pub(crate) fn guarantees(results: &mut Results) {
         [rule] => {
             let violated =
                 enforced(results).filter(|it| !it.rules_with(Verdict::Violated).is_empty());
-            let names = violated.map(|it| it.property).collect_vec();
+            let names = violated.map(|it| &*it.property).collect_vec();
             let rule = subjects(results, &[rule], "and");
             Some(format!("{rule} violates {}.", listed(&names, "and")))
         }

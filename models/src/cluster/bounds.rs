@@ -146,7 +146,10 @@ impl Bounds {
             )
         });
         if let Some(defect) = defects.iter().find(|it| !it.occurs_in(&profile)) {
-            let what = format!("{defect} under {}; choose another --profile", profile.name);
+            let what = format!(
+                "{defect} under {}; choose another --profile",
+                profile.name()
+            );
             return Err(ParameterError::Unrepresentable(what));
         }
         for defect in &defects {
@@ -216,7 +219,7 @@ impl Bounds {
                 list.iter().map(|&it| self.switch(it)).format(", ")
             )
         });
-        self.profile.name.to_owned() + &String::from_iter(switches)
+        self.profile.name().to_owned() + &String::from_iter(switches)
     }
 
     /// Names a switch, and says so if it cannot matter.
@@ -246,7 +249,7 @@ impl Bounds {
         ];
         let mut words = vec![format!(
             "isrlab check cluster --profile {}",
-            self.profile.name
+            self.profile.name()
         )];
         words.extend(self.defects.iter().map(|it| format!("--defect {it}")));
         words.extend(self.fixed.iter().map(|it| format!("--fixed {it}")));

@@ -53,7 +53,7 @@ pub static CHECK: Check = Check {
         Parameter::flag("all", "Add the large searches to the survey").keeps_survey(),
         Parameter::names(
             "profile",
-            || Profile::all().map(|it| it.name).collect(),
+            || Profile::all().map(|it| it.base_name()).collect(),
             "Version of Kafka; repeatable [default: the latest]",
         ),
         Parameter::names(
@@ -132,11 +132,13 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         };
         return rules.into_iter().map(space).collect();
     }
-    let mut profiles = profiles(values).unique_by(|it| it.name).collect_vec();
+    let mut profiles = profiles(values)
+        .unique_by(|it| it.base_name())
+        .collect_vec();
     profiles.extend(profiles.is_empty().then(latest));
     profiles
         .into_iter()
-        .map(|it| state_space(it.name, Some(it), values, values))
+        .map(|it| state_space(it.base_name(), Some(it), values, values))
         .collect()
 }
 
@@ -163,7 +165,7 @@ fn state_space(
     if given.is_given("late") && bounds.budget.delays == Some(0) {
         return Err(ParameterError::LateWithoutDelays);
     }
-    let mut subject = if rule == bounds.profile.name {
+    let mut subject = if rule == bounds.profile.name() {
         bounds.version()
     } else if ["profile", "defect", "fixed"]
         .iter()

@@ -141,7 +141,7 @@ pub struct Handlers {
 
 impl Handlers {
     pub fn new(bounds: &Bounds) -> Self {
-        let profile = bounds.profile;
+        let profile = bounds.profile.clone();
         let host = |id| Host {
             broker: BrokerId(id),
             replica: REPLICA,

@@ -189,7 +189,7 @@ impl Timeline {
              'replica.fetch.wait.max.ms' = {FETCH_WAIT}\n'replica.fetch.backoff.ms' = {FETCH_WAIT}\n\
              [[topic]]\nname = 'orders'\nreplicas = {:?}\n{}",
             self.now + 3 * timeout,
-            bounds.profile.name,
+            bounds.profile.name(),
             bounds.min_isr,
             Vec::from_iter(1..=bounds.replicas),
             brokers.chain(producers).format(""),
@@ -203,7 +203,7 @@ impl Timeline {
         trace: &Trace,
     ) -> Result<Option<ScenarioFile>, Box<dyn Error + Send + Sync>> {
         // A timed run reports an allowed loss under the name of the guarantee.
-        let property = match trace.violated.name {
+        let property = match trace.violated.name.as_str() {
             NOTHING_IS_LOST => Property::AcknowledgedIsKept.name(),
             name => name,
         };
@@ -225,7 +225,7 @@ impl Timeline {
             ..base.file().clone()
         };
         let (is_sampled, end) = (
-            PropertyHistory::NAMES.contains(&trace.violated.name),
+            PropertyHistory::NAMES.contains(&trace.violated.name.as_str()),
             self.now - TICK,
         );
         let expect = |that, name: &str, when| Expect {

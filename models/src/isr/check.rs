@@ -130,11 +130,23 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     // With one follower this probe holds under rules that violate it with two.
     if request.requires(Measure::NewLeader.name()) && !values.is_given("followers") {
         let of_rules = settings.iter().filter(|it| it.own_invariant().is_none());
-        let with_two = of_rules.map(|&it| Setting { followers: 2, ..it });
-        settings = settings.iter().copied().chain(with_two).unique().collect();
+        let with_two = of_rules.map(|it| Setting {
+            followers: 2,
+            ..it.clone()
+        });
+        settings = settings.iter().cloned().chain(with_two).unique().collect();
     }
-    let mut measures = Vec::from_iter(settings.iter().filter_map(Measure::own).chain(Measure::ALL));
-    request.validate(measures.iter().map(|it| it.name()).unique().collect())?;
+    let own = || {
+        settings
+            .iter()
+            .filter_map(Setting::own_invariant)
+            .map(|own| &own.invariant)
+    };
+    let names = own()
+        .map(|it| &*it.name)
+        .chain(Measure::ALL.map(Measure::name));
+    request.validate(names.unique().collect())?;
+    let mut measures = Measure::ALL.to_vec();
     let has_reads = values.is_given("reads");
     measures.retain(|&it| {
         let is_default = (!it.is_optional() || values.is_given("all"))
@@ -174,7 +186,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
                 ),
             };
             let mut limits = limits.clone();
-            if let Some(timeout) = setting.custom.and(own_timeout) {
+            if let Some(timeout) = setting.custom.as_deref().and(own_timeout) {
                 limits.timeout = Some(timeout.saturating_sub(started.elapsed()));
             }
             (
@@ -200,13 +212,16 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
         results.reports.push(report);
         findings.extend(found);
     }
-    let measures = measures
+    let own = own().map(|it| (Measure::Own(0), &*it.name, &*it.text));
+    let built_in = measures
         .iter()
-        .unique_by(|it| (it.name(), it.info().statement));
-    results.sentences = measures.map(|&it| sentence(it, &findings)).collect();
+        .map(|&it| (it, it.name(), it.info().statement));
+    results.sentences = (own.unique().chain(built_in))
+        .map(|(measure, name, statement)| sentence(measure, name, statement, &findings))
+        .collect();
     let built_in = settings.iter().filter(|it| it.own_rule().is_none());
     results.origins = built_in
-        .map(|it| (it.rule_name(), summary::origin(it.criterion)))
+        .map(|it| (it.criterion.name(), summary::origin(it.criterion)))
         .collect();
     results.summary = summary::warnings(&settings, results, own_timeout);
     results.searched = summary::scope(&settings);
@@ -236,7 +251,7 @@ fn analyse(
     budget: &Budget<'_>,
 ) -> Result<(Report, Vec<Finding>), Mismatch> {
     let unknown = |measure| Finding {
-        setting: *setting,
+        setting: setting.clone(),
         measure,
         verdict: Verdict::Inconclusive,
         bound: None,
@@ -272,15 +287,21 @@ fn analyse(
 }
 
 impl Finding {
+    fn name_and_statement(&self) -> (&str, &str) {
+        let (measure, setting) = (self.measure, &self.setting);
+        (measure.name_in(setting), measure.statement_in(setting))
+    }
+
     /// `search` is the report of stateright, whose properties are about the exact bounds. A property that holds gets
     /// its worst case instead of a counterexample, if the request names it.
     fn property(&self, search: &Report, request: &Request) -> PropertyReport {
         let info = self.measure.info();
-        let is_named = request.properties.iter().any(|name| name == info.name);
+        let (name, statement) = self.name_and_statement();
+        let is_named = request.properties.iter().any(|it| it == name);
         let searched = search.property(info.name);
         PropertyReport {
-            name: info.name,
-            statement: info.statement,
+            name: name.to_owned(),
+            statement: statement.to_owned(),
             premise: info.premise,
             kind: info.kind,
             verdict: self.verdict,
@@ -296,12 +317,12 @@ impl Finding {
 
     /// Returns its entry of [`Results::matrix`]. Its report must be the next one in `results`.
     fn cell(&self, property: &PropertyReport, results: &Results) -> Cell {
-        let Finding {
-            setting, measure, ..
-        } = *self;
+        let (setting, measure) = (&self.setting, self.measure);
         let unit = match measure {
             Measure::NoFlapping => Some(("removals", 1)),
-            _ => measure.is_duration().then_some(("ms", setting.tick_ms)),
+            _ => measure
+                .is_duration(setting)
+                .then_some(("ms", setting.tick_ms)),
         };
         let value = unit.and_then(|(_, factor)| match self.bound.as_ref()? {
             Bound::Never => None,
@@ -310,7 +331,7 @@ impl Finding {
         });
         let is_finite = matches!(self.bound, Some(Bound::Exactly(_)));
         let unit = unit.filter(|_| is_finite).map(|(name, _)| name);
-        let key = format!("{setting}; {measure}; ");
+        let key = format!("{setting}; {}; ", property.name);
         let bound = value.iter().map(String::as_str).chain(unit).join(" ");
         let actual = format!("{}; {bound}", self.verdict.name());
         let expected = EXPECTED.lines().find_map(|row| row.strip_prefix(&key));
@@ -328,9 +349,9 @@ impl Finding {
         // Where any bound would do, the Explorer tests the exact one, or one that the cycle exceeds.
         let reached = (self.witness.as_ref()).map(|it| it.value - u16::from(it.violates()));
         let model = IsrModel::new(
-            setting,
+            setting.clone(),
             measure,
-            measure.limit(&setting).or(reached).unwrap_or(0),
+            measure.limit(setting).or(reached).unwrap_or(0),
         );
         let witness = self.witness.clone();
         Cell {
@@ -356,7 +377,7 @@ impl Finding {
             (Some(Bound::Exactly(0)), Measure::NoFlapping) => "never".to_owned(),
             (Some(Bound::Exactly(1)), Measure::NoFlapping) => "once".to_owned(),
             (Some(Bound::Exactly(count)), Measure::NoFlapping) => format!("{count} times"),
-            (Some(Bound::Exactly(ticks)), measure) if measure.is_duration() => {
+            (Some(Bound::Exactly(ticks)), measure) if measure.is_duration(&self.setting) => {
                 self.setting.time(*ticks)
             }
             _ => String::new(),
@@ -365,11 +386,12 @@ impl Finding {
 }
 
 /// Returns the worst result of each rule for a property. `findings` are in the order of [`Results::matrix`].
-fn sentence(measure: Measure, findings: &[Finding]) -> Sentence {
+fn sentence(measure: Measure, name: &str, statement: &str, findings: &[Finding]) -> Sentence {
     let (info, is_own) = (measure.info(), matches!(measure, Measure::Own(..)));
     let result = |rule: &str| {
-        let of_rule = (findings.iter().enumerate())
-            .filter(|(_, it)| it.setting.rule_name() == rule && it.measure.info() == info);
+        let of_rule = (findings.iter().enumerate()).filter(|(_, it)| {
+            it.setting.rule_name() == rule && it.name_and_statement() == (name, statement)
+        });
         // Of equally bad results, the first has the simplest setting.
         let worst = (of_rule.clone().rev())
             .max_by_key(|(_, it)| (it.verdict, it.bound.as_ref().and_then(Bound::size)));
@@ -398,11 +420,11 @@ fn sentence(measure: Measure, findings: &[Finding]) -> Sentence {
     let rules = findings.iter().map(|it| it.setting.rule_name()).unique();
     Sentence {
         sentence: if is_own {
-            info.statement.to_owned()
+            statement.to_owned()
         } else {
-            capitalize(info.statement) + "."
+            capitalize(statement) + "."
         },
-        property: info.name,
+        property: name.to_owned(),
         kind: info.kind,
         allowed: false,
         results: rules.filter_map(result).collect(),

@@ -46,8 +46,8 @@ impl Abstraction {
 }
 
 /// One of the user's invariants in a model.
-#[derive(Debug, PartialEq, Eq, Hash)]
-pub struct OwnInvariant {
+#[derive(Debug)]
+pub(super) struct OwnInvariant {
     pub(super) invariant: Invariant,
     /// The largest value of the measure that satisfies it.
     pub(super) limit: u16,
@@ -113,14 +113,13 @@ impl Hash for Custom {
 }
 
 impl Custom {
-    /// Analyses `rule`, or else `base` alone, with at most one invariant. The result is
-    /// never freed, because settings are `Copy` and the names of properties are static.
+    /// Analyses `rule`, or else `base` alone, with at most one invariant.
     pub(super) fn new(
         base: IsrCriterion,
         rule: Option<&(file::Rule, OwnRule)>,
         invariant: Option<&Invariant>,
         values: &Values,
-    ) -> Result<&'static Custom, ParameterError> {
+    ) -> Result<Custom, ParameterError> {
         let (definitions, own) = (&values.definitions, rule.map(|(_, own)| own));
         let profile = own.map_or(Profile::of_criterion(base), OwnRule::alone);
         let (settings, defaults) = (&definitions.settings, profile.defaults);
@@ -134,7 +133,7 @@ impl Custom {
         };
 
         let mut analysis = Analysis::new(limits);
-        analysis.add_rule(base, own.map(|own| own.rule))?;
+        analysis.add_rule(base, own.map(|own| &*own.rule))?;
         invariant.map_or(Ok(()), |invariant| analysis.add_invariant(invariant))?;
         let (times, records): (Vec<_>, Vec<_>) = (analysis.thresholds.iter())
             .filter(|threshold| threshold.value > 0)
@@ -162,7 +161,7 @@ impl Custom {
         let cap = |age: RuleQuantity| {
             largest(Compared::Age(age.name()), tick_ms).map_or(0, |ticks| ticks + 1)
         };
-        Ok(Box::leak(Box::new(Custom {
+        Ok(Custom {
             rule: rule.cloned(),
             invariant: invariant.map(|it| OwnInvariant::new(it, limits.time_max, tick_ms)),
             invariant_tables: Vec::from_iter(definitions.invariants.iter().map(|it| it.0.clone())),
@@ -183,11 +182,11 @@ impl Custom {
                 .and_then(|(length, text)| (length <= tick_ms).then_some(text)),
             batch,
             period: u8::try_from(period_ms / tick_ms).unwrap_or(u8::MAX),
-        })))
+        })
     }
 
-    pub(super) fn own_rule(&self) -> Option<&'static dyn IsrRule> {
-        self.rule.as_ref().map(|(_, own)| own.rule as _)
+    pub(super) fn own_rule(&self) -> Option<&dyn IsrRule> {
+        self.rule.as_ref().map(|(_, own)| &*own.rule as _)
     }
 
     /// Whether the rule or the invariant reads the quantity with this name.

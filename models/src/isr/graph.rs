@@ -50,7 +50,7 @@ impl Graph {
     ) -> Result<Graph, StopReason> {
         let mut index_of: AHashMap<State, u32> = AHashMap::default();
         let mut graph = Graph {
-            setting: *setting,
+            setting: setting.clone(),
             states: Vec::new(),
             initial: 0,
             first_edge: vec![0],

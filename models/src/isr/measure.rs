@@ -49,9 +49,9 @@ pub enum Measure {
     LagDrains,
     /// Consecutive ticks with uncommitted records while the leader is the only ISR member.
     CommitsAlone,
-    /// One of the user's invariants, for the follower with this index. With `within`: consecutive
+    /// The user's invariant in the setting, for the follower with this index. With `within`: consecutive
     /// ticks with the premise and without the condition. Otherwise 1 if that ever happens.
-    Own(&'static OwnInvariant, u8),
+    Own(u8),
 }
 
 /// The effect of a step on a counter. A larger value never leads to a smaller result.
@@ -101,24 +101,40 @@ impl Measure {
 
     /// Returns the user's invariant in a setting, for the first follower.
     pub fn own(setting: &Setting) -> Option<Measure> {
-        setting.own_invariant().map(|invariant| Own(invariant, 0))
+        setting.own_invariant().map(|_| Own(0))
     }
 
     /// Returns the measure for each follower that it must be checked for.
     pub(super) fn for_each_follower(self, setting: &Setting) -> Vec<Measure> {
-        match self {
-            Own(own, _) if own.reads(StateQuantity::is_of_follower) => {
-                Vec::from_iter((0..setting.followers).map(|index| Own(own, index)))
+        match self.invariant(setting) {
+            Some(own) if own.reads(StateQuantity::is_of_follower) => {
+                Vec::from_iter((0..setting.followers).map(Own))
             }
             _ => vec![self],
         }
     }
 
+    /// Returns the user's invariant, if this is its measure.
+    pub(super) fn invariant(self, setting: &Setting) -> Option<&OwnInvariant> {
+        setting.own_invariant().filter(|_| matches!(self, Own(_)))
+    }
+
+    /// Returns the name of its property in results.
+    pub fn name_in(self, setting: &Setting) -> &str {
+        (self.invariant(setting)).map_or(self.name(), |own| &own.invariant.name)
+    }
+
+    /// Returns the sentence of its property in results.
+    pub(super) fn statement_in(self, setting: &Setting) -> &str {
+        (self.invariant(setting)).map_or(self.info().statement, |own| &own.invariant.text)
+    }
+
+    /// Returns the name of its property in stateright. That must be static, so the user's invariants share one.
     pub fn name(self) -> &'static str {
         self.info().name
     }
 
-    /// Returns the name, the sentence and the premise of its property.
+    /// Returns the name, the sentence and the premise of its property in stateright.
     pub fn info(self) -> PropertyInfo {
         const IN_ISR: &str = "broker 2 is in the ISR";
         const KEEPS_UP: &str = "broker 2 keeps up";
@@ -196,11 +212,7 @@ impl Measure {
                 "a leader that is alone in the ISR commits all its records within a bounded time",
                 "the leader is alone in the ISR",
             ),
-            Own(own, _) => guarantee(
-                &own.invariant.name,
-                &own.invariant.text,
-                "its premise holds",
-            ),
+            Own(_) => guarantee("invariant", "the invariant holds", "its premise holds"),
         }
     }
 
@@ -211,14 +223,14 @@ impl Measure {
             LeavesIsr | RejoinsIsr | NoFlapping | LagDrains | CommitsAlone => None,
             StaysInIsr | HasCommitted | Monotone | G2 | G2AtRemoval | NewLeader
             | NoInstantRejoin => Some(0),
-            Own(own, _) => Some(own.limit),
+            Own(_) => setting.own_invariant().map(|own| own.limit),
         }
     }
 
     /// Whether its value is the number of ticks that something has lasted.
-    pub(super) fn is_duration(self) -> bool {
-        match self {
-            Own(own, _) => own.invariant.within.is_some(),
+    pub(super) fn is_duration(self, setting: &Setting) -> bool {
+        match self.invariant(setting) {
+            Some(own) => own.invariant.within.is_some(),
             _ => matches!(
                 self,
                 G1 | G1Strict | LeavesIsr | RejoinsIsr | LagDrains | CommitsAlone
@@ -307,7 +319,10 @@ impl Measure {
                 ticks_while(after.isr == 1 && after.high_watermark > 0),
                 after.isr == 1,
             ),
-            Own(own, index) => {
+            Own(index) => {
+                let Some(own) = setting.own_invariant() else {
+                    return (Keep, false);
+                };
                 // The state before the step counts too, because no step leads into an initial state.
                 let statuses = statuses(
                     &own.invariant,

@@ -38,7 +38,7 @@ mod witness;
 
 pub use bound::{Bound, exact_bound};
 pub use check::CHECK;
-pub use custom::{Custom, OwnInvariant};
+pub use custom::Custom;
 pub use graph::Graph;
 pub use measure::Measure;
 pub use model::{IsrModel, MonitoredState};

@@ -182,14 +182,14 @@ impl Describe for IsrModel {
         }
         for (&Limit { measure, max, .. }, counter) in self.limits.iter().zip(monitored.counters) {
             let [counter, max] = [counter, max].map(|it| {
-                if measure.is_duration() {
+                if measure.is_duration(setting) {
                     setting.time(it)
                 } else {
                     it.to_string()
                 }
             });
             variables.push(Variable::new(
-                format!("{measure}, with a limit of {max}"),
+                format!("{}, with a limit of {max}", measure.name_in(setting)),
                 counter,
             ));
         }

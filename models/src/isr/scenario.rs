@@ -12,7 +12,6 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::{Acks, LeaderSettings, Offset, Profile, ReplicaSet};
 
-use super::measure::Measure;
 use super::schedule::{CHECK_AT, EVENT_SPACING, Schedule, Snapshot, TimedEvent};
 use super::setting::{Setting, Start};
 use super::state::UNKNOWN;
@@ -75,12 +74,12 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
         )),
         duration: micros(end),
         sample_every: Some(micros(sample_every)),
-        compare: vec![profile.name.into()],
+        compare: vec![profile.name().into()],
         expectations_scope: Some(ExpectationScope::AsWritten),
         settings: Some(Settings {
             replica_lag_time_max_ms: Some(Millis(leader.lag.time_max.unsigned_abs())),
             replica_lag_max_messages: Some(leader.lag.messages_max),
-            min_insync_replicas: setting.custom.map(|custom| custom.min_isr),
+            min_insync_replicas: setting.custom.as_deref().map(|custom| custom.min_isr),
             isr_check_period: Some(Duration::from_millis(
                 ticks(setting, setting.period) / 1_000,
             )),
@@ -134,17 +133,11 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
 /// Adds the user's rule, and the invariant that the run violates. An invariant about `faults` is left
 /// out, because the scenario scripts its fetches without faults.
 fn add_definitions(file: &mut ScenarioFile, witness: &Witness, profile: &Profile) {
-    let Some(custom) = witness.setting.custom else {
+    let Some(custom) = &witness.setting.custom else {
         return;
     };
-    let violated = match witness.measure {
-        Measure::Own(own, _)
-            if witness.violates() && !own.reads(|it| it == StateQuantity::Faults) =>
-        {
-            Some(own)
-        }
-        _ => None,
-    };
+    let violated = (witness.measure.invariant(&witness.setting))
+        .filter(|own| witness.violates() && !own.reads(|it| it == StateQuantity::Faults));
     let is_violated = |name: &str| violated.is_some_and(|own| own.invariant.name == name);
     file.invariants.clone_from(&custom.invariant_tables);
     file.invariants.retain(|table| is_violated(&table.name));
@@ -152,31 +145,31 @@ fn add_definitions(file: &mut ScenarioFile, witness: &Witness, profile: &Profile
         let mut table = table.clone();
         table.invariants.retain(|table| is_violated(&table.name));
         file.rules = vec![table];
-        let is_alone = profile.name == own.rule.base().name();
+        let is_alone = profile.name() == own.rule.base().name();
         let profile = if is_alone {
             own.alone()
         } else {
             own.on(profile)
         };
-        file.compare = vec![profile.name.into()];
+        file.compare = vec![profile.name().into()];
     }
 }
 
 /// Returns a profile with the built-in rules of a setting. It tries [`Profile::of_criterion`] first, and
 /// then each Kafka version.
 pub fn profile_of(setting: &Setting) -> Option<Profile> {
-    let wanted = Setting {
+    let built_in = Setting {
         custom: None,
         ..*setting
-    }
-    .leader();
+    };
+    let wanted = built_in.leader();
     let rule_profile = Profile::of_criterion(setting.criterion);
     std::iter::once(rule_profile)
         .chain(Profile::VERSIONS)
         .find(|profile| {
             LeaderSettings {
                 lag: wanted.lag,
-                ..LeaderSettings::of_profile(profile)
+                ..LeaderSettings::built_in(profile)
             } == wanted
         })
 }

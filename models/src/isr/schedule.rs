@@ -118,7 +118,7 @@ impl Schedule {
             states.push(after);
         }
         Schedule {
-            setting: *setting,
+            setting: setting.clone(),
             start: *start,
             states,
             events,

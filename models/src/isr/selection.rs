@@ -1,5 +1,7 @@
 //! Turns the options of `check isr` into settings.
 
+use std::sync::Arc;
+
 use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::IsrCriterion::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
 use isrlab_sim::protocol::{NewLeaderReset, Profile};
@@ -59,19 +61,19 @@ fn rules(values: &Values) -> Result<Vec<Setting>, ParameterError> {
                 continue;
             }
             let custom = Custom::new(criterion, rule, invariant, values)?;
-            names.extend(custom.invariant.as_ref().map(|it| &*it.invariant.name));
+            names.extend(invariant.map(|it| &*it.name));
             defaults.push(Setting {
-                custom: Some(custom),
                 tick_ms: custom.tick_ms,
                 lag: (custom.limits.time_max / custom.tick_ms) as u8,
                 period: custom.period,
                 // No expression can tell a larger append from this one.
                 writes: custom.abstraction.far(),
+                custom: Some(Arc::new(custom)),
                 ..Setting::of(criterion)
             });
         }
         if let Some(name) = names.into_iter().duplicates().next() {
-            return Err(ParameterError::NameTaken(name));
+            return Err(ParameterError::NameTaken(name.to_owned()));
         }
     }
     Ok(defaults)
@@ -141,7 +143,7 @@ fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
         Some(count) => count..=count,
         // Exact offsets make two followers too expensive for a default.
         None if base.custom.is_none() && reads.is_some() => 1..=1,
-        None => 1..=base.custom.map_or(2, |custom| custom.followers),
+        None => 1..=base.custom.as_deref().map_or(2, |custom| custom.followers),
     };
     let behaviours = match values.is_given("behaviour") {
         true => values.chosen("behaviour", &Behaviour::ALL, Behaviour::name),
@@ -151,6 +153,7 @@ fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
     let starts = values.chosen("start", &Start::ALL, Start::name);
     let counts_faults = base
         .custom
+        .as_ref()
         .is_some_and(|it| it.reads(StateQuantity::Faults.name()));
     let mut settings = Vec::new();
     for (followers, start, behaviour) in iproduct!(followers, starts, behaviours) {
@@ -160,9 +163,9 @@ fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
                 start,
                 behaviour,
                 reset,
-                ..base
+                ..base.clone()
             };
-            settings.push(setting);
+            settings.push(setting.clone());
             // There is no fault only if the second follower is diligent too.
             if counts_faults && followers == 2 && !base.alike && behaviour != Behaviour::Any {
                 settings.push(Setting {
@@ -190,7 +193,7 @@ fn resets(base: &Setting, start: Start) -> Vec<NewLeaderReset> {
 /// Returns a setting in which a fetch reads only one batch, if `setting` is the one to derive it
 /// from. It tests the safety of the user's rule, or an invariant without `within`.
 fn with_limited_reads(setting: &Setting, values: &Values) -> Option<Setting> {
-    let custom = setting.custom?;
+    let custom = setting.custom.as_deref()?;
     let is_needed = match &custom.invariant {
         // Its follower may stop, so there is always a fault.
         Some(own) => own.invariant.within.is_none() && !custom.reads(StateQuantity::Faults.name()),
@@ -206,6 +209,6 @@ fn with_limited_reads(setting: &Setting, values: &Values) -> Option<Setting> {
         }),
         writes: values.optional("writes").unwrap_or(setting.writes.max(2)),
         behaviour: Behaviour::Any,
-        ..*setting
+        ..setting.clone()
     })
 }

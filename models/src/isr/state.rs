@@ -198,7 +198,9 @@ fn epoch_matters(setting: &Setting, expanded: &Expanded) -> bool {
     let is_below = |offset: Offset| offset < leader.epoch_start_offset();
     let slots = || 1..=usize::from(setting.followers);
     let fetches_below = slots().any(|slot| is_below(expanded.actual_leo[slot - 1]));
-    if (setting.custom).is_some_and(|custom| custom.reads(RuleQuantity::EpochStart.name())) {
+    if (setting.custom.as_deref())
+        .is_some_and(|custom| custom.reads(RuleQuantity::EpochStart.name()))
+    {
         let mut tracked = slots().map(|slot| leader.follower(slot));
         fetches_below
             || is_below(leader.high_watermark())

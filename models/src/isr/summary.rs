@@ -86,7 +86,7 @@ pub(super) fn warnings(
     default_timeout: Option<Duration>,
 ) -> Vec<String> {
     let skipped = settings.iter().filter_map(|setting| {
-        let interval = setting.custom?.skipped_interval.as_ref()?;
+        let interval = setting.custom.as_deref()?.skipped_interval.as_ref()?;
         Some(format!(
             "Warning: at --lag {} no event happens at {interval}, so {} can have more violations.",
             setting.lag,
@@ -198,7 +198,12 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
             records(setting.writes)
         ));
     }
-    let uses = |quantity: StateQuantity| setting.custom.is_some_and(|it| it.reads(quantity.name()));
+    let uses = |quantity: StateQuantity| {
+        setting
+            .custom
+            .as_deref()
+            .is_some_and(|it| it.reads(quantity.name()))
+    };
     let leader = setting.leader();
     let notes = [
         setting.reads.map(|it| {

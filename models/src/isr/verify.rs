@@ -53,7 +53,7 @@ pub(super) fn verify_within(
         }
     });
     let model = IsrModel {
-        setting: *setting,
+        setting: setting.clone(),
         limits: limits.collect(),
     };
     let report = budget.search(&model);
@@ -85,7 +85,7 @@ pub(super) fn verify_within(
         Ok(counterexample.as_ref().map(|trace| {
             let path = retrace(&model, trace).expect("a trace follows its own model");
             Witness {
-                setting: *setting,
+                setting: setting.clone(),
                 measure,
                 value,
                 start: path[0].state.state,
@@ -126,7 +126,7 @@ fn unroll(setting: &Setting, measure: Measure, cycle: &Cycle) -> Option<Witness>
     }
     actions.extend(tail);
     Some(Witness {
-        setting: *setting,
+        setting: setting.clone(),
         measure,
         value,
         start: cycle.start,

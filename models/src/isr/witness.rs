@@ -79,13 +79,12 @@ impl Witness {
             }
             _ => story.narrate(0..self.actions.len()),
         }
-        let info = self.measure.info();
         let brokers = (0..=self.setting.followers.into()).map(broker);
         Trace {
             model: self.setting.to_string(),
             violated: ViolatedProperty {
-                name: info.name,
-                statement: info.statement,
+                name: self.measure.name_in(&self.setting).to_owned(),
+                statement: self.measure.statement_in(&self.setting).to_owned(),
             },
             holds: !self.violates(),
             participants: [PRODUCER.to_owned()].into_iter().chain(brokers).collect(),
@@ -143,9 +142,9 @@ impl Witness {
             Measure::CommitsAlone => {
                 format!("broker 1 has been alone in the ISR with uncommitted records for {time}")
             }
-            Measure::Own(_, index) => {
+            Measure::Own(index) => {
                 let index = usize::from(index);
-                let state = if self.measure.is_duration() {
+                let state = if self.measure.is_duration(setting) {
                     format!("has been false for {time}")
                 } else {
                     "has just been violated".to_owned()

@@ -23,12 +23,12 @@ const SMALL: [(&str, &str); 13] = [
     ("no-min-isr-guard", "read-consistent"),
 ];
 
-fn violated(results: &Results) -> Vec<&'static str> {
+fn violated(results: &Results) -> Vec<String> {
     let cells = results
         .matrix
         .iter()
         .filter(|it| it.verdict == Verdict::Violated);
-    cells.map(|it| it.property).collect()
+    cells.map(|it| it.property.clone()).collect()
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
 
 #[test]
 fn every_profile_survives_one_fault() {
-    for Profile { name, .. } in Profile::all() {
+    for name in Profile::all().map(|profile| profile.base_name()) {
         let results = results(&format!(
             "cluster --profile {name} --faults 1 --fixed removed-replica-elected"
         ));
@@ -101,7 +101,9 @@ fn every_profile_survives_one_fault() {
 #[test]
 fn a_loss_is_allowed_after_as_many_lost_disks_as_min_insync_replicas() {
     let violated = |options| violated(&results(&format!("cluster --profile kafka-3.5 {options}")));
-    assert!(violated("--min-isr 2 --fencings 1 --disk-losses 1").contains(&"committed-is-kept"));
+    assert!(
+        violated("--min-isr 2 --fencings 1 --disk-losses 1").contains(&"committed-is-kept".into())
+    );
     assert_eq!(
         violated("--min-isr 1 --fencings 1 --disk-losses 1"),
         ["nothing-is-lost"]
@@ -136,7 +138,9 @@ fn a_result_says_what_was_not_searched() {
 #[test]
 fn divergence_is_found_with_two_records_and_not_claimed_with_one() {
     let command = "cluster --rule truncate-to-hw --elections 2";
-    assert!(violated(&results(&format!("{command} --records 2"))).contains(&"no-divergence"));
+    assert!(
+        violated(&results(&format!("{command} --records 2"))).contains(&"no-divergence".into())
+    );
     assert!(
         results(command)
             .matrix

@@ -81,7 +81,10 @@ fn table(results: &Results, number: usize) -> String {
             .iter()
             .filter(|cell| results.report(cell).bound == *bound)
     };
-    let properties = cells().map(|cell| cell.property).unique().collect_vec();
+    let properties = cells()
+        .map(|cell| cell.property.as_str())
+        .unique()
+        .collect_vec();
     let mut columns = vec![
         [&[""], &properties[..], &["states"]]
             .concat()

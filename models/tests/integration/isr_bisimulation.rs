@@ -25,8 +25,8 @@ impl Unbounded {
             .followers
             .map(|follower| u64::from(follower.fetch_age));
         Unbounded {
-            setting,
             real: expand(&setting, start),
+            setting,
             fetch_ages,
             rest: *start,
         }
@@ -169,7 +169,9 @@ fn any_own_setting() -> impl Strategy<Value = Setting> {
             ""
         };
         let values = values(rule, &format!("{load} followers={followers} {start}"));
-        *index.get(&settings(&values).unwrap_or_else(|error| panic!("{rule}: {error}")))
+        index
+            .get(&settings(&values).unwrap_or_else(|error| panic!("{rule}: {error}")))
+            .clone()
     })
 }
 
@@ -177,7 +179,7 @@ fn any_own_setting() -> impl Strategy<Value = Setting> {
 fn compare_run(setting: Setting, start: u16, choices: Vec<u16>) -> Result<(), TestCaseError> {
     let starts = initial_states(&setting);
     let mut compact = starts[usize::from(start) % starts.len()];
-    let mut unbounded = Unbounded::begin(setting, &compact);
+    let mut unbounded = Unbounded::begin(setting.clone(), &compact);
     for (number, choice) in choices.into_iter().enumerate() {
         let mut steps: Vec<(Action, Effect, State)> = Vec::new();
         for_each_step(&setting, &compact, |action, effect, next| {

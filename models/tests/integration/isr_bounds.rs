@@ -85,7 +85,7 @@ proptest! {
     #[test]
     fn the_bounds_follow_their_formulas(setting in prop_oneof![4 => small_setting(1, 6), 1 => small_setting(2, 2)]) {
         for (start, behaviour) in iproduct!(Start::ALL, [Behaviour::Diligent, Behaviour::Returning]) {
-            let setting = Setting { start, behaviour, ..setting };
+            let setting = Setting { start, behaviour, ..setting.clone() };
             let graph = graph(&setting);
             for measure in Measure::ALL.into_iter().filter(|it| it.applies(&setting)) {
                 if let Some(expected) = formula(&setting, measure) {

@@ -313,7 +313,7 @@ fn shapes() -> impl Strategy<Value = Shape> {
 
 /// Runs a cluster and follows it: steps and removals.
 fn follow(shape: &Shape) -> Result<(usize, usize), String> {
-    let mut conformance = Conformance::new(shape.setting);
+    let mut conformance = Conformance::new(shape.setting.clone());
     let mut cluster = Simulation::new(&shape.spec(), 1).map_err(|error| error.to_string())?;
     cluster
         .run(&RunOptions::default(), &mut conformance, &mut |_| true)
@@ -364,7 +364,7 @@ fn a_run_under_another_criterion_does_not_conform() {
         ..Setting::of(IsrCriterion::Pre4485)
     };
     let shape = Shape {
-        setting,
+        setting: setting.clone(),
         places: vec![1, 2, 3, 4],
         interval_ms: 1,
         records: 1,

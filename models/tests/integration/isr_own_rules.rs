@@ -1,5 +1,6 @@
 //! The ISR model with the user's own rules and invariants.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use isrlab_checker::{Limits, Verdict};
@@ -61,7 +62,7 @@ fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
                 ..Setting::of(criterion)
             };
             assert!(own.custom.is_some());
-            let [own_bounds, expected] = [own, built_in].map(|it| bounds(&it, &Measure::ALL));
+            let [own_bounds, expected] = [&own, &built_in].map(|it| bounds(it, &Measure::ALL));
             assert_eq!(own_bounds, expected, "{own}");
         }
     }
@@ -225,6 +226,14 @@ fn only_an_invariant_without_a_time_gets_limited_reads() {
 }
 
 #[test]
+fn a_rule_is_dropped_with_its_last_setting() {
+    let settings = settings(&values(library("hybrid"), "")).expect("the model has the rule");
+    let custom = Arc::downgrade(settings[0].custom.as_ref().expect("a custom rule"));
+    drop(settings);
+    assert_eq!(custom.strong_count(), 0);
+}
+
+#[test]
 fn two_followers_can_both_recover() {
     let rule =
         "[[invariant]]\nname = 'own'\npremise = 'faults == 0'\ncondition = 'isr_size == replicas'";
@@ -250,9 +259,9 @@ fn an_invariant_enlarges_no_other_search() {
         rule += &format!("[[invariant]]\nname = '{name}'\ncondition = '{condition}'\n");
     }
     let settings = settings(&values(&rule, RETURNING)).expect("the model has the invariants");
-    let scale = |it: &Setting| {
+    let scale = |it| {
         (
-            Measure::own(it).map(Measure::name),
+            Measure::own(it).map(|own| own.name_in(it)),
             it.followers,
             it.writes,
             it.tick_ms,
@@ -282,7 +291,7 @@ fn the_scale_fits_every_constant() {
         ("joins = 'since_fetch < 500ms'", "", 250, 1),
         ("leaves = 'lag > 1000 || hw - offset > 100'", "", 2_500, 50),
     ] {
-        let setting = settings(&values(rule, options)).expect("the model has the rule")[0];
+        let setting = settings(&values(rule, options)).expect("the model has the rule")[0].clone();
         assert_eq!(
             (setting.tick_ms, setting.records(1)),
             (tick_ms, batch),

@@ -99,7 +99,7 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
         let steps = it.counterexample_states.map(|states| states - 1);
         let row = (
             (check.check, &it.rule, &it.condition, &it.model),
-            (it.property, it.kind, it.verdict, it.fails),
+            (&it.property, it.kind, it.verdict, it.fails),
             (&it.value, it.unit, steps),
             check.property(it).premise_states,
             report.distinct_states,

@@ -45,7 +45,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
         title: shrunk.scenario.title().to_owned(),
         scope: format!(
             "shrunk under {} in {}",
-            shrunk.profile.name,
+            shrunk.profile.name(),
             counted(shrunk.runs, "run")
         ),
         verdict: Verdict {
@@ -63,7 +63,7 @@ pub fn shrink(shrunk: &Shrunk, files: &ShrunkFiles, code: ExitCode) -> Document 
         ],
         data: json!({
             "scenario": shrunk.scenario.name(),
-            "profile": shrunk.profile.name,
+            "profile": shrunk.profile.name(),
             "finding": shrunk.finding,
             "runs": shrunk.runs,
             "complete": shrunk.is_complete,

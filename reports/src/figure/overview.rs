@@ -200,7 +200,7 @@ pub fn slider(details: &Details) -> Figure {
     };
     let (mut runs, mut series) = (Vec::new(), Vec::new());
     for (lane, run) in details.runs.iter().enumerate() {
-        runs.push((run, format!("acknowledged/s, {}", run.spec.profile.name)));
+        runs.push((run, format!("acknowledged/s, {}", run.spec.profile.name())));
         series.extend(STATES.iter().enumerate().map(|(index, (name, colour))| {
             let states = run
                 .summary
@@ -221,7 +221,7 @@ pub fn slider(details: &Details) -> Figure {
         details
             .runs
             .iter()
-            .map(|run| run.spec.profile.name.to_owned()),
+            .map(|run| run.spec.profile.name().to_owned()),
     );
     let lanes = Row::new("", Scale::categories(profiles), series);
     let lanes = Row {

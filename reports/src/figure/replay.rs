@@ -103,7 +103,7 @@ pub fn figure(
     let subjects = subjects.into_iter().enumerate().map(|(index, name)| {
         let runs = details.runs.iter();
         (
-            grouped(runs.filter_map(|run| Some((panel(run, index)?, run.spec.profile.name)))),
+            grouped(runs.filter_map(|run| Some((panel(run, index)?, run.spec.profile.name())))),
             name,
         )
     });

@@ -72,8 +72,8 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns each profile with its cells.
-    pub fn by_profile(&self) -> Vec<(&'static str, Vec<&'a CellResult>)> {
-        crate::group::grouped(self.results.cells.iter().map(|cell| (cell.profile, cell)))
+    pub fn by_profile(&self) -> Vec<(&'a str, Vec<&'a CellResult>)> {
+        crate::group::grouped(self.results.cells.iter().map(|cell| (&*cell.profile, cell)))
     }
 
     /// Whether one grid takes much of a screen.

@@ -451,7 +451,7 @@ impl<'a> Causes<'a> {
             }
             IsrCause::Rule => format!(
                 "The rule {} removed it. It was {records} behind, and had not been caught up {lag}.",
-                profile.name
+                profile.name()
             ),
             IsrCause::LagMessages => format!(
                 "It was {records} behind; replica.lag.max.messages allows {}.",

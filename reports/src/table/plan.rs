@@ -26,7 +26,7 @@ pub fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64>) -> V
     });
     let mut fields = vec![
         plan.scenario.name().to_owned(),
-        of_cell(plan.profile(number).name),
+        of_cell(plan.profile(number).name()),
     ];
     fields.extend(seed.map(|seed| seed.to_string()));
     if plan.kind == FolderKind::Sweep {

@@ -62,7 +62,7 @@ fn rows_are_in_the_order_of_the_grid_and_equal_those_of_a_replay() {
     assert_eq!(identity(0), ["0", "pre-4485", "5", "1", "5"]);
     assert_eq!(identity(23), ["11", "post-4485", "6", "20", "20"]);
     let replay = Plan {
-        profiles: vec![*plan.profile(7)],
+        profiles: vec![plan.profile(7).clone()],
         seeds: Seeds { first: 6, count: 1 },
         ..Plan::replay(plan.scenario.at(&plan.point(7)).unwrap(), "t.toml")
     };

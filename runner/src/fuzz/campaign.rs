@@ -42,7 +42,7 @@ pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
         Err(RunError::refused(format!(
             "random scenarios cannot be drawn under {}, because the settings contradict the random \
              ones or the version\n  {}",
-            profile.name,
+            profile.name(),
             describe(&error)
         )))
     })
@@ -175,7 +175,7 @@ impl Campaign {
             {
                 let example = Example {
                     finding,
-                    profile: plan.profile(number).name.to_owned(),
+                    profile: plan.profile(number).name().to_owned(),
                     seed,
                     text: scenario.file().to_toml(),
                     files: Vec::new(),

@@ -190,7 +190,7 @@ pub fn shrink_with(
     let (checks, after) = oracle::measure(&scenario, profile)?;
     Ok(Shrunk {
         scenario,
-        profile: *profile,
+        profile: profile.clone(),
         finding: finding.clone(),
         checks,
         runs: oracle.runs(),

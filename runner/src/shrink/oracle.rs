@@ -57,7 +57,7 @@ impl<'a> Oracle<'a> {
             return Err(RunError::refused(format!(
                 "{} does not have the finding {finding} under {}",
                 original.name(),
-                profile.name
+                profile.name()
             )));
         }
         let file = original.file();
@@ -245,7 +245,7 @@ fn run(
         Ok(Ok(None)) => Err(RunError::Interrupted),
         Ok(Err(reason)) => Err(RunError::refused(format!(
             "the scenario under {} cannot be run: {reason}",
-            profile.name
+            profile.name()
         ))),
         Err(Panic { location, message }) => Err(RunError::Panicked { location, message }),
     }

@@ -141,7 +141,7 @@ pub fn busy_cluster_with_mild_faults() -> impl Strategy<Value = Case> {
     use FaultKind::*;
     // Before 0.11, truncation to the high watermark loses acknowledged records in an election.
     let versions = Profile::VERSIONS.into_iter();
-    let later = versions.skip_while(|profile| profile.name != "kafka-0.11.0");
+    let later = versions.skip_while(|profile| profile.name() != "kafka-0.11.0");
     let profiles = later.chain(IsrCriterion::ALL.map(Profile::of_criterion));
     let keys = [("unclean.leader.election.enable", "false")];
     let base = with_keys(

@@ -194,11 +194,11 @@ impl CheckBuilder<'_> {
         let under = super::rules::profiles(&self.table.under, rules, self.at.entry("under"))?;
         match under.iter().find(|profile| !compare.contains(profile)) {
             Some(profile) if !root.entry("compare").span.is_override() => {
-                let names: Vec<&str> = compare.iter().map(|profile| profile.name).collect();
+                let names: Vec<&str> = compare.iter().map(|profile| profile.name()).collect();
                 let accepted = format!("a name in `compare`: {}", names.join(", "));
                 self.at.refuse(
                     "under",
-                    format!("\"{}\" is not compared", profile.name),
+                    format!("\"{}\" is not compared", profile.name()),
                     accepted,
                 )
             }

@@ -134,7 +134,7 @@ impl Blueprint {
         this.compare = this
             .listed
             .iter()
-            .copied()
+            .cloned()
             .chain(this.unlisted_rules())
             .collect();
         this.expectations = expect::build(&this, scope)?;
@@ -158,19 +158,19 @@ impl Blueprint {
             };
             return self.root.refuse(
                 "defects",
-                format!("{} cannot happen under {}", defect.name(), profile.name),
+                format!("{} cannot happen under {}", defect.name(), profile.name()),
                 accepted,
             );
         }
         let mut profile = profile.with_defects(&defects, &to_defects(&self.file.fixed));
         // The profile may come from this scenario with other values of the rule's parameters.
         if let Some(own) = self.rules.iter().find(|own| own.is_in(&profile)) {
-            profile = profile.with_rule(profile.name, own.rule);
+            profile = profile.with_shared_rule(profile.name(), own.rule.clone());
         }
         let settings = settings::under(self, &profile);
         let mut spec = ClusterSpec {
             replication: settings::build(&settings, self.root.entry("settings"), &mut profile)?,
-            profile,
+            profile: profile.clone(),
             duration: self.file.duration.0,
             brokers: self.brokers.clone(),
             topics: timestamps::topics_under(self, &profile)?,
@@ -223,7 +223,7 @@ impl Blueprint {
     fn listed_profiles(&self) -> Result<Vec<Profile>, Problem> {
         let profiles =
             rules::profiles(&self.file.compare, &self.rules, self.root.entry("compare"))?;
-        if let Some(name) = first_duplicate(profiles.iter().map(|profile| profile.name)) {
+        if let Some(name) = first_duplicate(profiles.iter().map(|profile| profile.name())) {
             return self.root.refuse(
                 "compare",
                 format!("names \"{name}\" twice"),
@@ -238,7 +238,7 @@ impl Blueprint {
             || throttle::has_key(self)
             || self.faults.iter().any(faults::needs_a_version)
         {
-            Profile::VERSIONS.last().copied().into_iter().collect()
+            Profile::VERSIONS.last().cloned().into_iter().collect()
         } else {
             ["pre-4485", "post-4485", "equal-leo"]
                 .iter()

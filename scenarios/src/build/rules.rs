@@ -1,8 +1,7 @@
 //! The `[[rule]]` and `[[invariant]]` tables, and the names of profiles.
 
 use std::collections::{BTreeMap, HashSet};
-use std::hash::Hash;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::Arc;
 
 use isrlab_sim::cluster::spec::FaultSpec;
 use isrlab_sim::history::Cause;
@@ -22,8 +21,8 @@ use crate::suggest::{did_you_mean, excerpt};
 /// A checked rule file or `[[rule]]` table. Times are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnRule {
-    /// Equal rules share one object, which is never freed.
-    pub rule: &'static ExpressionRule,
+    /// The profiles with this rule share it.
+    pub rule: Arc<ExpressionRule>,
     /// The invariants for the runs with this rule.
     pub invariants: Vec<Invariant>,
 }
@@ -31,32 +30,20 @@ pub struct OwnRule {
 impl OwnRule {
     /// Returns the rule on its own base, with the defaults of Kafka 0.11.
     pub fn alone(&self) -> Profile {
-        Profile::of_criterion(self.rule.base()).with_rule(self.rule.name(), self.rule)
+        Profile::of_criterion(self.rule.base())
+            .with_shared_rule(self.rule.name(), self.rule.clone())
     }
 
     /// Returns the rule on top of a profile, with a name such as `kafka-4.4+hybrid`.
     pub fn on(&self, profile: &Profile) -> Profile {
-        static NAMES: Interned<String> = Interned::new(Mutex::default);
         let name = format!("{}+{}", profile.base_name(), self.rule.name());
-        profile.with_rule(intern(&NAMES, name).as_str(), self.rule)
+        profile.with_shared_rule(&name, self.rule.clone())
     }
 
     /// Whether the profile has a rule with this name. Its parameters may have other values.
     pub fn is_in(&self, profile: &Profile) -> bool {
-        (profile.custom).is_some_and(|custom| custom.rule.name() == self.rule.name())
+        (profile.custom_rule()).is_some_and(|rule| rule.name() == self.rule.name())
     }
-}
-
-type Interned<T> = LazyLock<Mutex<HashSet<&'static T>>>;
-
-/// Keeps one copy of each value for good. A [`Profile`] is `Copy`, and so cannot own its rule.
-fn intern<T: Eq + Hash>(known: &Interned<T>, value: T) -> &'static T {
-    let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
-    known.get(&value).copied().unwrap_or_else(|| {
-        let value = &*Box::leak(Box::new(value));
-        known.insert(value);
-        value
-    })
 }
 
 pub(super) fn build(
@@ -84,7 +71,6 @@ pub(crate) fn rule(
     at: &Location,
     faults: &[FaultSpec],
 ) -> Result<OwnRule, Problem> {
-    static RULES: Interned<ExpressionRule> = Interned::new(Mutex::default);
     check_parameter_names(&table.parameters, at.entry("parameters"))?;
     let mut clauses = [const { None }; Clause::ALL.len()];
     for (clause, parsed) in Clause::ALL.into_iter().zip(&mut clauses) {
@@ -101,10 +87,7 @@ pub(crate) fn rule(
     }
     let base = table.base.map_or(IsrCriterion::EqualLeo, |base| base.0);
     Ok(OwnRule {
-        rule: intern(
-            &RULES,
-            ExpressionRule::new(table.name().to_owned(), base, clauses),
-        ),
+        rule: Arc::new(ExpressionRule::new(table.name().to_owned(), base, clauses)),
         invariants: invariants(&table.invariants, at, &table.parameters, faults)?,
     })
 }
@@ -234,7 +217,7 @@ pub(super) fn profiles(
 ) -> Result<Vec<Profile>, Problem> {
     let profiles = names.iter().enumerate().map(|(index, ProfileName(name))| {
         profile(name, rules).map_err(|error| {
-            let built_in = Profile::all().map(|profile| profile.name);
+            let built_in = Profile::all().map(|profile| profile.base_name());
             let known = built_in.chain(rules.iter().map(|own| own.rule.name()));
             let message = format!(
                 "is \"{}\", which is not one of the accepted values",

@@ -144,7 +144,10 @@ pub(super) fn build(
 
     if let Some(version) = table.eligible_leader_replicas_version {
         let Some(changed) = profile.with_elr(version == 1) else {
-            let message = format!("is 1, but {} has no eligible leader replicas", profile.name);
+            let message = format!(
+                "is 1, but {} has no eligible leader replicas",
+                profile.name()
+            );
             return at.refuse(
                 "eligible.leader.replicas.version",
                 message,
@@ -162,7 +165,7 @@ pub(super) fn build(
         let mut keys = at.keys();
         keys.retain(|key| ["replica.fetch.wait.max.ms", "replica.lag.time.max.ms"].contains(key));
         let under = if keys.len() < 2 {
-            format!(" under {}", profile.name)
+            format!(" under {}", profile.name())
         } else {
             String::new()
         };

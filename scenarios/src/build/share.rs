@@ -48,7 +48,7 @@ fn rules_of(table: &ShareGroup, at: &Location, profile: &Profile) -> Result<Shar
             "{}, or `rules = \"2024\"` in this table",
             versions_with(|version| version.share.is_some()).unwrap_or_default()
         );
-        at.problem(format!("{} has no share groups", profile.name))
+        at.problem(format!("{} has no share groups", profile.name()))
             .accepted(accepted)
     })
 }
@@ -75,7 +75,7 @@ fn check_keys(
     if rules == profile.share {
         at.refuse(
             key,
-            format!("is not a setting of {}", profile.name),
+            format!("is not a setting of {}", profile.name()),
             versions,
         )
     } else {

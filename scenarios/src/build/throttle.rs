@@ -52,7 +52,7 @@ pub(super) fn apply(
     if let (None, Some((at, key))) = (spec.profile.throttle, first_key(blueprint)) {
         let message = format!(
             "is given, but {} has no replication throttles",
-            spec.profile.name
+            spec.profile.name()
         );
         return at.refuse(key, message, "kafka-0.10.1 and later");
     }

@@ -98,7 +98,7 @@ fn check_keys(
     let Some((name, key)) = given.find(|&(_, key)| !has(rules, key)) else {
         return Ok(());
     };
-    let under = chosen.map_or(profile.name.to_owned(), |rules| {
+    let under = chosen.map_or(profile.name().to_owned(), |rules| {
         format!("the timestamp rules \"{rules}\"")
     });
     let owners = versions_with(|version| has(version.timestamp_rules, key))

@@ -75,7 +75,7 @@ impl Expectation {
     pub fn skip_reason(&self, profiles: &[Profile]) -> String {
         match &self.under {
             Some(under) if !profiles.iter().any(|profile| self.is_under(profile)) => {
-                let names: Vec<&str> = under.iter().map(|profile| profile.name).collect();
+                let names: Vec<&str> = under.iter().map(|profile| profile.name()).collect();
                 format!("no run uses {}", names.join(" or "))
             }
             _ if self.is_only_for_sweeps() => "no cell meets the conditions in `cells`".to_owned(),
@@ -87,7 +87,7 @@ impl Expectation {
     pub fn is_under(&self, profile: &Profile) -> bool {
         self.under
             .as_ref()
-            .is_none_or(|under| under.iter().any(|listed| listed.name == profile.name))
+            .is_none_or(|under| under.iter().any(|listed| listed.name() == profile.name()))
     }
 
     /// Whether it expects a violation. It must name the property; for a loss that the settings

@@ -198,8 +198,8 @@ pub struct ScenarioFile {
 impl ScenarioFile {
     /// Makes it compare only this profile, and removes the other rules.
     pub fn compare_only(&mut self, profile: &Profile) {
-        self.compare = vec![profile.name.into()];
-        let used = profile.custom.map(|custom| custom.rule.name());
+        self.compare = vec![profile.name().into()];
+        let used = profile.custom_rule().map(|rule| rule.name());
         self.rules.retain(|rule| Some(rule.name()) == used);
     }
 

@@ -753,7 +753,7 @@ scalar! {
     write |name| name.0.as_str().into();
     schema {
         "type": "string",
-        "examples": Vec::from_iter(Profile::all().map(|profile| profile.name)),
+        "examples": Vec::from_iter(Profile::all().map(|profile| profile.base_name())),
         "x-accepts": PROFILE_NAMES,
     }
 }

@@ -182,7 +182,7 @@ impl Properties {
             let lacking = profiles
                 .iter()
                 .filter(|profile| !has_setting(name, profile));
-            let lacking: Vec<&str> = lacking.map(|profile| profile.name).collect();
+            let lacking: Vec<&str> = lacking.map(|profile| profile.name()).collect();
             let owners = versions_with(|version| has_setting(name, version))?;
             (!lacking.is_empty()).then(|| {
                 format!(
@@ -231,13 +231,13 @@ impl Properties {
             }
         };
         let others = profiles.iter().filter(|it| mode(it) != mode(&fitting));
-        let names: Vec<&str> = others.clone().map(|profile| profile.name).collect();
+        let names: Vec<&str> = others.clone().map(|profile| profile.name()).collect();
         Some(format!(
             "the settings are for {}, but {} is simulated under {}; use a profile such as --profile {}",
             mode(&fitting),
             mode(others.clone().next()?),
             names.join(", "),
-            fitting.name
+            fitting.name()
         ))
     }
 

@@ -38,7 +38,7 @@ fn defaults_are_those_of_the_simulator_and_of_the_profile() {
         "brokers = 2\n[[topic]]\nname = \"t\"\nreplication.factor = 2\n[[producer]]\nname = \"p\"\n{ARRIVALS}"
     );
     for profile in Profile::all() {
-        let spec = spec_under(&text, profile.name);
+        let spec = spec_under(&text, profile.name());
         assert_eq!(spec.replication, ReplicationSettings::of_profile(&profile));
         assert_eq!(spec.brokers, [BrokerSpec::new(1), BrokerSpec::new(2)]);
         let interval = SimDuration::from_millis(1);

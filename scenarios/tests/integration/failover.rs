@@ -49,7 +49,7 @@ fn verdict(text: &str) -> Verdict {
 
 fn verdict_under(text: &str, profile: Option<&str>) -> Verdict {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let profile = profile.map_or(scenario.variants()[0], |name| name.parse().unwrap());
+    let profile = profile.map_or(scenario.variants()[0].clone(), |name| name.parse().unwrap());
     let mut cluster = Simulation::new(&scenario.cluster_spec(&profile).unwrap(), 1).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let run = cluster.run(&RunOptions::default(), &mut observer, &mut |_| true);
@@ -107,7 +107,7 @@ fn brokers_fail_under_every_version() {
     assert!(old.held && old.premise_held, "{old:?}");
     let newest =
         Scenario::parse(&KILLED.replace("compare = \"kafka-3.9\"\n", ""), "s.toml").unwrap();
-    assert!(newest.variants()[0].name.starts_with("kafka-"));
+    assert!(newest.variants()[0].name().starts_with("kafka-"));
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn defects_are_added_and_fixed() {
         "brokers = 3\ndefects = \"KAFKA-13141\"\nfixed = [\"KAFKA-8733\"]",
     );
     let scenario = Scenario::parse(&changed, "s.toml").unwrap();
-    let plain = scenario.variants()[0];
+    let plain = scenario.variants()[0].clone();
     let spec = scenario.cluster_spec(&plain).unwrap();
     let names = |profile: &isrlab_sim::protocol::Profile| -> Vec<&str> {
         let all = isrlab_sim::protocol::profile::Defect::ALL.into_iter();

@@ -232,7 +232,7 @@ fn a_lag_is_compared_with_the_sample_at_that_time() {
     use isrlab_scenarios::ExpectationObserver;
     let name = "share-lag-failed-writes";
     let verdicts = |scenario: &Scenario| {
-        let profile = scenario.variants()[0];
+        let profile = scenario.variants()[0].clone();
         let mut observer = ExpectationObserver::new(scenario, &profile);
         let summary = summary(scenario, &mut observer);
         scenario.evaluate(&profile, &observer, &summary)
@@ -347,7 +347,7 @@ share-group = "workers"
 "true.lag" = 0
 "#;
     let scenario = Scenario::parse(text, "altered.toml").unwrap();
-    let profile = scenario.variants()[0];
+    let profile = scenario.variants()[0].clone();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let summary = summary(&scenario, &mut observer);
     assert_eq!(summary.lag.groups.writes, 2);

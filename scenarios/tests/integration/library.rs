@@ -13,7 +13,7 @@ fn every_library_scenario_reads_and_makes_a_cluster() {
                 .cluster_spec(profile)
                 .unwrap_or_else(|error| panic!("{error}"));
             // A scenario may add and remove defects.
-            assert_eq!(spec.profile.name, profile.name);
+            assert_eq!(spec.profile.name(), profile.name());
             assert!(
                 scenario
                     .expectations()
@@ -21,7 +21,7 @@ fn every_library_scenario_reads_and_makes_a_cluster() {
                     .any(|expectation| expectation.applies_to(profile)),
                 "{}: nothing is expected under {}",
                 entry.name,
-                profile.name
+                profile.name()
             );
         }
     }

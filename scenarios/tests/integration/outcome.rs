@@ -23,7 +23,7 @@ pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> 
         !verdicts.is_empty(),
         "{} expects nothing under {}",
         scenario.name(),
-        profile.name
+        profile.name()
     );
     let unexpected = summary
         .history
@@ -34,7 +34,7 @@ pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> 
         None,
         "{} under {}",
         scenario.name(),
-        profile.name
+        profile.name()
     );
     let wrong = verdicts
         .into_iter()
@@ -43,7 +43,7 @@ pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> 
         format!(
             "{} under {}, seed {seed}: {}\n  got:    {}\n  wanted: {}\n  premise ({}): {}\n",
             scenario.name(),
-            profile.name,
+            profile.name(),
             verdict.expectation,
             verdict.got,
             verdict.wanted,

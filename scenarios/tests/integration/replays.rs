@@ -69,7 +69,7 @@ known.log.ends = [8, 5]
 
 fn verdicts(text: &str) -> Vec<(bool, String)> {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let profile = scenario.variants()[0];
+    let profile = scenario.variants()[0].clone();
     let spec = scenario.cluster_spec(&profile).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let options = RunOptions {

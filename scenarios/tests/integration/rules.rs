@@ -1,11 +1,13 @@
 //! ISR rules from files and `[[rule]]` tables.
 
+use std::sync::Arc;
+
 use isrlab_scenarios::{RuleFile, Scenario, rule_library};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::criterion::Clause;
+use isrlab_sim::protocol::criterion::{Clause, IsrRule};
 use isrlab_sim::protocol::expression::{Expression, Unit};
 use isrlab_sim::protocol::{IsrCriterion, Profile};
 use snapbox::IntoData;
@@ -133,6 +135,51 @@ fn the_examples_for_kip_501_and_kafka_19996_do_what_the_fixes_do() {
 }
 
 #[test]
+fn a_rule_from_a_file_is_dropped_with_its_last_user() {
+    let scenario = pause_with(example("hybrid"));
+    let rule = Arc::downgrade(&scenario.rules()[0].rule);
+    let profile = scenario.profile("kafka-4.4+mine").unwrap();
+    run(&scenario, &profile);
+    drop(scenario);
+    assert_eq!(rule.strong_count(), 1);
+    drop(profile);
+    assert_eq!(rule.strong_count(), 0);
+}
+
+#[test]
+fn a_rule_in_rust_is_dropped_with_its_last_user() {
+    #[derive(Debug)]
+    struct Named(Arc<str>);
+
+    impl IsrRule for Named {
+        fn name(&self) -> &str {
+            &self.0
+        }
+    }
+
+    let name: Arc<str> = "mine".into();
+    let profile = Profile::latest(None, None).with_rule(&name, Named(name.clone()));
+    let scenario = Scenario::parse(PAUSE, "s.toml").unwrap();
+    let simulation = Simulation::new(&scenario.cluster_spec(&profile).unwrap(), 1).unwrap();
+    drop(profile);
+    assert_eq!(Arc::strong_count(&name), 2);
+    drop(simulation);
+    assert_eq!(Arc::strong_count(&name), 1);
+}
+
+#[test]
+fn profiles_are_equal_if_their_rule_files_are() {
+    let scenario = pause_with(example("hybrid"));
+    let profile = |records| {
+        with(&scenario, "rule.records", records)
+            .profile("mine")
+            .unwrap()
+    };
+    assert_eq!(profile("10"), profile("10"));
+    assert_ne!(profile("10"), profile("70"));
+}
+
+#[test]
 fn the_hybrid_rule_needs_both_limits_to_be_exceeded() {
     // The follower's last fetch arrives at 10 s. It then lacks 10 more records every second.
     let scenario = pause_with(example("hybrid"));
@@ -211,7 +258,12 @@ fn a_rule_joins_the_compared_profiles() {
         let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
         let again = Scenario::parse(&scenario.file().to_toml(), "s.toml").unwrap();
         assert_eq!(again.variants(), scenario.variants());
-        Vec::from_iter(scenario.variants().iter().map(|profile| profile.name))
+        Vec::from_iter(
+            scenario
+                .variants()
+                .iter()
+                .map(|profile| profile.name().to_owned()),
+        )
     };
     assert_eq!(names("'pre-4485'"), ["pre-4485", "r"]);
     assert_eq!(names("'kafka-4.4'"), ["kafka-4.4", "kafka-4.4+r"]);

@@ -72,7 +72,7 @@ fn run_under(profile: &Profile, text: &str) -> Run {
     let mut simulation = Simulation::new(&scenario.cluster_spec(profile).unwrap(), 1).unwrap();
     let mut run = Run::default();
     let result = simulation.run(&RunOptions::default(), &mut run, &mut |_| true);
-    (_, run.summary) = result.unwrap_or_else(|failure| panic!("{}: {failure}", profile.name));
+    (_, run.summary) = result.unwrap_or_else(|failure| panic!("{}: {failure}", profile.name()));
     run
 }
 
@@ -98,7 +98,7 @@ fn stored_records_survive_faults_under_every_profile() {
         let text = text(&format!("size = '20MB'{topic}"), "rate = '5/s'", rest);
         for profile in Profile::VERSIONS.iter() {
             let run = run_under(profile, &text);
-            let (history, name) = (&run.summary.history, profile.name);
+            let (history, name) = (&run.summary.history, profile.name());
             assert_eq!(history.violations, [], "{name}");
             assert_eq!(history.records.stored, 20_000);
             assert!(history.reads.read > 20_500, "{name}");

@@ -46,7 +46,7 @@ fn kafka_8733_a_busy_leader_removes_followers_that_fetch_in_time() {
 /// Leadership moves from broker 1, which has more records, to broker 2.
 fn move_leader(profile: &str) -> ClusterSpec {
     let profile: Profile = profile.parse().unwrap();
-    let mut spec = one_partition(profile.name, 2, 3_000);
+    let mut spec = one_partition(profile.name(), 2, 3_000);
     spec.links.follower = LinkSpec::constant(ms(40));
     spec.faults = vec![named_fault(
         "election",

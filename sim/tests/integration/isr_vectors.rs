@@ -68,7 +68,7 @@ fn criterion_of(version: &str) -> IsrCriterion {
 /// Drives one recorded sequence; returns how many ops were compared.
 fn run(sequence: &Sequence) -> usize {
     let mut settings =
-        LeaderSettings::of_profile(&Profile::of_criterion(criterion_of(&sequence.version)));
+        LeaderSettings::built_in(&Profile::of_criterion(criterion_of(&sequence.version)));
     settings.lag.time_max = sequence.replica_lag_time_max_ms;
     let slot_of = |id: i32| {
         sequence

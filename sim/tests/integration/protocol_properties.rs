@@ -39,7 +39,7 @@ fn profile() -> impl Strategy<Value = Profile> {
 }
 
 struct Partition {
-    settings: LeaderSettings,
+    settings: LeaderSettings<'static>,
     leader: PartitionLeader<REPLICAS>,
     followers: [FollowerLog; REPLICAS],
     responses: [(i64, i64); REPLICAS],
@@ -49,7 +49,7 @@ struct Partition {
 
 impl Partition {
     fn new(profile: &Profile, lag: i64, min_insync_replicas: u32) -> Self {
-        let mut settings = LeaderSettings::of_profile(profile);
+        let mut settings = LeaderSettings::built_in(profile);
         settings.lag.time_max = lag;
         settings.lag.messages_max = 10;
         settings.min_insync_replicas = min_insync_replicas;

@@ -62,32 +62,37 @@ fn every_version_moves_a_partition_without_loss() {
         .into_iter()
         .chain(Profile::ZOOKEEPER_VERSIONS)
     {
-        let mut spec = cluster(profile.name);
+        let mut spec = cluster(profile.name());
         spec.faults = vec![reassignment(20_000, &[3, 4]), reassignment(40_000, &[2, 3])];
         let (recorder, summary) = simulate(&spec, 1);
         assert_eq!(
             recorder.leaders,
             [(Some(1), 3)],
             "{}: broker 3 may stay",
-            profile.name
+            profile.name()
         );
         assert!(
             recorder.isrs.contains(&vec![3, 4]),
             "{}: {:?}",
-            profile.name,
+            profile.name(),
             recorder.isrs
         );
-        assert_eq!(recorder.isrs.last(), Some(&vec![2, 3]), "{}", profile.name);
+        assert_eq!(
+            recorder.isrs.last(),
+            Some(&vec![2, 3]),
+            "{}",
+            profile.name()
+        );
         assert_eq!(
             (summary.history.records.lost, summary.flaps),
             (0, 0),
             "{}",
-            profile.name
+            profile.name()
         );
         assert!(
             summary.history.health.under_replicated.sum_ns < 1_000_000_000,
             "{}",
-            profile.name
+            profile.name()
         );
     }
 }

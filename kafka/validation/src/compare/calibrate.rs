@@ -37,7 +37,7 @@ pub(super) fn calibrate(
             });
         }
     }
-    let profile = [("compare".into(), version.profile.name.to_owned())];
+    let profile = [("compare".into(), version.profile.name().to_owned())];
     let scenario = scenario.with_file(file)?.with_overrides(&profile)?;
     let spec = scenario.cluster_spec(&scenario.variants()[0])?;
     // The heartbeat interval starts when the response arrives.

@@ -77,10 +77,10 @@ pub struct Message {
 }
 
 /// The name and statement of a [`PropertyInfo`](crate::PropertyInfo).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ViolatedProperty {
-    pub name: &'static str,
-    pub statement: &'static str,
+    pub name: String,
+    pub statement: String,
 }
 
 /// The value of a property and of its premise in one state.

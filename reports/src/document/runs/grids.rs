@@ -235,7 +235,7 @@ pub fn findings(grid: &Grid<'_>) -> Vec<String> {
         let lines = results.cells.iter().into_group_map_by(|cell| {
             let mut point = grid.point(cell);
             point.remove(position);
-            (cell.profile, point)
+            (cell.profile.clone(), point)
         });
         let is_equal_in = |metrics: &[&str]| {
             let values = |cell: &&CellResult| {

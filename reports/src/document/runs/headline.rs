@@ -328,7 +328,11 @@ fn comparison(results: &Results, metric: &str) -> String {
 
 /// Returns a suffix such as ` under kafka-4.1`. It is empty for no profile and for all.
 fn under(results: &Results, cells: &[&CellResult]) -> String {
-    let profiles = cells.iter().map(|cell| cell.profile).unique().collect_vec();
+    let profiles = cells
+        .iter()
+        .map(|cell| cell.profile.clone())
+        .unique()
+        .collect_vec();
     match profiles.len() {
         number if number == 0 || number == results.plan.profiles.len() => String::new(),
         ..=NAMED_MAX => format!(" under {}", listed(profiles)),

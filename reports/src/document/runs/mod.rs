@@ -127,9 +127,9 @@ fn scope(grid: &Grid<'_>) -> String {
     } = grid.results;
     let seeds = human::seeds(plan.seeds.first, plan.seeds.count);
     let profiles = match &plan.profiles[..] {
-        [only] => only.name.to_owned(),
+        [only] => only.name().to_owned(),
         few if plan.kind == FolderKind::Fuzz && few.len() <= headline::NAMED_MAX => {
-            human::listed(few.iter().map(|it| it.name))
+            human::listed(few.iter().map(|it| it.name()))
         }
         all => counted(all.len(), "profile"),
     };
@@ -201,7 +201,7 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
     let number = |metric: &str, value| Cell::number(value, |value| wording::value(metric, value));
     let table = if plan.seeds.count == 1 {
         let mut table = TableBuilder::new("Results", cells);
-        table.text("profile", |cell| cell.profile);
+        table.text("profile", |cell| cell.profile.clone());
         for metric in metrics {
             table
                 .number(wording::label(metric), |cell| {
@@ -216,7 +216,7 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
         };
         TableBuilder::new("Results", metrics.into_iter().cartesian_product(cells))
             .text("metric", |(metric, _)| wording::label(metric))
-            .text("profile", |(_, cell)| cell.profile)
+            .text("profile", |(_, cell)| cell.profile.clone())
             .number("runs", |(metric, cell)| {
                 Cell::count(cell.metric(metric).count())
             })
@@ -271,7 +271,7 @@ fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
             ..grid.title(name).into()
         });
         for cell in cells {
-            table.number(cell.profile, |name| {
+            table.number(&cell.profile, |name| {
                 Estimate::of(cell, name).text(name).into()
             });
         }
@@ -329,7 +329,7 @@ impl Details {
         let all = self.runs.iter().flat_map(|run| {
             of_run(run)
                 .into_iter()
-                .map(|value| (value, run.spec.profile.name))
+                .map(|value| (value, run.spec.profile.name()))
         });
         let names = |names: Vec<&str>| {
             if names.len() == self.runs.len() {

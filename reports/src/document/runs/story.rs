@@ -20,13 +20,15 @@ pub fn section(plan: &Plan, details: &Details) -> Section {
     });
     let checks = checks
         .sorted_by_key(|(_, check, _)| (is_ordinary(check), Reverse(check.status)))
-        .unique_by(|(run, check, _)| (run.spec.profile.name, &check.cause));
+        .unique_by(|(run, check, _)| (run.spec.profile.name(), &check.cause));
     let mut blocks = Vec::new();
     for (run, check, violation) in checks {
         let steps = steps_to(run.logged(plan), check, &violation.partition);
         let title = format!(
             "How {} violates {} under {}",
-            violation.partition, check.name, run.spec.profile.name
+            violation.partition,
+            check.name,
+            run.spec.profile.name()
         );
         if blocks.is_empty() && !is_ordinary(check) {
             blocks.push(Block::Note(format!("{title}: the main steps")));

@@ -56,7 +56,7 @@ impl Generator {
                 cells => cells == ["every"],
             };
             is_for_every_run
-                && (under.is_empty() || under.iter().any(|named| named.0 == profile.name))
+                && (under.is_empty() || under.iter().any(|named| named.0 == profile.name()))
                 && table.given_fault.is_empty()
                 && table.violates.is_none()
         });
@@ -74,7 +74,7 @@ impl Generator {
             base: base.clone(),
             template,
             limits,
-            profile: *profile,
+            profile: profile.clone(),
             is_strict: false,
         }
     }

@@ -1,5 +1,6 @@
 //! ISR rules that are not part of isrlab.
 
+use std::any::Any;
 use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
 
@@ -56,7 +57,7 @@ impl FollowerView {
 ///
 /// Each method gets the decision of the built-in rule as `base`, and returns it by default. The
 /// methods must be pure functions, or runs are not repeatable.
-pub trait IsrRule: Debug + Sync + RefUnwindSafe {
+pub trait IsrRule: Any + Debug + Send + Sync + RefUnwindSafe {
     fn name(&self) -> &str;
 
     /// Decides at each fetch when the follower was last caught up.
@@ -102,12 +103,3 @@ pub trait IsrRule: Debug + Sync + RefUnwindSafe {
         false
     }
 }
-
-/// Two rules are equal if they are the same object.
-impl PartialEq for dyn IsrRule {
-    fn eq(&self, other: &Self) -> bool {
-        std::ptr::addr_eq(self, other) && self.name() == other.name()
-    }
-}
-
-impl Eq for dyn IsrRule {}

@@ -1,5 +1,7 @@
 //! An ISR rule that consists of expressions, as in a rule file.
 
+use std::any::Any;
+
 use super::{CaughtUp, FollowerView, IsrCriterion, IsrRule};
 use crate::expression::{Expression, Quantity, Unit};
 use crate::types::TimeMs;
@@ -66,7 +68,7 @@ impl Clause {
 }
 
 /// An ISR rule with an expression for each [`Clause`] in which it differs from its base.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpressionRule {
     name: String,
     base: IsrCriterion,
@@ -143,6 +145,18 @@ fn fixed_time(time: &Expression<RuleQuantity>, lag_time_max: TimeMs) -> TimeMs {
         _ => 0,
     })
 }
+
+/// Rules from files are compared by value. Any other rule is only equal to itself.
+impl PartialEq for dyn IsrRule {
+    fn eq(&self, other: &Self) -> bool {
+        match [self, other].map(|rule| (rule as &dyn Any).downcast_ref::<ExpressionRule>()) {
+            [Some(one), Some(other)] => one == other,
+            _ => std::ptr::addr_eq(self, other) && self.name() == other.name(),
+        }
+    }
+}
+
+impl Eq for dyn IsrRule {}
 
 impl IsrRule for ExpressionRule {
     fn name(&self) -> &str {

@@ -47,7 +47,7 @@ named_enum! {
 
 /// The rules that make up a criterion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct IsrRules {
+pub struct IsrRules<'a> {
     pub caught_up: CaughtUpRule,
     pub out_of_sync: OutOfSyncRule,
     pub join: JoinRule,
@@ -55,7 +55,7 @@ pub struct IsrRules {
     /// The check period is `replica.lag.time.max.ms` divided by this.
     pub check_period_divisor: TimeMs,
     /// A rule that gets each decision of the others, and may change it.
-    pub custom: Option<&'static dyn IsrRule>,
+    pub custom: Option<&'a dyn IsrRule>,
 }
 
 impl IsrCriterion {
@@ -71,7 +71,7 @@ impl IsrCriterion {
         }
     }
 
-    pub const fn rules(self) -> IsrRules {
+    pub const fn rules(self) -> IsrRules<'static> {
         use CaughtUpRule as C;
         use HighWatermarkRule as H;
         use JoinRule as J;
@@ -129,7 +129,7 @@ impl IsrCriterion {
     }
 }
 
-impl IsrRules {
+impl IsrRules<'_> {
     /// Returns the period of the ISR check (`isr-expiration`), in the unit of `lag_time_max`; at
     /// least 1.
     pub fn check_period(&self, lag_time_max: TimeMs) -> TimeMs {

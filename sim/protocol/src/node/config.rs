@@ -152,7 +152,8 @@ impl ReplicationSettings {
 pub struct PartitionConfig {
     /// All brokers that have a replica at some time, indexed by slot.
     pub hosts: Vec<Host>,
-    pub leader: LeaderSettings,
+    /// Without the profile's custom rule, which each replica adds to its settings.
+    pub leader: LeaderSettings<'static>,
     /// `None` if it keeps every record.
     pub retention: Option<Retention>,
     /// The fetcher thread that replicates this partition; see [`fetcher_number`].

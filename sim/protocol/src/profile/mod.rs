@@ -7,6 +7,7 @@ mod defect;
 mod versions;
 
 use std::str::FromStr;
+use std::sync::Arc;
 
 pub use client::{ClientProfile, ConsumerSettings, OffsetReset, UnknownClientVersion};
 pub use defect::{Defect, Defects};
@@ -21,14 +22,14 @@ use super::timestamp::TimestampRules;
 use super::types::{Offset, TimeMs};
 
 /// Builds an array of versions. The first element is the initial value of `$entry`. Each row has a
-/// name, release notes, and the fields that differ from the row before.
+/// name, release notes, and the fields that differ from the row before. `$copy` copies `$entry`.
 macro_rules! table {
-    ($entry:ident: $($name:literal, $changes:literal, { $($($field:ident).+ = $value:expr;)* })*) => {
-        [$entry, $({
+    ($entry:ident, $copy:expr; $($name:literal, $changes:literal, { $($($field:ident).+ = $value:expr;)* })*) => {
+        [$copy, $({
             $entry.name = $name;
             $entry.changes = $changes;
             $($entry.$($field).+ = $value;)*
-            $entry
+            $copy
         }),*]
     };
 }
@@ -127,10 +128,10 @@ settings! {
 /// without a version).
 ///
 /// A version stands for its latest patch release.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Profile {
     /// `kafka-0.10.1` and the like, or the name of a bare criterion.
-    pub name: &'static str,
+    name: &'static str,
     /// Changes since the version before, in full sentences; empty for a bare criterion.
     pub changes: &'static str,
     pub criterion: IsrCriterion,
@@ -176,35 +177,58 @@ pub struct Profile {
 }
 
 /// A custom ISR rule in a [`Profile`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub struct CustomRule {
-    pub rule: &'static dyn IsrRule,
-    /// The name of the built-in profile below it.
-    pub base: &'static str,
+    rule: Arc<dyn IsrRule>,
+    profile_name: Arc<str>,
+}
+
+impl PartialEq for CustomRule {
+    fn eq(&self, other: &Self) -> bool {
+        self.profile_name == other.profile_name && *self.rule == *other.rule
+    }
 }
 
 impl Profile {
     /// Returns this profile with a custom ISR rule, which replaces an earlier one. Results call it
     /// `name`, by convention such as `kafka-4.4+hybrid`.
-    pub fn with_rule(self, name: &'static str, rule: &'static dyn IsrRule) -> Profile {
-        let base = self.base_name();
-        let custom = Some(CustomRule { rule, base });
+    ///
+    /// Clones of the profile and their runs share the rule. It is dropped with the last of them.
+    pub fn with_rule(&self, name: &str, rule: impl IsrRule) -> Profile {
+        self.with_shared_rule(name, Arc::new(rule))
+    }
+
+    /// Like [`Profile::with_rule`], for a rule that has other owners.
+    pub fn with_shared_rule(&self, name: &str, rule: Arc<dyn IsrRule>) -> Profile {
+        let profile_name = name.into();
         Profile {
-            name,
-            custom,
-            ..self
+            custom: Some(CustomRule { rule, profile_name }),
+            ..*self
         }
+    }
+
+    /// Returns its name in results, such as `kafka-4.4`, `post-4485` or `kafka-4.4+hybrid`.
+    pub fn name(&self) -> &str {
+        self.custom
+            .as_ref()
+            .map_or(self.name, |it| &it.profile_name)
+    }
+
+    /// Returns the rule from [`Profile::with_rule`]; `None` for a built-in profile.
+    #[inline]
+    pub fn custom_rule(&self) -> Option<&dyn IsrRule> {
+        self.custom.as_ref().map(|custom| &*custom.rule)
     }
 
     /// Returns its name without a custom rule.
     pub fn base_name(&self) -> &'static str {
-        self.custom.map_or(self.name, |custom| custom.base)
+        self.name
     }
 
     /// Returns the rules of its criterion, with the custom one.
-    pub fn rules(&self) -> IsrRules {
+    pub fn rules(&self) -> IsrRules<'_> {
         IsrRules {
-            custom: self.custom.map(|custom| custom.rule),
+            custom: self.custom_rule(),
             ..self.criterion.rules()
         }
     }
@@ -230,8 +254,8 @@ impl Profile {
     }
 
     fn version(name: &str) -> Profile {
-        *Profile::VERSIONS
-            .iter()
+        Profile::VERSIONS
+            .into_iter()
             .find(|profile| profile.name == name)
             .expect("a version of the table")
     }
@@ -253,11 +277,15 @@ impl Profile {
             |it: &Profile| version_number(it.name.trim_end_matches("-zk")).unwrap_or_default();
         profiles.sort_by_key(number);
         let is_old_enough = |it: &&Profile| limit.is_none_or(|limit| number(it)[..] <= *limit);
-        *profiles.iter().rfind(is_old_enough).unwrap_or(&profiles[0])
+        profiles
+            .iter()
+            .rfind(is_old_enough)
+            .unwrap_or(&profiles[0])
+            .clone()
     }
 
     /// Returns the profile with the defects `added` and without the defects `fixed`.
-    pub fn with_defects(self, added: &[Defect], fixed: &[Defect]) -> Profile {
+    pub fn with_defects(&self, added: &[Defect], fixed: &[Defect]) -> Profile {
         let defects = self.defects.with(added).without(fixed);
         let mut controller = self.controller;
         let alter_partition_version = if defects.contains(Defect::Kafka14139) {
@@ -277,7 +305,7 @@ impl Profile {
                 rules.removed_replicas_stay_eligible =
                     defects.contains(Defect::RemovedReplicaElected);
                 rules.keeps_replaced_lists = defects.contains(Defect::StuckReassignment);
-                rules.reassignment_awaits_min_isr = Defect::ReassignedBelowMinIsr.occurs_in(&self)
+                rules.reassignment_awaits_min_isr = Defect::ReassignedBelowMinIsr.occurs_in(self)
                     && !defects.contains(Defect::ReassignedBelowMinIsr);
                 rules.clears_elr_below_min_isr = defects.contains(Defect::ClearedElr);
                 rules.min_isr_change_fences_leaders =
@@ -299,7 +327,7 @@ impl Profile {
             defects,
             controller,
             follower_truncation: self.truncation_with(defects),
-            ..self
+            ..self.clone()
         }
     }
 
@@ -312,7 +340,7 @@ impl Profile {
     }
 
     /// Returns the truncation rule that has these defects.
-    fn truncation_with(self, defects: Defects) -> FollowerTruncation {
+    fn truncation_with(&self, defects: Defects) -> FollowerTruncation {
         let rule_by_defect = [
             (Defect::Kip320FirstTry, FollowerTruncation::InFetch),
             (Defect::Kafka1211, FollowerTruncation::ToHighWatermark),
@@ -329,7 +357,7 @@ impl Profile {
     }
 
     /// The profile with eligible leader replicas switched on or off; `None` if it cannot have them.
-    pub fn with_elr(self, on: bool) -> Option<Profile> {
+    pub fn with_elr(&self, on: bool) -> Option<Profile> {
         let is_preview = self.base_name() == "kafka-3.9";
         if on && !is_preview && version_number(self.base_name()) < version_number("4.0") {
             return None;
@@ -341,7 +369,10 @@ impl Profile {
                 rules.restart = RestartRule::AlwaysUnclean;
             }
         }
-        Some(Profile { controller, ..self })
+        Some(Profile {
+            controller,
+            ..self.clone()
+        })
     }
 }
 
@@ -459,10 +490,10 @@ mod tests {
 
     #[test]
     fn scenarios_add_and_fix_defects() {
-        let has = |profile: Profile| profile.defects.iter().map(Defect::name).collect::<Vec<_>>();
+        let has = |profile: &Profile| profile.defects.iter().map(Defect::name).collect::<Vec<_>>();
         let profile: Profile = "kafka-3.5".parse().unwrap();
         assert_eq!(
-            has(profile),
+            has(&profile),
             [
                 "KAFKA-8733",
                 "KAFKA-14359",
@@ -481,7 +512,7 @@ mod tests {
             &[Defect::Kafka15021, Defect::Kafka14704],
         );
         assert_eq!(
-            has(changed),
+            has(&changed),
             [
                 "KAFKA-8733",
                 "KAFKA-13141",

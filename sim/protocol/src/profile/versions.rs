@@ -84,7 +84,7 @@ impl Profile {
     pub const VERSIONS: [Profile; 33] = {
         let mut profile = OLDEST;
         table! {
-            profile:
+            profile, Profile { custom: None, ..profile };
             "kafka-0.9.0", "The number of messages no longer matters: a follower leaves the ISR when it has not \
                             reached the log end for replica.lag.time.max.ms.", {
                 controller = zookeeper(0, 9);
@@ -281,35 +281,32 @@ impl Profile {
     };
 
     /// The ZooKeeper variants of the versions that support both modes.
-    pub const ZOOKEEPER_VERSIONS: [Profile; 7] = {
-        let names = [
-            "kafka-3.3-zk",
-            "kafka-3.4-zk",
-            "kafka-3.5-zk",
-            "kafka-3.6-zk",
-            "kafka-3.7-zk",
-            "kafka-3.8-zk",
-            "kafka-3.9-zk",
-        ];
-        // The index of 3.3. `VERSIONS` ends with 3.3 to 3.9 and five KRaft-only versions.
-        let first = Profile::VERSIONS.len() - 5 - names.len();
-        let mut profiles = [OLDEST; 7];
-        let mut index = 0;
-        while index < names.len() {
-            let with_kraft = Profile::VERSIONS[first + index];
-            profiles[index] = Profile {
-                name: names[index],
-                changes: "With ZooKeeper instead of KRaft.",
-                controller: zookeeper(3, 3 + index as u8),
-                opens_ports_when_unfenced: false,
-                defects: with_kraft
-                    .defects
-                    .with(&[Kafka14424, UnassignedIsrMember])
-                    .without(&[ForgottenProposal, StuckReassignment, RemovedReplicaElected]),
-                ..with_kraft
-            };
-            index += 1;
-        }
-        profiles
-    };
+    pub const ZOOKEEPER_VERSIONS: [Profile; 7] = [
+        with_zookeeper("kafka-3.3-zk", 3),
+        with_zookeeper("kafka-3.4-zk", 4),
+        with_zookeeper("kafka-3.5-zk", 5),
+        with_zookeeper("kafka-3.6-zk", 6),
+        with_zookeeper("kafka-3.7-zk", 7),
+        with_zookeeper("kafka-3.8-zk", 8),
+        with_zookeeper("kafka-3.9-zk", 9),
+    ];
+}
+
+/// Returns the ZooKeeper variant of Kafka 3.`minor`.
+const fn with_zookeeper(name: &'static str, minor: u8) -> Profile {
+    const VERSIONS: &[Profile] = &Profile::VERSIONS;
+    // The table ends with 3.9 and five KRaft-only versions.
+    let with_kraft = &VERSIONS[VERSIONS.len() - 6 - (9 - minor as usize)];
+    Profile {
+        name,
+        changes: "With ZooKeeper instead of KRaft.",
+        custom: None,
+        controller: zookeeper(3, minor),
+        opens_ports_when_unfenced: false,
+        defects: with_kraft
+            .defects
+            .with(&[Kafka14424, UnassignedIsrMember])
+            .without(&[ForgottenProposal, StuckReassignment, RemovedReplicaElected]),
+        ..*with_kraft
+    }
 }

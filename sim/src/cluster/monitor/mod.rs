@@ -657,7 +657,7 @@ impl Monitor {
             }
             Event::IsrChecking { replica, late } => {
                 let (partition, state) = (replica.partition(), replica.state());
-                let settings = &config.partitions[partition].leader;
+                let settings = replica.settings(config);
                 for slot in state
                     .follower_slots()
                     .filter(|&slot| state.isr().contains(slot))

@@ -83,8 +83,7 @@ impl ClusterSpec {
         ];
         let longest = request_timeouts.chain(delays).chain(timeouts).max();
         let lag_ms = self.replication.replica_lag_time_max.as_millis() as i64;
-        let join_delay_ms =
-            (self.profile.custom).map_or(0, |custom| custom.rule.join_delay(lag_ms));
+        let join_delay_ms = (self.profile.custom_rule()).map_or(0, |rule| rule.join_delay(lag_ms));
         let join_delay = SimDuration::from_millis(join_delay_ms.max(0) as u64);
         longest.unwrap_or_default().max(join_delay) * 2
     }

@@ -385,7 +385,7 @@ fn config(spec: &ClusterSpec) -> Config {
     }
     divide_page_caches(spec, &mut partitions);
     Config {
-        profile: spec.profile,
+        profile: spec.profile.clone(),
         settings: spec.replication,
         brokers: spec.brokers.len(),
         partitions,

@@ -68,8 +68,8 @@ pub fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterS
         controller_link: LinkSpec::constant(SimDuration::from_millis(1)),
         checks_properties: false,
         invariants: Vec::new(),
-        profile,
         replication: ReplicationSettings::of_profile(&profile),
+        profile,
         duration: ms(duration_ms),
         brokers: brokers
             .iter()
@@ -200,7 +200,8 @@ pub fn observe<O: Observer + Default>(spec: &ClusterSpec, seed: u64) -> (O, RunS
     let mut observer = O::default();
     let mut simulation = Simulation::new(spec, seed).unwrap();
     let result = simulation.run(&RunOptions::default(), &mut observer, &mut |_| true);
-    let (_, summary) = result.unwrap_or_else(|failure| panic!("{}: {failure}", spec.profile.name));
+    let (_, summary) =
+        result.unwrap_or_else(|failure| panic!("{}: {failure}", spec.profile.name()));
     (observer, summary)
 }
 
