@@ -1,8 +1,8 @@
 //! The page about Kafka versions, as Markdown.
 
-use isrlab_sim::protocol::IsrCriterion;
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, Profile};
 use isrlab_sim::protocol::timestamp::{TimestampKey, TimestampPolicy, TimestampRules};
+use isrlab_sim::protocol::{IsrCriterion, TimeMs};
 
 use crate::reference::{code, row};
 
@@ -98,7 +98,7 @@ fn append_timestamps(page: &mut String) {
         let keys = TimestampKey::ALL.into_iter().filter(|&key| rules.has(key));
         let keys: Vec<String> = keys.map(|key| code(key.name())).collect();
         let ahead = match TimestampPolicy::new(rules).limits.after_max {
-            i64::MAX => "no limit".to_owned(),
+            TimeMs::MAX => "no limit".to_owned(),
             millis => format!("{millis} ms"),
         };
         let profiles = profiles.as_deref().unwrap_or("none");

@@ -69,7 +69,7 @@ fn snapshot(setting: &Setting, step: &Step<'_>, wanted: &Snapshot) -> Snapshot {
             .collect(),
         actual_leo: wanted.actual_leo.clone(),
         caught_up_age: followers()
-            .map(|follower| follower.caught_up_age(step.clock_ms) / setting.tick_ms)
+            .map(|follower| follower.caught_up_age(step.clock_ms).as_millis() / setting.tick_ms)
             .map(|age| (age < cap + i64::from(wanted.tick)).then_some(age))
             .collect(),
     }

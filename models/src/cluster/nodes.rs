@@ -19,7 +19,7 @@ use isrlab_sim::protocol::node::{
 use isrlab_sim::protocol::partition::Epochs;
 use isrlab_sim::protocol::properties::partition::PartitionView;
 use isrlab_sim::protocol::records::Records;
-use isrlab_sim::protocol::{Acks, LeaderSettings, TermId};
+use isrlab_sim::protocol::{Acks, LeaderSettings, TermId, TimeMs};
 use smallvec::SmallVec;
 
 use super::bounds::{BROKERS_MAX, Bounds};
@@ -178,7 +178,7 @@ impl Handlers {
     pub fn healthy_nodes(&self, replicas: usize) -> Nodes {
         let (config, partition) = (&self.config, &self.config.partitions[PARTITION]);
         let (mut controller, epochs) = setup::controller(config, [replicas]);
-        controller.run_tasks(0);
+        controller.run_tasks(TimeMs::ZERO);
         controller.take_records();
         let offset = controller.next_offset() - 1;
         let mut controller = ControllerNode::new(controller, config.brokers);
@@ -398,7 +398,7 @@ fn administer(controller: &mut Controller, step: Step) -> bool {
 /// Only a failover can interrupt the end of a reassignment with ZooKeeper, so it needs no step.
 fn end_waits(controller: &mut Controller) -> bool {
     if let Controller::ZooKeeper(controller) = controller {
-        controller.end_waits(0);
+        controller.end_waits(TimeMs::ZERO);
     }
     true
 }

@@ -201,7 +201,7 @@ impl Analysis {
         self.push(
             "replica.lag.time.max.ms",
             since_caught_up,
-            self.limits.time_max,
+            self.limits.time_max.as_millis(),
         );
         let base_removes = clause(Clause::Leaves)
             .is_none_or(|leaves| leaves.quantities().contains(&RuleQuantity::Base));
@@ -295,7 +295,7 @@ impl Analysis {
     /// Returns the value of an expression that reads only settings.
     fn fixed<Q: Named>(&self, expression: &Expression<Q>) -> Option<i64> {
         let setting = |quantity: Q| match quantity.label() {
-            LAG_TIME_MAX => Some(self.limits.time_max),
+            LAG_TIME_MAX => Some(self.limits.time_max.as_millis()),
             LAG_MESSAGES_MAX => Some(self.limits.messages_max),
             _ => None,
         };

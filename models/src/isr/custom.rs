@@ -9,7 +9,7 @@ use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
 use isrlab_sim::protocol::criterion::{IsrRule, LagLimits, RuleQuantity};
-use isrlab_sim::protocol::{IsrCriterion, Profile};
+use isrlab_sim::protocol::{IsrCriterion, Profile, TimeMs};
 use itertools::Itertools;
 
 use super::analysis::{Analysis, Compared, Threshold};
@@ -123,9 +123,10 @@ impl Custom {
         let (definitions, own) = (&values.definitions, rule.map(|(_, own)| own));
         let profile = own.map_or(Profile::of_criterion(base), OwnRule::alone);
         let (settings, defaults) = (&definitions.settings, profile.defaults);
+        let lag_ms = (settings.replica_lag_time_max_ms)
+            .map_or(defaults.replica_lag_time_max_ms, |time| time.0 as i64);
         let limits = LagLimits {
-            time_max: (settings.replica_lag_time_max_ms)
-                .map_or(defaults.replica_lag_time_max_ms, |time| time.0 as i64),
+            time_max: TimeMs(lag_ms),
             messages_max: match values.is_given("messages") {
                 true => values.number::<u32>("messages").into(),
                 false => defaults.replica_lag_max_messages,
@@ -139,13 +140,13 @@ impl Custom {
             .filter(|threshold| threshold.value > 0)
             .partition(|threshold| matches!(threshold.compared, Compared::Age(_)));
         let mut times = Vec::from_iter(times.iter().map(|time| (&*time.key, time.value)));
-        let period_ms = profile.rules().check_period(limits.time_max);
+        let period_ms = profile.rules().check_period(limits.time_max).as_millis();
         if !values.is_given("period") {
             times.push(("check.period", period_ms));
         }
         let shortest = analysis.shortest_interval();
         let lag = values.optional("lag");
-        let tick_ms = choose_tick(limits.time_max, &times, shortest.as_ref(), lag)?;
+        let tick_ms = choose_tick(lag_ms, &times, shortest.as_ref(), lag)?;
         // With Kafka's default of 1, the ISR is never below the minimum.
         let min_isr = match analysis.quantities.contains(StateQuantity::MinIsr.name()) {
             true => 2,
@@ -163,7 +164,7 @@ impl Custom {
         };
         Ok(Custom {
             rule: rule.cloned(),
-            invariant: invariant.map(|it| OwnInvariant::new(it, limits.time_max, tick_ms)),
+            invariant: invariant.map(|it| OwnInvariant::new(it, lag_ms, tick_ms)),
             invariant_tables: Vec::from_iter(definitions.invariants.iter().map(|it| it.0.clone())),
             followers: 1 + u8::from(analysis.counts_members),
             quantities: analysis.quantities.iter().copied().collect(),

@@ -3,7 +3,7 @@
 //! There is always a leader. `faults` is the number of followers that are not diligent.
 
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
-use isrlab_sim::protocol::LeaderSettings;
+use isrlab_sim::protocol::{LeaderSettings, TimeMs};
 
 use super::setting::Setting;
 use super::state::{State, expand};
@@ -48,7 +48,7 @@ fn status(
     delay_ms: i64,
 ) -> Status {
     let expanded = expand(setting, state);
-    let view = (expanded.leader).view(leader, index + 1, expanded.now + delay_ms);
+    let view = (expanded.leader).view(leader, index + 1, expanded.now + TimeMs(delay_ms));
     let followers = &state.followers[..setting.followers.into()];
     let value_of = |name| match name {
         Observed::Fault(_)
@@ -69,12 +69,12 @@ fn status(
         Observed::State(StateQuantity::Replicas) => view.replicas as i64,
         Observed::State(StateQuantity::Leo) => view.leo,
         Observed::State(StateQuantity::HighWatermark) => view.high_watermark,
-        Observed::State(StateQuantity::LagTimeMax) => view.limits.time_max,
+        Observed::State(StateQuantity::LagTimeMax) => view.limits.time_max.as_millis(),
         Observed::State(StateQuantity::InIsr) => view.in_isr.into(),
         Observed::State(StateQuantity::Offset) => view.offset,
         Observed::State(StateQuantity::FollowerLeo) => expanded.actual_leo[index],
         Observed::State(StateQuantity::Lag) => view.lag(),
-        Observed::State(StateQuantity::SinceCaughtUp) => view.since_caught_up,
+        Observed::State(StateQuantity::SinceCaughtUp) => view.since_caught_up.as_millis(),
     };
     match &invariant.premise {
         Some(premise) if !premise.holds(&value_of) => Status::Idle,

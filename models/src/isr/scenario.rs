@@ -77,7 +77,7 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
         compare: vec![profile.name().into()],
         expectations_scope: Some(ExpectationScope::AsWritten),
         settings: Some(Settings {
-            replica_lag_time_max_ms: Some(Millis(leader.lag.time_max.unsigned_abs())),
+            replica_lag_time_max_ms: Some(Millis(leader.lag.time_max.as_millis().unsigned_abs())),
             replica_lag_max_messages: Some(leader.lag.messages_max),
             min_insync_replicas: setting.custom.as_deref().map(|custom| custom.min_isr),
             isr_check_period: Some(Duration::from_millis(

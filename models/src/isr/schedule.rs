@@ -50,9 +50,9 @@ impl Snapshot {
         let offset = |offset: Offset| if offset < 0 { offset } else { offset - base };
         let followers = 0..usize::from(setting.followers);
         let tracked = |index: usize| *expanded.leader.follower(index + 1);
-        let tick = expanded.now / setting.tick_ms - NOW;
+        let tick = expanded.now.as_millis() / setting.tick_ms - NOW;
         let age = |index| {
-            let age = tracked(index).caught_up_age(expanded.now) / setting.tick_ms;
+            let age = tracked(index).caught_up_age(expanded.now).as_millis() / setting.tick_ms;
             (age - tick < setting.caught_up_cap().into()).then_some(age)
         };
         Snapshot {

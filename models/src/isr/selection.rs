@@ -64,7 +64,7 @@ fn rules(values: &Values) -> Result<Vec<Setting>, ParameterError> {
             names.extend(invariant.map(|it| &*it.name));
             defaults.push(Setting {
                 tick_ms: custom.tick_ms,
-                lag: (custom.limits.time_max / custom.tick_ms) as u8,
+                lag: (custom.limits.time_max.as_millis() / custom.tick_ms) as u8,
                 period: custom.period,
                 // No expression can tell a larger append from this one.
                 writes: custom.abstraction.far(),

@@ -15,7 +15,8 @@
 
 use isrlab_sim::protocol::criterion::{CaughtUpRule, JoinRule, RuleQuantity};
 use isrlab_sim::protocol::{
-    FollowerLog, FollowerState, FollowerTimers, Offset, PartitionLeader, ReplicaSet, UNKNOWN_OFFSET,
+    FollowerLog, FollowerState, FollowerTimers, Offset, PartitionLeader, ReplicaSet, TimeMs,
+    UNKNOWN_OFFSET,
 };
 
 use super::setting::Setting;
@@ -88,7 +89,7 @@ pub struct Expanded {
     /// The log end offset of each follower.
     pub actual_leo: [Offset; 2],
     /// The clock, in milliseconds.
-    pub now: i64,
+    pub now: TimeMs,
 }
 
 /// Expands a state into a leader with a fixed log end offset and a fixed clock.
@@ -100,7 +101,7 @@ pub fn expand(setting: &Setting, state: &State) -> Expanded {
             setting.records(LEO - Offset::from(distance))
         }
     };
-    let time = |age: u8| (NOW - i64::from(age)) * setting.tick_ms;
+    let time = |age: u8| TimeMs((NOW - i64::from(age)) * setting.tick_ms);
     let followers = usize::from(setting.followers);
     let log = FollowerLog {
         log_end_offset: offset(0),
@@ -113,7 +114,7 @@ pub fn expand(setting: &Setting, state: &State) -> Expanded {
         actual_leo[index] = offset(follower.actual_leo);
         // Before the first fetch Kafka stores −1 or 0, which means never.
         let fetch_time = if follower.known_leo == UNKNOWN {
-            0
+            TimeMs::ZERO
         } else {
             time(follower.fetch_age)
         };
@@ -175,7 +176,7 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     state.high_watermark = distances[0];
     state.epoch_start = distances[1];
     state.isr = leader.isr().bits() as u8;
-    let age = |time: i64, cap: u8| match expanded.now - time {
+    let age = |time: TimeMs, cap: u8| match (expanded.now - time).as_millis() {
         elapsed if elapsed >= i64::from(cap) * setting.tick_ms => cap,
         elapsed => (elapsed / setting.tick_ms) as u8,
     };

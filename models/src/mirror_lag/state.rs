@@ -4,8 +4,8 @@
 //! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
 //! request for that end offset.
 
-use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
+use isrlab_sim::protocol::{Offset, TimeMs};
 
 use super::constants::{MirrorRule, TIME_TO_LIVE};
 use crate::bit_set::{below, members};
@@ -28,7 +28,7 @@ impl Response {
 fn reading(offset: u8, age: u8) -> Reading {
     Reading {
         offset: offset.into(),
-        at: -i64::from(age),
+        at: TimeMs(-i64::from(age)),
     }
 }
 
@@ -160,12 +160,13 @@ impl MirrorState {
         };
         let mut meter = LagMeter::restored(
             rule.lag_rule(),
-            rule.expires().then_some(TIME_TO_LIVE.into()),
+            rule.expires().then_some(TimeMs(TIME_TO_LIVE.into())),
             state,
         );
         let result = update(&mut meter);
         let state = meter.state();
-        let age = |reading: Option<Reading>| reading.map_or(0, |reading| (-reading.at) as u8);
+        let age =
+            |reading: Option<Reading>| reading.map_or(0, |reading| (-reading.at).as_millis() as u8);
         self.leo = state.leo.map(|leo| leo.offset as u8);
         self.leo_age = age(state.leo);
         self.lro = state.lro.map(|lro| lro.offset as u8);

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::share::{ShareDefects, ShareRules, ShareSettings};
 use strum::IntoStaticStr;
 
@@ -74,7 +75,7 @@ impl ShareRule {
         ShareSettings {
             delivery_count_limit: ShareConstants::DELIVERIES,
             max_record_locks: ShareConstants::RECORDS_MAX,
-            record_lock_duration_ms: 1,
+            record_lock_duration_ms: TimeMs(1),
             defects: ShareDefects {
                 start_offset_moves_back: self == Self::StartOffsetMovesBack,
                 loses_acquired_at_failover: self == Self::LosesAcquired,

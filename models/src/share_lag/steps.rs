@@ -1,10 +1,10 @@
 //! Steps that convert the model's state to the protocol's types, call them, and store the result.
 
-use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::share::{
     Lock, MemberId, NO_MEMBER, Record, RecordState, SharePartition, ShareState, StateWrite,
     UNKNOWN_COUNT,
 };
+use isrlab_sim::protocol::{Offset, TimeMs};
 
 use super::constants::ShareRule;
 use super::state::{InFlightWrite, PersistedState, RecordSlot, ShareLagState, batch};
@@ -40,7 +40,7 @@ impl ShareLagState {
                     NO_MEMBER
                 },
                 lock: slot.locked.then_some(Lock {
-                    deadline: 0,
+                    deadline: TimeMs::ZERO,
                     number: u64::from(offset),
                 }),
                 pending: slot.pending.then(|| (write_id(offset, true), MEMBER)),

@@ -3,6 +3,7 @@
 use isrlab_checker::trace::{PathStep, Value, Variable};
 use isrlab_checker::{Describe, PropertyInfo};
 use isrlab_sim::properties::timestamps::create_time_within_limits;
+use isrlab_sim::protocol::TimeMs;
 use itertools::Itertools;
 use stateright::Model;
 
@@ -18,7 +19,7 @@ fn broker(number: u8) -> String {
 
 /// Formats a timestamp in ticks. `WRAPPING` is so low that its difference from a clock can
 /// overflow.
-fn time(time: i64) -> String {
+fn time(time: TimeMs) -> String {
     if time == WRAPPING {
         "−2⁶³ + 1".to_owned()
     } else {
@@ -82,11 +83,11 @@ impl Describe for Timestamps {
                 format!(
                     "{}'s clock advances to {}",
                     broker(number),
-                    from.clocks[usize::from(number)] + 1
+                    from.clocks[usize::from(number)] + TimeMs(1)
                 )
             }
             TimestampAction::StepBack { broker: number } => {
-                let clock = from.clocks[usize::from(number)] - 1;
+                let clock = from.clocks[usize::from(number)] - TimeMs(1);
                 format!("{}'s clock steps back to {clock}", broker(number))
             }
             TimestampAction::Elect => format!(
@@ -130,8 +131,8 @@ impl Describe for Timestamps {
 
     fn variables(&self, state: &TimestampState) -> Vec<Variable> {
         vec![
-            Variable::new("broker 1: clock", state.clocks[0]),
-            Variable::new("broker 2: clock", state.clocks[1]),
+            Variable::new("broker 1: clock", state.clocks[0].as_millis()),
+            Variable::new("broker 2: clock", state.clocks[1].as_millis()),
             Variable::new("leader", broker(state.leader)),
             Variable::new("leader epoch", state.epoch),
             Variable::new("log", Value::seq(state.records().iter().map(entry))),

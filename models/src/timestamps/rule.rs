@@ -1,5 +1,6 @@
 //! The rules, and the conditions under which they are checked.
 
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
 };
@@ -91,8 +92,8 @@ impl Timestamps {
                 _ => TimestampType::LogAppendTime,
             },
             limits: TimestampLimits {
-                before_max: 1,
-                after_max: (self.rule.rules < TimestampRules::V3_6).into(),
+                before_max: TimeMs(1),
+                after_max: TimeMs((self.rule.rules < TimestampRules::V3_6).into()),
             },
             ..TimestampPolicy::new(self.rule.rules)
         }

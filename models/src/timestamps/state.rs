@@ -1,35 +1,37 @@
 //! The state of the model.
 
+use isrlab_sim::protocol::TimeMs;
+
 pub const RECORDS_MAX: usize = 4;
 const BROKERS: usize = 2;
 /// A timestamp whose 64-bit difference to a clock at 1 wraps around.
-pub const WRAPPING: i64 = i64::MIN + 1;
+pub const WRAPPING: TimeMs = TimeMs(i64::MIN + 1);
 
 /// A stored record with its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Entry {
     /// The producer's timestamp.
-    pub sent: i64,
+    pub sent: TimeMs,
     /// The timestamp in the log.
-    pub stored: i64,
+    pub stored: TimeMs,
     /// The leader's clock at the append.
-    pub clock: i64,
+    pub clock: TimeMs,
     pub epoch: u8,
     /// Number of records in its batch, as sent.
     pub batch_size: u8,
     /// Its index in that batch.
     pub batch_index: u8,
     /// The time in the wrapper or header of its batch, if the batch was compressed.
-    pub header: Option<i64>,
+    pub header: Option<TimeMs>,
     /// The largest time of its batch, as it goes into the time index.
-    pub batch_max: i64,
+    pub batch_max: TimeMs,
 }
 
 /// The clocks, the leader and the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TimestampState {
     /// Each broker's clock, in ticks.
-    pub clocks: [i64; BROKERS],
+    pub clocks: [TimeMs; BROKERS],
     /// How often a clock has stepped back so far.
     pub steps_back: u8,
     /// The leader's index into `clocks`.
@@ -48,7 +50,7 @@ impl TimestampState {
         &self.log[..usize::from(self.length)]
     }
 
-    pub fn leader_clock(&self) -> i64 {
+    pub fn leader_clock(&self) -> TimeMs {
         self.clocks[usize::from(self.leader)]
     }
 

@@ -5,7 +5,7 @@ use isrlab_models::isr::{
     Action, Behaviour, Effect, Expanded, LimitedReads, Setting, Start, State, compress, expand,
     for_each_step, initial_states, settings,
 };
-use isrlab_sim::protocol::{Acks, IsrCriterion, NewLeaderReset};
+use isrlab_sim::protocol::{Acks, IsrCriterion, NewLeaderReset, TimeMs};
 use proptest::prelude::*;
 
 use crate::isr_own_rules::values;
@@ -67,7 +67,7 @@ impl Unbounded {
                 )
             }
             Action::Tick => {
-                self.real.now += self.setting.tick_ms;
+                self.real.now += TimeMs(self.setting.tick_ms);
                 self.rest.phase = (self.rest.phase + 1) % self.setting.period;
                 self.rest.check_due = self.rest.phase == 0;
                 self.rest.appended = false;

@@ -6,7 +6,7 @@ use std::fmt::Display;
 
 use isrlab_kafka::logs::{Logs, NO_LEADER, format_time};
 use isrlab_sim::cluster::ReplicaSample;
-use isrlab_sim::protocol::IsrCriterion;
+use isrlab_sim::protocol::{IsrCriterion, TimeMs};
 use itertools::Itertools;
 
 use super::lanes::lanes;
@@ -192,7 +192,9 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
     let settings = &run.spec.replication;
     let records_max = settings.replica_lag_max_messages as f64;
     if !matches!(run.spec.profile.criterion, IsrCriterion::MaxMessages) {
-        let times = followers("time since caught up", Scale::Time, |it| it.lag_ms);
+        let times = followers("time since caught up", Scale::Time, |it| {
+            it.lag_ms.map(TimeMs::as_millis)
+        });
         let limit = ms(settings.replica_lag_time_max.as_nanos());
         rows.extend([limited(times, "replica.lag.time.max.ms", limit), records]);
     } else if records_max > 4.0 * records.extent(ALL).1 {

@@ -1,5 +1,6 @@
 //! The difference between each record's timestamp and its true creation time.
 
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::TimestampType;
 use itertools::Itertools;
 
@@ -69,8 +70,8 @@ pub fn figure(details: &Details) -> Option<Figure> {
                 (policy.limits.after_max, 1.0),
             ]
             .into_iter()
-            .filter(|it| policy.timestamp_type == TimestampType::CreateTime && it.0 < i64::MAX)
-            .map(|(limit, sign)| sign * limit as f64)
+            .filter(|it| policy.timestamp_type == TimestampType::CreateTime && it.0 < TimeMs::MAX)
+            .map(|(limit, sign)| sign * limit.as_millis() as f64)
             .filter(|it| near.contains(it));
             let series = limits
                 .map(|it| Series::new("limits around the leader's clock", INK, Data::Limit(it)))

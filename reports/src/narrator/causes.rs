@@ -426,10 +426,10 @@ impl<'a> Causes<'a> {
         let lag = replica
             .since_caught_up_ms
             .map_or("under this leader".to_owned(), |lag| {
-                format!("for {}", duration(lag as f64))
+                format!("for {}", duration(lag.as_millis() as f64))
             });
         let limit = replication.replica_lag_time_max;
-        let default_ms = profile.rules().check_period(limit.as_millis() as i64) as f64;
+        let default_ms = profile.rules().check_period(limit.into()).as_millis() as f64;
         let period = duration(
             replication
                 .isr_check_period

@@ -219,7 +219,11 @@ impl RunLog {
             }
         }
         let lags = [
-            replicas.iter().filter_map(|it| it.lag_ms).max(),
+            replicas
+                .iter()
+                .filter_map(|it| it.lag_ms)
+                .max()
+                .map(TimeMs::as_millis),
             replicas.iter().map(|it| it.lag_messages).max(),
         ];
         self.samples[partition].push(lags.map(|lag| Some(lag? as f64)), || PartitionSample {
@@ -276,7 +280,7 @@ impl Observer for RunLog {
                     .sessions
                     .entry(broker)
                     .or_insert_with(|| Downsampler::new(self.series.points_max));
-                series.push([Some(silent_ms as f64)], || (at, silent_ms));
+                series.push([Some(silent_ms.as_millis() as f64)], || (at, silent_ms));
             }
             _ => {}
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::{BatchOutcome, FULL, LagSample, Resource, TimestampCheck, Utilisation};
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::NO_TIMESTAMP;
 use itertools::Itertools;
 
@@ -128,9 +129,10 @@ impl Series {
         };
         let series = self.timestamps.entry(check.partition).or_insert(empty);
         for (record, &created) in check.batch.records.iter().zip(check.created) {
-            let error = |timestamp: i64| {
+            let error = |timestamp: TimeMs| {
                 (timestamp != NO_TIMESTAMP)
                     .then(|| timestamp.saturating_sub(ClockSpec::default().read_ms(created)))
+                    .map(TimeMs::as_millis)
             };
             let (error_ms, is_rejected) = match check.outcome {
                 BatchOutcome::Appended(stored) => (error(stored.timestamp(record)), false),

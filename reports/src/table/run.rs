@@ -4,6 +4,7 @@ use isrlab_runner::{Cell, RunError};
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Event, LagParts, TimestampCheck};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, RecordFault};
 use itertools::Itertools;
 use schemars::JsonSchema;
@@ -292,7 +293,7 @@ pub fn write_event(
                     replica_leo: replica.leo,
                     replica_known_leo: known(replica.known_leo),
                     lag_messages: replica.lag_messages,
-                    lag_ms: replica.lag_ms,
+                    lag_ms: replica.lag_ms.map(TimeMs::as_millis),
                     in_isr: replica.in_isr,
                 })
             })
@@ -305,8 +306,8 @@ pub fn write_event(
             reported_records: lag.reported,
             true_records: lag.truth,
             error_records: lag.reported.map(|reported| reported - lag.truth),
-            end_age_ms: lag.end_age_ms,
-            progress_age_ms: lag.progress_age_ms,
+            end_age_ms: lag.end_age_ms.map(TimeMs::as_millis),
+            progress_age_ms: lag.progress_age_ms.map(TimeMs::as_millis),
             accuracy: lag.accuracy().name(),
             processed_records: lag.processed,
             start_offset: match lag.parts {
@@ -373,7 +374,7 @@ fn write_timestamps(
         BatchOutcome::Rejected(error) => ("rejected", None, Some(error)),
     };
     let policy = &check.policy.to_string();
-    let if_set = |timestamp: i64| (timestamp != NO_TIMESTAMP).then_some(timestamp);
+    let if_set = |timestamp: TimeMs| (timestamp != NO_TIMESTAMP).then_some(timestamp.as_millis());
     for (index, record) in check.batch.records.iter().enumerate() {
         let invalid = error.and_then(|error| error.records.iter().find(|it| it.index == index));
         rows.push(TimestampRow {
@@ -381,8 +382,10 @@ fn write_timestamps(
             place,
             offset: stored.map(|it| it.base_offset + index as i64),
             policy,
-            made_ms: ClockSpec::default().read_ms(check.created[index]),
-            broker_clock_ms: check.broker_clock,
+            made_ms: ClockSpec::default()
+                .read_ms(check.created[index])
+                .as_millis(),
+            broker_clock_ms: check.broker_clock.as_millis(),
             sent_ms: if_set(record.timestamp),
             stored_ms: stored.and_then(|it| if_set(it.timestamp(record))),
             outcome,

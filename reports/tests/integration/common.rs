@@ -20,7 +20,7 @@ use isrlab_sim::cluster::{
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Cause, Findings, LatencyQuantiles, Violation};
 use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::Acks;
+use isrlab_sim::protocol::{Acks, TimeMs};
 
 /// A cluster of three brokers with one topic.
 pub const DEMO: &str = r#"
@@ -215,7 +215,7 @@ pub fn change(kind: IsrChangeKind) -> Event<'static> {
                 IsrCause::Fetch
             },
             known_leo: is_shrink.then_some(1_998),
-            since_caught_up_ms: is_shrink.then_some(20_000),
+            since_caught_up_ms: is_shrink.then_some(TimeMs(20_000)),
         }],
         old_isr: if is_shrink { all() } else { without() }.into(),
         new_isr: if is_shrink { without() } else { all() }.into(),
@@ -250,8 +250,8 @@ pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
             high_watermark: 1_999,
             isr_size: 2,
             replicas: &[
-                replica(1, 2_000, 2_000, Some(0), true),
-                replica(2, 1_999, 1_998, Some(20_000), false),
+                replica(1, 2_000, 2_000, Some(TimeMs(0)), true),
+                replica(2, 1_999, 1_998, Some(TimeMs(20_000)), false),
                 replica(3, 0, -1, None, true),
             ],
         }),

@@ -5,9 +5,9 @@
 //! and `group.share.*` in `[settings]`.
 
 use isrlab_sim::cluster::spec::{ClusterSpec, ShareGroupSpec};
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::OffsetReset;
 use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
+use isrlab_sim::protocol::{Profile, TimeMs};
 
 use super::{Blueprint, set, settings};
 use crate::diagnostic::Problem;
@@ -102,7 +102,10 @@ fn configure(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup, 
             );
             let duration = $table.group_record_lock_duration_ms;
             let duration = duration.or($table.record_lock_duration_ms);
-            set(&mut settings.record_lock_duration_ms, duration.map(millis));
+            set(
+                &mut settings.record_lock_duration_ms,
+                duration.map(millis).map(TimeMs),
+            );
             set(
                 &mut settings.acquire_mode,
                 $table.share_acquire_mode.map(|mode| mode.0),
@@ -185,7 +188,7 @@ fn check_bounds(
         ),
         (
             "record.lock.duration.ms",
-            settings.record_lock_duration_ms,
+            settings.record_lock_duration_ms.as_millis(),
             broker.share_min_record_lock_duration_ms.map(millis),
             broker.share_max_record_lock_duration_ms.map(millis),
         ),

@@ -2,10 +2,10 @@
 
 use isrlab_sim::cluster::clock::ClockSpec;
 use isrlab_sim::cluster::spec::TopicSpec;
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::timestamp::{
     TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
 };
+use isrlab_sim::protocol::{Profile, TimeMs};
 
 use super::{Blueprint, settings};
 use crate::diagnostic::Problem;
@@ -116,8 +116,8 @@ fn check_keys(
     at.refuse(name, message, accepted)
 }
 
-fn limit(value: Option<Millis<0, { i64::MAX }>>) -> Option<i64> {
-    value.map(|millis| millis.0 as i64)
+fn limit(value: Option<Millis<0, { i64::MAX }>>) -> Option<TimeMs> {
+    value.map(|millis| TimeMs(millis.0 as i64))
 }
 
 fn broker_config(table: &Settings) -> TimestampConfig {

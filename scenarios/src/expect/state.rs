@@ -3,6 +3,7 @@
 use std::fmt;
 
 use isrlab_sim::cluster::{LagParts, LagSample, ReplicaSample, RunSummary, Sample};
+use isrlab_sim::protocol::TimeMs;
 
 use super::{Partition, StateCheck};
 
@@ -101,7 +102,10 @@ pub(super) fn of_lag(sample: &LagSample<'_>) -> State {
     let mut state = vec![
         ("reported.lag", StateValue::Number(sample.reported)),
         ("true.lag", StateValue::Number(Some(sample.truth))),
-        ("end.age", StateValue::Number(sample.end_age_ms)),
+        (
+            "end.age",
+            StateValue::Number(sample.end_age_ms.map(TimeMs::as_millis)),
+        ),
     ];
     match sample.parts {
         LagParts::Mirror {

@@ -10,6 +10,7 @@ use isrlab_sim::cluster::{
     Sample,
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::protocol::TimeMs;
 
 const CLUSTER: &str = r#"title = "T"
 duration = "60.4s"
@@ -195,7 +196,7 @@ fn violations_come_just_before_the_samples_that_show_them_and_change_nothing() {
     check("offset < 90", |it| it.replicas[2].known_leo < 90);
     check("follower_leo < 90", |it| it.replicas[2].leo < 90);
     check("since_caught_up < 3s", |it| {
-        it.replicas[2].lag_ms < Some(3_000)
+        it.replicas[2].lag_ms < Some(TimeMs(3_000))
     });
 }
 

@@ -4,6 +4,7 @@ use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Event, NoObserver, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::TimeMs;
 
 fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
     let spec = scenario
@@ -72,7 +73,7 @@ fn a_mirror_is_sampled_once_for_each_rule() {
                     sample.rule.to_owned(),
                     sample.reported,
                     sample.truth,
-                    sample.end_age_ms,
+                    sample.end_age_ms.map(TimeMs::as_millis),
                 ));
             }
         }

@@ -36,7 +36,7 @@ fn limits_combine_as_in_kafka() {
     let limits = |version, brokers: &[&str], topic: &[&str]| {
         let scenario = scenario(brokers, topic, "clock.offset = '2h'");
         let limits = policy(&scenario, version).unwrap().unwrap().limits;
-        (limits.before_max, limits.after_max)
+        (limits.before_max.as_millis(), limits.after_max.as_millis())
     };
     assert_eq!(limits("3.9", &[], &[]), (NONE, NONE));
     assert_eq!(limits("4.0", &[], &[]), (NONE, HOUR));

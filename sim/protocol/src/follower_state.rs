@@ -23,8 +23,8 @@ impl FollowerState {
     /// A follower that has never fetched.
     pub const UNKNOWN: FollowerState = FollowerState {
         log_end_offset: UNKNOWN_OFFSET,
-        last_caught_up: -1,
-        last_fetch_time: -1,
+        last_caught_up: TimeMs(-1),
+        last_fetch_time: TimeMs(-1),
         last_fetch_leader_leo: UNKNOWN_OFFSET,
     };
 
@@ -90,14 +90,20 @@ mod tests {
     fn lag_and_age_treat_an_unknown_offset_as_zero() {
         let follower = FollowerState {
             log_end_offset: 4,
-            last_caught_up: 7,
+            last_caught_up: TimeMs(7),
             ..FollowerState::UNKNOWN
         };
         assert_eq!(
-            (follower.lag_messages(10), follower.caught_up_age(20)),
-            (6, 13)
+            (
+                follower.lag_messages(10),
+                follower.caught_up_age(TimeMs(20))
+            ),
+            (6, TimeMs(13))
         );
         assert_eq!(FollowerState::UNKNOWN.lag_messages(10), 10);
-        assert_eq!(FollowerState::created(5).caught_up_age(5), 0);
+        assert_eq!(
+            FollowerState::created(TimeMs(5)).caught_up_age(TimeMs(5)),
+            TimeMs(0)
+        );
     }
 }

@@ -24,7 +24,10 @@ impl ClockSpec {
     pub fn read_ns(self, now: SimTime) -> i128 {
         let elapsed = i128::from(now.as_nanos());
         let gained = (elapsed * i128::from(self.drift_ppm)).div_euclid(1_000_000);
-        i128::from(CLOCK_AT_START_MS) * 1_000_000 + i128::from(self.offset_ns) + elapsed + gained
+        i128::from(CLOCK_AT_START_MS.as_millis()) * 1_000_000
+            + i128::from(self.offset_ns)
+            + elapsed
+            + gained
     }
 
     /// Reads the clock in whole milliseconds, as brokers do.
@@ -78,8 +81,8 @@ impl TimestampUnit {
     }
 }
 
-fn clamped(value: i128) -> i64 {
-    value.clamp(i64::MIN.into(), i64::MAX.into()) as i64
+fn clamped(value: i128) -> TimeMs {
+    TimeMs(value.clamp(i64::MIN.into(), i64::MAX.into()) as i64)
 }
 
 #[cfg(test)]
@@ -93,12 +96,12 @@ mod tests {
             drift_ppm,
         };
         let read = |clock: ClockSpec, s| clock.read_ms(SimTime::from_secs(s)) - CLOCK_AT_START_MS;
-        assert_eq!(read(clock(0, 0), 7), 7_000);
-        assert_eq!(read(clock(-2_500_000_000, 0), 7), 4_500);
-        assert_eq!(read(clock(0, 200), 10), 10_002);
-        assert_eq!(read(clock(0, -200), 10), 9_998);
+        assert_eq!(read(clock(0, 0), 7), TimeMs(7_000));
+        assert_eq!(read(clock(-2_500_000_000, 0), 7), TimeMs(4_500));
+        assert_eq!(read(clock(0, 200), 10), TimeMs(10_002));
+        assert_eq!(read(clock(0, -200), 10), TimeMs(9_998));
         // Readings round down.
-        assert_eq!(read(clock(-500_000, 0), 1), 999);
+        assert_eq!(read(clock(-500_000, 0), 1), TimeMs(999));
         let slowest = clock(0, ClockSpec::DRIFT_PPM_MIN);
         assert!(slowest.read_ns(SimTime::MAX) > slowest.read_ns(SimTime::ZERO));
         assert!(
@@ -110,7 +113,7 @@ mod tests {
     fn units_scale_readings() {
         let times = TimestampUnit::ALL.map(|unit| unit.timestamp(1_600_000_000_123_456_789));
         assert_eq!(
-            times,
+            times.map(TimeMs::as_millis),
             [
                 -1,
                 1_600_000_000,
@@ -119,6 +122,6 @@ mod tests {
                 1_600_000_000_123_456_789
             ]
         );
-        assert_eq!(TimestampUnit::Nanoseconds.timestamp(i128::MAX), i64::MAX);
+        assert_eq!(TimestampUnit::Nanoseconds.timestamp(i128::MAX), TimeMs::MAX);
     }
 }

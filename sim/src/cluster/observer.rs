@@ -272,10 +272,10 @@ pub struct LagSample<'a> {
     /// rejected, since time 0. Deleted records are not processed.
     pub processed: u64,
     /// The age of the end offset that the rule uses, in milliseconds.
-    pub end_age_ms: Option<i64>,
+    pub end_age_ms: Option<TimeMs>,
     /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
     /// in milliseconds.
-    pub progress_age_ms: Option<i64>,
+    pub progress_age_ms: Option<TimeMs>,
     #[serde(skip)]
     pub parts: LagParts<'a>,
 }
@@ -441,7 +441,7 @@ pub struct ReplicaSample {
     pub lag_messages: Offset,
     /// Milliseconds since it was last caught up; 0 for the leader. `None` if it never was under
     /// this leader, or if no broker leads.
-    pub lag_ms: Option<i64>,
+    pub lag_ms: Option<TimeMs>,
     pub in_isr: bool,
     /// False while the broker has no replica: before a reassignment has added it, or after one has
     /// removed it.

@@ -5,10 +5,10 @@ use serde::Serialize;
 
 use super::cause::Allowance;
 use crate::engine::SimTime;
-use crate::protocol::Offset;
 use crate::protocol::controller::kraft::ControllerError;
 use crate::protocol::node::{BrokerChangeKind, IsrAuthor, Removal};
 use crate::protocol::profile::Defect;
+use crate::protocol::{Offset, TimeMs};
 
 /// Values of `broker.id`. A list of up to four needs no allocation.
 pub type BrokerIds = smallvec::SmallVec<[i32; 4]>;
@@ -238,7 +238,8 @@ pub struct IsrChangeReplica {
     pub known_leo: Option<Offset>,
     /// Milliseconds since it was last caught up (with `max-messages`: since its last fetch). `None`
     /// if it never was under this leader.
-    pub since_caught_up_ms: Option<i64>,
+    #[schemars(with = "Option<i64>")]
+    pub since_caught_up_ms: Option<TimeMs>,
 }
 
 /// One ISR change of one partition.

@@ -1,6 +1,7 @@
 //! A KRaft controller with 100 brokers and 10,000 partitions does no more work than it has to.
 
 use allocation_counter::measure;
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::controller::BrokerId;
 use isrlab_sim::protocol::controller::kraft::*;
 
@@ -16,7 +17,7 @@ fn heartbeat(controller: &mut KraftController, now_ms: i64, broker: u16) -> Hear
         want_fence: false,
         want_shut_down: false,
     };
-    controller.heartbeat(now_ms, &heartbeat).unwrap()
+    controller.heartbeat(TimeMs(now_ms), &heartbeat).unwrap()
 }
 
 #[test]
@@ -29,7 +30,9 @@ fn allocations_depend_only_on_the_changes() {
             incarnation: 1,
             previous_epoch: None,
         };
-        controller.register_broker(0, &registration).unwrap();
+        controller
+            .register_broker(TimeMs(0), &registration)
+            .unwrap();
         heartbeat(&mut controller, 0, broker);
     }
     let assignments: Vec<[BrokerId; 3]> = (0..PARTITIONS)
@@ -44,13 +47,13 @@ fn allocations_depend_only_on_the_changes() {
     let allocations = measure(|| {
         for broker in 1..BROKERS {
             assert!(!heartbeat(&mut controller, 5_000, broker).is_fenced);
-            controller.run_tasks(5_000);
+            controller.run_tasks(TimeMs(5_000));
         }
     });
     assert_eq!(allocations.count_total, 0, "ordinary heartbeats");
 
     // Broker 0 was silent. It had 300 replicas, and its fencing is one record more.
-    let allocations = measure(|| _ = controller.fence_stale_broker(9_001).unwrap());
+    let allocations = measure(|| _ = controller.fence_stale_broker(TimeMs(9_001)).unwrap());
     assert_eq!(controller.take_records().count(), 301);
     assert!(allocations.count_total < 10, "{allocations:?}");
 

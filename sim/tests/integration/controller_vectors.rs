@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::Path;
 
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::controller::kraft::*;
 use isrlab_sim::protocol::controller::{BrokerId, PartitionIndex, TopicIndex};
 use serde::Deserialize;
@@ -20,7 +21,7 @@ struct Sequence {
     name: String,
     elr: bool,
     metadata_version: String,
-    session_timeout_ms: i64,
+    session_timeout_ms: TimeMs,
     variant: String,
     steps: Vec<Step>,
     r#final: State,
@@ -29,7 +30,7 @@ struct Sequence {
 #[derive(Deserialize)]
 struct Step {
     i: usize,
-    t: i64,
+    t: TimeMs,
     #[serde(flatten)]
     op: Op,
     ans: BTreeMap<String, Value>,
@@ -199,7 +200,7 @@ impl Harness {
         topics.flat_map(name).collect()
     }
 
-    fn run(&mut self, now_ms: i64, op: &Op) -> Value {
+    fn run(&mut self, now_ms: TimeMs, op: &Op) -> Value {
         let controller = &mut self.controller;
         match op {
             Op::Advance {} => success(),
@@ -241,7 +242,8 @@ impl Harness {
                     .collect();
                 let mut response = json!({ "error": "NONE", "fenced": fenced });
                 if controller.rules().sessions == SessionRule::Unfenced {
-                    response["next_check_ms"] = json!(controller.session_end_ms().unwrap_or(-1));
+                    response["next_check_ms"] =
+                        json!(controller.session_end_ms().unwrap_or(TimeMs(-1)));
                 }
                 response
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use isrlab_sim::protocol::{
-    Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, Profile, ReplicaSet,
+    Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, Profile, ReplicaSet, TimeMs,
 };
 use serde::Deserialize;
 
@@ -18,10 +18,10 @@ const REPLICAS_MAX: usize = 8;
 struct Sequence {
     name: String,
     version: String,
-    replica_lag_time_max_ms: i64,
+    replica_lag_time_max_ms: TimeMs,
     replicas: Vec<i32>,
     leader: i32,
-    start_time_ms: i64,
+    start_time_ms: TimeMs,
     initial_leo: i64,
     initial_hw: i64,
     ops: Vec<Op>,
@@ -31,7 +31,7 @@ struct Sequence {
 struct Op {
     op: String,
     isr: Option<Vec<i32>>,
-    ms: Option<i64>,
+    ms: Option<TimeMs>,
     n: Option<i64>,
     hw: Option<i64>,
     follower: Option<i32>,
@@ -41,7 +41,7 @@ struct Op {
 
 #[derive(Deserialize)]
 struct Expect {
-    now_ms: i64,
+    now_ms: TimeMs,
     leo: i64,
     hw: i64,
     isr: Vec<i32>,
@@ -51,8 +51,8 @@ struct Expect {
 #[derive(Deserialize)]
 struct ExpectFollower {
     leo: i64,
-    last_caught_up_ms: i64,
-    last_fetch_ms: Option<i64>,
+    last_caught_up_ms: TimeMs,
+    last_fetch_ms: Option<TimeMs>,
     last_fetch_leader_leo: Option<i64>,
 }
 
@@ -136,7 +136,7 @@ fn compare(
     sequence: &Sequence,
     op: &Op,
     leader: &PartitionLeader<REPLICAS_MAX>,
-    now: i64,
+    now: TimeMs,
 ) {
     let expect = &op.expect;
     let isr: Vec<i32> = leader

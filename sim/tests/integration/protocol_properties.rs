@@ -3,12 +3,12 @@
 use isrlab_sim::properties::{InvariantState, check_step};
 use isrlab_sim::protocol::{
     Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, ProduceError, Profile,
-    ReplicaSet,
+    ReplicaSet, TimeMs,
 };
 use proptest::prelude::*;
 
 const REPLICAS: usize = 4;
-const START: i64 = 1_000_000;
+const START: TimeMs = TimeMs(1_000_000);
 
 /// One input of a leader.
 #[derive(Clone, Debug)]
@@ -44,13 +44,13 @@ struct Partition {
     followers: [FollowerLog; REPLICAS],
     responses: [(i64, i64); REPLICAS],
     memory: InvariantState,
-    now: i64,
+    now: TimeMs,
 }
 
 impl Partition {
     fn new(profile: &Profile, lag: i64, min_insync_replicas: u32) -> Self {
         let mut settings = LeaderSettings::built_in(profile);
-        settings.lag.time_max = lag;
+        settings.lag.time_max = TimeMs(lag);
         settings.lag.messages_max = 10;
         settings.min_insync_replicas = min_insync_replicas;
         let mut leader = PartitionLeader::new(REPLICAS, 0, START);
@@ -68,7 +68,7 @@ impl Partition {
     fn step(&mut self, input: &Input) {
         let settings = self.settings;
         match *input {
-            Input::Advance(time) => self.now += time,
+            Input::Advance(time) => self.now += TimeMs(time),
             Input::Append(records, acks) => {
                 let before = self.leader.log_end_offset();
                 let refused = acks == Acks::All && self.leader.is_under_min_isr(&settings);

@@ -1,5 +1,6 @@
 //! The lag of a share partition, with expected values that were calculated by hand.
 
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::share::{
     AcknowledgeBatch, OffsetRange, PersisterError, Record, RecordState, ShareDefects,
     SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite,
@@ -10,13 +11,13 @@ const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 const MEMBER: u32 = 1;
-const LOCK_MS: i64 = 30_000;
+const LOCK_MS: TimeMs = TimeMs(30_000);
 
 /// A share partition and its state at the share coordinator.
 struct Harness {
     partition: SharePartition,
     persisted: ShareState,
-    now: i64,
+    now: TimeMs,
 }
 
 impl Harness {
@@ -33,7 +34,7 @@ impl Harness {
         Harness {
             partition,
             persisted,
-            now: 0,
+            now: TimeMs(0),
         }
     }
 
@@ -70,7 +71,7 @@ impl Harness {
         self.expire_after(LOCK_MS);
     }
 
-    fn expire_after(&mut self, ms: i64) {
+    fn expire_after(&mut self, ms: TimeMs) {
         self.now += ms;
         while let Some(write) = self.partition.expire_lock(self.now) {
             self.persist(write);
@@ -123,9 +124,9 @@ fn at_the_delivery_limit_a_release_and_a_lock_that_expires_archive() {
     expired.expire();
     assert_eq!(expired.offsets(), (0, 5, 0));
     expired.acquire(1, 4);
-    expired.now += 1;
+    expired.now += TimeMs(1);
     expired.acquire(0, 0);
-    expired.expire_after(LOCK_MS - 1);
+    expired.expire_after(LOCK_MS - TimeMs(1));
     assert_eq!(expired.offsets(), (0, 5, 4));
 }
 
@@ -455,7 +456,7 @@ fn with_records(
 fn an_uninitialized_partition_delivers_nothing() {
     let mut partition = SharePartition::new(ShareSettings::default(), 1);
     assert_eq!(
-        partition.acquire(MEMBER, 500, &[OffsetRange::new(0, 4)], 0),
+        partition.acquire(MEMBER, 500, &[OffsetRange::new(0, 4)], TimeMs(0)),
         []
     );
 }
@@ -465,7 +466,7 @@ fn undelivered_offsets_that_the_log_no_longer_has_are_skipped() {
     let mut partition = with_records(false, 0, &[RecordState::Available; 4]);
     assert_eq!(
         partition
-            .acquire(MEMBER, 500, &[OffsetRange::new(2, 2)], 0)
+            .acquire(MEMBER, 500, &[OffsetRange::new(2, 2)], TimeMs(0))
             .len(),
         1
     );
@@ -567,7 +568,7 @@ fn a_gap_is_acquired_like_new_records() {
     partition.initialize(Ok(&state), 0).unwrap();
     let fetched = [(0, 3), (4, 10)].map(|(first, last)| OffsetRange::new(first, last));
     for expected in [(0, 3), (4, 9)] {
-        let acquired = partition.acquire(MEMBER, 2, &fetched, 0);
+        let acquired = partition.acquire(MEMBER, 2, &fetched, TimeMs(0));
         let ranges: Vec<_> = acquired
             .iter()
             .map(|got| (got.range.first, got.range.last))

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::share::{
     AcknowledgeBatch, MemberId, OffsetRange, PersisterError, RecordState, ShareDefects, ShareError,
     SharePartition, ShareRules, ShareSettings, ShareState, StateBatch, StateWrite,
@@ -20,8 +21,8 @@ struct Sequence {
     name: String,
     max_delivery_count: u16,
     max_in_flight: u32,
-    lock_ms: i64,
-    start_time_ms: i64,
+    lock_ms: TimeMs,
+    start_time_ms: TimeMs,
     quirks: Vec<String>,
     ops: Vec<Op>,
 }
@@ -38,7 +39,7 @@ struct Op {
     max_records: Option<u32>,
     #[serde(default)]
     batches: Vec<Vec<serde_json::Value>>,
-    ms: Option<i64>,
+    ms: Option<TimeMs>,
     log_start_offset: Option<i64>,
     #[serde(default)]
     persister_fails: serde_json::Value,
@@ -51,7 +52,7 @@ struct Expect {
     exception: Option<String>,
     count: Option<i64>,
     acquired: Option<Vec<(i64, i64, u16)>>,
-    now_ms: i64,
+    now_ms: TimeMs,
     partition_state: String,
     spso: i64,
     speo: i64,
@@ -128,7 +129,7 @@ struct Harness {
     persisted: ShareState,
     writes: Vec<StateWrite>,
     acquired: Vec<(i64, i64, u16)>,
-    now: i64,
+    now: TimeMs,
 }
 
 fn settings_of(sequence: &Sequence, defects: ShareDefects) -> ShareSettings {
@@ -142,7 +143,7 @@ fn settings_of(sequence: &Sequence, defects: ShareDefects) -> ShareSettings {
 }
 
 impl Harness {
-    fn new(settings: ShareSettings, now: i64) -> Harness {
+    fn new(settings: ShareSettings, now: TimeMs) -> Harness {
         Harness {
             partition: SharePartition::new(settings, 0),
             persisted: ShareState::initialized(0, 0),

@@ -1,5 +1,6 @@
 //! Timestamps at and next to the broker's limits, with results that were calculated by hand.
 
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{
     AllowedTimes, Compression, SentBatch, SentRecord, TimestampLimits, TimestampPolicy,
     TimestampRules, TimestampType, validate,
@@ -17,16 +18,19 @@ fn outcome(
     let records: Vec<SentRecord> = times
         .iter()
         .enumerate()
-        .map(|(index, &time)| SentRecord::at(index, time))
+        .map(|(index, &time)| SentRecord::at(index, TimeMs(time)))
         .collect();
     let batch = SentBatch::new(compression, &records);
-    match validate(policy, &batch, 5, NOW) {
+    match validate(policy, &batch, 5, TimeMs(NOW)) {
         Ok(stored) => {
             assert_eq!(
                 (stored.base_offset, stored.end_offset),
                 (5, 5 + times.len() as i64)
             );
-            Ok(stored.read(&batch).map(|(_, time)| time).collect())
+            Ok(stored
+                .read(&batch)
+                .map(|(_, time)| time.as_millis())
+                .collect())
         }
         Err(error) => Err(error.records.iter().map(|record| record.index).collect()),
     }
@@ -41,8 +45,8 @@ fn policy(
     TimestampPolicy {
         timestamp_type,
         limits: TimestampLimits {
-            before_max,
-            after_max,
+            before_max: TimeMs(before_max),
+            after_max: TimeMs(after_max),
         },
         ..TimestampPolicy::new(rules)
     }
@@ -161,14 +165,17 @@ fn each_release_changes_what_its_source_changed() {
             &policy(rules, TimestampType::CreateTime, D, D),
             batch,
             0,
-            NOW,
+            TimeMs(NOW),
         )
     };
-    let without_time = [SentRecord::at(0, -1)];
+    let without_time = [SentRecord::at(0, TimeMs(-1))];
     let batch = SentBatch::new(Compression::None, &without_time);
     assert!(check(V0_10, &batch).is_err() && check(V0_11, &batch).is_ok());
 
-    let falling = [SentRecord::at(0, NOW), SentRecord::at(1, NOW - 1)];
+    let falling = [
+        SentRecord::at(0, TimeMs(NOW)),
+        SentRecord::at(1, TimeMs(NOW - 1)),
+    ];
     let mut batch = SentBatch::new(Compression::None, &falling);
     let offsets = [V3_6, V3_8].map(|rules| check(rules, &batch).unwrap().offset_of_max_timestamp);
     assert_eq!(offsets, [0, 1]);
@@ -178,14 +185,17 @@ fn each_release_changes_what_its_source_changed() {
 
 #[test]
 fn the_error_has_name_code_and_range() {
-    let records = [SentRecord::at(0, NOW), SentRecord::at(1, NOW + 10_001)];
+    let records = [
+        SentRecord::at(0, TimeMs(NOW)),
+        SentRecord::at(1, TimeMs(NOW + 10_001)),
+    ];
     let error = |rules| {
         let limited = policy(rules, TimestampType::CreateTime, 60_000, 10_000);
         validate(
             &limited,
             &SentBatch::new(Compression::None, &records),
             0,
-            NOW,
+            TimeMs(NOW),
         )
         .unwrap_err()
     };
@@ -207,8 +217,8 @@ fn the_error_has_name_code_and_range() {
         assert_eq!(
             error.allowed,
             AllowedTimes {
-                from: NOW - 60_000,
-                to: NOW + 10_000
+                from: TimeMs(NOW - 60_000),
+                to: TimeMs(NOW + 10_000)
             }
         );
         assert_eq!(error.records[0].index, 1);
@@ -260,13 +270,13 @@ fn wrong_units_pass_without_a_limit_and_fail_an_after_limit() {
 #[test]
 fn the_stored_header_depends_on_the_rules() {
     let records = [
-        SentRecord::at(0, NOW + 2),
-        SentRecord::at(1, NOW + 9),
-        SentRecord::at(2, NOW + 4),
+        SentRecord::at(0, TimeMs(NOW + 2)),
+        SentRecord::at(1, TimeMs(NOW + 9)),
+        SentRecord::at(2, TimeMs(NOW + 4)),
     ];
     let stored = |rules, kind, compression| {
         let batch = SentBatch::new(compression, &records);
-        validate(&policy(rules, kind, D, D), &batch, 100, NOW).unwrap()
+        validate(&policy(rules, kind, D, D), &batch, 100, TimeMs(NOW)).unwrap()
     };
     use Compression::{Gzip, None};
     use TimestampRules::{Kafka3026, V0_10, V2024};
@@ -291,12 +301,12 @@ fn the_stored_header_depends_on_the_rules() {
         let context = format!("{} {} {compression:?}", rules.name(), kind.name());
         assert_eq!(
             stored.header.map(|header| header.max_timestamp),
-            header,
+            header.map(TimeMs),
             "{context}"
         );
         assert_eq!(
             (stored.max_timestamp, stored.offset_of_max_timestamp),
-            (max, offset),
+            (TimeMs(max), offset),
             "{context}"
         );
         // The records of a compressed batch, or of a batch with a header, are never rewritten.
@@ -305,7 +315,11 @@ fn the_stored_header_depends_on_the_rules() {
         } else {
             NOW + 4
         };
-        assert_eq!(stored.inner_timestamp(&records[2]), inner, "{context}");
+        assert_eq!(
+            stored.inner_timestamp(&records[2]),
+            TimeMs(inner),
+            "{context}"
+        );
     }
 }
 
@@ -318,9 +332,10 @@ fn extreme_times_do_not_overflow() {
             for limit in [0, 1, 1000, i64::MAX] {
                 for now in extremes {
                     for time in extremes {
-                        let records = [SentRecord::at(0, time)];
+                        let records = [SentRecord::at(0, TimeMs(time))];
                         let batch = SentBatch::new(Compression::None, &records);
-                        let result = validate(&policy(rules, kind, limit, limit), &batch, 0, now);
+                        let result =
+                            validate(&policy(rules, kind, limit, limit), &batch, 0, TimeMs(now));
                         accepted += usize::from(result.is_ok());
                     }
                 }
@@ -355,11 +370,11 @@ fn a_recompressed_batch_may_have_time_0_or_none_but_no_negative_time() {
 
 #[test]
 fn log_append_time_marks_the_records_and_only_a_new_codec_rebuilds_the_batch() {
-    let records = [SentRecord::at(0, NOW)];
+    let records = [SentRecord::at(0, TimeMs(NOW))];
     let batch = SentBatch::new(Compression::None, &records);
     for rules in TimestampRules::ALL {
         let append = policy(rules, TimestampType::LogAppendTime, D, D);
-        let stored = validate(&append, &batch, 0, NOW).unwrap();
+        let stored = validate(&append, &batch, 0, TimeMs(NOW)).unwrap();
         assert_eq!(
             (stored.inner_type(&records[0]), stored.rebuilt),
             (TimestampType::LogAppendTime, false)
@@ -369,7 +384,7 @@ fn log_append_time_marks_the_records_and_only_a_new_codec_rebuilds_the_batch() {
             ..append
         };
         assert!(
-            validate(&gzip, &batch, 0, NOW).unwrap().rebuilt,
+            validate(&gzip, &batch, 0, TimeMs(NOW)).unwrap().rebuilt,
             "{}",
             rules.name()
         );
@@ -378,19 +393,24 @@ fn log_append_time_marks_the_records_and_only_a_new_codec_rebuilds_the_batch() {
 
 #[test]
 fn uncompressed_messages_have_no_wrapper_and_format_0_has_no_time() {
-    let records = [SentRecord::at(0, NOW)];
+    let records = [SentRecord::at(0, TimeMs(NOW))];
     for (has_timestamps, time) in [(true, NOW), (false, -1)] {
         let mut batch = SentBatch {
             has_timestamps,
             ..SentBatch::new(Compression::None, &records)
         };
         (batch.header.timestamp_type, batch.header.max_timestamp) =
-            (TimestampType::LogAppendTime, 7);
-        let stored =
-            validate(&TimestampPolicy::new(TimestampRules::V0_10), &batch, 0, NOW).unwrap();
+            (TimestampType::LogAppendTime, TimeMs(7));
+        let stored = validate(
+            &TimestampPolicy::new(TimestampRules::V0_10),
+            &batch,
+            0,
+            TimeMs(NOW),
+        )
+        .unwrap();
         assert_eq!(
             (stored.max_timestamp, stored.timestamp(&records[0])),
-            (time, time)
+            (TimeMs(time), TimeMs(time))
         );
     }
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{
     Compression, RecordFault, SentBatch, SentHeader, SentRecord, StoredBatch, TimestampError,
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType, validate,
@@ -18,10 +19,10 @@ struct Case {
     source_compression: String,
     target_compression: String,
     topic_timestamp_type: String,
-    now: i64,
-    difference_max_ms: Option<i64>,
-    before_max_ms: Option<i64>,
-    after_max_ms: Option<i64>,
+    now: TimeMs,
+    difference_max_ms: Option<TimeMs>,
+    before_max_ms: Option<TimeMs>,
+    after_max_ms: Option<TimeMs>,
     offset_counter: i64,
     records: Vec<InputRecord>,
     wrapper: Option<Wrapper>,
@@ -32,20 +33,20 @@ struct Case {
 #[derive(Deserialize)]
 struct InputRecord {
     offset: Option<i64>,
-    timestamp: i64,
+    timestamp: TimeMs,
     log_append_time_bit: Option<bool>,
 }
 
 #[derive(Deserialize)]
 struct Wrapper {
-    timestamp: i64,
+    timestamp: TimeMs,
     log_append_time_bit: bool,
 }
 
 #[derive(Deserialize)]
 struct Header {
-    base_timestamp: i64,
-    max_timestamp: i64,
+    base_timestamp: TimeMs,
+    max_timestamp: TimeMs,
     log_append_time_bit: bool,
 }
 
@@ -58,7 +59,7 @@ struct Expect {
     error_code: Option<i16>,
     message: Option<String>,
     record_errors: Option<Vec<RecordError>>,
-    max_timestamp: Option<i64>,
+    max_timestamp: Option<TimeMs>,
     shallow_offset_of_max_timestamp: Option<i64>,
     message_size_maybe_changed: Option<bool>,
     records: Option<Vec<ReadRecord>>,
@@ -75,7 +76,7 @@ struct RecordError {
 #[derive(Deserialize)]
 struct ReadRecord {
     offset: i64,
-    timestamp: i64,
+    timestamp: TimeMs,
     timestamp_type: String,
 }
 
@@ -83,7 +84,7 @@ struct ReadRecord {
 #[derive(Deserialize)]
 struct Shallow {
     offset: i64,
-    timestamp: i64,
+    timestamp: TimeMs,
     timestamp_type: String,
     compression: String,
     #[serde(default)]
@@ -95,11 +96,11 @@ struct Shallow {
 struct Stored {
     base_offset: i64,
     last_offset: i64,
-    base_timestamp: i64,
-    max_timestamp: i64,
+    base_timestamp: TimeMs,
+    max_timestamp: TimeMs,
     timestamp_type: String,
     compression: String,
-    inner_timestamps: Vec<i64>,
+    inner_timestamps: Vec<TimeMs>,
 }
 
 fn marked(bit: bool) -> TimestampType {
@@ -140,7 +141,7 @@ fn sent_records(case: &Case) -> Vec<SentRecord> {
 fn sent_batch<'a>(case: &Case, records: &'a [SentRecord]) -> SentBatch<'a> {
     let header = match (&case.wrapper, &case.batch) {
         (Some(wrapper), _) => SentHeader {
-            base_timestamp: -1,
+            base_timestamp: TimeMs(-1),
             max_timestamp: wrapper.timestamp,
             timestamp_type: marked(wrapper.log_append_time_bit),
         },
@@ -203,7 +204,7 @@ fn check_rejected(context: &str, error: &TimestampError, case: &Case) {
 fn check_message(
     context: &str,
     error: &TimestampError,
-    timestamp: i64,
+    timestamp: TimeMs,
     fault: RecordFault,
     message: &str,
 ) {
@@ -246,7 +247,7 @@ fn check_accepted(context: &str, stored: &StoredBatch, records: &[SentRecord], e
         expect.message_size_maybe_changed,
         "{context}: rebuilt"
     );
-    let got: Vec<(i64, i64, &str)> = (stored.base_offset..)
+    let got: Vec<(i64, TimeMs, &str)> = (stored.base_offset..)
         .zip(records)
         .map(|(offset, record)| {
             (
@@ -257,7 +258,7 @@ fn check_accepted(context: &str, stored: &StoredBatch, records: &[SentRecord], e
         })
         .collect();
     let read = expect.records.as_deref().unwrap();
-    let expected: Vec<(i64, i64, &str)> = read
+    let expected: Vec<(i64, TimeMs, &str)> = read
         .iter()
         .map(|record| (record.offset, record.timestamp, &*record.timestamp_type))
         .collect();
@@ -315,8 +316,8 @@ fn check_shallow(context: &str, stored: &StoredBatch, records: &[SentRecord], sh
         ),
         "{context}: wrapper"
     );
-    let got: Vec<(i64, &str)> = records.iter().map(inner).collect();
-    let expected: Vec<(i64, &str)> = wrapper
+    let got: Vec<(TimeMs, &str)> = records.iter().map(inner).collect();
+    let expected: Vec<(TimeMs, &str)> = wrapper
         .inner
         .iter()
         .map(|record| (record.timestamp, &*record.timestamp_type))
@@ -346,7 +347,7 @@ fn check_batch(context: &str, stored: &StoredBatch, records: &[SentRecord], batc
         ),
         "{context}: header"
     );
-    let inner: Vec<i64> = records
+    let inner: Vec<TimeMs> = records
         .iter()
         .map(|record| stored.inner_timestamp(record))
         .collect();

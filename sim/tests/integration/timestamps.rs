@@ -4,6 +4,7 @@ use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
 use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, LinkSelector, LinkSpec};
 use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Event, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
 };
@@ -27,7 +28,7 @@ impl Observer for Timestamps {
                 BatchOutcome::Appended(stored) => {
                     let read = stored.read(&batch.batch);
                     self.stored
-                        .extend(read.map(|(offset, time)| (offset, time - START)));
+                        .extend(read.map(|(offset, time)| (offset, time.as_millis() - START)));
                 }
                 BatchOutcome::Rejected(error) => {
                     self.rejected
@@ -45,8 +46,8 @@ fn run(spec: &ClusterSpec) -> (Timestamps, RunSummary) {
 fn limited(before_max: i64, after_max: i64) -> TimestampPolicy {
     TimestampPolicy {
         limits: TimestampLimits {
-            before_max,
-            after_max,
+            before_max: TimeMs(before_max),
+            after_max: TimeMs(after_max),
         },
         ..TimestampPolicy::new(TimestampRules::V2024)
     }
@@ -94,7 +95,7 @@ fn a_rejected_batch_is_not_appended_and_not_sent_again() {
             summary.timestamps.ahead_max_ms,
             summary.timestamps.behind_max_ms
         ),
-        (10, 0)
+        (TimeMs(10), TimeMs(0))
     );
 }
 
@@ -156,8 +157,11 @@ fn log_append_time_steps_back_between_leaders_only() {
         (0, 1)
     );
     // 485, 495, …, 525 are below 535, the largest time before them.
-    assert_eq!((found.records_back, found.back_max_ms), (5, 50));
-    assert_eq!((found.ahead_max_ms, found.behind_max_ms), (40, 20));
+    assert_eq!((found.records_back, found.back_max_ms), (5, TimeMs(50)));
+    assert_eq!(
+        (found.ahead_max_ms, found.behind_max_ms),
+        (TimeMs(40), TimeMs(20))
+    );
 }
 
 #[test]
@@ -176,7 +180,7 @@ fn a_truncated_record_is_not_compared() {
             found.back_max_ms,
             found.append_time_back_across_epochs
         ),
-        (4, 40, 1)
+        (4, TimeMs(40), 1)
     );
 }
 
@@ -277,7 +281,7 @@ fn retries_reorder_create_time_only_with_several_in_flight() {
             summary.timestamps.records_back,
             summary.timestamps.back_max_ms
         ),
-        (4, 40)
+        (4, TimeMs(40))
     );
     let (_, summary) = run(&lost_responses(1));
     assert!(summary.request_retries > 0);

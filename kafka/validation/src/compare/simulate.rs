@@ -10,6 +10,7 @@ use isrlab_sim::cluster::{
 };
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Findings, RecordEvent};
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::mirror::LagRule;
 
 use super::timeline::{
@@ -30,7 +31,7 @@ struct TimelineBuilder {
     /// The index of a mirror's target partition.
     target: Option<usize>,
     /// The timestamps in a mirror's source.
-    source_timestamps: BTreeSet<i64>,
+    source_timestamps: BTreeSet<TimeMs>,
     /// The index of a mirror's consumer. A recording has only the reads of the scenario's own consumer.
     mirror_consumer: Option<u32>,
     /// The end of the records that the mirror has read, and how many it has read again.
@@ -169,7 +170,7 @@ impl Observer for TimelineBuilder {
                 let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) else {
                     return;
                 };
-                let report = (millis(at) - age_ms, lag);
+                let report = (millis(at) - age_ms.as_millis(), lag);
                 if let LagParts::Share {
                     described: Some(described),
                     ..
@@ -222,9 +223,11 @@ impl Observer for TimelineBuilder {
                         timestamps.accepted += records.len() as i64
                     }
                     // A batch of several records can be rejected because of another one.
-                    (BatchOutcome::Rejected(_), [record]) => {
-                        timestamps.record_rejection(record.timestamp, allowed.from, allowed.to)
-                    }
+                    (BatchOutcome::Rejected(_), [record]) => timestamps.record_rejection(
+                        record.timestamp.as_millis(),
+                        allowed.from.as_millis(),
+                        allowed.to.as_millis(),
+                    ),
                     _ => {}
                 }
             }

@@ -3,6 +3,7 @@
 pub(super) mod properties;
 
 use isrlab_checker::properties_of;
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, SentRecord, validate};
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
@@ -54,8 +55,8 @@ pub enum TimestampAction {
     /// A batch of one or two records reaches the leader.
     Produce {
         /// The producer's timestamps.
-        first: i64,
-        second: Option<i64>,
+        first: TimeMs,
+        second: Option<TimeMs>,
         compressed: bool,
     },
     /// Leadership moves to the other broker.
@@ -92,18 +93,23 @@ impl Timestamps {
     }
 
     /// Returns the timestamps that producers may send. LogAppendTime ignores them, so two are enough there.
-    fn times(&self) -> Vec<i64> {
+    fn times(&self) -> Vec<TimeMs> {
         let last = i64::from(self.constants.max_clock) + 1;
         let mut times = if self.is_create_time() {
-            (NO_TIMESTAMP..=last).collect()
+            (NO_TIMESTAMP.as_millis()..=last).map(TimeMs).collect()
         } else {
-            vec![NO_TIMESTAMP, last]
+            vec![NO_TIMESTAMP, TimeMs(last)]
         };
         times.extend((self.condition == TimestampCondition::Overflow).then_some(WRAPPING));
         times
     }
 
-    fn produce(&self, state: &TimestampState, times: &[i64], compressed: bool) -> TimestampState {
+    fn produce(
+        &self,
+        state: &TimestampState,
+        times: &[TimeMs],
+        compressed: bool,
+    ) -> TimestampState {
         let records: Vec<SentRecord> = times
             .iter()
             .enumerate()
@@ -172,12 +178,12 @@ impl Model for Timestamps {
 
     fn actions(&self, state: &TimestampState, actions: &mut Vec<TimestampAction>) {
         for (broker, &clock) in (0..).zip(&state.clocks) {
-            if clock < i64::from(self.constants.max_clock) {
+            if clock < TimeMs(i64::from(self.constants.max_clock)) {
                 actions.push(TimestampAction::Tick { broker });
             }
             if self.condition == TimestampCondition::ClockBack
                 && state.steps_back < STEPS_BACK_MAX
-                && clock > 0
+                && clock > TimeMs::ZERO
             {
                 actions.push(TimestampAction::StepBack { broker });
             }
@@ -211,9 +217,9 @@ impl Model for Timestamps {
             ..*state
         };
         match action {
-            TimestampAction::Tick { broker } => next.clocks[usize::from(broker)] += 1,
+            TimestampAction::Tick { broker } => next.clocks[usize::from(broker)] += TimeMs(1),
             TimestampAction::StepBack { broker } => {
-                next.clocks[usize::from(broker)] -= 1;
+                next.clocks[usize::from(broker)] += TimeMs(-1);
                 next.steps_back += 1;
             }
             TimestampAction::Elect => {

@@ -5,6 +5,7 @@
 
 use isrlab_checker::{PropertyDef, PropertyInfo};
 use isrlab_sim::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::timestamp::{NO_TIMESTAMP, TimeIndex, TimestampRules};
 
 use super::Timestamps;
@@ -163,7 +164,7 @@ fn are_whole_batches(records: &[Entry]) -> bool {
 }
 
 /// Returns the timestamp that belongs in the wrapper or header of the batch that contains `offset`.
-pub fn expected_header(model: &Timestamps, records: &[Entry], offset: usize) -> i64 {
+pub fn expected_header(model: &Timestamps, records: &[Entry], offset: usize) -> TimeMs {
     let entry = &records[offset];
     if !model.is_create_time() {
         return entry.clock;
@@ -189,22 +190,24 @@ fn is_out_of_order(state: &TimestampState) -> bool {
 /// It tries each stored timestamp and the next higher one.
 pub fn wrong_lookup(
     state: &TimestampState,
-    search: fn(&[Entry], i64) -> Option<usize>,
-) -> Option<(i64, [Option<usize>; 2])> {
+    search: fn(&[Entry], TimeMs) -> Option<usize>,
+) -> Option<(TimeMs, [Option<usize>; 2])> {
     let records = state.records();
     let targets = records
         .iter()
-        .flat_map(|entry| [entry.stored, entry.stored.saturating_add(1)]);
+        .flat_map(|entry| [entry.stored, entry.stored.saturating_add(TimeMs(1))]);
     // Clients cannot search for a time before 1970.
-    targets.filter(|time| *time >= 0).find_map(|time| {
-        let scanned = records.iter().position(|entry| entry.stored >= time);
-        let found = search(records, time);
-        (found != scanned).then_some((time, [found, scanned]))
-    })
+    targets
+        .filter(|time| *time >= TimeMs::ZERO)
+        .find_map(|time| {
+            let scanned = records.iter().position(|entry| entry.stored >= time);
+            let found = search(records, time);
+            (found != scanned).then_some((time, [found, scanned]))
+        })
 }
 
 /// Searches like Kafka: a time index of the running maximum of whole batches gives the offset to start at.
-pub fn by_running_maximum(records: &[Entry], time: i64) -> Option<usize> {
+pub fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usize> {
     let mut index = TimeIndex::default();
     for (offset, entry) in records.iter().enumerate() {
         let is_last = entry.batch_index + 1 == entry.batch_size;
@@ -215,7 +218,7 @@ pub fn by_running_maximum(records: &[Entry], time: i64) -> Option<usize> {
 }
 
 /// Searches by bisection, which assumes sorted timestamps.
-pub fn by_binary_search(records: &[Entry], time: i64) -> Option<usize> {
+pub fn by_binary_search(records: &[Entry], time: TimeMs) -> Option<usize> {
     let offset = records.partition_point(|entry| entry.stored < time);
     (offset < records.len()).then_some(offset)
 }

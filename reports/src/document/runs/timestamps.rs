@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use isrlab_sim::cluster::TimestampStats;
+use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::node::CLOCK_AT_START_MS;
 use isrlab_sim::protocol::timestamp::{TimestampPolicy, TimestampType};
 use itertools::Itertools;
@@ -85,8 +86,8 @@ fn describe_policy(policy: &TimestampPolicy) -> String {
         (policy.limits.before_max, "behind"),
     ];
     let limits = (limits.into_iter())
-        .filter(|(ms, _)| *ms < i64::MAX)
-        .map(|(ms, direction)| format!("{} {direction}", human::duration(ms as f64)))
+        .filter(|(ms, _)| *ms < TimeMs::MAX)
+        .map(|(ms, direction)| format!("{} {direction}", human::duration(ms.as_millis() as f64)))
         .join(" and ");
     match policy.timestamp_type {
         TimestampType::LogAppendTime => "LogAppendTime".to_owned(),
@@ -97,7 +98,8 @@ fn describe_policy(policy: &TimestampPolicy) -> String {
 
 /// Describes how far the timestamps of a producer were from the leader's clock.
 fn describe_sent(stats: &TimestampStats) -> String {
-    let (ahead, behind) = (stats.sent_ahead_max_ms, stats.sent_behind_max_ms);
+    let [ahead, behind] =
+        [stats.sent_ahead_max_ms, stats.sent_behind_max_ms].map(TimeMs::as_millis);
     match likely_unit(ahead, behind) {
         Some(unit) => format!("{} ({unit}?)", distances(ahead, behind)),
         None if (ahead, behind) == (0, 0) => "–".to_owned(),
@@ -108,7 +110,7 @@ fn describe_sent(stats: &TimestampStats) -> String {
 /// Guesses the wrong unit from the largest distances ahead of and behind the clock. A unit matches
 /// if it predicts one of these timestamps within a factor of 2.
 fn likely_unit(ahead_ms: i64, behind_ms: i64) -> Option<&'static str> {
-    let now = CLOCK_AT_START_MS as f64;
+    let now = CLOCK_AT_START_MS.as_millis() as f64;
     let factors = [now + ahead_ms as f64, now - behind_ms as f64].map(|timestamp| timestamp / now);
     let fits = |factor: f64| {
         factors

@@ -83,13 +83,14 @@ impl CaughtUpRule {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::TimeMs;
 
     fn fetch(offset: i64, leader_leo: i64, high_watermark: i64, now: i64) -> FetchObservation {
         FetchObservation {
             offset,
             leader_leo,
             high_watermark,
-            now,
+            now: TimeMs(now),
         }
     }
 
@@ -100,8 +101,8 @@ mod tests {
     ) -> FollowerState {
         FollowerState {
             log_end_offset: 5,
-            last_caught_up,
-            last_fetch_time,
+            last_caught_up: TimeMs(last_caught_up),
+            last_fetch_time: TimeMs(last_fetch_time),
             last_fetch_leader_leo,
         }
     }
@@ -114,7 +115,7 @@ mod tests {
             state,
             FollowerState {
                 log_end_offset: 0,
-                last_caught_up: 7,
+                last_caught_up: TimeMs(7),
                 ..follower(0, -1, -1)
             }
         );
@@ -124,32 +125,35 @@ mod tests {
     fn at_log_end_needs_exactly_the_log_end() {
         let mut state = follower(1, -1, -1);
         assert!(!CaughtUpRule::AtLogEnd.observe(&mut state, fetch(9, 10, 0, 7)));
-        assert_eq!(state.last_caught_up, 1);
+        assert_eq!(state.last_caught_up, TimeMs(1));
         assert!(CaughtUpRule::AtLogEnd.observe(&mut state, fetch(10, 10, 0, 8)));
-        assert_eq!(state.last_caught_up, 8);
+        assert_eq!(state.last_caught_up, TimeMs(8));
     }
 
     #[test]
     fn proposed_needs_high_watermark_and_previous_log_end() {
         let mut state = follower(1, -1, 8);
         assert!(!CaughtUpRule::Proposed4485.observe(&mut state, fetch(8, 12, 9, 7)));
-        assert_eq!((state.last_caught_up, state.last_fetch_leader_leo), (1, 12));
+        assert_eq!(
+            (state.last_caught_up, state.last_fetch_leader_leo),
+            (TimeMs(1), 12)
+        );
         assert!(!CaughtUpRule::Proposed4485.observe(&mut state, fetch(11, 20, 9, 8)));
         assert!(CaughtUpRule::Proposed4485.observe(&mut state, fetch(20, 30, 9, 9)));
-        assert_eq!(state.last_caught_up, 9);
+        assert_eq!(state.last_caught_up, TimeMs(9));
     }
 
     #[test]
     fn previous_log_end_counts_from_the_previous_fetch_and_never_back() {
         let mut state = follower(1, 4, 8);
         assert!(CaughtUpRule::AtPreviousLogEnd.observe(&mut state, fetch(8, 12, 0, 7)));
-        assert_eq!(state.last_caught_up, 4);
+        assert_eq!(state.last_caught_up, TimeMs(4));
         assert!(!CaughtUpRule::AtPreviousLogEnd.observe(&mut state, fetch(11, 20, 0, 8)));
-        assert_eq!(state.last_caught_up, 4);
+        assert_eq!(state.last_caught_up, TimeMs(4));
         assert!(CaughtUpRule::AtPreviousLogEnd.observe(&mut state, fetch(20, 20, 0, 9)));
-        assert_eq!(state.last_caught_up, 9);
+        assert_eq!(state.last_caught_up, TimeMs(9));
         let mut later = follower(9, 4, 8);
         assert!(CaughtUpRule::AtPreviousLogEnd.observe(&mut later, fetch(8, 12, 0, 10)));
-        assert_eq!(later.last_caught_up, 9);
+        assert_eq!(later.last_caught_up, TimeMs(9));
     }
 }

@@ -94,7 +94,7 @@ pub trait IsrRule: Any + Debug + Send + Sync + RefUnwindSafe {
     /// Returns how long [`Self::joins`] can keep a healthy follower out. A cluster gets that much
     /// more time to recover.
     fn join_delay(&self, _lag_time_max: TimeMs) -> TimeMs {
-        0
+        TimeMs::ZERO
     }
 
     /// Whether [`Self::caught_up`] reads no time, and the timer never restarts. Fetches can then

@@ -123,16 +123,16 @@ fn value_of(quantity: RuleQuantity, follower: &FollowerView, base: bool) -> i64 
         RuleQuantity::HighWatermark => follower.high_watermark,
         RuleQuantity::EpochStart => follower.epoch_start,
         RuleQuantity::Lag => follower.lag(),
-        RuleQuantity::SinceCaughtUp => follower.since_caught_up,
-        RuleQuantity::SinceFetch => follower.since_fetch,
-        RuleQuantity::SinceIsrChange => follower.since_isr_change,
-        RuleQuantity::Timer => follower.timer,
+        RuleQuantity::SinceCaughtUp => follower.since_caught_up.as_millis(),
+        RuleQuantity::SinceFetch => follower.since_fetch.as_millis(),
+        RuleQuantity::SinceIsrChange => follower.since_isr_change.as_millis(),
+        RuleQuantity::Timer => follower.timer.as_millis(),
         RuleQuantity::CaughtUp => follower.caught_up.into(),
         RuleQuantity::InIsr => follower.in_isr.into(),
         RuleQuantity::IsrSize => follower.isr_size as i64,
         RuleQuantity::MinIsr => follower.min_isr as i64,
         RuleQuantity::Replicas => follower.replicas as i64,
-        RuleQuantity::LagTimeMax => follower.limits.time_max,
+        RuleQuantity::LagTimeMax => follower.limits.time_max.as_millis(),
         RuleQuantity::LagMessagesMax => follower.limits.messages_max,
         RuleQuantity::Base => base.into(),
     }
@@ -140,10 +140,10 @@ fn value_of(quantity: RuleQuantity, follower: &FollowerView, base: bool) -> i64 
 
 /// Evaluates a time as if every quantity but the lag time were 0.
 fn fixed_time(time: &Expression<RuleQuantity>, lag_time_max: TimeMs) -> TimeMs {
-    time.evaluate(&|quantity| match quantity {
-        RuleQuantity::LagTimeMax => lag_time_max,
+    TimeMs(time.evaluate(&|quantity| match quantity {
+        RuleQuantity::LagTimeMax => lag_time_max.as_millis(),
         _ => 0,
-    })
+    }))
 }
 
 /// Rules from files are compared by value. Any other rule is only equal to itself.
@@ -199,7 +199,7 @@ impl IsrRule for ExpressionRule {
         let parts = self.clause(Clause::Joins).into_iter();
         let parts = parts.flat_map(Expression::parts);
         let times = parts.filter(|part| part.unit() == Some(Unit::Time));
-        times.fold(0, |longest, time| {
+        times.fold(TimeMs::ZERO, |longest, time| {
             longest.max(fixed_time(time, lag_time_max))
         })
     }

@@ -40,14 +40,14 @@ mod tests {
     #[test]
     fn a_caught_up_outsider_is_waited_for_up_to_the_lag_time() {
         let follower = FollowerState {
-            last_caught_up: 0,
+            last_caught_up: TimeMs(0),
             ..FollowerState::UNKNOWN
         };
         let rule = HighWatermarkRule::IsrAndCaughtUp;
-        assert!(rule.waits_for(&follower, false, 10, 10));
-        assert!(!rule.waits_for(&follower, false, 11, 10));
-        assert!(rule.waits_for(&follower, true, 11, 10));
-        assert!(!HighWatermarkRule::Isr.waits_for(&follower, false, 0, 10));
-        assert!(HighWatermarkRule::Isr.waits_for(&follower, true, 0, 10));
+        assert!(rule.waits_for(&follower, false, TimeMs(10), TimeMs(10)));
+        assert!(!rule.waits_for(&follower, false, TimeMs(11), TimeMs(10)));
+        assert!(rule.waits_for(&follower, true, TimeMs(11), TimeMs(10)));
+        assert!(!HighWatermarkRule::Isr.waits_for(&follower, false, TimeMs(0), TimeMs(10)));
+        assert!(HighWatermarkRule::Isr.waits_for(&follower, true, TimeMs(0), TimeMs(10)));
     }
 }

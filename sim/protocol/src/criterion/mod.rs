@@ -53,7 +53,7 @@ pub struct IsrRules<'a> {
     pub join: JoinRule,
     pub high_watermark: HighWatermarkRule,
     /// The check period is `replica.lag.time.max.ms` divided by this.
-    pub check_period_divisor: TimeMs,
+    pub check_period_divisor: i64,
     /// A rule that gets each decision of the others, and may change it.
     pub custom: Option<&'a dyn IsrRule>,
 }
@@ -137,7 +137,7 @@ impl IsrRules<'_> {
         let period = self
             .custom
             .map(|rule| rule.check_period(lag_time_max, base));
-        period.unwrap_or(base).max(1)
+        period.unwrap_or(base).max(TimeMs(1))
     }
 }
 
@@ -180,9 +180,12 @@ mod tests {
     fn check_periods_follow_the_versions() {
         let periods: Vec<i64> = IsrCriterion::ALL
             .iter()
-            .map(|criterion| criterion.rules().check_period(10_001))
+            .map(|criterion| criterion.rules().check_period(TimeMs(10_001)).as_millis())
             .collect();
         assert_eq!(periods, [10_001, 10_001, 5_000, 5_000, 5_000, 5_000]);
-        assert_eq!(IsrCriterion::Post4485.rules().check_period(1), 1);
+        assert_eq!(
+            IsrCriterion::Post4485.rules().check_period(TimeMs(1)),
+            TimeMs(1)
+        );
     }
 }

@@ -59,14 +59,14 @@ mod tests {
     use super::*;
 
     const LIMITS: LagLimits = LagLimits {
-        time_max: 10,
+        time_max: TimeMs(10),
         messages_max: 4,
     };
 
     fn follower(log_end_offset: i64, last_caught_up: i64) -> FollowerState {
         FollowerState {
             log_end_offset,
-            last_caught_up,
+            last_caught_up: TimeMs(last_caught_up),
             ..FollowerState::UNKNOWN
         }
     }
@@ -78,23 +78,28 @@ mod tests {
             OutOfSyncRule::NotCaughtUp,
             OutOfSyncRule::NotCaughtUpAndBehind,
         ] {
-            assert!(!rule.applies(&follower(5, 0), 6, 10, LIMITS));
-            assert!(rule.applies(&follower(5, 0), 6, 11, LIMITS));
+            assert!(!rule.applies(&follower(5, 0), 6, TimeMs(10), LIMITS));
+            assert!(rule.applies(&follower(5, 0), 6, TimeMs(11), LIMITS));
         }
     }
 
     #[test]
     fn only_messages_max_counts_messages_and_only_when_known() {
-        assert!(!OutOfSyncRule::StuckOrSlow.applies(&follower(5, 0), 9, 0, LIMITS));
-        assert!(OutOfSyncRule::StuckOrSlow.applies(&follower(5, 0), 10, 0, LIMITS));
-        assert!(OutOfSyncRule::StuckOrSlow.applies(&follower(0, 0), 10, 0, LIMITS));
-        assert!(!OutOfSyncRule::StuckOrSlow.applies(&follower(-1, 0), 100, 0, LIMITS));
-        assert!(!OutOfSyncRule::NotCaughtUp.applies(&follower(5, 0), 100, 0, LIMITS));
+        assert!(!OutOfSyncRule::StuckOrSlow.applies(&follower(5, 0), 9, TimeMs(0), LIMITS));
+        assert!(OutOfSyncRule::StuckOrSlow.applies(&follower(5, 0), 10, TimeMs(0), LIMITS));
+        assert!(OutOfSyncRule::StuckOrSlow.applies(&follower(0, 0), 10, TimeMs(0), LIMITS));
+        assert!(!OutOfSyncRule::StuckOrSlow.applies(&follower(-1, 0), 100, TimeMs(0), LIMITS));
+        assert!(!OutOfSyncRule::NotCaughtUp.applies(&follower(5, 0), 100, TimeMs(0), LIMITS));
     }
 
     #[test]
     fn equal_log_end_keeps_an_idle_follower() {
-        assert!(!OutOfSyncRule::NotCaughtUpAndBehind.applies(&follower(6, 0), 6, 1000, LIMITS));
-        assert!(OutOfSyncRule::NotCaughtUp.applies(&follower(6, 0), 6, 1000, LIMITS));
+        assert!(!OutOfSyncRule::NotCaughtUpAndBehind.applies(
+            &follower(6, 0),
+            6,
+            TimeMs(1000),
+            LIMITS
+        ));
+        assert!(OutOfSyncRule::NotCaughtUp.applies(&follower(6, 0), 6, TimeMs(1000), LIMITS));
     }
 }

@@ -35,7 +35,7 @@ impl NewLeaderReset {
     ) {
         let isr_now = FollowerState {
             log_end_offset: follower.log_end_offset,
-            last_caught_up: if in_isr { now } else { 0 },
+            last_caught_up: if in_isr { now } else { TimeMs::ZERO },
             last_fetch_time: now,
             last_fetch_leader_leo: leader_leo,
         };
@@ -50,7 +50,7 @@ impl NewLeaderReset {
             (NewLeaderReset::IsrNow | NewLeaderReset::IsrNowOthersNever, true) => {
                 *follower = FollowerState {
                     log_end_offset: UNKNOWN_OFFSET,
-                    last_fetch_time: 0,
+                    last_fetch_time: TimeMs::ZERO,
                     last_fetch_leader_leo: UNKNOWN_OFFSET,
                     ..isr_now
                 };
@@ -58,7 +58,7 @@ impl NewLeaderReset {
             (NewLeaderReset::ForgetAll | NewLeaderReset::IsrNow, false) => *follower = isr_now,
             (NewLeaderReset::IsrNowOthersNever, false) => {
                 *follower = FollowerState {
-                    last_fetch_time: if in_isr { now } else { 0 },
+                    last_fetch_time: if in_isr { now } else { TimeMs::ZERO },
                     ..isr_now
                 };
             }

@@ -183,14 +183,17 @@ mod tests {
     use super::*;
 
     fn read(offset: Offset) -> Reading {
-        Reading { offset, at: 0 }
+        Reading {
+            offset,
+            at: TimeMs(0),
+        }
     }
 
     /// Runs `act` on one meter per rule. Returns the lags in the order of `LagRule::ALL`.
     fn all(stored: Option<Offset>, act: impl Fn(&mut LagMeter)) -> Vec<Option<i64>> {
-        let mut meters = LagRule::ALL.map(|rule| LagMeter::new(rule, Some(1000)));
+        let mut meters = LagRule::ALL.map(|rule| LagMeter::new(rule, Some(TimeMs(1000))));
         for meter in &mut meters {
-            meter.task_started(stored, 0);
+            meter.task_started(stored, TimeMs(0));
             act(meter);
         }
         meters.iter().map(|meter| meter.state().reported).collect()
@@ -214,10 +217,10 @@ mod tests {
     fn ten_records_polled_and_four_replicated_of_a_log_of_twelve() {
         let reported = all(None, |meter| {
             meter.polled(read(12), Some((0, 3)));
-            meter.replicated(3, 5);
+            meter.replicated(3, TimeMs(5));
             meter.polled(read(12), Some((4, 9)));
-            meter.flushed(Some(1), 6);
-            meter.sampled(read(12), 9);
+            meter.flushed(Some(1), TimeMs(6));
+            meter.sampled(read(12), TimeMs(9));
         });
         assert_eq!(reported, [Some(9), Some(8), Some(7), Some(8), Some(11)]);
     }
@@ -226,7 +229,7 @@ mod tests {
     fn only_last_polled_reports_a_lag_before_the_first_acknowledgement() {
         let reported = all(None, |meter| {
             meter.polled(read(112), Some((100, 109)));
-            meter.sampled(read(112), 9);
+            meter.sampled(read(112), TimeMs(9));
         });
         assert_eq!(reported, [None, None, Some(110), None, None]);
     }
@@ -236,7 +239,7 @@ mod tests {
         let reported = all(Some(50), |meter| {
             meter.polled(read(51), None);
             meter.polled(read(2), Some((0, 1)));
-            meter.sampled(read(2), 9);
+            meter.sampled(read(2), TimeMs(9));
         });
         assert_eq!(reported, [Some(-48), None, None, Some(-49), None]);
         let corrected = all(Some(50), |meter| {
@@ -252,10 +255,10 @@ mod tests {
     fn end_offsets_expires_an_old_lro() {
         let at = |now| {
             all(Some(5), |meter| {
-                meter.replicated(5, 200);
+                meter.replicated(5, TimeMs(200));
                 meter.sampled(read(8), now);
             })[3]
         };
-        assert_eq!((at(1200), at(1201)), (Some(2), None));
+        assert_eq!((at(TimeMs(1200)), at(TimeMs(1201))), (Some(2), None));
     }
 }

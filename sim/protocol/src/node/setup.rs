@@ -5,7 +5,7 @@ use crate::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
 };
 use crate::controller::{BrokerId, Controller};
-use crate::{FollowerLog, Offset, PartitionLeader, ReplicaSet};
+use crate::{FollowerLog, Offset, PartitionLeader, ReplicaSet, TimeMs};
 
 /// Returns a controller with all brokers unfenced and all partitions created, and the broker epochs.
 /// `replica_counts` says for each partition how many of its hosts have a replica.
@@ -18,8 +18,8 @@ pub fn controller(
 ) -> (Controller, Vec<BrokerEpoch>) {
     let balance_interval = config.settings.leader_imbalance_check_interval;
     let settings = ControllerSettings {
-        session_timeout_ms: config.session_timeout().as_millis() as i64,
-        leader_balance_interval_ms: balance_interval.map(|it| it.as_millis() as i64),
+        session_timeout_ms: TimeMs::from(config.session_timeout()),
+        leader_balance_interval_ms: balance_interval.map(TimeMs::from),
         ..ControllerSettings::default()
     };
     let mut controller = Controller::new(config.profile.controller, settings);
@@ -48,7 +48,7 @@ fn add_brokers(controller: &mut Controller, count: usize) -> Vec<BrokerEpoch> {
             previous_epoch: None,
         };
         controller
-            .register_broker(0, &registration)
+            .register_broker(TimeMs::ZERO, &registration)
             .expect("a first registration")
     }));
     for (broker, &epoch) in brokers.zip(&epochs) {
@@ -60,7 +60,7 @@ fn add_brokers(controller: &mut Controller, count: usize) -> Vec<BrokerEpoch> {
             want_shut_down: false,
         };
         controller
-            .heartbeat(0, &heartbeat)
+            .heartbeat(TimeMs::ZERO, &heartbeat)
             .expect("a registered broker");
     }
     epochs

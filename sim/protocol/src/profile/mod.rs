@@ -19,7 +19,7 @@ use super::criterion::{IsrCriterion, IsrRule, IsrRules, NewLeaderReset};
 use super::quota::ThrottleRules;
 use super::share::ShareRules;
 use super::timestamp::TimestampRules;
-use super::types::{Offset, TimeMs};
+use super::types::Offset;
 
 /// Builds an array of versions. The first element is the initial value of `$entry`. Each row has a
 /// name, release notes, and the fields that differ from the row before. `$copy` copies `$entry`.
@@ -95,19 +95,19 @@ macro_rules! settings {
 settings! {
     /// The broker settings that replication depends on. A field has Kafka's name with `_` for `.`.
     ReplicationDefaults {
-        replica_lag_time_max_ms: TimeMs,
+        replica_lag_time_max_ms: i64,
         /// Only the ISR criterion `max-messages` reads it.
         replica_lag_max_messages: Offset,
-        replica_fetch_wait_max_ms: TimeMs,
+        replica_fetch_wait_max_ms: i64,
         replica_fetch_min_bytes: u64,
         /// Limit per partition and response.
         replica_fetch_max_bytes: u64,
         /// Limit per response (KIP-74, 0.10.1).
         replica_fetch_response_max_bytes: u64,
-        replica_fetch_backoff_ms: TimeMs,
+        replica_fetch_backoff_ms: i64,
         /// Timeout of a fetcher's request. The fetcher then closes the connection.
-        request_timeout_ms: TimeMs,
-        replica_high_watermark_checkpoint_interval_ms: TimeMs,
+        request_timeout_ms: i64,
+        replica_high_watermark_checkpoint_interval_ms: i64,
         /// Fetcher threads per source broker.
         num_replica_fetchers: u32,
         min_insync_replicas: u32,
@@ -116,11 +116,11 @@ settings! {
         leader_imbalance_check_interval_seconds: u32,
         controlled_shutdown_enable: bool,
         /// KRaft only.
-        broker_heartbeat_interval_ms: TimeMs,
+        broker_heartbeat_interval_ms: i64,
         /// KRaft only.
-        broker_session_timeout_ms: TimeMs,
+        broker_session_timeout_ms: i64,
         /// ZooKeeper only.
-        zookeeper_session_timeout_ms: TimeMs,
+        zookeeper_session_timeout_ms: i64,
     }
 }
 

@@ -11,8 +11,9 @@ pub fn create_time_within_limits(policy: &TimestampPolicy, timestamp: TimeMs, no
     if policy.rules.exempts_no_timestamp() && timestamp == NO_TIMESTAMP {
         return true;
     }
-    let before = i128::from(now) - i128::from(timestamp);
-    before <= i128::from(policy.limits.before_max) && -before <= i128::from(policy.limits.after_max)
+    let wide = |time: TimeMs| i128::from(time.as_millis());
+    let before = wide(now) - wide(timestamp);
+    before <= wide(policy.limits.before_max) && -before <= wide(policy.limits.after_max)
 }
 
 /// Whether a LogAppendTime is not below the one before it, under one leader.
@@ -29,29 +30,33 @@ mod tests {
     fn limits_are_exact() {
         let policy = |rules| TimestampPolicy {
             limits: TimestampLimits {
-                before_max: 60,
-                after_max: 10,
+                before_max: TimeMs(60),
+                after_max: TimeMs(10),
             },
             ..TimestampPolicy::new(rules)
         };
-        let within =
-            |timestamp| create_time_within_limits(&policy(TimestampRules::V2024), timestamp, 1000);
+        let within = |timestamp| {
+            create_time_within_limits(&policy(TimestampRules::V2024), timestamp, TimeMs(1000))
+        };
         assert_eq!(
-            [939, 940, 1010, 1011].map(within),
+            [939, 940, 1010, 1011].map(TimeMs).map(within),
             [false, true, true, false]
         );
-        assert!(within(-1) && !within(-2));
+        assert!(within(TimeMs(-1)) && !within(TimeMs(-2)));
         assert!(!create_time_within_limits(
             &policy(TimestampRules::V0_10),
-            -1,
-            1000
+            TimeMs(-1),
+            TimeMs(1000)
         ));
-        assert!(!within(i64::MIN) && !within(i64::MIN + 1000) && !within(i64::MAX));
+        assert!(!within(TimeMs::MIN) && !within(TimeMs(i64::MIN + 1000)) && !within(TimeMs::MAX));
     }
 
     #[test]
     fn equal_timestamps_are_monotonic() {
-        assert!(log_append_time_is_monotonic(5, 5) && log_append_time_is_monotonic(5, 6));
-        assert!(!log_append_time_is_monotonic(5, 4));
+        assert!(
+            log_append_time_is_monotonic(TimeMs(5), TimeMs(5))
+                && log_append_time_is_monotonic(TimeMs(5), TimeMs(6))
+        );
+        assert!(!log_append_time_is_monotonic(TimeMs(5), TimeMs(4)));
     }
 }

@@ -84,7 +84,7 @@ impl ShareRules {
             rules: self,
             delivery_count_limit: 5,
             max_record_locks: if self < Self::Kafka41 { 200 } else { 2_000 },
-            record_lock_duration_ms: 30_000,
+            record_lock_duration_ms: TimeMs(30_000),
             acquire_mode: AcquireMode::BatchOptimized,
             defects: ShareDefects {
                 start_offset_moves_back: matches!(self, Self::Kafka40 | Self::Kafka41),

@@ -3,7 +3,7 @@
 use crate::types::{Offset, TimeMs};
 
 /// The timestamp of a record that has none (Kafka writes −1).
-pub const NO_TIMESTAMP: TimeMs = -1;
+pub const NO_TIMESTAMP: TimeMs = TimeMs(-1);
 
 named_enum! {
     /// The clock that a timestamp comes from: `message.timestamp.type`, and a bit in each batch.
@@ -140,12 +140,15 @@ mod tests {
     #[test]
     fn a_correct_header_has_the_first_and_the_largest_time() {
         let records = [
-            SentRecord::at(0, 7),
-            SentRecord::at(1, 9),
-            SentRecord::at(2, 8),
+            SentRecord::at(0, TimeMs(7)),
+            SentRecord::at(1, TimeMs(9)),
+            SentRecord::at(2, TimeMs(8)),
         ];
         let header = SentHeader::of(&records);
-        assert_eq!((header.base_timestamp, header.max_timestamp), (7, 9));
+        assert_eq!(
+            (header.base_timestamp, header.max_timestamp),
+            (TimeMs(7), TimeMs(9))
+        );
         assert_eq!(SentHeader::of(&[]).max_timestamp, NO_TIMESTAMP);
     }
 }

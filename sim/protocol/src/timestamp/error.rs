@@ -102,13 +102,16 @@ mod tests {
     fn error(rules: TimestampRules, fault: RecordFault) -> TimestampError {
         let record = |index| RejectedRecord {
             index,
-            timestamp: -7,
+            timestamp: TimeMs(-7),
             fault,
         };
         TimestampError {
             rules,
             records: vec![record(1), record(3)],
-            allowed: AllowedTimes { from: 0, to: 9 },
+            allowed: AllowedTimes {
+                from: TimeMs(0),
+                to: TimeMs(9),
+            },
         }
     }
 

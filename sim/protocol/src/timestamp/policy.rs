@@ -67,10 +67,7 @@ impl TimestampRules {
     pub(super) fn distances(self, timestamp: TimeMs, now: TimeMs) -> (TimeMs, TimeMs) {
         match self {
             TimestampRules::Kafka3026 => {
-                let clamped = |difference: i128| {
-                    difference.clamp(-i128::from(i64::MAX), i64::MAX.into()) as i64
-                };
-                let before = clamped(i128::from(now) - i128::from(timestamp));
+                let before = now.saturating_sub(timestamp).max(-TimeMs::MAX);
                 (before, -before)
             }
             _ if self < TimestampRules::V3_6 => {
@@ -98,8 +95,8 @@ pub struct TimestampLimits {
 impl TimestampLimits {
     /// The default of both until 4.0, where `message.timestamp.after.max.ms` became an hour.
     pub const NONE: TimestampLimits = TimestampLimits {
-        before_max: i64::MAX,
-        after_max: i64::MAX,
+        before_max: TimeMs::MAX,
+        after_max: TimeMs::MAX,
     };
 
     /// `message.timestamp.difference.max.ms`: the same both ways.
@@ -154,7 +151,7 @@ impl TimestampPolicy {
     pub const fn new(rules: TimestampRules) -> Self {
         let mut limits = TimestampLimits::NONE;
         if rules as u8 >= TimestampRules::V4_0 as u8 {
-            limits.after_max = 3_600_000;
+            limits.after_max = TimeMs(3_600_000);
         }
         TimestampPolicy {
             rules,
@@ -242,11 +239,11 @@ impl std::fmt::Display for TimestampPolicy {
         if self.timestamp_type == TimestampType::LogAppendTime {
             return Ok(());
         }
-        if before_max == after_max && before_max < i64::MAX {
+        if before_max == after_max && before_max < TimeMs::MAX {
             return write!(f, " difference {before_max} ms");
         }
         for (what, limit) in [("before", before_max), ("after", after_max)] {
-            if limit < i64::MAX {
+            if limit < TimeMs::MAX {
                 write!(f, " {what} {limit} ms")?;
             }
         }
@@ -276,15 +273,17 @@ mod tests {
     fn only_kafkas_own_differences_wrap_around() {
         let now = 1_600_000_000_000;
         let limited = |rules| TimestampPolicy {
-            limits: TimestampLimits::symmetric(1000),
+            limits: TimestampLimits::symmetric(TimeMs(1000)),
             ..TimestampPolicy::new(rules)
         };
         // now − Long.MIN is beyond 64 bits and wraps to a negative number: "1.6e12 after".
-        assert!(!limited(TimestampRules::Kafka3026).is_within_limits(i64::MIN, now));
+        assert!(!limited(TimestampRules::Kafka3026).is_within_limits(TimeMs::MIN, TimeMs(now)));
         let wrapping = i64::MIN + now;
-        assert!(limited(TimestampRules::V0_10).is_within_limits(wrapping, now));
-        assert!(limited(TimestampRules::V2024).is_within_limits(wrapping, now));
-        assert!(!limited(TimestampRules::Kafka3026).is_within_limits(wrapping, now));
+        assert!(limited(TimestampRules::V0_10).is_within_limits(TimeMs(wrapping), TimeMs(now)));
+        assert!(limited(TimestampRules::V2024).is_within_limits(TimeMs(wrapping), TimeMs(now)));
+        assert!(
+            !limited(TimestampRules::Kafka3026).is_within_limits(TimeMs(wrapping), TimeMs(now))
+        );
     }
 
     #[test]
@@ -297,13 +296,13 @@ mod tests {
             ..TimestampPolicy::new(rules)
         };
         let actual = [
-            policy(TimestampRules::V2024, 60, 10).to_string(),
-            policy(TimestampRules::V2024, i64::MAX, 10).to_string(),
-            policy(TimestampRules::Kafka3026, 5, 5).to_string(),
-            policy(TimestampRules::V0_10, i64::MAX, i64::MAX).to_string(),
+            policy(TimestampRules::V2024, TimeMs(60), TimeMs(10)).to_string(),
+            policy(TimestampRules::V2024, TimeMs::MAX, TimeMs(10)).to_string(),
+            policy(TimestampRules::Kafka3026, TimeMs(5), TimeMs(5)).to_string(),
+            policy(TimestampRules::V0_10, TimeMs::MAX, TimeMs::MAX).to_string(),
             TimestampPolicy {
                 timestamp_type: TimestampType::LogAppendTime,
-                ..policy(TimestampRules::V0_10, 5, 5)
+                ..policy(TimestampRules::V0_10, TimeMs(5), TimeMs(5))
             }
             .to_string(),
         ];
@@ -319,21 +318,28 @@ mod tests {
 
     #[test]
     fn the_allowed_range_saturates_or_wraps() {
-        let allowed = |rules| TimestampPolicy::new(rules).allowed(10);
+        let allowed = |rules| TimestampPolicy::new(rules).allowed(TimeMs(10));
         assert_eq!(
             allowed(TimestampRules::Kafka3026),
             AllowedTimes {
-                from: 10 - i64::MAX,
-                to: i64::MAX
+                from: TimeMs(10 - i64::MAX),
+                to: TimeMs::MAX
             }
         );
         assert_eq!(
             allowed(TimestampRules::V2024),
             AllowedTimes {
-                from: 10 - i64::MAX,
-                to: i64::MIN + 9
+                from: TimeMs(10 - i64::MAX),
+                to: TimeMs(i64::MIN + 9)
             }
         );
-        assert_eq!(AllowedTimes { from: -1, to: 2 }.to_string(), "[-1, 2]");
+        assert_eq!(
+            AllowedTimes {
+                from: TimeMs(-1),
+                to: TimeMs(2)
+            }
+            .to_string(),
+            "[-1, 2]"
+        );
     }
 }

@@ -83,16 +83,19 @@ mod tests {
     fn a_time_that_steps_back_gets_no_entry_of_its_own() {
         let mut index = TimeIndex::default();
         for (time, end) in [(10, 1), (7, 2), (12, 3), (12, 4), (11, 5)] {
-            index.observe(time, end, true);
+            index.observe(TimeMs(time), end, true);
         }
         let entry = |max_timestamp, end_offset| IndexedTime {
             max_timestamp,
             end_offset,
         };
-        assert_eq!(index.entries, [entry(10, 2), entry(12, 5)]);
-        assert_eq!(index.running.map(|entry| entry.max_timestamp), Some(12));
+        assert_eq!(index.entries, [entry(TimeMs(10), 2), entry(TimeMs(12), 5)]);
         assert_eq!(
-            [9, 10, 11, 12, 13].map(|time| index.scan_from(time)),
+            index.running.map(|entry| entry.max_timestamp),
+            Some(TimeMs(12))
+        );
+        assert_eq!(
+            [9, 10, 11, 12, 13].map(|time| index.scan_from(TimeMs(time))),
             [0, 0, 2, 2, 5]
         );
     }
@@ -106,11 +109,11 @@ mod tests {
         ) {
             let mut index = TimeIndex::default();
             for (offset, (time, keep)) in (0i64..).zip(&appended) {
-                index.observe(*time, offset + 1, *keep);
+                index.observe(TimeMs(*time), offset + 1, *keep);
             }
-            let records = || (0i64..).zip(appended.iter().map(|(time, _)| *time));
-            let scanned = records().find(|(_, time)| *time >= asked).map(|(offset, _)| offset);
-            prop_assert_eq!(index.lookup(asked, records()), scanned);
+            let records = || (0i64..).zip(appended.iter().map(|(time, _)| TimeMs(*time)));
+            let scanned = records().find(|(_, time)| *time >= TimeMs(asked)).map(|(offset, _)| offset);
+            prop_assert_eq!(index.lookup(TimeMs(asked), records()), scanned);
             let rises = |a: &IndexedTime, b: &IndexedTime| {
                 a.max_timestamp < b.max_timestamp && a.end_offset < b.end_offset
             };

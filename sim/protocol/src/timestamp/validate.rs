@@ -156,7 +156,7 @@ fn faults_format_2(
     if rejected.is_empty() && target_codec(policy, batch) != batch.compression {
         let negative = |record: &SentRecord| {
             let timestamp = effective_timestamp(batch, record);
-            (timestamp < 0 && timestamp != NO_TIMESTAMP)
+            (timestamp < TimeMs::ZERO && timestamp != NO_TIMESTAMP)
                 .then_some((timestamp, RecordFault::Negative))
         };
         return first_invalid(batch, negative);

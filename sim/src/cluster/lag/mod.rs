@@ -32,11 +32,6 @@ const SHARE_RULE: &str = "kip-1226";
 /// `retry.backoff.ms`: the time before a client retries.
 const RETRY_BACKOFF: SimDuration = SimDuration::from_millis(100);
 
-/// Converts a time to the milliseconds that the mirror and share protocols use.
-fn millis(at: SimTime) -> i64 {
-    at.as_millis() as i64
-}
-
 /// Whether `offset` is the last of a block of `every` offsets. Always false if `every` is `None`.
 fn is_every_nth(every: Option<u32>, offset: Offset) -> bool {
     every.is_some_and(|every| offset % Offset::from(every) == Offset::from(every) - 1)
@@ -275,7 +270,7 @@ impl ShareGroup {
         observer: &mut dyn Observer,
     ) {
         let (truth, reported) = (self.true_lag(end), &self.reported);
-        let age = |read: Option<SimTime>| read.map(|read| (at - read).as_millis() as i64);
+        let age = |read: Option<SimTime>| read.map(|read| (at - read).into());
         let sample = LagSample {
             partition: self.partition,
             actor: &self.spec.name,

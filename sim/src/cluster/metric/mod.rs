@@ -11,7 +11,7 @@ use std::fmt;
 use crate::cluster::summary::RunSummary;
 use crate::engine::SimTime;
 use crate::history::LatencyQuantiles;
-use crate::protocol::ProduceError;
+use crate::protocol::{ProduceError, TimeMs};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Unit {
@@ -238,8 +238,8 @@ fn nanos(value: u64) -> Option<MetricValue> {
     Some(MetricValue::Nanos(value))
 }
 
-fn millis(value: i64) -> Option<MetricValue> {
-    Some(MetricValue::Millis(value))
+fn millis(value: TimeMs) -> Option<MetricValue> {
+    Some(MetricValue::Millis(value.as_millis()))
 }
 
 fn time(value: Option<SimTime>) -> Option<MetricValue> {

@@ -5,6 +5,7 @@ use crate::cluster::observer::{BrokerChangeKind, Change, Unavailability, Unavail
 use crate::cluster::spec::FaultKind;
 use crate::engine::SimTime;
 use crate::history::{DELAY_THRESHOLD, Evidence, Status};
+use crate::protocol::TimeMs;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{Host, ProduceBatch, Replica, clock_ms};
 
@@ -198,7 +199,9 @@ impl Monitor {
                 false => (is_awaited_outside_isr || is_copying).then(|| {
                     SimTime::from_millis(
                         now.as_millis()
-                            + (lag_max - follower_state.caught_up_age(clock) + 1).max(0) as u64,
+                            + (lag_max - follower_state.caught_up_age(clock) + TimeMs(1))
+                                .as_millis()
+                                .max(0) as u64,
                     )
                 }),
             };

@@ -252,7 +252,13 @@ impl Reading<'_> {
             Replicas => Some(record.replicas.len() as i64),
             Leo => leader.map(|state| state.log_end_offset()),
             HighWatermark => leader.map(|state| state.high_watermark()),
-            LagTimeMax => Some(view.config.partitions[partition].leader.lag.time_max),
+            LagTimeMax => Some(
+                view.config.partitions[partition]
+                    .leader
+                    .lag
+                    .time_max
+                    .as_millis(),
+            ),
             Follower => Some(self.id(slot).into()),
             InIsr => Some(record.isr.contains(slot).into()),
             Offset => offset(),
@@ -272,7 +278,7 @@ impl Reading<'_> {
         };
         let broker = &self.view.brokers[host.broker.index()];
         let follower = broker.follower(host.replica, self.slot, self.view.config);
-        let bounds = self.growing(follower.caught_up_age(clock_ms(self.now)));
+        let bounds = self.growing(follower.caught_up_age(clock_ms(self.now)).as_millis());
         let is_idle = replica.state().isr().contains(self.slot)
             && follower.log_end_offset == replica.log().log_end_offset;
         match self.with_idle_fetches && is_idle {
@@ -333,7 +339,9 @@ impl Reading<'_> {
                 (Bounds(-1, _), _) if quantity == Leader => "none".to_owned(),
                 (Bounds(value, _), Unit::Condition) => (value != 0).to_string(),
                 // Kafka writes 0 and −1 as the time for "never".
-                (Bounds(age, _), _) if quantity == SinceCaughtUp && age >= clock_ms(self.now) => {
+                (Bounds(age, _), _)
+                    if quantity == SinceCaughtUp && age >= clock_ms(self.now).as_millis() =>
+                {
                     "never".to_owned()
                 }
                 (Bounds(ms, _), Unit::Time) => SimDuration::from_millis(ms as u64).to_string(),

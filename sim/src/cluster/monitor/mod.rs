@@ -36,7 +36,7 @@ use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
     Body, Broker, Config, Consumer, Event, Host, KnownCause, ProduceBatch, clock_ms,
 };
-use crate::protocol::{Acks, History, ProduceError, ReplicaSet, ReplicaSlot};
+use crate::protocol::{Acks, History, ProduceError, ReplicaSet, ReplicaSlot, TimeMs};
 
 /// A replica that leaves an ISR less than this long before the end has no chance to rejoin. It is
 /// the default of `replica.fetch.backoff.ms`.
@@ -650,7 +650,8 @@ impl Monitor {
                     records,
                     leo: log.log_end_offset,
                     hw: log.high_watermark,
-                    caught_up: after.last_caught_up > before.last_caught_up || lag_ms == Some(0),
+                    caught_up: after.last_caught_up > before.last_caught_up
+                        || lag_ms == Some(TimeMs::ZERO),
                     lag_ms,
                 };
                 (state, kind)

@@ -164,7 +164,7 @@ impl PartitionRecord {
 
 /// Milliseconds since a follower was caught up. Kafka writes 0 and −1 for "never".
 pub(super) fn lag_ms(follower: FollowerState, now: SimTime) -> Option<TimeMs> {
-    (follower.last_caught_up > 0).then(|| clock_ms(now) - follower.last_caught_up)
+    (follower.last_caught_up > TimeMs::ZERO).then(|| clock_ms(now) - follower.last_caught_up)
 }
 
 impl Monitor {
@@ -573,7 +573,7 @@ impl Monitor {
                             0
                         },
                         lag_ms: if leads {
-                            Some(0)
+                            Some(TimeMs::ZERO)
                         } else {
                             lag_ms(follower, at)
                                 .filter(|_| is_assigned && record.final_log.is_none())

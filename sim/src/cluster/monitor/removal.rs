@@ -166,7 +166,10 @@ mod tests {
             let now = SimTime::from_secs(second as u64);
             progress.on_append(SimTime::from_millis(now.as_millis() - 500));
             progress.on_fetch(1, fetch_offset(second));
-            second % 5 == 0 && !progress.overdue(&leader(second), now, 10_000).is_empty()
+            second % 5 == 0
+                && !progress
+                    .overdue(&leader(second), now, TimeMs(10_000))
+                    .is_empty()
         })
     }
 

@@ -31,7 +31,7 @@ pub use crate::protocol::node::ReplicationSettings;
 use crate::protocol::profile::ClientProfile;
 pub use crate::protocol::quota::ThrottleSide;
 use crate::protocol::timestamp::{Compression, TimestampPolicy};
-use crate::protocol::{Acks, Offset, Profile, ReplicaSet, named_enum};
+use crate::protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs, named_enum};
 
 /// The input of a run, except for the seed.
 #[derive(Clone, Debug, PartialEq)]
@@ -82,9 +82,10 @@ impl ClusterSpec {
             self.replication.fetch_timeout(),
         ];
         let longest = request_timeouts.chain(delays).chain(timeouts).max();
-        let lag_ms = self.replication.replica_lag_time_max.as_millis() as i64;
-        let join_delay_ms = (self.profile.custom_rule()).map_or(0, |rule| rule.join_delay(lag_ms));
-        let join_delay = SimDuration::from_millis(join_delay_ms.max(0) as u64);
+        let lag_ms = TimeMs::from(self.replication.replica_lag_time_max);
+        let join_delay_ms =
+            (self.profile.custom_rule()).map_or(TimeMs::ZERO, |rule| rule.join_delay(lag_ms));
+        let join_delay = join_delay_ms.to_duration();
         longest.unwrap_or_default().max(join_delay) * 2
     }
 

@@ -21,9 +21,9 @@ use super::resource::ResourceUsage;
 use crate::engine::SimTime;
 use crate::history::Findings;
 use crate::properties::{PropertySet, Suspended};
-use crate::protocol::ProduceError;
 use crate::protocol::quota::ThrottleSide;
 use crate::protocol::timestamp::{NO_TIMESTAMP, SentRecord};
+use crate::protocol::{ProduceError, TimeMs};
 
 /// The totals of one run. All times are virtual. [`METRICS`](super::METRICS) describes most fields
 /// for users.
@@ -174,25 +174,25 @@ pub struct TimestampStats {
     /// Records with an earlier timestamp than a record before them in the log.
     pub records_back: u64,
     /// The largest such step back.
-    pub back_max_ms: i64,
+    pub back_max_ms: TimeMs,
     /// Batches whose LogAppendTime is below that of the batch before, both under one leader.
     pub append_time_back_in_epoch: u64,
     /// Batches whose LogAppendTime is below that of the batch before, with an election between the
     /// two.
     pub append_time_back_across_epochs: u64,
     /// The largest amount by which a stored timestamp was later than the true creation time.
-    pub ahead_max_ms: i64,
+    pub ahead_max_ms: TimeMs,
     /// The largest amount by which a stored timestamp was earlier than the true creation time.
-    pub behind_max_ms: i64,
+    pub behind_max_ms: TimeMs,
     /// The largest amount by which a sent timestamp, accepted or not, was ahead of the leader's clock.
-    pub sent_ahead_max_ms: i64,
+    pub sent_ahead_max_ms: TimeMs,
     /// The largest amount by which one was behind that clock.
-    pub sent_behind_max_ms: i64,
+    pub sent_behind_max_ms: TimeMs,
 }
 
 impl TimestampStats {
     /// Returns the statistics of records that reach a leader whose clock reads `clock`.
-    pub(crate) fn of_sent(records: &[SentRecord], clock: i64) -> Self {
+    pub(crate) fn of_sent(records: &[SentRecord], clock: TimeMs) -> Self {
         let mut stats = TimestampStats::default();
         for record in records
             .iter()
@@ -207,7 +207,7 @@ impl TimestampStats {
 
     /// Counts a record that is stored with `timestamp` and has the true creation time `created`.
     /// `running_max` is the largest timestamp before it in the log.
-    pub(crate) fn add_record(&mut self, timestamp: i64, created: i64, running_max: i64) {
+    pub(crate) fn add_record(&mut self, timestamp: TimeMs, created: TimeMs, running_max: TimeMs) {
         if timestamp == NO_TIMESTAMP {
             return;
         }
@@ -220,7 +220,7 @@ impl TimestampStats {
     }
 
     /// Counts a step back if the LogAppendTime `time` is below the previous one, `last`.
-    pub(crate) fn add_step(&mut self, last: i64, time: i64, same_epoch: bool) {
+    pub(crate) fn add_step(&mut self, last: TimeMs, time: TimeMs, same_epoch: bool) {
         let back = u64::from(time < last);
         if same_epoch {
             self.append_time_back_in_epoch += back;

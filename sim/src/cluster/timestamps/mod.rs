@@ -398,7 +398,7 @@ mod tests {
     fn committed_and_truncated_marks_are_dropped() {
         let mut times = PartitionTimestamps::default();
         for (end, max) in [(1, 10), (2, 20), (3, 20), (4, 30)] {
-            times.push(mark(end, max), 2);
+            times.push(mark(end, TimeMs(max)), 2);
         }
         let ends = |times: &PartitionTimestamps| -> Vec<Offset> {
             times.marks.iter().map(|mark| mark.end_offset).collect()
@@ -406,7 +406,7 @@ mod tests {
         assert_eq!(ends(&times), [2, 3, 4]);
         times.elect(3);
         assert_eq!((ends(&times), times.epoch), (vec![2, 3], 1));
-        assert_eq!(times.marks.back().unwrap().running_max, 20);
+        assert_eq!(times.marks.back().unwrap().running_max, TimeMs(20));
     }
 
     #[test]

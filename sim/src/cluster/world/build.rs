@@ -87,8 +87,12 @@ impl Cluster {
             } else {
                 8
             };
-        controller
-            .run_tasks(-(phase(period, &streams, "controller", "check phase").as_millis() as i64));
+        controller.run_tasks(-TimeMs::from(phase(
+            period,
+            &streams,
+            "controller",
+            "check phase",
+        )));
         controller.take_records();
         let offset = controller.next_offset() - 1;
         // The metadata version is this offset, but at least 1: clients use 0 for "no metadata".
@@ -103,8 +107,8 @@ impl Cluster {
         });
 
         let check_period = spec.replication.isr_check_period.unwrap_or_else(|| {
-            let lag_ms = spec.replication.replica_lag_time_max.as_millis() as i64;
-            SimDuration::from_millis(spec.profile.rules().check_period(lag_ms) as u64)
+            let lag_ms = TimeMs::from(spec.replication.replica_lag_time_max);
+            spec.profile.rules().check_period(lag_ms).to_duration()
         });
         let network = Network::new(spec, streams);
         let producers = (0..spec.producers.len())
@@ -365,7 +369,7 @@ fn config(spec: &ClusterSpec) -> Config {
             });
             let leader = LeaderSettings {
                 lag: LagLimits {
-                    time_max: settings.replica_lag_time_max.as_millis() as i64,
+                    time_max: TimeMs::from(settings.replica_lag_time_max),
                     messages_max: settings.replica_lag_max_messages,
                 },
                 min_insync_replicas: partition
@@ -480,7 +484,7 @@ fn initial_states(
         });
         for (state, follower_term) in followers {
             let (slot, follower) = (state.slot(), earlier.followers[state.slot()]);
-            let last_caught_up = clock - follower.caught_up_before.as_millis() as TimeMs;
+            let last_caught_up = clock - TimeMs::from(follower.caught_up_before);
             let last_fetch_leader_leo = follower.fetched_at_log_end.unwrap_or(UNKNOWN_OFFSET);
             leader.set_follower(
                 slot,

@@ -220,7 +220,7 @@ impl Cluster {
     fn sample_sessions(&self, at: SimTime, observer: &mut dyn Observer) {
         for (index, broker) in (0..).zip(&self.spec.brokers) {
             if let Some(last_ms) = self.controller.state().last_contact_ms(BrokerId(index)) {
-                let (broker, silent_ms) = (broker.id, at.as_millis() as TimeMs - last_ms);
+                let (broker, silent_ms) = (broker.id, TimeMs::from(at) - last_ms);
                 observer.emit(at, observer::Event::Session { broker, silent_ms });
             }
         }

@@ -5,7 +5,7 @@ use super::rules::SessionRule;
 use crate::TimeMs;
 
 /// Delay before an unfinished task continues.
-const SHORT_DELAY_MS: TimeMs = 10;
+const SHORT_DELAY_MS: TimeMs = TimeMs(10);
 
 /// Settings of the controller process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -22,9 +22,9 @@ pub struct ControllerSettings {
 impl Default for ControllerSettings {
     fn default() -> Self {
         ControllerSettings {
-            session_timeout_ms: 9_000,
-            leader_balance_interval_ms: Some(300_000),
-            unclean_election_interval_ms: 300_000,
+            session_timeout_ms: TimeMs(9_000),
+            leader_balance_interval_ms: Some(TimeMs(300_000)),
+            unclean_election_interval_ms: TimeMs(300_000),
         }
     }
 }
@@ -46,14 +46,14 @@ impl KraftController {
         self.tasks.fence_ms = match self.rules.sessions {
             _ if self.rules.fences_by_old_state => {
                 self.fence_by_old_state(now_ms);
-                self.session_end_ms().map(|end| end + 1)
+                self.session_end_ms().map(|end| end + TimeMs(1))
             }
             SessionRule::Unfenced => {
                 while self.fence_stale_broker(now_ms).is_some() {}
-                self.session_end_ms().map(|end| end + 1)
+                self.session_end_ms().map(|end| end + TimeMs(1))
             }
             SessionRule::Heartbeat => {
-                let interval_ms = (settings.session_timeout_ms / 8).max(1);
+                let interval_ms = (settings.session_timeout_ms / 8).max(TimeMs(1));
                 let fence = |controller: &mut Self| controller.fence_stale_broker(now_ms).is_some();
                 self.run_task(now_ms, self.tasks.fence_ms, interval_ms, fence, |_| true)
             }

@@ -1,5 +1,6 @@
 //! Invariants that must hold after any sequence of requests, in each release.
 
+use crate::TimeMs;
 use proptest::prelude::*;
 use proptest::sample::select;
 
@@ -129,7 +130,9 @@ impl Cluster {
             incarnation: self.incarnation,
             previous_epoch,
         };
-        let _ = self.controller.register_broker(self.now_ms, &registration);
+        let _ = self
+            .controller
+            .register_broker(TimeMs(self.now_ms), &registration);
     }
 
     fn heartbeat(&mut self, broker: u16, want_fence: bool, want_shut_down: bool) {
@@ -145,7 +148,9 @@ impl Cluster {
             want_fence,
             want_shut_down,
         };
-        self.controller.heartbeat(self.now_ms, &heartbeat).unwrap();
+        self.controller
+            .heartbeat(TimeMs(self.now_ms), &heartbeat)
+            .unwrap();
     }
 
     fn apply(&mut self, op: &Op) {
@@ -172,11 +177,11 @@ impl Cluster {
                     previous_epoch: None,
                 };
                 controller
-                    .register_broker(self.now_ms, &registration)
+                    .register_broker(TimeMs(self.now_ms), &registration)
                     .unwrap();
             }
             Op::Unregister(broker) => _ = controller.unregister_broker(BrokerId(*broker)),
-            Op::FailOver => controller.fail_over(self.now_ms),
+            Op::FailOver => controller.fail_over(TimeMs(self.now_ms)),
             Op::AlterPartition { partition, isr } => {
                 let partition = PartitionIndex(*partition);
                 let state = controller.partition(partition).unwrap();
@@ -219,7 +224,7 @@ impl Cluster {
             Op::Set(setting) => controller.change_setting(Some(TopicIndex(0)), *setting),
         }
         // With the tasks run after each request, a broker is fenced before it can register again.
-        self.controller.run_tasks(self.now_ms);
+        self.controller.run_tasks(TimeMs(self.now_ms));
     }
 
     fn partitions(&self) -> Vec<PartitionState> {
@@ -318,17 +323,20 @@ fn run_tasks(cluster: &mut Cluster, until_ms: i64) -> Vec<(i64, MetadataChange)>
     let mut changes = Vec::new();
     while let Some(due_ms) = cluster
         .controller
-        .run_tasks(cluster.now_ms)
-        .filter(|due| *due <= until_ms)
+        .run_tasks(TimeMs(cluster.now_ms))
+        .filter(|due| *due <= TimeMs(until_ms))
     {
-        assert!(due_ms > cluster.now_ms, "the same moment again: {due_ms}");
-        cluster.now_ms = due_ms;
+        assert!(
+            due_ms > TimeMs(cluster.now_ms),
+            "the same moment again: {due_ms}"
+        );
+        cluster.now_ms = due_ms.as_millis();
         cluster.controller.run_tasks(due_ms);
         changes.extend(
             cluster
                 .controller
                 .take_records()
-                .map(|record| (due_ms, record.change)),
+                .map(|record| (due_ms.as_millis(), record.change)),
         );
     }
     changes
@@ -356,7 +364,7 @@ fn sessions_end_on_time_up_to_3_9() {
 #[test]
 fn sessions_are_checked_periodically_from_4_0_on() {
     let mut cluster = Cluster::new(ControllerRules::of(4, 0).unwrap());
-    cluster.controller.run_tasks(100);
+    cluster.controller.run_tasks(TimeMs(100));
     cluster.now_ms = 1_000;
     (2..BROKERS).for_each(|broker| cluster.heartbeat(broker, false, false));
     // The first check after 9,000 ms is the eighth: 100 + 8 × 1,125.
@@ -370,8 +378,8 @@ fn sessions_are_checked_periodically_from_4_0_on() {
 fn leaders_return_after_five_minutes() {
     for (version, expected_ms) in [((3, 9), 307_000), ((4, 0), 300_000)] {
         let mut cluster = Cluster::new(ControllerRules::of(version.0, version.1).unwrap());
-        cluster.controller.run_tasks(0);
-        cluster.controller.settings.session_timeout_ms = 1_000_000;
+        cluster.controller.run_tasks(TimeMs(0));
+        cluster.controller.settings.session_timeout_ms = TimeMs(1_000_000);
         cluster.now_ms = 7_000;
         cluster.heartbeat(0, true, false);
         cluster.heartbeat(0, false, false);
@@ -400,7 +408,7 @@ fn leaders_return_after_five_minutes() {
 fn unclean_elections_follow_a_changed_setting() {
     let leaderless = |version: (u8, u8)| {
         let mut cluster = Cluster::new(ControllerRules::of(version.0, version.1).unwrap());
-        cluster.controller.settings.session_timeout_ms = 1_000_000;
+        cluster.controller.settings.session_timeout_ms = TimeMs(1_000_000);
         for broker in [0, 1, 2] {
             cluster.heartbeat(broker, true, false);
         }
@@ -535,7 +543,7 @@ fn kafka_13173_elects_a_broker_that_is_fenced_at_the_same_time() {
         .elect_leader(PartitionIndex(0), ManualElection::Preferred)
         .unwrap();
     for (now_ms, members, epoch) in [(9_000, 2, 1), (9_001, 1, 3)] {
-        controller.run_tasks(now_ms);
+        controller.run_tasks(TimeMs(now_ms));
         let state = controller.partition(PartitionIndex(0)).unwrap();
         assert_eq!(
             (state.leader, state.isr.len()),

@@ -9,11 +9,11 @@ use crate::controller::kraft::BrokerList;
 use crate::controller::{BrokerId, PartitionIndex};
 
 /// How often a broker checks whether to notify the controller.
-const CHECK_PERIOD_MS: TimeMs = 2_500;
+const CHECK_PERIOD_MS: TimeMs = TimeMs(2_500);
 /// A broker notifies when its ISRs have not changed for this time.
-const QUIET_MS: TimeMs = 5_000;
+const QUIET_MS: TimeMs = TimeMs(5_000);
 /// It also notifies when its last notification is this old.
-const INTERVAL_MS: TimeMs = 60_000;
+const INTERVAL_MS: TimeMs = TimeMs(60_000);
 
 /// The ISR changes that a broker has not reported yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

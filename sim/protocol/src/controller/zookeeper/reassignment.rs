@@ -7,7 +7,7 @@ use crate::controller::{BrokerId, PartitionIndex};
 
 /// The time from removing replicas from the assignment until removing them from the ISR. It covers
 /// two writes to ZooKeeper.
-const REMOVAL_MS: TimeMs = 5;
+const REMOVAL_MS: TimeMs = TimeMs(5);
 
 impl ZooKeeperController {
     pub(crate) fn is_reassigning(&self) -> bool {

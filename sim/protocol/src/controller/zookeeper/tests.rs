@@ -14,7 +14,7 @@ fn ids(brokers: &[u16]) -> BrokerList {
 /// A controller of this version with three brokers and a partition on all of them. Ticks begin at 0.
 fn controller(version: (u8, u8), allows_unclean: bool) -> ZooKeeperController {
     let settings = ControllerSettings {
-        session_timeout_ms: 6_000,
+        session_timeout_ms: TimeMs(6_000),
         ..ControllerSettings::default()
     };
     let mut controller =
@@ -23,13 +23,13 @@ fn controller(version: (u8, u8), allows_unclean: bool) -> ZooKeeperController {
         register(&mut controller, 0, broker, 0).unwrap();
     }
     controller.create_partition(&ids(&[0, 1, 2]), allows_unclean);
-    controller.run_tasks(0);
+    controller.run_tasks(TimeMs(0));
     controller
 }
 
 fn register(
     controller: &mut ZooKeeperController,
-    now_ms: TimeMs,
+    now_ms: i64,
     broker: u16,
     incarnation: u32,
 ) -> Result<BrokerEpoch, ControllerError> {
@@ -38,12 +38,12 @@ fn register(
         incarnation,
         previous_epoch: None,
     };
-    controller.register_broker(now_ms, &registration)
+    controller.register_broker(TimeMs(now_ms), &registration)
 }
 
 fn ping(
     controller: &mut ZooKeeperController,
-    now_ms: TimeMs,
+    now_ms: i64,
     broker: u16,
     want_shut_down: bool,
 ) -> Result<HeartbeatResponse, ControllerError> {
@@ -55,16 +55,16 @@ fn ping(
         want_fence: false,
         want_shut_down,
     };
-    controller.heartbeat(now_ms, &heartbeat)
+    controller.heartbeat(TimeMs(now_ms), &heartbeat)
 }
 
 /// Lets time pass in which only these brokers send pings.
-fn pass(controller: &mut ZooKeeperController, (from_ms, to_ms): (TimeMs, TimeMs), alive: &[u16]) {
+fn pass(controller: &mut ZooKeeperController, (from_ms, to_ms): (i64, i64), alive: &[u16]) {
     for now_ms in (from_ms..=to_ms).step_by(1_000) {
         for &broker in alive {
             ping(controller, now_ms, broker, false).unwrap();
         }
-        controller.run_tasks(now_ms);
+        controller.run_tasks(TimeMs(now_ms));
     }
 }
 
@@ -120,9 +120,9 @@ fn a_restart_during_a_controller_pause_counts_as_a_failure_from_2_2_on() {
         pass(&mut controller, (1_000, 8_000), &[1, 2]);
         register(&mut controller, 10_000, 0, 1).unwrap();
         if is_new {
-            controller.fail_over(11_000);
+            controller.fail_over(TimeMs(11_000));
         }
-        controller.run_tasks(11_000);
+        controller.run_tasks(TimeMs(11_000));
         assert_eq!(&state(&controller), expected, "{version:?}");
         assert!(controller.is_live(BrokerId(0)));
     }
@@ -176,7 +176,7 @@ fn the_last_member_leaves_the_isr_where_that_version_lets_it() {
     for (version, isr) in [((1, 0), vec![]), ((1, 1), vec![0])] {
         let mut controller = controller(version, true);
         alter(&mut controller, 0, (0, 0), &[0]).unwrap();
-        controller.run_tasks(9_000);
+        controller.run_tasks(TimeMs(9_000));
         assert_eq!(
             state(&controller).1,
             isr,
@@ -188,14 +188,14 @@ fn the_last_member_leaves_the_isr_where_that_version_lets_it() {
 #[test]
 fn a_leader_that_returns_takes_up_its_partition_again() {
     let mut controller = controller((2, 6), false);
-    controller.run_tasks(9_000);
+    controller.run_tasks(TimeMs(9_000));
     // Every broker leaves the ISR but the last.
     assert_eq!(state(&controller), (None, vec![2], 3, 3));
     register(&mut controller, 10_000, 0, 1).unwrap();
-    controller.run_tasks(10_000);
+    controller.run_tasks(TimeMs(10_000));
     assert_eq!(state(&controller).0, None);
     register(&mut controller, 11_000, 2, 1).unwrap();
-    controller.run_tasks(11_000);
+    controller.run_tasks(TimeMs(11_000));
     assert_eq!(state(&controller), (Some(2), vec![2], 4, 4));
 }
 
@@ -283,7 +283,7 @@ fn a_controlled_shutdown_moves_leaders_first() {
             (Some(leader), 1),
             "{version:?}"
         );
-        controller.run_tasks(1_000);
+        controller.run_tasks(TimeMs(1_000));
         assert_eq!(
             (state(&controller).2, controller.is_live(BrokerId(0))),
             (1, false)
@@ -340,8 +340,8 @@ fn nobody_is_replaced_while_there_is_no_controller() {
         }
     }
     assert_eq!(state(&controller).0, Some(0));
-    controller.fail_over(20_000);
-    controller.run_tasks(20_000);
+    controller.fail_over(TimeMs(20_000));
+    controller.run_tasks(TimeMs(20_000));
     assert_eq!(state(&controller), (Some(1), vec![1, 2], 1, 1));
 }
 
@@ -354,8 +354,8 @@ fn a_controller_that_was_replaced_changes_isrs_behind_the_leaders_back() {
             ping(&mut controller, now_ms, 0, false).unwrap();
             ping(&mut controller, now_ms, 1, false).unwrap();
         }
-        controller.fail_over(9_000);
-        controller.run_tasks(9_000);
+        controller.fail_over(TimeMs(9_000));
+        controller.run_tasks(TimeMs(9_000));
         controller
     };
     let mut old = replaced((1, 0));
@@ -439,9 +439,9 @@ fn leaders_are_balanced_after_an_interval_or_five_seconds_after_a_failover() {
     controller.partitions[0].state.leader = Some(BrokerId(1));
     controller.balance_ms = None;
     pass(&mut controller, (0, 2_000), &[0, 1, 2]);
-    controller.fail_over(2_000);
+    controller.fail_over(TimeMs(2_000));
     for (now_ms, leader) in [(6_999, 1), (7_000, 0)] {
-        controller.run_tasks(now_ms);
+        controller.run_tasks(TimeMs(now_ms));
         assert_eq!(state(&controller).0, Some(leader));
     }
 }
@@ -462,9 +462,9 @@ fn an_isr_write_is_reported_at_the_first_check_after_five_quiet_seconds() {
     let mut controller = controller((2, 6), false);
     // The broker checks every 2.5 s from its start.
     register(&mut controller, 100, 0, 0).unwrap();
-    controller.record_isr_write(1_000, BrokerId(0), FIRST, ids(&[0]));
+    controller.record_isr_write(TimeMs(1_000), BrokerId(0), FIRST, ids(&[0]));
     for (now_ms, is_stale) in [(7_599, true), (7_600, false)] {
-        controller.receive_notifications(now_ms);
+        controller.receive_notifications(TimeMs(now_ms));
         assert_eq!(controller.partitions[0].cached_isr.is_some(), is_stale);
     }
 }
@@ -487,7 +487,7 @@ fn removed_replicas_leave_the_assignment_before_the_isr() {
         controller.reassign(partition, &ids(&[0, 1])).unwrap();
     }
     for (now_ms, members, watches) in [(100, 3, true), (104, 3, true), (105, 2, false)] {
-        controller.run_tasks(now_ms);
+        controller.run_tasks(TimeMs(now_ms));
         let state = controller.partition(FIRST).unwrap();
         assert_eq!(
             (
@@ -516,9 +516,9 @@ fn rules_change_in_the_versions_that_introduced_them() {
 fn a_reassignment_ends_before_the_controller_handles_a_lost_session() {
     let mut controller = controller((2, 8), false);
     controller.reassign(FIRST, &ids(&[0])).unwrap();
-    controller.run_tasks(0);
+    controller.run_tasks(TimeMs(0));
     controller.brokers[0].has_session = false;
-    controller.run_tasks(1);
-    controller.run_tasks(10);
+    controller.run_tasks(TimeMs(1));
+    controller.run_tasks(TimeMs(10));
     assert_eq!(controller.partition(FIRST).unwrap().isr, ids(&[0]));
 }

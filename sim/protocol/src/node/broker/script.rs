@@ -5,7 +5,7 @@
 use super::Broker;
 use crate::controller::BrokerId;
 use crate::node::{Context, ReplicaIndex};
-use crate::{FollowerLog, FollowerState, Offset, ReplicaSlot};
+use crate::{FollowerLog, FollowerState, Offset, ReplicaSlot, TimeMs};
 
 impl Broker {
     /// Moves the start of a log (DeleteRecords).
@@ -96,8 +96,8 @@ impl Broker {
             state.set_follower(
                 slot,
                 FollowerState {
-                    last_caught_up: 0,
-                    last_fetch_time: 0,
+                    last_caught_up: TimeMs::ZERO,
+                    last_fetch_time: TimeMs::ZERO,
                     ..*state.follower(slot)
                 },
             );

@@ -1,11 +1,10 @@
 //! The lag that each rule reports for a mirror, beside the true lag.
 
 use super::{Mirror, MirrorClients, Phase, SourceLog};
-use crate::cluster::lag::millis;
 use crate::cluster::observer::{Event, LagParts, LagSample, TaskState};
 use crate::engine::SimTime;
-use crate::protocol::Offset;
 use crate::protocol::mirror::{LagMeter, LagRule, Reading};
+use crate::protocol::{Offset, TimeMs};
 
 /// One lag rule, and the inputs from which it computed its latest lag.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +26,7 @@ pub(super) struct Inputs {
 pub(super) fn reading(offset: Offset, at: SimTime) -> Reading {
     Reading {
         offset,
-        at: millis(at),
+        at: at.into(),
     }
 }
 
@@ -68,7 +67,7 @@ impl Mirror {
         self.has_gone_back |= self.task.in_flight_records().next() != Some((offset, false));
         self.task.acknowledged(offset);
         for meter in &mut self.meters {
-            meter.lag.replicated(offset, millis(now));
+            meter.lag.replicated(offset, now.into());
         }
     }
 
@@ -80,7 +79,7 @@ impl Mirror {
         reaches: fn(LagRule) -> bool,
     ) {
         self.read(log_end, |meter| {
-            reaches(meter.lag.rule()) && meter.lag.sampled(log_end, millis(now))
+            reaches(meter.lag.rule()) && meter.lag.sampled(log_end, now.into())
         });
     }
 
@@ -123,8 +122,8 @@ impl Mirror {
                     (now, self.backlog.records(first, log_end).max(now))
                 }),
                 processed: self.backlog.copied,
-                end_age_ms: state.leo.map(|leo| millis(at) - leo.at),
-                progress_age_ms: state.lro.map(|lro| millis(at) - lro.at),
+                end_age_ms: state.leo.map(|leo| TimeMs::from(at) - leo.at),
+                progress_age_ms: state.lro.map(|lro| TimeMs::from(at) - lro.at),
                 parts: LagParts::Mirror {
                     leo: state.leo.map(|leo| leo.offset),
                     lro: state.lro.map(|lro| lro.offset),

@@ -14,7 +14,7 @@ use self::backlog::Backlog;
 pub(in crate::cluster) use self::clients::MirrorClients;
 use self::meters::{Meter, reading};
 use super::timer_queue::TimerQueue;
-use super::{RETRY_BACKOFF, SampleTimes, millis};
+use super::{RETRY_BACKOFF, SampleTimes};
 use crate::cluster::event::Event;
 use crate::cluster::monitor::{Monitor, View};
 use crate::cluster::observer;
@@ -25,7 +25,7 @@ use crate::properties::{Property, Suspended};
 use crate::protocol::controller::PartitionIndex;
 use crate::protocol::mirror::{LagMeter, LagRule, Reading, SourceTask};
 use crate::protocol::node::PollResult;
-use crate::protocol::{Offset, ProduceError};
+use crate::protocol::{Offset, ProduceError, TimeMs};
 
 /// The longest wait of a stopping task for its records in flight: `offset.flush.timeout.ms` and
 /// `task.shutdown.graceful.timeout.ms`.
@@ -144,7 +144,7 @@ pub(in crate::cluster) struct Mirror {
 
 impl Mirror {
     pub(super) fn new(spec: &MirrorSpec, cluster: &ClusterSpec) -> Mirror {
-        let time_to_live = spec.lro_time_to_live.map(|limit| limit.as_millis() as i64);
+        let time_to_live = spec.lro_time_to_live.map(TimeMs::from);
         let mut mirror = Mirror {
             spec: spec.clone(),
             source: cluster.partition_index(spec.source),
@@ -429,7 +429,7 @@ impl Mirror {
     fn flush(&mut self, now: SimTime) {
         self.flushed_offset = self.task.committable();
         for meter in &mut self.meters {
-            meter.lag.flushed(self.flushed_offset, millis(now));
+            meter.lag.flushed(self.flushed_offset, now.into());
         }
     }
 
@@ -485,7 +485,7 @@ impl Mirror {
             for meter in &mut self.meters {
                 meter
                     .lag
-                    .task_started(self.flushed_offset, millis(clients.now()));
+                    .task_started(self.flushed_offset, clients.now().into());
                 meter.inputs = None;
             }
             clients.consumer.seek(self.base + self.task.position());

@@ -6,7 +6,7 @@
 //! order of their arrival, so idle members take turns. Only the first of them has a pending step.
 
 use super::{ACCEPT, REJECT, RELEASE, ShareGroup, Step};
-use crate::cluster::lag::{is_every_nth, millis};
+use crate::cluster::lag::is_every_nth;
 use crate::cluster::observer::{Event, Observer};
 use crate::engine::SimTime;
 use crate::protocol::Offset;
@@ -101,7 +101,7 @@ impl ShareGroup {
         };
         let fetched = OffsetRange::new(from, last);
         self.leader
-            .acquire_within(member, max_records, fetched, &batch_last, millis(now))
+            .acquire_within(member, max_records, fetched, &batch_last, now.into())
     }
 
     /// Returns the exclusive end offset of a fetch that starts at `from` and covers

@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use self::properties::Premises;
 use self::writes::{WriteFaults, WriteOutcome};
 use super::timer_queue::TimerQueue;
-use super::{Process, SampleTimes, millis};
+use super::{Process, SampleTimes};
 use crate::cluster::observer::Observer;
 use crate::cluster::spec::ShareGroupSpec;
 use crate::cluster::summary::ShareCounts;
@@ -500,7 +500,7 @@ impl ShareGroup {
         let Some(expiry) = self.leader.next_expiry() else {
             return;
         };
-        let at = SimTime::from_millis(expiry as u64);
+        let at = SimTime::from_millis(expiry.as_millis() as u64);
         if self.lock_check_at.is_none_or(|scheduled| at < scheduled) {
             self.lock_check_at = Some(at);
             self.timers.add(at, Step::LockCheck);
@@ -509,7 +509,7 @@ impl ShareGroup {
 
     fn expire_locks(&mut self, now: SimTime) {
         self.lock_check_at = None;
-        while let Some(write) = self.leader.expire_lock(millis(now)) {
+        while let Some(write) = self.leader.expire_lock(now.into()) {
             self.send(write, now);
         }
         self.schedule_lock_check();
