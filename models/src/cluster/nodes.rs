@@ -184,7 +184,8 @@ impl Handlers {
         let mut controller = ControllerNode::new(controller, config.brokers);
         let mut states = Vec::from_iter(setup::replicas(partition, replicas, 0));
         let isr = states[0].replicas();
-        states[0].become_leader(&partition.leader, isr, CLOCK_AT_START_MS);
+        let settings = partition.leader.with_rule(config.profile.custom_rule());
+        states[0].become_leader(&settings, isr, CLOCK_AT_START_MS);
         let (mut arena, mut races) = (Arena::default(), Choices::default());
         let brokers = partition.hosts.iter().map(|&Host { broker: id, .. }| {
             let mut replica = Replica::new(PARTITION, id.index(), config, CLOCK_AT_START_MS);

@@ -28,8 +28,8 @@ use crate::protocol::node::{
 use crate::protocol::partition::Epochs;
 use crate::protocol::records::Records;
 use crate::protocol::{
-    FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, ReplicaSet, TermId,
-    TimeMs, UNKNOWN_OFFSET,
+    FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, Profile, ReplicaSet,
+    TermId, TimeMs, UNKNOWN_OFFSET,
 };
 
 /// A replica's log and role, and the term of its last record. A term is the run of records that
@@ -58,6 +58,7 @@ impl Cluster {
                 initial_states(
                     partition_spec,
                     &config.partitions[partition],
+                    &config.profile,
                     (stored_term, stored),
                     &mut arena.records,
                 ),
@@ -461,6 +462,7 @@ fn set_isr(
 fn initial_states(
     spec: &PartitionSpec,
     config: &PartitionConfig,
+    profile: &Profile,
     (stored_term, stored): (TermId, Offset),
     records: &mut Records,
 ) -> Vec<ReplicaState> {
@@ -501,7 +503,8 @@ fn initial_states(
             *follower_term = records.history.at(*term, follower.log_end_offset);
         }
     }
-    leader.become_leader(&config.leader, isr, clock);
+    let settings = config.leader.with_rule(profile.custom_rule());
+    leader.become_leader(&settings, isr, clock);
     if spec.start == PartitionStart::Established {
         let caught_up = FollowerState {
             log_end_offset: stored,
