@@ -8,8 +8,8 @@ use std::hash::{Hash, Hasher};
 use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
-use isrlab_sim::protocol::criterion::{IsrRule, LagLimits, RuleQuantity};
-use isrlab_sim::protocol::{IsrCriterion, Profile, TimeMs};
+use isrlab_sim::protocol::membership::{IsrRule, LagLimits, RuleQuantity};
+use isrlab_sim::protocol::{IsrProfile, Profile, TimeMs};
 use itertools::Itertools;
 
 use super::analysis::{Analysis, Compared, Threshold};
@@ -115,13 +115,13 @@ impl Hash for Custom {
 impl Custom {
     /// Analyses `rule`, or else `base` alone, with at most one invariant.
     pub(super) fn new(
-        base: IsrCriterion,
+        base: IsrProfile,
         rule: Option<&(file::Rule, OwnRule)>,
         invariant: Option<&Invariant>,
         values: &Values,
     ) -> Result<Custom, ParameterError> {
         let (definitions, own) = (&values.definitions, rule.map(|(_, own)| own));
-        let profile = own.map_or(Profile::of_criterion(base), OwnRule::alone);
+        let profile = own.map_or(Profile::of_isr(base), OwnRule::alone);
         let (settings, defaults) = (&definitions.settings, profile.defaults);
         let lag_ms = (settings.replica_lag_time_max_ms)
             .map_or(defaults.replica_lag_time_max_ms, |time| time.0 as i64);

@@ -43,7 +43,7 @@ fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -
 
 fn evaluate(expect: &str, changes: &[Timed], summary: &RunSummary) -> Verdict {
     let scenario = scenario(expect);
-    let profile = scenario.variants()[0].clone();
+    let profile = scenario.profiles()[0].clone();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     changes
         .iter()
@@ -174,8 +174,8 @@ fn a_premise_that_did_not_hold_is_named() {
 fn expectations_apply_only_under_their_profiles() {
     let scenario = scenario("metric = \"isr_shrinks\"\nequals = 0\nunder = \"post-4485\"");
     let [pre, post] = [
-        scenario.variants()[0].clone(),
-        scenario.variants()[1].clone(),
+        scenario.profiles()[0].clone(),
+        scenario.profiles()[1].clone(),
     ];
     let verdict_of = |profile| {
         let observer = ExpectationObserver::new(&scenario, &profile);
@@ -199,7 +199,7 @@ fn evaluate_with_duration(
     let scenario = scenario(expect)
         .with_overrides(&overrides)
         .unwrap_or_else(|error| panic!("{error}"));
-    let profile = scenario.variants()[0].clone();
+    let profile = scenario.profiles()[0].clone();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     changes
         .iter()

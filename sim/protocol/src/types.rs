@@ -16,7 +16,7 @@ pub type Offset = i64;
 /// Times can be compared, added, subtracted, and scaled by a number:
 ///
 /// ```
-/// use isrlab_protocol::{TimeMs, criterion::FollowerView};
+/// use isrlab_protocol::{TimeMs, membership::FollowerView};
 ///
 /// fn is_late(follower: &FollowerView) -> bool {
 ///     follower.since_fetch > follower.limits.time_max / 2 + TimeMs(500)
@@ -26,14 +26,14 @@ pub type Offset = i64;
 /// A time cannot be compared with an [`Offset`], or added to one:
 ///
 /// ```compile_fail,E0308
-/// # use isrlab_protocol::criterion::FollowerView;
+/// # use isrlab_protocol::membership::FollowerView;
 /// fn is_late(follower: &FollowerView) -> bool {
 ///     follower.since_fetch > follower.offset
 /// }
 /// ```
 ///
 /// ```compile_fail,E0308
-/// # use isrlab_protocol::{TimeMs, criterion::FollowerView};
+/// # use isrlab_protocol::{TimeMs, membership::FollowerView};
 /// fn age(follower: &FollowerView) -> TimeMs {
 ///     follower.since_fetch + follower.offset
 /// }

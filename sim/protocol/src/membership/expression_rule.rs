@@ -2,7 +2,7 @@
 
 use std::any::Any;
 
-use super::{CaughtUp, FollowerView, IsrCriterion, IsrRule};
+use super::{CaughtUp, FollowerView, IsrProfile, IsrRule};
 use crate::expression::{Expression, Quantity, Unit};
 use crate::types::TimeMs;
 
@@ -71,7 +71,7 @@ impl Clause {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpressionRule {
     name: String,
-    base: IsrCriterion,
+    base: IsrProfile,
     clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
     fetch_ignores_time: bool,
 }
@@ -80,7 +80,7 @@ impl ExpressionRule {
     /// `base` is the rule below this one if no Kafka version is. `clauses` is in the order of [`Clause::ALL`].
     pub fn new(
         name: String,
-        base: IsrCriterion,
+        base: IsrProfile,
         clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
     ) -> Self {
         let [now, at_previous_fetch, timer_restarts, ..] = &clauses;
@@ -95,7 +95,7 @@ impl ExpressionRule {
         }
     }
 
-    pub fn base(&self) -> IsrCriterion {
+    pub fn base(&self) -> IsrProfile {
         self.base
     }
 
