@@ -2,7 +2,7 @@
 
 use isrlab_checker::{Checker, Limits, Verdict};
 use isrlab_sim::protocol::{
-    Acks, IsrCriterion, LeaderSettings, PartitionLeader, Profile, ReplicaSet,
+    Acks, IsrProfile, LeaderSettings, PartitionLeader, Profile, ReplicaSet,
 };
 use stateright::{Model, Property};
 
@@ -81,7 +81,7 @@ impl Model for Partition {
 }
 
 fn main() -> Result<(), isrlab_checker::Error> {
-    let mut settings = LeaderSettings::of_profile(&Profile::of_criterion(IsrCriterion::EqualLeo));
+    let mut settings = LeaderSettings::of_profile(&Profile::of_isr(IsrProfile::EqualLeo));
     settings.lag.time_max = 2;
     let report = Checker::new(Partition(settings))?.run(&Limits::default(), &mut |_| ());
 

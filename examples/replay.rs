@@ -11,7 +11,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let metric = Metric::find("isr_shrinks").ok_or("no such metric")?;
 
     let mut shrinks = Vec::new();
-    for profile in scenario.variants() {
+    for profile in scenario.profiles() {
         let mut simulation = Simulation::new(&scenario.cluster_spec(profile)?, scenario.seed())?;
         let (_, summary) =
             simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true)?;

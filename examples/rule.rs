@@ -5,7 +5,7 @@ use isrlab_sim::Simulation;
 use isrlab_sim::cluster::metric::Metric;
 use isrlab_sim::cluster::{NoObserver, RunOptions};
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::criterion::{FollowerView, IsrRule};
+use isrlab_sim::protocol::membership::{FollowerView, IsrRule};
 
 /// A follower joins only if it lacks at most `records`. Kafka makes all other decisions.
 #[derive(Debug)]

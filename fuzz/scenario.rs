@@ -6,7 +6,7 @@ use isrlab_scenarios::{RuleFile, Scenario};
 libfuzzer_sys::fuzz_target!(|text: &str| {
     match Scenario::parse(text, "fuzz.toml") {
         Ok(scenario) => {
-            for profile in scenario.variants() {
+            for profile in scenario.profiles() {
                 let _ = scenario.cluster_spec(profile);
             }
         }

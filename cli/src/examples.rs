@@ -77,7 +77,7 @@ pub fn save(
             let shrunk = load(plan, example).and_then(|it| {
                 shrink(
                     &it,
-                    &it.variants()[0],
+                    &it.profiles()[0],
                     &example.finding,
                     &interrupt::catch(),
                 )
@@ -111,7 +111,7 @@ fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
 /// Runs an example again, and returns its text with the story as `about`.
 fn with_story(plan: &Plan, example: &Example) -> Result<String, RunError> {
     let scenario = load(plan, example)?;
-    let profile = &scenario.variants()[0];
+    let profile = &scenario.profiles()[0];
     let story = Story::of(
         &scenario,
         profile,

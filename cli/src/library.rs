@@ -69,7 +69,7 @@ pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
     let scenarios = scenarios.collect::<Result<Vec<Scenario>, _>>()?;
     let profile_names = |scenario: &Scenario| -> Vec<&str> {
         scenario
-            .variants()
+            .profiles()
             .iter()
             .map(|profile| profile.name)
             .collect()
@@ -118,7 +118,7 @@ fn profiles(format: Format) -> String {
     let about = |profile: &Profile| match profile.changes {
         "" => format!(
             "Only the ISR rule; Kafka versions: {}.",
-            profile.criterion.versions()
+            profile.isr_profile.versions()
         ),
         changes => changes.to_owned(),
     };
@@ -128,7 +128,7 @@ fn profiles(format: Format) -> String {
                 json!({
                     "name": profile.name,
                     "about": about(&profile),
-                    "criterion": profile.criterion.name(),
+                    "isr_profile": profile.isr_profile.name(),
                     "defects": profile.defects.iter().map(Defect::name).collect::<Vec<_>>(),
                     "defaults": profile.defaults.by_name().into_iter().collect::<BTreeMap<_, _>>(),
                 })
@@ -239,7 +239,7 @@ fn validate_file(name: &str, allow_outside_files: bool) -> Result<String, LoadEr
     let scenario = load(name, &changes)?;
     scenario.check_sweep()?;
     let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);
-    for note in scenario.notes(axes, scenario.variants()) {
+    for note in scenario.notes(axes, scenario.profiles()) {
         output::note(&format!("{name}: note: {note}"));
     }
     Ok(format!("scenario: {}", scenario.title()))

@@ -124,7 +124,7 @@ fn select(
     };
     let mut profiles: Vec<Profile> = names.iter().map(resolve).collect::<Result<_, _>>()?;
     if profiles.is_empty() && default != ByDefault::Compared {
-        profiles.extend(scenario.variants().iter().copied().filter(has_rule));
+        profiles.extend(scenario.profiles().iter().copied().filter(has_rule));
     } else if !rules.is_empty() && profiles.iter().all(|profile| profile.custom.is_none()) {
         let on_top = |profile| rules.iter().map(move |own| own.on(profile));
         profiles = profiles.iter().flat_map(on_top).collect();

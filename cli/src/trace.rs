@@ -100,9 +100,9 @@ pub fn trace(args: &TraceArgs) -> ExitCode {
         Ok(spec) => spec,
         Err(diagnostics) => return output::failure(diagnostics),
     };
-    if args.profile.is_none() && args.changes.rule.is_empty() && scenario.variants().len() > 1 {
+    if args.profile.is_none() && args.changes.rule.is_empty() && scenario.profiles().len() > 1 {
         let others: Vec<&str> = scenario
-            .variants()
+            .profiles()
             .iter()
             .map(|other| other.name)
             .filter(|&name| name != profile.name)

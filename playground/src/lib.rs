@@ -373,7 +373,7 @@ fn results_differ(details: &Details) -> bool {
 
 /// Lengthens the sampling interval of a large cluster, in which sampling would take most of the time.
 fn limit_samples(scenario: Scenario) -> Result<Scenario, Error> {
-    let spec = scenario.cluster_spec(&scenario.variants()[0])?;
+    let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
     let partitions: usize = spec.topics.iter().map(|topic| topic.partitions.len()).sum();
     let samples = (SAMPLES_MAX / partitions.max(1)).max(15) as u64;
     let every_ms = scenario.duration().as_millis() / samples;

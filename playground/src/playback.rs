@@ -8,7 +8,7 @@ use isrlab_reports::run_log::{PartitionHistory, RunDetails};
 use isrlab_runner::Plan;
 use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
 use isrlab_sim::cluster::{BrokerChangeKind, Change, ClusterSpec, Resource};
-use isrlab_sim::protocol::{Acks, IsrCriterion};
+use isrlab_sim::protocol::{Acks, IsrProfile};
 use serde::Serialize;
 
 use crate::frames::{DrawnNode, Frames};
@@ -166,7 +166,7 @@ impl Playback {
             profile: spec.profile.name,
             has_zookeeper: spec.profile.controller.has_zookeeper(),
             session_timeout: ms(spec.replication.session_timeout(&spec.profile).as_nanos()),
-            lag_time_max: (spec.profile.criterion != IsrCriterion::MaxMessages)
+            lag_time_max: (spec.profile.isr_profile != IsrProfile::MaxMessages)
                 .then(|| ms(spec.replication.replica_lag_time_max.as_nanos())),
             brokers: brokers(run),
             partitions: partitions.collect(),

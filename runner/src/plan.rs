@@ -509,7 +509,7 @@ mod tests {
         let scenario = Scenario::from_library("kafka-4485-stall").unwrap();
         Plan {
             kind: FolderKind::Sweep,
-            profiles: scenario.variants()[..2].to_vec(),
+            profiles: scenario.profiles()[..2].to_vec(),
             axes: vec![
                 "replica.lag.time.max.ms=5s,10s,30s".parse().unwrap(),
                 "link.far.latency=1ms..50ms/8".parse().unwrap(),

@@ -18,7 +18,7 @@
 //! let scenario = Scenario::from_library("kafka-4485").unwrap();
 //! let halved = [("replica.lag.time.max.ms".to_owned(), "5s".to_owned())];
 //! let scenario = scenario.with_overrides(&halved).unwrap();
-//! for profile in scenario.variants() {
+//! for profile in scenario.profiles() {
 //!     let spec = scenario.cluster_spec(profile).unwrap();
 //!     assert_eq!(spec.replication.replica_lag_time_max.as_secs(), 5);
 //! }

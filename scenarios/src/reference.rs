@@ -2,8 +2,8 @@
 
 use isrlab_sim::cluster::METRICS;
 use isrlab_sim::invariant::StateQuantity;
-use isrlab_sim::protocol::criterion::{Clause, RuleQuantity};
 use isrlab_sim::protocol::expression::Quantity;
+use isrlab_sim::protocol::membership::{Clause, RuleQuantity};
 
 use crate::schema::SchemaNode;
 

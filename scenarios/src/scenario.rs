@@ -45,12 +45,12 @@ const RUN_KEYS: [&str; 5] = [
 /// The profiles that will run. Overrides are checked only under these.
 #[derive(Clone, Debug, Default)]
 pub enum Selection {
-    /// All [variants](Scenario::variants) of the scenario.
+    /// All [profiles](Scenario::profiles) of the scenario.
     #[default]
     Compared,
-    /// Its first variant.
+    /// Its first profile.
     First,
-    /// These profiles; all variants if there are none.
+    /// These profiles; all of the scenario if there are none.
     Given(Vec<Profile>),
 }
 
@@ -64,7 +64,7 @@ impl Selection {
     }
 }
 
-/// A checked scenario. Its cluster can be simulated under each of its [variants](Scenario::variants),
+/// A checked scenario. Its cluster can be simulated under each of its [profiles](Scenario::profiles),
 /// unless it has a [`Selection`] of other profiles.
 #[derive(Clone, Debug)]
 pub struct Scenario {
@@ -274,7 +274,7 @@ impl Scenario {
 
     /// Returns the profiles of its [`Selection`]; at least one.
     pub fn selected(&self) -> &[Profile] {
-        self.input.selection.among(self.variants())
+        self.input.selection.among(self.profiles())
     }
 
     /// Overrides the settings of brokers and clients with those in Java properties, environment or
@@ -416,8 +416,8 @@ impl Scenario {
         let (file, other_file) = (self.file(), other.file());
         // In a random cluster, even a default value replaces a random one.
         let is_random = (file.fuzz.as_ref()).is_some_and(|fuzz| fuzz.random_cluster == Some(true));
-        (self.seed(), self.sample_every(), self.variants())
-            == (other.seed(), other.sample_every(), other.variants())
+        (self.seed(), self.sample_every(), self.profiles())
+            == (other.seed(), other.sample_every(), other.profiles())
             && as_written(self) == as_written(other)
             && file.fuzz == other_file.fuzz
             && (!is_random || file.settings == other_file.settings)
@@ -640,7 +640,7 @@ impl Scenario {
     }
 
     /// Returns the profiles and ISR rules that it compares; at least one.
-    pub fn variants(&self) -> &[Profile] {
+    pub fn profiles(&self) -> &[Profile] {
         &self.blueprint.compare
     }
 
@@ -690,7 +690,7 @@ impl Scenario {
     ///
     /// # Errors
     /// If the scenario's settings contradict the defaults of the profile. Never for one of
-    /// [`Scenario::variants`], unless other profiles are selected.
+    /// [`Scenario::profiles`], unless other profiles are selected.
     pub fn cluster_spec(&self, profile: &Profile) -> Result<ClusterSpec, LoadError> {
         self.blueprint
             .cluster(profile)

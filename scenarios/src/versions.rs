@@ -1,6 +1,6 @@
 //! The page about Kafka versions, as Markdown.
 
-use isrlab_sim::protocol::IsrCriterion;
+use isrlab_sim::protocol::IsrProfile;
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, Profile};
 use isrlab_sim::protocol::timestamp::{TimestampKey, TimestampPolicy, TimestampRules};
 
@@ -34,7 +34,7 @@ pub fn versions() -> String {
             &mut page,
             &[
                 &code(profile.name),
-                &code(profile.criterion.name()),
+                &code(profile.isr_profile.name()),
                 profile.changes,
             ],
         );
@@ -42,7 +42,7 @@ pub fn versions() -> String {
     append_defaults(&mut page);
     append_timestamps(&mut page);
     append_defects(&mut page);
-    append_criteria(&mut page);
+    append_isr_profiles(&mut page);
     append_clients(&mut page);
     page
 }
@@ -127,14 +127,14 @@ fn append_defects(page: &mut String) {
     }
 }
 
-fn append_criteria(page: &mut String) {
+fn append_isr_profiles(page: &mut String) {
     page.push_str(
         "\n## ISR rules\n\nAn ISR rule decides when a follower leaves the ISR and when it returns. To compare only the \
          rules, name them instead of versions: all of them then run with the default settings of 0.11.\n\n\
          | ISR rule | Kafka versions |\n| --- | --- |\n",
     );
-    for criterion in IsrCriterion::ALL {
-        row(page, &[&code(criterion.name()), criterion.versions()]);
+    for isr_profile in IsrProfile::ALL {
+        row(page, &[&code(isr_profile.name()), isr_profile.versions()]);
     }
 }
 

@@ -4,7 +4,7 @@
 //! new bug would then pass as a known one. So the violation must also go away with the defect's fix.
 
 use crate::history::{Cause, Findings, Violation};
-use crate::protocol::criterion::{IsrCriterion, JoinRule};
+use crate::protocol::membership::{IsrProfile, JoinRule};
 use crate::protocol::profile::{Defect, Profile};
 
 /// Replaces each cause in `findings` that its fix does not confirm.
@@ -74,8 +74,8 @@ fn with_fix(mut profile: Profile, cause: Cause) -> Option<Profile> {
         Cause::Defect(defect) => Some(profile.with_defects(&[], &[defect])),
         // KAFKA-7128 has no switch. Its fix is the ISR rule of Kafka 2.0.1.
         Cause::JoinedEarly => {
-            if profile.criterion.rules().join != JoinRule::AtHighWatermarkAndEpochStart {
-                profile.criterion = IsrCriterion::EpochStart;
+            if profile.isr_profile.rules().join != JoinRule::AtHighWatermarkAndEpochStart {
+                profile.isr_profile = IsrProfile::EpochStart;
             }
             Some(profile)
         }

@@ -169,5 +169,5 @@ fn profiles_are_listed_with_their_changes() {
         of("kafka-2.5")["defaults"]["replica.lag.time.max.ms"],
         "30000"
     );
-    assert_eq!(of("post-4485")["criterion"], "post-4485");
+    assert_eq!(of("post-4485")["isr_profile"], "post-4485");
 }

@@ -176,7 +176,7 @@ fn runs_have_the_same_events_on_every_platform() {
         let text =
             std::fs::read_to_string(in_repository(&format!("scenarios/library/{name}.toml")));
         let scenario = Scenario::parse(&text.unwrap(), name).unwrap();
-        let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+        let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let mut events = EventDigest(Sha256::new());
         let options = RunOptions { sample_every: None };
         let result = Simulation::new(&spec, 1)

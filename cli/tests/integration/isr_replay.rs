@@ -8,7 +8,7 @@ use isrlab_models::isr::{
 use isrlab_scenarios::ExpectationObserver;
 use isrlab_sim::cluster::{Event, Interest, Observer, Step, StepKind};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::protocol::IsrCriterion;
+use isrlab_sim::protocol::IsrProfile;
 
 use crate::common::Lab;
 use crate::counterexample::{parse, run};
@@ -89,7 +89,7 @@ fn is_event(kind: StepKind, wanted: &TimedEvent) -> bool {
 /// Replays a witness, and returns what differs.
 fn replay_witness(witness: &Witness) -> Vec<String> {
     let read = parse(&scenario(witness).expect("a profile has these rules"));
-    let [profile] = read.variants() else {
+    let [profile] = read.profiles() else {
         panic!("one profile is compared")
     };
     let schedule = witness.schedule();
@@ -124,7 +124,7 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
 /// Replays the worst case of each property under each rule, and returns their number.
 fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
     let mut replayed = 0;
-    for rule in IsrCriterion::ALL {
+    for rule in IsrProfile::ALL {
         for start in Start::ALL {
             for behaviour in [Behaviour::Diligent, Behaviour::Returning] {
                 let setting = Setting {

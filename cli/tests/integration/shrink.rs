@@ -34,14 +34,14 @@ fault = [
 
 fn first_finding(text: &str) -> (Scenario, Finding) {
     let scenario = Scenario::parse(text, "test").unwrap_or_else(|error| panic!("{error}"));
-    let found = findings(&scenario, &scenario.variants()[0]).unwrap();
+    let found = findings(&scenario, &scenario.profiles()[0]).unwrap();
     (scenario, found[0].clone())
 }
 
 /// Shrinks a scenario, and checks that the text of the result has the same finding.
 fn shrunk(text: &str) -> Shrunk {
     let (scenario, finding) = first_finding(text);
-    let profile = &scenario.variants()[0];
+    let profile = &scenario.profiles()[0];
     let shrunk = shrink(&scenario, profile, &finding, &AtomicBool::new(false)).unwrap();
     let text = shrunk.scenario.source_text();
     let reloaded = Scenario::parse(text, "shrunk").unwrap();
@@ -140,7 +140,7 @@ fn the_result_is_plain_and_always_the_same() {
 #[test]
 fn an_interrupt_returns_the_best_so_far() {
     let (scenario, finding) = first_finding(TEN_FAULTS);
-    let (profile, stop) = (&scenario.variants()[0], AtomicBool::new(false));
+    let (profile, stop) = (&scenario.profiles()[0], AtomicBool::new(false));
     let control = Control {
         stop: &stop,
         progress: &|progress| stop.store(progress.runs_done >= 25, Ordering::Relaxed),

@@ -91,7 +91,7 @@ mod tests {
         let text =
             format!("title = 't'\nduration = '9s'\nbrokers = 2\ncompare = ['kafka-4.0']\n{rest}");
         let scenario = isrlab_scenarios::Scenario::parse(&text, "t").unwrap();
-        scenario.cluster_spec(&scenario.variants()[0]).unwrap()
+        scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
     }
 
     #[test]

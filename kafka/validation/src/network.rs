@@ -165,7 +165,7 @@ mod tests {
                     link.follower = { 'request.latency' = '1ms', 'response.latency' = '7ms' }\n\
                     fault = [{ name = 'f', kind = 'link-stall', 'client.broker' = 3, at = '1s', for = '1s', every = '3s' }]";
         let scenario = isrlab_scenarios::Scenario::parse(text, "stall").unwrap();
-        let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+        let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let arrives = |follower, is_response, ms| {
             arrival(
                 &spec,

@@ -238,7 +238,7 @@ impl Timeline {
         file.expectations
             .extend(is_sampled.then(|| expect(marked, property, Some(Duration::from_millis(end)))));
         let scenario = base.with_file(file.clone())?;
-        let spec = scenario.cluster_spec(&scenario.variants()[0])?;
+        let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
         let options = RunOptions {
             sample_every: Some(scenario.sample_every()),
         };

@@ -19,9 +19,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
-use isrlab_sim::protocol::IsrCriterion;
-use isrlab_sim::protocol::criterion::{Clause, ExpressionRule, LagLimits, RuleQuantity};
+use isrlab_sim::protocol::IsrProfile;
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
+use isrlab_sim::protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantity};
 use itertools::{Itertools, iproduct};
 
 use crate::parameter::ParameterError;
@@ -193,7 +193,7 @@ impl Analysis {
     /// Adds a rule on top of `base`, or else `base` alone. The check period is not part of it.
     pub fn add_rule(
         &mut self,
-        base: IsrCriterion,
+        base: IsrProfile,
         rule: Option<&ExpressionRule>,
     ) -> Result<(), ParameterError> {
         let clause = |clause| rule.and_then(|rule| rule.clause(clause));
@@ -205,7 +205,7 @@ impl Analysis {
         );
         let base_removes = clause(Clause::Leaves)
             .is_none_or(|leaves| leaves.quantities().contains(&RuleQuantity::Base));
-        if base == IsrCriterion::MaxMessages && base_removes {
+        if base == IsrProfile::MaxMessages && base_removes {
             self.push("--messages", Compared::Distance, self.limits.messages_max);
         }
         for key in Clause::ALL {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use isrlab_checker::{Checker, PropertyReport, Report, StopReason, Verdict};
-use isrlab_sim::protocol::IsrCriterion;
+use isrlab_sim::protocol::IsrProfile;
 use itertools::Itertools;
 
 use super::bound::{Bound, exact_bound_within};
@@ -53,7 +53,7 @@ pub static CHECK: Check = Check {
     parameters: &[
         Parameter::names(
             "rule",
-            || IsrCriterion::ALL.map(IsrCriterion::name).to_vec(),
+            || IsrProfile::ALL.map(IsrProfile::name).to_vec(),
             RULE,
         )
         .any_text("NAME|FILE"),
@@ -206,7 +206,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     results.sentences = measures.map(|&it| sentence(it, &findings)).collect();
     let built_in = settings.iter().filter(|it| it.own_rule().is_none());
     results.origins = built_in
-        .map(|it| (it.rule_name(), summary::origin(it.criterion)))
+        .map(|it| (it.rule_name(), summary::origin(it.isr_profile)))
         .collect();
     results.summary = summary::warnings(&settings, results, own_timeout);
     results.searched = summary::scope(&settings);

@@ -8,8 +8,8 @@ use std::hash::{Hash, Hasher};
 use isrlab_scenarios::{OwnRule, file};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
-use isrlab_sim::protocol::criterion::{IsrRule, LagLimits, RuleQuantity};
-use isrlab_sim::protocol::{IsrCriterion, Profile};
+use isrlab_sim::protocol::membership::{IsrRule, LagLimits, RuleQuantity};
+use isrlab_sim::protocol::{IsrProfile, Profile};
 use itertools::Itertools;
 
 use super::analysis::{Analysis, Compared, Threshold};
@@ -116,13 +116,13 @@ impl Custom {
     /// Analyses `rule`, or else `base` alone, with at most one invariant. The result is
     /// never freed, because settings are `Copy` and the names of properties are static.
     pub(super) fn new(
-        base: IsrCriterion,
+        base: IsrProfile,
         rule: Option<&(file::Rule, OwnRule)>,
         invariant: Option<&Invariant>,
         values: &Values,
     ) -> Result<&'static Custom, ParameterError> {
         let (definitions, own) = (&values.definitions, rule.map(|(_, own)| own));
-        let profile = own.map_or(Profile::of_criterion(base), OwnRule::alone);
+        let profile = own.map_or(Profile::of_isr(base), OwnRule::alone);
         let (settings, defaults) = (&definitions.settings, profile.defaults);
         let limits = LagLimits {
             time_max: (settings.replica_lag_time_max_ms)

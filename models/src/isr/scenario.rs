@@ -162,7 +162,7 @@ fn add_definitions(file: &mut ScenarioFile, witness: &Witness, profile: &Profile
     }
 }
 
-/// Returns a profile with the built-in rules of a setting. It tries [`Profile::of_criterion`] first, and
+/// Returns a profile with the built-in rules of a setting. It tries [`Profile::of_isr`] first, and
 /// then each Kafka version.
 pub fn profile_of(setting: &Setting) -> Option<Profile> {
     let wanted = Setting {
@@ -170,7 +170,7 @@ pub fn profile_of(setting: &Setting) -> Option<Profile> {
         ..*setting
     }
     .leader();
-    let rule_profile = Profile::of_criterion(setting.criterion);
+    let rule_profile = Profile::of_isr(setting.isr_profile);
     std::iter::once(rule_profile)
         .chain(Profile::VERSIONS)
         .find(|profile| {

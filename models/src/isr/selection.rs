@@ -1,7 +1,7 @@
 //! Turns the options of `check isr` into settings.
 
 use isrlab_sim::invariant::StateQuantity;
-use isrlab_sim::protocol::IsrCriterion::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
+use isrlab_sim::protocol::IsrProfile::{self, EqualLeo, Post4485, Pre4485, Proposed4485};
 use isrlab_sim::protocol::{NewLeaderReset, Profile};
 use itertools::{Itertools, iproduct};
 
@@ -35,8 +35,8 @@ pub fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
 /// for its invariants follow each rule.
 fn rules(values: &Values) -> Result<Vec<Setting>, ParameterError> {
     let definitions = &values.definitions;
-    let criteria = if values.is_given("rule") || values.is_given("all") {
-        values.chosen("rule", &IsrCriterion::ALL, IsrCriterion::name)
+    let isr_profiles = if values.is_given("rule") || values.is_given("all") {
+        values.chosen("rule", &IsrProfile::ALL, IsrProfile::name)
     } else if definitions.has_rules() {
         Vec::new()
     } else if definitions.invariants.is_empty() {
@@ -49,16 +49,16 @@ fn rules(values: &Values) -> Result<Vec<Setting>, ParameterError> {
         .iter()
         .map(|rule| (rule.1.rule.base(), Some(rule)));
     let mut defaults = Vec::new();
-    for (criterion, rule) in criteria.into_iter().map(|it| (it, None)).chain(own) {
+    for (isr_profile, rule) in isr_profiles.into_iter().map(|it| (it, None)).chain(own) {
         let shared = definitions.invariants.iter().map(|it| &it.1);
         let invariants = rule.iter().flat_map(|it| &it.1.invariants).chain(shared);
         let mut names = [&Measure::ALL.map(Measure::name)[..], &[ALL]].concat();
         for invariant in [None].into_iter().chain(invariants.map(Some)) {
             if rule.is_none() && invariant.is_none() {
-                defaults.push(built_in(criterion, values)?);
+                defaults.push(built_in(isr_profile, values)?);
                 continue;
             }
-            let custom = Custom::new(criterion, rule, invariant, values)?;
+            let custom = Custom::new(isr_profile, rule, invariant, values)?;
             names.extend(custom.invariant.as_ref().map(|it| &*it.invariant.name));
             defaults.push(Setting {
                 custom: Some(custom),
@@ -67,7 +67,7 @@ fn rules(values: &Values) -> Result<Vec<Setting>, ParameterError> {
                 period: custom.period,
                 // No expression can tell a larger append from this one.
                 writes: custom.abstraction.far(),
-                ..Setting::of(criterion)
+                ..Setting::of(isr_profile)
             });
         }
         if let Some(name) = names.into_iter().duplicates().next() {
@@ -78,11 +78,12 @@ fn rules(values: &Values) -> Result<Vec<Setting>, ParameterError> {
 }
 
 /// Returns the defaults of a built-in rule. If `--lag` does not divide the default lag time, a tick is 1 s.
-fn built_in(criterion: IsrCriterion, values: &Values) -> Result<Setting, ParameterError> {
-    let setting = Setting::of(criterion);
+fn built_in(isr_profile: IsrProfile, values: &Values) -> Result<Setting, ParameterError> {
+    let setting = Setting::of(isr_profile);
     let lag = values.optional("lag").unwrap_or(setting.lag);
     in_range("lag", lag, 1..=MAX_TICKS.into())?;
-    if i64::from(lag) % criterion.rules().check_period_divisor != 0 && !values.is_given("period") {
+    if i64::from(lag) % isr_profile.rules().check_period_divisor != 0 && !values.is_given("period")
+    {
         return Err(ParameterError::Unrepresentable(format!(
             "an ISR check at half of --lag {lag}; choose an even --lag, or give --period"
         )));
@@ -93,7 +94,7 @@ fn built_in(criterion: IsrCriterion, values: &Values) -> Result<Setting, Paramet
         .replica_lag_time_max_ms
         .map(|time| time.0 as i64);
     let lag_ms = given.unwrap_or(
-        Profile::of_criterion(criterion)
+        Profile::of_isr(isr_profile)
             .defaults
             .replica_lag_time_max_ms,
     );
@@ -178,7 +179,7 @@ fn settings_of(base: Setting, values: &Values) -> Vec<Setting> {
 /// Returns the ways in which a new leader resets its followers. KAFKA-4485 was merged with one that KAFKA-4441
 /// replaced before any release. The simulator runs the user's rule on that base with either.
 fn resets(base: &Setting, start: Start) -> Vec<NewLeaderReset> {
-    match (base.criterion, start, base.own_rule()) {
+    match (base.isr_profile, start, base.own_rule()) {
         (Post4485, Start::Election, None) => vec![NewLeaderReset::IsrNow],
         (Post4485, Start::Election, Some(_)) => {
             vec![NewLeaderReset::IsrNow, NewLeaderReset::ForgetAll]

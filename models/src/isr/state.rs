@@ -13,7 +13,7 @@
 //!
 //! `analysis.rs` finds these limits for the user's rules and invariants. A bisimulation test compares this with the unbounded protocol on random runs.
 
-use isrlab_sim::protocol::criterion::{CaughtUpRule, JoinRule, RuleQuantity};
+use isrlab_sim::protocol::membership::{CaughtUpRule, JoinRule, RuleQuantity};
 use isrlab_sim::protocol::{
     FollowerLog, FollowerState, FollowerTimers, Offset, PartitionLeader, ReplicaSet, UNKNOWN_OFFSET,
 };
@@ -144,7 +144,7 @@ pub fn compress(setting: &Setting, expanded: &Expanded, rest: &State) -> State {
     let followers = usize::from(setting.followers);
     let uses_last_fetch = setting.own_rule().is_some()
         || matches!(
-            setting.criterion.rules().caught_up,
+            setting.isr_profile.rules().caught_up,
             CaughtUpRule::Proposed4485 | CaughtUpRule::AtPreviousLogEnd
         );
 
@@ -204,7 +204,7 @@ fn epoch_matters(setting: &Setting, expanded: &Expanded) -> bool {
             || is_below(leader.high_watermark())
             || tracked.any(|it| is_below(it.log_end_offset.min(it.last_fetch_leader_leo)))
     } else {
-        fetches_below && setting.criterion.rules().join == JoinRule::AtHighWatermarkAndEpochStart
+        fetches_below && setting.isr_profile.rules().join == JoinRule::AtHighWatermarkAndEpochStart
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use isrlab_checker::{StopReason, Verdict};
 use isrlab_sim::invariant::StateQuantity;
-use isrlab_sim::protocol::IsrCriterion::{self, *};
+use isrlab_sim::protocol::IsrProfile::{self, *};
 use itertools::Itertools;
 
 use super::measure::Measure;
@@ -14,8 +14,8 @@ use crate::check::summary::{enforced, listed, passing, rules_with};
 use crate::parameter::counted;
 
 /// Returns the Kafka versions with a rule, short enough for the title of a column.
-pub(super) fn origin(criterion: IsrCriterion) -> &'static str {
-    match criterion {
+pub(super) fn origin(isr_profile: IsrProfile) -> &'static str {
+    match isr_profile {
         MaxMessages => "up to 0.8.2",
         Pre4485 => "0.9–0.10.1",
         Proposed4485 => "the ticket",
@@ -212,7 +212,7 @@ fn scope_of(settings: &[&Setting]) -> Vec<String> {
                 .to_owned()
         }),
         (batch > 1).then(|| format!("Each append has a multiple of {batch} records.")),
-        (setting.criterion == MaxMessages)
+        (setting.isr_profile == MaxMessages)
             .then(|| format!("replica.lag.max.messages is {}.", leader.lag.messages_max)),
         uses(StateQuantity::MinIsr).then(|| format!("min_isr is {}.", leader.min_insync_replicas)),
         uses(StateQuantity::Faults)

@@ -5,7 +5,7 @@ use isrlab_models::isr::{
     Action, Behaviour, Effect, Expanded, LimitedReads, Setting, Start, State, compress, expand,
     for_each_step, initial_states, settings,
 };
-use isrlab_sim::protocol::{Acks, IsrCriterion, NewLeaderReset};
+use isrlab_sim::protocol::{Acks, IsrProfile, NewLeaderReset};
 use proptest::prelude::*;
 
 use crate::isr_own_rules::values;
@@ -109,7 +109,7 @@ fn any_setting() -> impl Strategy<Value = Setting> {
         proptest::option::of((1u8..=4, 4u8..=12)),
     );
     let kinds = (
-        proptest::sample::select(IsrCriterion::ALL.to_vec()),
+        proptest::sample::select(IsrProfile::ALL.to_vec()),
         proptest::sample::select(resets.to_vec()),
         proptest::sample::select(Behaviour::ALL.to_vec()),
         proptest::sample::select(Start::ALL.to_vec()),
@@ -117,7 +117,7 @@ fn any_setting() -> impl Strategy<Value = Setting> {
     );
     (numbers, kinds, any::<bool>()).prop_map(|(numbers, kinds, alike)| {
         let (lag, period, gap, writes, messages_max, reads) = numbers;
-        let (criterion, reset, behaviour, start, followers) = kinds;
+        let (isr_profile, reset, behaviour, start, followers) = kinds;
         let reads = reads.map(|(records, backlog)| LimitedReads { records, backlog });
         Setting {
             reset,
@@ -131,7 +131,7 @@ fn any_setting() -> impl Strategy<Value = Setting> {
             start,
             followers,
             alike,
-            ..Setting::of(criterion)
+            ..Setting::of(isr_profile)
         }
     })
 }

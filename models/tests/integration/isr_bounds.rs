@@ -4,7 +4,7 @@ use isrlab_checker::Limits;
 use isrlab_models::isr::{
     Behaviour, Bound, Graph, LimitedReads, Measure, Mismatch, Setting, Start, exact_bound, verify,
 };
-use isrlab_sim::protocol::IsrCriterion::{self, *};
+use isrlab_sim::protocol::IsrProfile::{self, *};
 use isrlab_sim::protocol::NewLeaderReset;
 use itertools::{Itertools, iproduct};
 use proptest::prelude::*;
@@ -28,7 +28,7 @@ fn formula(setting: &Setting, measure: Measure) -> Option<u16> {
         setting.messages_max,
     ]
     .map(u16::from);
-    let rule = setting.criterion;
+    let rule = setting.isr_profile;
     let merged = matches!(rule, Post4485 | EpochStart | EqualLeo);
     let removable = match rule {
         MaxMessages => gap > lag || writes * (2 * gap + 1) > messages,
@@ -65,7 +65,7 @@ fn formula(setting: &Setting, measure: Measure) -> Option<u16> {
 }
 
 fn small_setting(followers: u8, largest: u8) -> impl Strategy<Value = Setting> {
-    let rules = prop::sample::select(&IsrCriterion::ALL[..]);
+    let rules = prop::sample::select(&IsrProfile::ALL[..]);
     (rules, prop::array::uniform4(1..=largest), 1..=3 - followers).prop_map(
         move |(rule, [lag, period, gap, messages_max], writes)| Setting {
             followers,

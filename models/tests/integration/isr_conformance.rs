@@ -11,7 +11,7 @@ use isrlab_sim::cluster::spec::{
 };
 use isrlab_sim::cluster::{Event, Interest, Observer, RunOptions, Step, StepKind};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
-use isrlab_sim::protocol::IsrCriterion;
+use isrlab_sim::protocol::IsrProfile;
 use proptest::prelude::*;
 
 /// A cluster of the kind that the model is about: one partition, times in whole milliseconds, but
@@ -38,7 +38,7 @@ fn micros(tenths: u64) -> SimTime {
 impl Shape {
     fn spec(&self) -> ClusterSpec {
         let setting = &self.setting;
-        let profile = profile_of(setting).expect("a bare criterion");
+        let profile = profile_of(setting).expect("a bare isr_profile");
         let ms = |value: u64| SimDuration::from_millis(value);
         let mut replication = ReplicationSettings::of_profile(&profile);
         replication.replica_lag_time_max = ms(setting.lag.into());
@@ -281,34 +281,36 @@ fn restored(setting: &Setting, seen: &Step<'_>, actual_leo: [i64; 2]) -> Expande
 fn shapes() -> impl Strategy<Value = Shape> {
     let numbers = (1u8..=5, 1u8..=6, 1u8..=2, 1u8..=6);
     let kinds = (
-        proptest::sample::select(IsrCriterion::ALL.to_vec()),
+        proptest::sample::select(IsrProfile::ALL.to_vec()),
         proptest::sample::select(Start::ALL.to_vec()),
     );
     let places = Just((1..=9u64).collect::<Vec<u64>>()).prop_shuffle();
     let pause = || (0u64..50, 1u64..12);
     let traffic = (1u64..=4, 1u32..=3, [1u64..=4, 1..=4], [pause(), pause()]);
-    (numbers, kinds, places, traffic).prop_map(|(numbers, (criterion, start), places, traffic)| {
-        let (lag, period, followers, messages_max) = numbers;
-        let (interval_ms, records, round_trips_ms, pauses_ms) = traffic;
-        let setting = Setting {
-            lag,
-            period,
-            followers,
-            messages_max,
-            writes: records as u8,
-            behaviour: Behaviour::Any,
-            start,
-            ..Setting::of(criterion)
-        };
-        Shape {
-            setting,
-            places,
-            interval_ms,
-            records,
-            round_trips_ms,
-            pauses_ms,
-        }
-    })
+    (numbers, kinds, places, traffic).prop_map(
+        |(numbers, (isr_profile, start), places, traffic)| {
+            let (lag, period, followers, messages_max) = numbers;
+            let (interval_ms, records, round_trips_ms, pauses_ms) = traffic;
+            let setting = Setting {
+                lag,
+                period,
+                followers,
+                messages_max,
+                writes: records as u8,
+                behaviour: Behaviour::Any,
+                start,
+                ..Setting::of(isr_profile)
+            };
+            Shape {
+                setting,
+                places,
+                interval_ms,
+                records,
+                round_trips_ms,
+                pauses_ms,
+            }
+        },
+    )
 }
 
 /// Runs a cluster and follows it: steps and removals.
@@ -340,7 +342,7 @@ proptest! {
 fn the_followed_runs_do_remove_followers() {
     let setting = Setting {
         behaviour: Behaviour::Any,
-        ..Setting::of(IsrCriterion::Pre4485)
+        ..Setting::of(IsrProfile::Pre4485)
     };
     let shape = Shape {
         setting,
@@ -358,10 +360,10 @@ fn the_followed_runs_do_remove_followers() {
 }
 
 #[test]
-fn a_run_under_another_criterion_does_not_conform() {
+fn a_run_under_another_isr_profile_does_not_conform() {
     let setting = Setting {
         behaviour: Behaviour::Any,
-        ..Setting::of(IsrCriterion::Pre4485)
+        ..Setting::of(IsrProfile::Pre4485)
     };
     let shape = Shape {
         setting,
@@ -372,7 +374,7 @@ fn a_run_under_another_criterion_does_not_conform() {
         pauses_ms: [(55, 1), (55, 1)],
     };
     let other = Setting {
-        criterion: IsrCriterion::Post4485,
+        isr_profile: IsrProfile::Post4485,
         period: setting.period,
         ..setting
     };

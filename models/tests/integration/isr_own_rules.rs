@@ -9,7 +9,7 @@ use isrlab_models::isr::{Behaviour, CHECK, Graph, Measure, Setting, Start, exact
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
 use isrlab_sim::invariant::Observed;
-use isrlab_sim::protocol::IsrCriterion;
+use isrlab_sim::protocol::IsrProfile;
 use isrlab_sim::protocol::expression::Expression;
 
 use crate::isr_bounds::UNBOUNDED;
@@ -50,15 +50,15 @@ fn bound(rule: &str, options: &str, measure: Measure) -> u16 {
 
 #[test]
 fn each_printed_rule_has_the_bounds_of_the_built_in_one() {
-    for criterion in IsrCriterion::ALL {
-        let values = values(library(criterion.name()), "writes=1");
+    for isr_profile in IsrProfile::ALL {
+        let values = values(library(isr_profile.name()), "writes=1");
         for own in settings(&values).expect("the model has the rule") {
             let built_in = Setting {
                 reset: own.reset,
                 start: own.start,
                 reads: own.reads,
                 behaviour: own.behaviour,
-                ..Setting::of(criterion)
+                ..Setting::of(isr_profile)
             };
             assert!(own.custom.is_some());
             let [own_bounds, expected] = [own, built_in].map(|it| bounds(&it, &Measure::ALL));

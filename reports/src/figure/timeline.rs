@@ -6,7 +6,7 @@ use std::fmt::Display;
 
 use isrlab_kafka::logs::{Logs, NO_LEADER, format_time};
 use isrlab_sim::cluster::ReplicaSample;
-use isrlab_sim::protocol::IsrCriterion;
+use isrlab_sim::protocol::IsrProfile;
 use itertools::Itertools;
 
 use super::lanes::lanes;
@@ -191,7 +191,7 @@ fn panel(run: &RunDetails, index: usize) -> Option<Panel> {
     };
     let settings = &run.spec.replication;
     let records_max = settings.replica_lag_max_messages as f64;
-    if !matches!(run.spec.profile.criterion, IsrCriterion::MaxMessages) {
+    if !matches!(run.spec.profile.isr_profile, IsrProfile::MaxMessages) {
         let times = followers("time since caught up", Scale::Time, |it| it.lag_ms);
         let limit = ms(settings.replica_lag_time_max.as_nanos());
         rows.extend([limited(times, "replica.lag.time.max.ms", limit), records]);

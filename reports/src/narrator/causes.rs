@@ -10,7 +10,7 @@ use isrlab_sim::cluster::{
     RunSummary, Unavailability,
 };
 use isrlab_sim::history::{Allowance, Removal};
-use isrlab_sim::protocol::{IsrCriterion, ProduceError};
+use isrlab_sim::protocol::{IsrProfile, ProduceError};
 
 use super::kafka_errors::explain_produce_error;
 use crate::human::{count, counted, duration, ms, time};
@@ -462,7 +462,7 @@ impl<'a> Causes<'a> {
             ),
         };
         sentence += &format!(" The leader checks every {period}.");
-        if replica.cause == IsrCause::LagTime && profile.criterion == IsrCriterion::Pre4485 {
+        if replica.cause == IsrCause::LagTime && profile.isr_profile == IsrProfile::Pre4485 {
             sentence += &format!(
                 " In this version only a fetch that asks for the end of the leader's log counts as caught up. The \
                  last fetch was {records} short of it. KAFKA-4485 changed this rule."

@@ -73,7 +73,7 @@ impl<'a> Search<'a> {
     }
 
     pub fn spec(&self) -> ClusterSpec {
-        let spec = self.best.cluster_spec(&self.best.variants()[0]);
+        let spec = self.best.cluster_spec(&self.best.profiles()[0]);
         spec.expect("a scenario is valid under its own profiles")
     }
 

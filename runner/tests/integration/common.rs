@@ -12,7 +12,7 @@ use isrlab_sim::cluster::{
 };
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{Cause, Evidence, RecordEvent};
-use isrlab_sim::protocol::{IsrCriterion, Offset, Profile};
+use isrlab_sim::protocol::{IsrProfile, Offset, Profile};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
@@ -62,7 +62,7 @@ impl Case {
     }
 
     pub fn spec(&self) -> ClusterSpec {
-        let spec = self.0.cluster_spec(&self.0.variants()[0]);
+        let spec = self.0.cluster_spec(&self.0.profiles()[0]);
         spec.unwrap_or_else(|error| panic!("{error}{self:?}"))
     }
 
@@ -142,7 +142,7 @@ pub fn busy_cluster_with_mild_faults() -> impl Strategy<Value = Case> {
     // Before 0.11, truncation to the high watermark loses acknowledged records in an election.
     let versions = Profile::VERSIONS.into_iter();
     let later = versions.skip_while(|profile| profile.name != "kafka-0.11.0");
-    let profiles = later.chain(IsrCriterion::ALL.map(Profile::of_criterion));
+    let profiles = later.chain(IsrProfile::ALL.map(Profile::of_isr));
     let keys = [("unclean.leader.election.enable", "false")];
     let base = with_keys(
         &unsafe_base(&[Pause, LinkStall, LinkDelay, Election]),

@@ -65,14 +65,14 @@ fn assert_valid_for(base: &Scenario, case: &Case) {
 fn every_library_scenario_can_be_the_base() {
     for (entry, seed) in library().iter().zip(0..) {
         let base = Scenario::from_library(entry.name).unwrap();
-        assert_valid_for(&base, &Case::draw(&base, &base.variants()[0], seed));
+        assert_valid_for(&base, &Case::draw(&base, &base.profiles()[0], seed));
     }
 }
 
 #[test]
 fn a_seed_gives_the_same_scenario_again() {
     let base = random_cluster();
-    let text = |seed| format!("{:?}", Case::draw(&base, &base.variants()[0], seed));
+    let text = |seed| format!("{:?}", Case::draw(&base, &base.profiles()[0], seed));
     let texts = Vec::from_iter((0..10).map(text));
     assert_eq!(texts, Vec::from_iter((0..10).map(text)));
     assert_eq!(BTreeSet::from_iter(texts).len(), 10);
@@ -81,7 +81,7 @@ fn a_seed_gives_the_same_scenario_again() {
 #[test]
 fn by_default_every_profile_runs_and_most_runs_test_recovery() {
     let base = random_cluster();
-    let (mut undrawn, mut tested) = (Generator::new(&base, &base.variants()[0]).kinds(), 0);
+    let (mut undrawn, mut tested) = (Generator::new(&base, &base.profiles()[0]).kinds(), 0);
     for (profile, seed) in Vec::from_iter(Profile::all()).iter().cycle().zip(0..300) {
         let case = Case::draw(&base, profile, seed);
         undrawn.retain(|kind| case.file().faults.iter().all(|fault| fault.kind != *kind));
@@ -90,7 +90,7 @@ fn by_default_every_profile_runs_and_most_runs_test_recovery() {
     }
     // Few profiles have share groups.
     for seed in 0..300 {
-        let case = Case::draw(&base, &base.variants()[0], seed);
+        let case = Case::draw(&base, &base.profiles()[0], seed);
         undrawn.retain(|kind| case.file().faults.iter().all(|fault| fault.kind != *kind));
     }
     assert_eq!(undrawn, []);
@@ -118,7 +118,7 @@ const WITH_PREMISE: [Property; 11] = {
 #[test]
 fn by_default_some_runs_meet_each_premise_and_reject_timestamps() {
     let base = random_cluster();
-    let run = |seed| Case::draw(&base, &base.variants()[0], seed).run(&mut NoObserver, None);
+    let run = |seed| Case::draw(&base, &base.profiles()[0], seed).run(&mut NoObserver, None);
     let runs = Vec::from_iter((0..200).map(run));
     for property in WITH_PREMISE {
         let tested = runs
@@ -238,7 +238,7 @@ proptest! {
             case.file().faults.iter().any(|fault| fault.kind == FaultKind::Reassignment && fault.at.time() > time)
         };
         prop_assume!(corpus.states().len() > 0 && !reassigns_later(&parent));
-        let generator = Generator::new(&random_cluster(), &parent.0.variants()[0]);
+        let generator = Generator::new(&random_cluster(), &parent.0.profiles()[0]);
         let earlier = |case: &Case| {
             let faults = case.file().faults.iter().filter(|fault| fault.at.time() <= time);
             Vec::from_iter(faults.map(|fault| (fault.kind, fault.at)))

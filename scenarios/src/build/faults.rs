@@ -63,7 +63,7 @@ pub(super) fn build(
     Ok(faults)
 }
 
-/// Whether a fault needs the rules of a Kafka version. An ISR criterion alone does not define them.
+/// Whether a fault needs the rules of a Kafka version. An ISR profile alone does not define them.
 pub(super) fn needs_a_version(fault: &FaultSpec) -> bool {
     fault.kind.stops_a_node()
         || fault.after.is_some()

@@ -8,9 +8,9 @@ use isrlab_sim::cluster::spec::FaultSpec;
 use isrlab_sim::history::Cause;
 use isrlab_sim::invariant::{Invariant, Observed, StateQuantity};
 use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::criterion::{Clause, ExpressionRule, IsrRule, RuleQuantity};
 use isrlab_sim::protocol::expression::{Expression, Unit};
-use isrlab_sim::protocol::{IsrCriterion, Profile};
+use isrlab_sim::protocol::membership::{Clause, ExpressionRule, IsrRule, RuleQuantity};
+use isrlab_sim::protocol::{IsrProfile, Profile};
 
 use super::claim_name;
 use crate::diagnostic::Problem;
@@ -31,7 +31,7 @@ pub struct OwnRule {
 impl OwnRule {
     /// Returns the rule on its own base, with the defaults of Kafka 0.11.
     pub fn alone(&self) -> Profile {
-        Profile::of_criterion(self.rule.base()).with_rule(self.rule.name(), self.rule)
+        Profile::of_isr(self.rule.base()).with_rule(self.rule.name(), self.rule)
     }
 
     /// Returns the rule on top of a profile, with a name such as `kafka-4.4+hybrid`.
@@ -99,7 +99,7 @@ pub(crate) fn rule(
         }
         *parsed = Some(expression);
     }
-    let base = table.base.map_or(IsrCriterion::EqualLeo, |base| base.0);
+    let base = table.base.map_or(IsrProfile::EqualLeo, |base| base.0);
     Ok(OwnRule {
         rule: intern(
             &RULES,

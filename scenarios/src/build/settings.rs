@@ -2,7 +2,7 @@
 
 use isrlab_sim::cluster::spec::ReplicationSettings;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::protocol::{IsrCriterion, Profile};
+use isrlab_sim::protocol::{IsrProfile, Profile};
 
 use super::{Blueprint, set, share, throttle, timestamps};
 use crate::diagnostic::Problem;
@@ -13,7 +13,7 @@ use crate::file::Settings;
 pub fn has_effect(key: &str, profile: &Profile) -> bool {
     match key.strip_prefix("settings.").unwrap_or(key) {
         "replica.lag.max.messages" => {
-            profile.criterion == IsrCriterion::MaxMessages || profile.custom.is_some()
+            profile.isr_profile == IsrProfile::MaxMessages || profile.custom.is_some()
         }
         "broker.heartbeat.interval.ms" | "broker.session.timeout.ms" => {
             !profile.controller.has_zookeeper()

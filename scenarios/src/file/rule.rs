@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::protocol::IsrCriterion;
-use isrlab_sim::protocol::criterion::Clause;
+use isrlab_sim::protocol::IsrProfile;
+use isrlab_sim::protocol::membership::Clause;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ pub struct Rule {
     /// The built-in rule below it when it runs alone. That rule decides where a key is absent, and
     /// resets the followers' state after an election. On top of a profile, the profile does both.
     /// Default: `"equal-leo"`.
-    pub base: Option<Named<IsrCriterion>>,
+    pub base: Option<Named<IsrProfile>>,
     /// At each fetch: the follower is caught up now. Default: `"base"`.
     #[serde(rename = "caught.up.now")]
     pub caught_up_now: Option<String>,

@@ -9,7 +9,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, OffsetReset};
 use isrlab_sim::protocol::share::{AcquireMode, ShareRules};
 use isrlab_sim::protocol::timestamp::{Compression, TimestampRules, TimestampType};
-use isrlab_sim::protocol::{Acks, IsrCriterion, Profile};
+use isrlab_sim::protocol::{Acks, IsrProfile, Profile};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use toml::Value;
@@ -786,11 +786,11 @@ scalar! {
     }
 }
 
-impl Choice for IsrCriterion {
-    const TYPE: &'static str = "criterion";
+impl Choice for IsrProfile {
+    const TYPE: &'static str = "isr_profile";
 
     fn choices() -> Vec<(&'static str, Self)> {
-        IsrCriterion::ALL.map(|it| (it.name(), it)).into()
+        IsrProfile::ALL.map(|it| (it.name(), it)).into()
     }
 }
 

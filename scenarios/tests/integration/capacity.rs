@@ -34,7 +34,7 @@ impl Observer for Run {
 impl Run {
     fn new(text: &str) -> Run {
         let scenario = parse(text).unwrap_or_else(|error| panic!("{error}"));
-        let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+        let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let (mut run, sample_every) = (Run::default(), Some(SimDuration::from_secs(1)));
         let mut simulation = Simulation::new(&spec, 1).unwrap();
         let ended = simulation.run(&RunOptions { sample_every }, &mut run, &mut |_| true);

@@ -32,7 +32,7 @@ fn every_case_behaves_like_kafka() {
             continue;
         }
         let scenario = Scenario::from_path(&file).unwrap_or_else(|error| panic!("{error}"));
-        for profile in scenario.variants() {
+        for profile in scenario.profiles() {
             wrong += &unmet_expectations(&scenario, profile, scenario.seed());
         }
     }

@@ -292,7 +292,7 @@ fn a_scenario_adds_and_fixes_defects() {
                 defects = \"KAFKA-13141\"\nfixed = [\"KAFKA-15021\"]\n[[topic]]\nname = \"t\"\nreplicas = [1]\n";
     let scenario = Scenario::parse(text, "t.toml").unwrap();
     let profile = scenario
-        .cluster_spec(&scenario.variants()[0])
+        .cluster_spec(&scenario.profiles()[0])
         .unwrap()
         .profile;
     assert!(profile.defects.contains(Defect::Kafka13141));

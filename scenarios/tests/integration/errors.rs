@@ -51,7 +51,7 @@ fn the_valid_scenario_loads() {
         ("T", "s", 1)
     );
     assert_eq!(scenario.sample_every().to_string(), "10ms");
-    assert_eq!(scenario.variants().len(), 3);
+    assert_eq!(scenario.profiles().len(), 3);
 }
 
 #[test]
@@ -524,7 +524,7 @@ fn kafka_refuses_a_fetch_wait_above_the_lag_time() {
             .to_string()
             .contains("under kafka-2.4")
     );
-    assert!(scenario.cluster_spec(&scenario.variants()[0]).is_ok());
+    assert!(scenario.cluster_spec(&scenario.profiles()[0]).is_ok());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use crate::outcome::unmet_expectations;
 #[test]
 fn a_healthy_cluster_does_not_depend_on_its_seed() {
     let scenario = Scenario::from_library("healthy").unwrap_or_else(|error| panic!("{error}"));
-    let profile = scenario.variants().last().unwrap();
+    let profile = scenario.profiles().last().unwrap();
     let wrong: String = (1..=20)
         .map(|seed| unmet_expectations(&scenario, profile, seed))
         .collect();

@@ -49,7 +49,7 @@ fn verdict(text: &str) -> Verdict {
 
 fn verdict_under(text: &str, profile: Option<&str>) -> Verdict {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let profile = profile.map_or(scenario.variants()[0], |name| name.parse().unwrap());
+    let profile = profile.map_or(scenario.profiles()[0], |name| name.parse().unwrap());
     let mut cluster = Simulation::new(&scenario.cluster_spec(&profile).unwrap(), 1).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let run = cluster.run(&RunOptions::default(), &mut observer, &mut |_| true);
@@ -79,7 +79,7 @@ fn expectations_name_the_leaders() {
 #[test]
 fn settings_of_brokers_and_controller_are_read() {
     let scenario = Scenario::parse(KILLED, "s.toml").unwrap();
-    let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     let settings = spec.replication;
     assert_eq!(settings.broker_session_timeout, SimDuration::from_secs(6));
     assert_eq!(
@@ -107,7 +107,7 @@ fn brokers_fail_under_every_version() {
     assert!(old.held && old.premise_held, "{old:?}");
     let newest =
         Scenario::parse(&KILLED.replace("compare = \"kafka-3.9\"\n", ""), "s.toml").unwrap();
-    assert!(newest.variants()[0].name.starts_with("kafka-"));
+    assert!(newest.profiles()[0].name.starts_with("kafka-"));
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn eligible_leader_replicas_are_a_setting() {
             .replace("[settings]", &setting);
         let scenario = Scenario::parse(&text, "s.toml").map_err(|error| error.to_string())?;
         let spec = scenario
-            .cluster_spec(&scenario.variants()[0])
+            .cluster_spec(&scenario.profiles()[0])
             .map_err(|error| error.to_string())?;
         let ControllerRules::Kraft(rules) = spec.profile.controller else {
             panic!("{version} has KRaft")
@@ -148,7 +148,7 @@ fn defects_are_added_and_fixed() {
         "brokers = 3\ndefects = \"KAFKA-13141\"\nfixed = [\"KAFKA-8733\"]",
     );
     let scenario = Scenario::parse(&changed, "s.toml").unwrap();
-    let plain = scenario.variants()[0];
+    let plain = scenario.profiles()[0];
     let spec = scenario.cluster_spec(&plain).unwrap();
     let names = |profile: &isrlab_sim::protocol::Profile| -> Vec<&str> {
         let all = isrlab_sim::protocol::profile::Defect::ALL.into_iter();
@@ -206,7 +206,7 @@ fn fault(text: &str) -> Result<FaultKind, String> {
     let scenario = Scenario::parse(&format!("{before}{text}\n{after}"), "s.toml");
     let scenario = scenario.map_err(|error| error.to_string())?;
     Ok(scenario
-        .cluster_spec(&scenario.variants()[0])
+        .cluster_spec(&scenario.profiles()[0])
         .unwrap()
         .faults[0]
         .kind

@@ -71,7 +71,7 @@ fn recorded_arrivals_are_read_from_beside_the_scenario() {
     let csv = "\u{FEFF}records, time_ms\r\n,0.5\r\n3,0.5\r\n1,20\r\n";
     let scenario = recorded(csv.as_bytes()).unwrap_or_else(|error| panic!("{error}"));
     let spec = scenario
-        .cluster_spec(&scenario.variants()[0])
+        .cluster_spec(&scenario.profiles()[0])
         .unwrap_or_else(|error| panic!("{error}"));
     let at = |us, records| RecordedArrival {
         at: SimTime::from_micros(us),
@@ -193,6 +193,6 @@ fn a_recording_is_read_once() {
     );
     let inputs = scenario.inputs().to_vec();
     let again = Scenario::parse_with(scenario.source_text(), "s.toml", inputs).unwrap();
-    let spec = |scenario: &Scenario| scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    let spec = |scenario: &Scenario| scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     assert_eq!(spec(&scenario), spec(&again));
 }

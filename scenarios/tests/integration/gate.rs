@@ -28,7 +28,7 @@ fn set(scenario: &Scenario, pairs: &str) -> Scenario {
 }
 
 fn run(scenario: &Scenario) -> (RunSummary, Vec<Verdict>) {
-    let profile = &scenario.variants()[0];
+    let profile = &scenario.profiles()[0];
     let mut cluster = Simulation::new(&scenario.cluster_spec(profile).unwrap(), 1).unwrap();
     let mut observer = ExpectationObserver::new(scenario, profile);
     let options = RunOptions { sample_every: None };
@@ -43,7 +43,7 @@ fn with_file(scenario: &Scenario, file: &str) -> Scenario {
 
 fn min_isr(scenario: &Scenario) -> Option<usize> {
     scenario
-        .cluster_spec(&scenario.variants()[0])
+        .cluster_spec(&scenario.profiles()[0])
         .unwrap()
         .effective_min_isrs()
         .next()
@@ -194,7 +194,7 @@ fn a_default_link_beats_the_named_links_of_the_library() {
             &format!("link.follower.{pair}"),
         );
         let both = set(&default, &format!("link.far.{pair}"));
-        let profile = &default.variants()[0];
+        let profile = &default.profiles()[0];
         assert_eq!(default.cluster_spec(profile), both.cluster_spec(profile));
         assert_eq!(default.unused_settings(&[]), []);
     }

@@ -27,7 +27,7 @@ const CRASH: &str =
 
 fn run(text: &str, observer: &mut dyn Observer) -> RunSummary {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     let options = RunOptions {
         sample_every: Some(SimDuration::from_millis(10)),
     };

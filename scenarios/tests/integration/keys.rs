@@ -236,7 +236,7 @@ fn brokers_take_their_threads_and_codec_from_the_settings() {
             .map(|(key, value)| (key.to_owned(), value.to_owned()));
         let base = load(0, &BTreeMap::new(), "").unwrap();
         let scenario = base.with_overrides(&Vec::from_iter(pairs)).unwrap();
-        scenario.cluster_spec(&scenario.variants()[0]).unwrap()
+        scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
     };
     let threads = spec(&["num.io.threads=3", "broker.1.num.io.threads=5"]).brokers;
     assert_eq!([threads[0].io_threads, threads[1].io_threads], [5, 3]);

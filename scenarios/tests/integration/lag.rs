@@ -7,7 +7,7 @@ use isrlab_sim::engine::SimTime;
 
 fn summary(scenario: &Scenario, observer: &mut impl Observer) -> RunSummary {
     let spec = scenario
-        .cluster_spec(&scenario.variants()[0])
+        .cluster_spec(&scenario.profiles()[0])
         .unwrap_or_else(|error| panic!("{error}"));
     let mut cluster = Simulation::new(&spec, 1).unwrap_or_else(|error| panic!("{error}"));
     let options = RunOptions::default();
@@ -232,7 +232,7 @@ fn a_lag_is_compared_with_the_sample_at_that_time() {
     use isrlab_scenarios::ExpectationObserver;
     let name = "share-lag-failed-writes";
     let verdicts = |scenario: &Scenario| {
-        let profile = scenario.variants()[0];
+        let profile = scenario.profiles()[0];
         let mut observer = ExpectationObserver::new(scenario, &profile);
         let summary = summary(scenario, &mut observer);
         scenario.evaluate(&profile, &observer, &summary)
@@ -347,7 +347,7 @@ share-group = "workers"
 "true.lag" = 0
 "#;
     let scenario = Scenario::parse(text, "altered.toml").unwrap();
-    let profile = scenario.variants()[0];
+    let profile = scenario.profiles()[0];
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let summary = summary(&scenario, &mut observer);
     assert_eq!(summary.lag.groups.writes, 2);

@@ -8,7 +8,7 @@ fn every_library_scenario_reads_and_makes_a_cluster() {
         let scenario = Scenario::from_library(entry.name).unwrap_or_else(|error| panic!("{error}"));
         assert!(!scenario.about().is_empty(), "{}", entry.name);
         assert!(!scenario.expectations().is_empty(), "{}", entry.name);
-        for profile in scenario.variants() {
+        for profile in scenario.profiles() {
             let spec = scenario
                 .cluster_spec(profile)
                 .unwrap_or_else(|error| panic!("{error}"));

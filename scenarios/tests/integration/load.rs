@@ -56,7 +56,7 @@ fn text(producer: &str, rest: &str) -> String {
 
 fn spec(text: &str) -> ClusterSpec {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    scenario.cluster_spec(&scenario.variants()[0]).unwrap()
+    scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
 }
 
 fn run(text: &str) -> (Sent, RunSummary) {
@@ -294,7 +294,7 @@ fn a_coarse_load_keeps_the_time_to_recover_within_10_percent() {
 #[test]
 fn a_coarse_load_and_the_total_rate_of_clones_are_reported() {
     let scenario = |top| Scenario::parse(&wide(top, "count = 30, rate = '5MB/s'"), "s").unwrap();
-    let notes = |scenario: Scenario| scenario.notes(&[], scenario.variants()).concat();
+    let notes = |scenario: Scenario| scenario.notes(&[], scenario.profiles()).concat();
     assert_eq!(notes(scenario("duration = '3h'")), "");
     assert!(notes(scenario("duration = '3h'\nload.scale = 'auto'")).contains("coarse"));
     let rates = String::from_iter(scenario("duration = '3h'").clone_rates());

@@ -56,7 +56,7 @@ proptest! {
             text += &format!("[[fault]]\nname = 'f{index}'\nat = '{at}ms'\n{fault}\n");
         }
         let scenario = Scenario::parse(&text, "mirror.toml").unwrap();
-        let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+        let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let mut last = LastSample::default();
         let mut simulation = Simulation::new(&spec, 1).unwrap();
         let (_, summary) = simulation.run(&RunOptions::default(), &mut last, &mut |_| true).unwrap();

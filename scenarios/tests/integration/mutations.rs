@@ -147,7 +147,7 @@ const CANCEL_CHECKS_MAX: usize = 3;
 fn runs_or_is_refused(outcome: Result<Scenario, LoadError>) -> Result<(), TestCaseError> {
     match outcome {
         Ok(scenario) => {
-            for profile in scenario.variants() {
+            for profile in scenario.profiles() {
                 let spec = scenario
                     .cluster_spec(profile)
                     .map_err(|error| TestCaseError::fail(error.to_string()))?;

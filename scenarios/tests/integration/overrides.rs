@@ -17,7 +17,7 @@ fn set(scenario: &Scenario, edits: &[(&str, &str)]) -> Result<Scenario, String> 
 
 fn spec(scenario: &Scenario) -> ClusterSpec {
     scenario
-        .cluster_spec(&scenario.variants()[0])
+        .cluster_spec(&scenario.profiles()[0])
         .unwrap_or_else(|error| panic!("{error}"))
 }
 
@@ -160,11 +160,11 @@ fn wrong_overrides_are_named_as_such() {
 fn an_override_may_exclude_faults_and_profiles_of_the_file() {
     let short = set(&flapping(), &[("duration", "4s"), ("compare", "kafka-2.5")])
         .unwrap_or_else(|e| panic!("{e}"));
-    assert_eq!(short.variants(), ["kafka-2.5".parse().unwrap()]);
+    assert_eq!(short.profiles(), ["kafka-2.5".parse().unwrap()]);
     let applying = short
         .expectations()
         .iter()
-        .filter(|expectation| expectation.applies_to(&short.variants()[0]));
+        .filter(|expectation| expectation.applies_to(&short.profiles()[0]));
     // The library's expectations are for the profiles in the file.
     assert_eq!(applying.count(), 0);
 }
@@ -289,7 +289,7 @@ fn the_sweeps_of_the_library_vary_only_keys_with_an_effect() {
         let scenario = Scenario::from_library(entry.name).unwrap();
         let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);
         assert_eq!(
-            scenario.notes(axes, scenario.variants()),
+            scenario.notes(axes, scenario.profiles()),
             Vec::<String>::new(),
             "{}",
             entry.name

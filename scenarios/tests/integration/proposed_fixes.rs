@@ -8,7 +8,7 @@ use isrlab_sim::cluster::{NoObserver, RunOptions};
 fn causes(text: &str) -> Vec<&'static str> {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let spec = scenario
-        .cluster_spec(scenario.variants().last().unwrap())
+        .cluster_spec(scenario.profiles().last().unwrap())
         .unwrap();
     let mut simulation = Simulation::new(&spec, scenario.seed()).unwrap();
     let run = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);

@@ -69,7 +69,7 @@ known.log.ends = [8, 5]
 
 fn verdicts(text: &str) -> Vec<(bool, String)> {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let profile = scenario.variants()[0];
+    let profile = scenario.profiles()[0];
     let spec = scenario.cluster_spec(&profile).unwrap();
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     let options = RunOptions {
@@ -104,7 +104,7 @@ fn a_different_state_is_reported() {
 #[test]
 fn everything_reaches_the_specification() {
     let scenario = Scenario::parse(TEXT, "s.toml").unwrap();
-    let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     assert_eq!(
         spec.brokers[0].isr_check_first,
         Some(SimTime::from_nanos(500_000))

@@ -5,9 +5,9 @@ use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::properties::Property;
-use isrlab_sim::protocol::criterion::Clause;
 use isrlab_sim::protocol::expression::{Expression, Unit};
-use isrlab_sim::protocol::{IsrCriterion, Profile};
+use isrlab_sim::protocol::membership::Clause;
+use isrlab_sim::protocol::{IsrProfile, Profile};
 use snapbox::IntoData;
 
 /// One record arrives every 100 ms, and the fetches of broker 2 stall from 10 s to 30 s. Checks are 5 s apart.
@@ -72,7 +72,7 @@ fn pause_with(rule: &str) -> Scenario {
 }
 
 fn run_last(scenario: &Scenario) -> (Changes, RunSummary) {
-    run(scenario, scenario.variants().last().unwrap())
+    run(scenario, scenario.profiles().last().unwrap())
 }
 
 fn example(name: &str) -> &'static str {
@@ -95,8 +95,8 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
     ];
     let scenarios = scenarios
         .map(|(name, length)| with(&Scenario::from_library(name).unwrap(), "duration", length));
-    for criterion in IsrCriterion::ALL {
-        let file = RuleFile::load(criterion.name()).unwrap();
+    for isr_profile in IsrProfile::ALL {
+        let file = RuleFile::load(isr_profile.name()).unwrap();
         for clause in Clause::ALL
             .into_iter()
             .filter(|&it| it != Clause::TimerRestarts)
@@ -105,16 +105,16 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
         }
         let mut shrinks = 0;
         for scenario in &scenarios {
-            let built_in = run(scenario, &Profile::of_criterion(criterion));
+            let built_in = run(scenario, &Profile::of_isr(isr_profile));
             let mut printed = run(scenario, &file.rule().alone());
             // A rule from a file does not promise `leaves-in-time`.
             printed.1.exercised.premises = built_in.1.exercised.premises;
             printed.1.exercised.suspended = built_in.1.exercised.suspended.clone();
-            let text = |results| format!("{criterion}, {}: {results:#?}", scenario.name());
+            let text = |results| format!("{isr_profile}, {}: {results:#?}", scenario.name());
             snapbox::assert_data_eq!(text(&printed), text(&built_in).raw());
             shrinks += built_in.0.shrinks.len();
         }
-        assert!(shrinks > 0, "{criterion}");
+        assert!(shrinks > 0, "{isr_profile}");
     }
 }
 
@@ -210,8 +210,8 @@ fn a_rule_joins_the_compared_profiles() {
         let text = PAUSE.replace("\"equal-leo\"", compare) + "[[rule]]\nname = 'r'";
         let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
         let again = Scenario::parse(&scenario.file().to_toml(), "s.toml").unwrap();
-        assert_eq!(again.variants(), scenario.variants());
-        Vec::from_iter(scenario.variants().iter().map(|profile| profile.name))
+        assert_eq!(again.profiles(), scenario.profiles());
+        Vec::from_iter(scenario.profiles().iter().map(|profile| profile.name))
     };
     assert_eq!(names("'pre-4485'"), ["pre-4485", "r"]);
     assert_eq!(names("'kafka-4.4'"), ["kafka-4.4", "kafka-4.4+r"]);

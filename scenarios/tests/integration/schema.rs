@@ -143,7 +143,7 @@ fn setting_a_documented_default_changes_nothing() {
         ("Fault", "fault.failover"),
     ];
     let (schema, scenario) = (schema(), Scenario::parse(text, "s.toml").unwrap());
-    let spec = |scenario: &Scenario| scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    let spec = |scenario: &Scenario| scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     let mut compared = 0;
     for (definition, table) in tables {
         for (key, value) in schema["$defs"][definition]["properties"]

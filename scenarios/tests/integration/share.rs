@@ -62,7 +62,7 @@ impl Observer for Samples {
 impl Samples {
     fn of(profile: &str, producer: &str, group: &str) -> Samples {
         let scenario = parse(profile, producer, group).unwrap_or_else(|error| panic!("{error}"));
-        let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+        let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let mut samples = Samples::default();
         let mut simulation = Simulation::new(&spec, 1).unwrap();
         let result = simulation.run(&RunOptions::default(), &mut samples, &mut |_| true);
@@ -257,7 +257,7 @@ fn an_unclean_election_makes_the_lag_negative() {
 }
 
 fn settings(scenario: &Scenario) -> ShareSettings {
-    let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     spec.lag.share_groups[0].settings
 }
 

@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 fn spec(name: &str) -> ClusterSpec {
     let scenario = Scenario::from_library(name).unwrap();
-    scenario.cluster_spec(&scenario.variants()[0]).unwrap()
+    scenario.cluster_spec(&scenario.profiles()[0]).unwrap()
 }
 
 fn run(spec: &ClusterSpec) -> RunSummary {

@@ -42,7 +42,7 @@ fn axes(scenario: &Scenario) -> Vec<Axis> {
 }
 
 fn applying(scenario: &Scenario) -> Vec<&str> {
-    let profile = scenario.variants()[0];
+    let profile = scenario.profiles()[0];
     let expectations = scenario
         .expectations()
         .iter()

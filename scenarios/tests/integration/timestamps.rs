@@ -57,7 +57,7 @@ fn limits_combine_as_in_kafka() {
 #[test]
 fn a_missing_key_names_the_versions_that_have_it() {
     let old = scenario(&["difference.max.ms = 5"], &[], "");
-    assert_eq!(old.variants()[0].name, "kafka-3.9");
+    assert_eq!(old.profiles()[0].name, "kafka-3.9");
     let new = scenario(&[], &["after.max.ms = 5"], "");
     let typed = scenario(&["type = 'LogAppendTime'"], &[], "");
     for (scenario, version, owners) in [

@@ -43,7 +43,7 @@ fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -
 
 fn evaluate(expect: &str, changes: &[Timed], summary: &RunSummary) -> Verdict {
     let scenario = scenario(expect);
-    let profile = scenario.variants()[0];
+    let profile = scenario.profiles()[0];
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     changes
         .iter()
@@ -173,7 +173,7 @@ fn a_premise_that_did_not_hold_is_named() {
 #[test]
 fn expectations_apply_only_under_their_profiles() {
     let scenario = scenario("metric = \"isr_shrinks\"\nequals = 0\nunder = \"post-4485\"");
-    let [pre, post] = [scenario.variants()[0], scenario.variants()[1]];
+    let [pre, post] = [scenario.profiles()[0], scenario.profiles()[1]];
     let verdict_of = |profile| {
         let observer = ExpectationObserver::new(&scenario, &profile);
         scenario.evaluate(&profile, &observer, &checked()).len()
@@ -196,7 +196,7 @@ fn evaluate_with_duration(
     let scenario = scenario(expect)
         .with_overrides(&overrides)
         .unwrap_or_else(|error| panic!("{error}"));
-    let profile = scenario.variants()[0];
+    let profile = scenario.profiles()[0];
     let mut observer = ExpectationObserver::new(&scenario, &profile);
     changes
         .iter()

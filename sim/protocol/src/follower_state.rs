@@ -4,14 +4,14 @@ use super::types::{Offset, TimeMs, UNKNOWN_OFFSET};
 
 /// The leader's view of one follower (Kafka's `Replica`). As in Kafka, −1 means never or unknown.
 ///
-/// A criterion writes only the fields that it reads. This keeps equivalent states equal in the
+/// An ISR profile writes only the fields that it reads. This keeps equivalent states equal in the
 /// models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FollowerState {
     /// The offset of the follower's latest fetch.
     pub log_end_offset: Offset,
     /// The latest time at which the follower was caught up, as defined by
-    /// [`CaughtUpRule`](crate::criterion::CaughtUpRule).
+    /// [`CaughtUpRule`](crate::membership::CaughtUpRule).
     pub last_caught_up: TimeMs,
     /// When the latest fetch arrived.
     pub last_fetch_time: TimeMs,
@@ -51,7 +51,7 @@ impl FollowerState {
     }
 }
 
-/// The times of a follower that only an [`IsrRule`](crate::criterion::IsrRule) reads. A new leader
+/// The times of a follower that only an [`IsrRule`](crate::membership::IsrRule) reads. A new leader
 /// sets both to the current time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FollowerTimers {

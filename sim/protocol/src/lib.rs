@@ -16,12 +16,12 @@ mod macros;
 
 pub mod client;
 pub mod controller;
-pub mod criterion;
 pub mod expression;
 mod follower;
 mod follower_state;
 mod leader;
 pub mod log;
+pub mod membership;
 pub mod mirror;
 pub mod node;
 pub mod partition;
@@ -39,11 +39,11 @@ pub mod timestamp;
 pub mod truncation;
 mod types;
 
-pub use criterion::{IsrCriterion, IsrRules, NewLeaderReset, OutOfSyncRule};
 pub use follower::FollowerLog;
 pub use follower_state::{FetchObservation, FollowerState, FollowerTimers};
 pub use leader::{FetchEffect, LeaderSettings, PartitionLeader};
 pub use log::{History, TermId};
+pub use membership::{IsrProfile, IsrRules, NewLeaderReset, OutOfSyncRule};
 pub use produce::{Acks, ProduceError};
 pub use profile::{FollowerTruncation, Profile};
 pub use replica_set::ReplicaSet;

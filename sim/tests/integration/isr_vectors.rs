@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use isrlab_sim::protocol::{
-    Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, Profile, ReplicaSet,
+    Acks, FollowerLog, IsrProfile, LeaderSettings, PartitionLeader, Profile, ReplicaSet,
 };
 use serde::Deserialize;
 
@@ -56,11 +56,11 @@ struct ExpectFollower {
     last_fetch_leader_leo: Option<i64>,
 }
 
-fn criterion_of(version: &str) -> IsrCriterion {
+fn isr_profile_of(version: &str) -> IsrProfile {
     match version {
-        "pre-4485" => IsrCriterion::Pre4485,
-        "post-4485" => IsrCriterion::Post4485,
-        "trunk-2024" => IsrCriterion::EqualLeo,
+        "pre-4485" => IsrProfile::Pre4485,
+        "post-4485" => IsrProfile::Post4485,
+        "trunk-2024" => IsrProfile::EqualLeo,
         other => panic!("unknown version {other}; known are pre-4485, post-4485, trunk-2024"),
     }
 }
@@ -68,7 +68,7 @@ fn criterion_of(version: &str) -> IsrCriterion {
 /// Drives one recorded sequence; returns how many ops were compared.
 fn run(sequence: &Sequence) -> usize {
     let mut settings =
-        LeaderSettings::of_profile(&Profile::of_criterion(criterion_of(&sequence.version)));
+        LeaderSettings::of_profile(&Profile::of_isr(isr_profile_of(&sequence.version)));
     settings.lag.time_max = sequence.replica_lag_time_max_ms;
     let slot_of = |id: i32| {
         sequence

@@ -2,7 +2,7 @@
 
 use isrlab_sim::properties::{InvariantState, check_step};
 use isrlab_sim::protocol::{
-    Acks, FollowerLog, IsrCriterion, LeaderSettings, PartitionLeader, ProduceError, Profile,
+    Acks, FollowerLog, IsrProfile, LeaderSettings, PartitionLeader, ProduceError, Profile,
     ReplicaSet,
 };
 use proptest::prelude::*;
@@ -183,8 +183,8 @@ proptest! {
 fn only_pre_4485_removes_a_follower_that_is_one_fetch_behind() {
     // Each follower always has the records that the leader had at its previous fetch. After the lag
     // time the old rule removes it, and the new one does not.
-    let kept = |criterion: IsrCriterion| {
-        let mut partition = Partition::new(&Profile::of_criterion(criterion), 10, 1);
+    let kept = |isr_profile: IsrProfile| {
+        let mut partition = Partition::new(&Profile::of_isr(isr_profile), 10, 1);
         // All start caught up; then each append comes between a fetch and the next.
         for slot in 1..REPLICAS {
             partition.step(&Input::Fetch(slot, i64::MAX));
@@ -199,6 +199,6 @@ fn only_pre_4485_removes_a_follower_that_is_one_fetch_behind() {
         partition.step(&Input::Check);
         partition.leader.isr().len() == REPLICAS
     };
-    let verdicts: Vec<bool> = IsrCriterion::ALL.into_iter().map(kept).collect();
+    let verdicts: Vec<bool> = IsrProfile::ALL.into_iter().map(kept).collect();
     assert_eq!(verdicts, [true, false, true, true, true, true]);
 }

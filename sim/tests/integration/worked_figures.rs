@@ -10,7 +10,7 @@ use isrlab_sim::engine::SimDuration;
 use crate::common::*;
 
 struct Case {
-    criterion: &'static str,
+    isr_profile: &'static str,
     seconds: u64,
     /// Round trip of each follower, milliseconds; brokers 2, 3, …
     round_trips_ms: &'static [u64],
@@ -24,7 +24,7 @@ fn steady() -> Arrivals {
 
 fn spec(case: &Case) -> ClusterSpec {
     let replicas = 1 + case.round_trips_ms.len() as i32;
-    let mut spec = one_partition(case.criterion, replicas, case.seconds * 1000);
+    let mut spec = one_partition(case.isr_profile, replicas, case.seconds * 1000);
     for (&millis, broker) in case.round_trips_ms.iter().zip(2..) {
         spec = with_round_trip(spec, broker, millis);
     }
@@ -45,8 +45,8 @@ fn seconds(broker: i32, seconds: &[u64]) -> Vec<(i32, u64)> {
 
 #[test]
 fn two_replicas_steady() {
-    let case = |criterion| Case {
-        criterion,
+    let case = |isr_profile| Case {
+        isr_profile,
         seconds: 60,
         round_trips_ms: &[25],
         arrivals: steady(),
@@ -62,8 +62,8 @@ fn two_replicas_steady() {
 
 #[test]
 fn two_replicas_in_bursts() {
-    let case = |criterion| Case {
-        criterion,
+    let case = |isr_profile| Case {
+        isr_profile,
         seconds: 120,
         round_trips_ms: &[25],
         arrivals: Arrivals::OnOff {
@@ -88,8 +88,8 @@ fn two_replicas_in_bursts() {
 
 #[test]
 fn three_replicas_and_one_that_holds_the_high_watermark() {
-    let case = |criterion| Case {
-        criterion,
+    let case = |isr_profile| Case {
+        isr_profile,
         seconds: 70,
         round_trips_ms: &[25, 3],
         arrivals: steady(),
@@ -117,8 +117,8 @@ fn three_replicas_and_one_that_holds_the_high_watermark() {
 
 #[test]
 fn a_pause_of_fifteen_seconds() {
-    let case = |criterion| Case {
-        criterion,
+    let case = |isr_profile| Case {
+        isr_profile,
         seconds: 60,
         round_trips_ms: &[3],
         arrivals: steady(),
@@ -137,8 +137,8 @@ fn a_pause_of_fifteen_seconds() {
 
 #[test]
 fn one_fetch_behind_and_then_paused() {
-    let case = |criterion| Case {
-        criterion,
+    let case = |isr_profile| Case {
+        isr_profile,
         seconds: 70,
         round_trips_ms: &[25],
         arrivals: steady(),

@@ -39,7 +39,7 @@ pub(super) fn calibrate(
     }
     let profile = [("compare".into(), version.profile.name.to_owned())];
     let scenario = scenario.with_file(file)?.with_overrides(&profile)?;
-    let spec = scenario.cluster_spec(&scenario.variants()[0])?;
+    let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
     // The heartbeat interval starts when the response arrives.
     let interval_ms = spec.replication.broker_heartbeat_interval.as_millis() as i64 + ROUND_TRIP_MS;
     let heartbeats = last_heartbeats(recording, observed);

@@ -44,7 +44,7 @@ struct TimelineBuilder {
 /// # Errors
 /// If the scenario is invalid, or the simulator fails a self-check.
 pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
-    let profile = scenario.variants()[0];
+    let profile = scenario.profiles()[0];
     let mut spec = scenario.cluster_spec(&profile)?;
     hide_socket_buffers(&mut spec);
     let topics = spec.topics.iter().enumerate();

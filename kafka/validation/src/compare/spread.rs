@@ -35,7 +35,7 @@ pub struct Row {
 impl Spread {
     /// Returns `None` unless a producer has Poisson arrivals.
     pub(super) fn new(recorded: &Timeline, scenario: &Scenario) -> Result<Option<Spread>> {
-        let spec = scenario.cluster_spec(&scenario.variants()[0])?;
+        let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
         if !spec
             .producers
             .iter()

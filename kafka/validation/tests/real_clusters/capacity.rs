@@ -194,7 +194,7 @@ impl Setup {
     fn simulate(&self) -> Outcome {
         let scenario = Scenario::parse(&self.scenario(), "recorded.toml");
         let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
-        let spec = scenario.cluster_spec(&scenario.variants()[0]).unwrap();
+        let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let mut observer = Measurement {
             setup: self,
             outcome: Outcome::default(),

@@ -27,7 +27,7 @@ pub struct Config {
 pub struct ReplicationSettings {
     /// Whole milliseconds.
     pub replica_lag_time_max: SimDuration,
-    /// Only the criterion `max-messages` reads it.
+    /// Only the ISR profile `max-messages` reads it.
     pub replica_lag_max_messages: Offset,
     pub replica_fetch_wait_max: SimDuration,
     /// With 0, the leader responds to every fetch immediately.
@@ -56,7 +56,7 @@ pub struct ReplicationSettings {
     pub fetch_partition_time: SimDuration,
     /// At least 1.
     pub min_insync_replicas: u32,
-    /// Overrides the criterion's period of the ISR check. Kafka has no such setting.
+    /// Overrides the ISR profile's period of the ISR check. Kafka has no such setting.
     pub isr_check_period: Option<SimDuration>,
     /// `replica.high.watermark.checkpoint.interval.ms`.
     pub high_watermark_checkpoint_interval: SimDuration,

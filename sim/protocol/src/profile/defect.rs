@@ -2,7 +2,7 @@
 
 use super::{ControllerRules, FollowerTruncation, Profile};
 use crate::controller::kraft::ReassignmentRule;
-use crate::criterion::{HighWatermarkRule, NewLeaderReset};
+use crate::membership::{HighWatermarkRule, NewLeaderReset};
 
 /// Declares [`Defect`] from rows of `variant, name, description;`.
 macro_rules! defects {
@@ -188,7 +188,7 @@ impl Defect {
             }
             Defect::ProduceStall => {
                 matches!(
-                    profile.criterion.rules().high_watermark,
+                    profile.isr_profile.rules().high_watermark,
                     HighWatermarkRule::IsrAndCaughtUp
                 )
             }

@@ -1,6 +1,6 @@
 //! Kafka versions as sets of rules, defaults and defects.
 //!
-//! A *criterion* is a set of rules for which followers count as in sync; see [`IsrCriterion`].
+//! An *ISR profile* is a set of rules for which followers count as in sync; see [`IsrProfile`].
 
 mod client;
 mod defect;
@@ -14,7 +14,7 @@ pub use defect::{Defect, Defects};
 use super::client::ProducerSettings;
 use super::controller::ControllerRules;
 use super::controller::kraft::{RestartRule, ShrinkRule};
-use super::criterion::{IsrCriterion, IsrRule, IsrRules, NewLeaderReset};
+use super::membership::{IsrProfile, IsrRule, IsrRules, NewLeaderReset};
 use super::quota::ThrottleRules;
 use super::share::ShareRules;
 use super::timestamp::TimestampRules;
@@ -95,7 +95,7 @@ settings! {
     /// The broker settings that replication depends on. A field has Kafka's name with `_` for `.`.
     ReplicationDefaults {
         replica_lag_time_max_ms: TimeMs,
-        /// Only the ISR criterion `max-messages` reads it.
+        /// Only the ISR profile `max-messages` reads it.
         replica_lag_max_messages: Offset,
         replica_fetch_wait_max_ms: TimeMs,
         replica_fetch_min_bytes: u64,
@@ -123,18 +123,18 @@ settings! {
     }
 }
 
-/// The rules, defaults and defects of a Kafka version, or of a bare criterion (an [`IsrCriterion`]
+/// The rules, defaults and defects of a Kafka version, or of a bare ISR profile (an [`IsrProfile`]
 /// without a version).
 ///
 /// A version stands for its latest patch release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Profile {
-    /// `kafka-0.10.1` and the like, or the name of a bare criterion.
+    /// `kafka-0.10.1` and the like, or the name of a bare ISR profile.
     pub name: &'static str,
-    /// Changes since the version before, in full sentences; empty for a bare criterion.
+    /// Changes since the version before, in full sentences; empty for a bare ISR profile.
     pub changes: &'static str,
-    pub criterion: IsrCriterion,
-    /// A rule on top of `criterion`; see [`Profile::with_rule`].
+    pub isr_profile: IsrProfile,
+    /// A rule on top of `isr_profile`; see [`Profile::with_rule`].
     pub custom: Option<CustomRule>,
     pub controller: ControllerRules,
     pub new_leader_reset: NewLeaderReset,
@@ -201,24 +201,24 @@ impl Profile {
         self.custom.map_or(self.name, |custom| custom.base)
     }
 
-    /// Returns the rules of its criterion, with the custom one.
+    /// Returns the rules of its ISR profile, with the custom one.
     pub fn rules(&self) -> IsrRules {
         IsrRules {
             custom: self.custom.map(|custom| custom.rule),
-            ..self.criterion.rules()
+            ..self.isr_profile.rules()
         }
     }
 
-    /// Returns the profile of a bare criterion. All of them have the defaults of 0.11, so that a
-    /// comparison shows only the effect of the criterion.
-    pub fn of_criterion(criterion: IsrCriterion) -> Profile {
+    /// Returns the profile of a bare ISR profile. All of them have the defaults of 0.11, so that a
+    /// comparison shows only the effect of the ISR profile.
+    pub fn of_isr(isr_profile: IsrProfile) -> Profile {
         Profile {
-            name: criterion.name(),
+            name: isr_profile.name(),
             changes: "",
-            criterion,
-            new_leader_reset: criterion.original_leader_reset(),
-            high_watermark_on_fetch: match criterion {
-                IsrCriterion::EqualLeo => HighWatermarkOnFetch::WhenChanged,
+            isr_profile,
+            new_leader_reset: isr_profile.original_leader_reset(),
+            high_watermark_on_fetch: match isr_profile {
+                IsrProfile::EqualLeo => HighWatermarkOnFetch::WhenChanged,
                 _ => HighWatermarkOnFetch::Always,
             },
             // The models' fetches end anywhere, not only at the end of a batch.
@@ -236,12 +236,12 @@ impl Profile {
             .expect("a version of the table")
     }
 
-    /// Returns the versions, their ZooKeeper variants, and the bare criteria, in that order.
+    /// Returns the versions, their ZooKeeper variants, and the bare ISR profiles, in that order.
     pub fn all() -> impl Iterator<Item = Profile> {
         let versions = Profile::VERSIONS
             .into_iter()
             .chain(Profile::ZOOKEEPER_VERSIONS);
-        versions.chain(IsrCriterion::ALL.into_iter().map(Profile::of_criterion))
+        versions.chain(IsrProfile::ALL.into_iter().map(Profile::of_isr))
     }
 
     /// Returns the latest Kafka version up to `limit`, such as `[3, 9, 1]`, with this kind of
@@ -450,7 +450,7 @@ mod tests {
     #[test]
     fn a_version_inherits_what_it_does_not_change() {
         let of = |name: &str| name.parse::<Profile>().unwrap();
-        assert_eq!(of("kafka-2.0").criterion, IsrCriterion::Post4485);
+        assert_eq!(of("kafka-2.0").isr_profile, IsrProfile::Post4485);
         assert_eq!(of("kafka-2.4").defaults.replica_lag_time_max_ms, 10_000);
         assert_eq!(of("kafka-3.7").defaults.replica_lag_time_max_ms, 30_000);
         assert!(!of("kafka-3.6").high_watermark_frozen_below_min_isr);
@@ -505,8 +505,8 @@ mod tests {
     }
 
     #[test]
-    fn a_bare_criterion_has_no_release_notes_and_may_cut_batches() {
-        let profile = Profile::of_criterion(IsrCriterion::Post4485);
+    fn a_bare_isr_profile_has_no_release_notes_and_may_cut_batches() {
+        let profile = Profile::of_isr(IsrProfile::Post4485);
         assert_eq!(
             (profile.changes, profile.fetch_size_rule),
             ("", FetchSizeRule::FirstRecordAlways)

@@ -6,7 +6,7 @@ use super::{
     table,
 };
 use crate::controller::{ControllerRules, kraft, zookeeper};
-use crate::criterion::{IsrCriterion, NewLeaderReset};
+use crate::membership::{IsrProfile, NewLeaderReset};
 use crate::quota::{LagWithoutRecords, ThrottleRules};
 use crate::share::ShareRules;
 use crate::timestamp::TimestampRules;
@@ -34,7 +34,7 @@ const OLDEST: Profile = Profile {
     name: "kafka-0.8.2",
     changes: "The oldest version that isrlab knows. A follower that is more than replica.lag.max.messages \
               behind leaves the ISR.",
-    criterion: IsrCriterion::MaxMessages,
+    isr_profile: IsrProfile::MaxMessages,
     custom: None,
     share: None,
     controller: zookeeper(0, 8),
@@ -88,7 +88,7 @@ impl Profile {
             "kafka-0.9.0", "The number of messages no longer matters: a follower leaves the ISR when it has not \
                             reached the log end for replica.lag.time.max.ms.", {
                 controller = zookeeper(0, 9);
-                criterion = IsrCriterion::Pre4485;
+                isr_profile = IsrProfile::Pre4485;
                 new_leader_reset = NewLeaderReset::KeepTimes;
                 defects = profile.defects.with(&[StaleFetchOffset]).without(&[Kafka2143]);
             }
@@ -110,7 +110,7 @@ impl Profile {
             "kafka-0.10.2", "A follower is caught up when it reaches the log end that the leader had at the fetch \
                              before, so constant load no longer removes healthy followers (KAFKA-4485). The high \
                              watermark also waits for caught-up replicas outside the ISR.", {
-                criterion = IsrCriterion::Post4485;
+                isr_profile = IsrProfile::Post4485;
                 new_leader_reset = NewLeaderReset::IsrNow;
                 defects = profile.defects.with(&[ProduceStall, UnassignedIsrMember]);
             }
@@ -139,12 +139,12 @@ impl Profile {
             }
             "kafka-2.0.1", "A follower joins the ISR only after it has reached the start of the current leader \
                             epoch (KAFKA-7128).", {
-                criterion = IsrCriterion::EpochStart;
+                isr_profile = IsrProfile::EpochStart;
                 defects = profile.defects.without(&[Kafka3410, Kafka7164, Kafka7415]);
             }
             "kafka-2.1", "A follower at the log end stays in the ISR even if it has not fetched for a while. \
                           Fetches carry the leader epoch (KIP-320).", {
-                criterion = IsrCriterion::EqualLeo;
+                isr_profile = IsrProfile::EqualLeo;
                 follower_truncation = FollowerTruncation::SharedEpochEndFenced;
                 defects = profile.defects.without(&[Kafka7395]);
             }

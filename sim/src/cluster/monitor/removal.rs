@@ -11,7 +11,7 @@ use crate::protocol::controller::PartitionIndex;
 use crate::protocol::node::{Broker, Config, REPLICAS_MAX, Replica, clock_ms};
 use crate::protocol::profile::Defect;
 use crate::protocol::{
-    IsrCriterion, Offset, PartitionLeader, Profile, ReplicaSet, ReplicaSlot, TimeMs,
+    IsrProfile, Offset, PartitionLeader, Profile, ReplicaSet, ReplicaSlot, TimeMs,
 };
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
@@ -73,9 +73,9 @@ impl Progress {
 
 /// Whether a profile promises the property. Other rules, and KIP-501, keep such a follower on purpose.
 fn is_promised(profile: &Profile) -> bool {
-    use IsrCriterion::{MaxMessages, Proposed4485};
+    use IsrProfile::{MaxMessages, Proposed4485};
     profile.custom.is_none()
-        && !matches!(profile.criterion, MaxMessages | Proposed4485)
+        && !matches!(profile.isr_profile, MaxMessages | Proposed4485)
         && profile.defects.contains(Defect::Kafka8733)
 }
 

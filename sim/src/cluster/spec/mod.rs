@@ -37,7 +37,7 @@ use crate::protocol::{Acks, Offset, Profile, ReplicaSet, named_enum};
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterSpec {
     /// The rules and defaults that all brokers use: those of a Kafka version or of one ISR
-    /// criterion.
+    /// ISR profile.
     pub profile: Profile,
     /// The brokers' settings, the same on all of them.
     pub replication: ReplicationSettings,

@@ -19,7 +19,7 @@ use crate::history::{CheckerConfig, Evidence, PartitionInfo, ProducerInfo, Recor
 use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::BrokerEpoch;
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
-use crate::protocol::criterion::LagLimits;
+use crate::protocol::membership::LagLimits;
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{
     Arena, Broker, CLOCK_AT_START_MS, Config, Consumer, ControllerNode, Host, Pace,

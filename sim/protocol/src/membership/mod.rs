@@ -1,10 +1,10 @@
-//! The criteria for ISR membership.
+//! The ISR profiles for ISR membership.
 //!
-//! A criterion consists of a check period and four rules: [`CaughtUpRule`], [`OutOfSyncRule`],
-//! [`JoinRule`] and [`HighWatermarkRule`]. To add a criterion, add a row to
-//! [`IsrCriterion::rules`]. An [`IsrRule`] changes the decisions of a criterion from outside.
+//! An ISR profile consists of a check period and four rules: [`CaughtUpRule`], [`OutOfSyncRule`],
+//! [`JoinRule`] and [`HighWatermarkRule`]. To add an ISR profile, add a row to
+//! [`IsrProfile::rules`]. An [`IsrRule`] changes the decisions of an ISR profile from outside.
 //!
-//! Scenarios and reports call a criterion an "ISR rule". The "lag time" is
+//! Scenarios and reports call an ISR profile an "ISR rule". The "lag time" is
 //! `replica.lag.time.max.ms`. In names, 4485 stands for KAFKA-4485.
 
 mod caught_up;
@@ -26,8 +26,8 @@ pub use reset::NewLeaderReset;
 use super::types::TimeMs;
 
 named_enum! {
-    /// A criterion for ISR membership, oldest first.
-    pub enum IsrCriterion: "criterion" {
+    /// An ISR profile for ISR membership, oldest first.
+    pub enum IsrProfile: "isr_profile" {
         /// Kafka up to 0.8.2: a follower leaves after the lag time without a fetch, or when it is
         /// more than `replica.lag.max.messages` behind.
         MaxMessages = "max-messages",
@@ -45,7 +45,7 @@ named_enum! {
     }
 }
 
-/// The rules that make up a criterion.
+/// The rules that make up an ISR profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrRules {
     pub caught_up: CaughtUpRule,
@@ -58,16 +58,16 @@ pub struct IsrRules {
     pub custom: Option<&'static dyn IsrRule>,
 }
 
-impl IsrCriterion {
+impl IsrProfile {
     /// The Kafka versions that had it.
     pub fn versions(self) -> &'static str {
         match self {
-            IsrCriterion::MaxMessages => "0.8.2 and earlier",
-            IsrCriterion::Pre4485 => "0.9.0 to 0.10.1",
-            IsrCriterion::Proposed4485 => "none: the text of KAFKA-4485",
-            IsrCriterion::Post4485 => "0.10.2 to 2.0.0",
-            IsrCriterion::EpochStart => "2.0.1",
-            IsrCriterion::EqualLeo => "2.1 and later",
+            IsrProfile::MaxMessages => "0.8.2 and earlier",
+            IsrProfile::Pre4485 => "0.9.0 to 0.10.1",
+            IsrProfile::Proposed4485 => "none: the text of KAFKA-4485",
+            IsrProfile::Post4485 => "0.10.2 to 2.0.0",
+            IsrProfile::EpochStart => "2.0.1",
+            IsrProfile::EqualLeo => "2.1 and later",
         }
     }
 
@@ -77,26 +77,24 @@ impl IsrCriterion {
         use JoinRule as J;
         use OutOfSyncRule as O;
         let (caught_up, out_of_sync, join, high_watermark, check_period_divisor) = match self {
-            IsrCriterion::MaxMessages => {
-                (C::AnyFetch, O::StuckOrSlow, J::AtHighWatermark, H::Isr, 1)
-            }
-            IsrCriterion::Pre4485 => (C::AtLogEnd, O::NotCaughtUp, J::AtHighWatermark, H::Isr, 1),
-            IsrCriterion::Proposed4485 => (C::Proposed4485, O::NotCaughtUp, J::CaughtUp, H::Isr, 2),
-            IsrCriterion::Post4485 => (
+            IsrProfile::MaxMessages => (C::AnyFetch, O::StuckOrSlow, J::AtHighWatermark, H::Isr, 1),
+            IsrProfile::Pre4485 => (C::AtLogEnd, O::NotCaughtUp, J::AtHighWatermark, H::Isr, 1),
+            IsrProfile::Proposed4485 => (C::Proposed4485, O::NotCaughtUp, J::CaughtUp, H::Isr, 2),
+            IsrProfile::Post4485 => (
                 C::AtPreviousLogEnd,
                 O::NotCaughtUp,
                 J::AtHighWatermark,
                 H::IsrAndCaughtUp,
                 2,
             ),
-            IsrCriterion::EpochStart => (
+            IsrProfile::EpochStart => (
                 C::AtPreviousLogEnd,
                 O::NotCaughtUp,
                 J::AtHighWatermarkAndEpochStart,
                 H::IsrAndCaughtUp,
                 2,
             ),
-            IsrCriterion::EqualLeo => (
+            IsrProfile::EqualLeo => (
                 C::AtPreviousLogEnd,
                 O::NotCaughtUpAndBehind,
                 J::AtHighWatermarkAndEpochStart,
@@ -114,17 +112,17 @@ impl IsrCriterion {
         }
     }
 
-    /// Returns the reset rule of the commit that introduced the criterion.
+    /// Returns the reset rule of the commit that introduced the ISR profile.
     ///
     /// For `post-4485` that differs from every release, because KAFKA-4441 changed the rule before
     /// 0.10.2.
     pub const fn original_leader_reset(self) -> NewLeaderReset {
         match self {
-            IsrCriterion::MaxMessages => NewLeaderReset::FetchTimeNow,
-            IsrCriterion::Pre4485 | IsrCriterion::Proposed4485 => NewLeaderReset::KeepTimes,
-            IsrCriterion::Post4485 => NewLeaderReset::ForgetAll,
-            IsrCriterion::EpochStart => NewLeaderReset::IsrNow,
-            IsrCriterion::EqualLeo => NewLeaderReset::IsrNowOthersNever,
+            IsrProfile::MaxMessages => NewLeaderReset::FetchTimeNow,
+            IsrProfile::Pre4485 | IsrProfile::Proposed4485 => NewLeaderReset::KeepTimes,
+            IsrProfile::Post4485 => NewLeaderReset::ForgetAll,
+            IsrProfile::EpochStart => NewLeaderReset::IsrNow,
+            IsrProfile::EqualLeo => NewLeaderReset::IsrNowOthersNever,
         }
     }
 }
@@ -147,10 +145,10 @@ mod tests {
 
     #[test]
     fn names_round_trip() {
-        for criterion in IsrCriterion::ALL {
-            assert_eq!(criterion.name().parse(), Ok(criterion));
+        for isr_profile in IsrProfile::ALL {
+            assert_eq!(isr_profile.name().parse(), Ok(isr_profile));
         }
-        let error = "post".parse::<IsrCriterion>().unwrap_err().to_string();
+        let error = "post".parse::<IsrProfile>().unwrap_err().to_string();
         assert!(
             error.contains("'post'") && error.contains("post-4485"),
             "{error}"
@@ -158,10 +156,10 @@ mod tests {
     }
 
     #[test]
-    fn criteria_name_themselves_and_their_versions() {
-        let actual: Vec<String> = IsrCriterion::ALL
+    fn isr_profiles_name_themselves_and_their_versions() {
+        let actual: Vec<String> = IsrProfile::ALL
             .iter()
-            .map(|criterion| format!("{criterion}: {}", criterion.versions()))
+            .map(|isr_profile| format!("{isr_profile}: {}", isr_profile.versions()))
             .collect();
         assert_eq!(
             actual,
@@ -178,11 +176,11 @@ mod tests {
 
     #[test]
     fn check_periods_follow_the_versions() {
-        let periods: Vec<i64> = IsrCriterion::ALL
+        let periods: Vec<i64> = IsrProfile::ALL
             .iter()
-            .map(|criterion| criterion.rules().check_period(10_001))
+            .map(|isr_profile| isr_profile.rules().check_period(10_001))
             .collect();
         assert_eq!(periods, [10_001, 10_001, 5_000, 5_000, 5_000, 5_000]);
-        assert_eq!(IsrCriterion::Post4485.rules().check_period(1), 1);
+        assert_eq!(IsrProfile::Post4485.rules().check_period(1), 1);
     }
 }

@@ -11,7 +11,7 @@ pub struct JoinView {
     pub high_watermark: Offset,
     /// The leader's log end offset when its epoch began.
     pub epoch_start_offset: Offset,
-    /// Whether this fetch met the criterion's caught-up rule.
+    /// Whether this fetch met the ISR profile's caught-up rule.
     pub caught_up: bool,
 }
 
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn the_proposed_rule_asks_only_its_own_criterion() {
+    fn the_proposed_rule_asks_only_its_own_isr_profile() {
         assert!(!JoinRule::CaughtUp.admits(VIEW));
         assert!(JoinRule::CaughtUp.admits(JoinView {
             offset: 0,

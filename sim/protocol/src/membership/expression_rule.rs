@@ -1,6 +1,6 @@
 //! An ISR rule that consists of expressions, as in a rule file.
 
-use super::{CaughtUp, FollowerView, IsrCriterion, IsrRule};
+use super::{CaughtUp, FollowerView, IsrProfile, IsrRule};
 use crate::expression::{Expression, Quantity, Unit};
 use crate::types::TimeMs;
 
@@ -69,7 +69,7 @@ impl Clause {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ExpressionRule {
     name: String,
-    base: IsrCriterion,
+    base: IsrProfile,
     clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
     fetch_ignores_time: bool,
 }
@@ -78,7 +78,7 @@ impl ExpressionRule {
     /// `base` is the rule below this one if no Kafka version is. `clauses` is in the order of [`Clause::ALL`].
     pub fn new(
         name: String,
-        base: IsrCriterion,
+        base: IsrProfile,
         clauses: [Option<Expression<RuleQuantity>>; Clause::ALL.len()],
     ) -> Self {
         let [now, at_previous_fetch, timer_restarts, ..] = &clauses;
@@ -93,7 +93,7 @@ impl ExpressionRule {
         }
     }
 
-    pub fn base(&self) -> IsrCriterion {
+    pub fn base(&self) -> IsrProfile {
         self.base
     }
 
