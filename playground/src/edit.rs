@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_scenarios::file::Fault;
+use isrlab_scenarios::file::{Fault, FaultKind};
 use isrlab_sim::engine::SimDuration;
 use serde::{Deserialize, Serialize};
 use toml_edit::ser::ValueSerializer;
@@ -89,9 +89,11 @@ impl FaultTiming {
                 .ok()
                 .map(|duration| ms(duration.as_nanos()))
         };
-        let (length_key, default_length) = match text("kind") {
-            "crash" | "shutdown" | "power-loss" | "disk-loss" => ("restart.after", None),
-            "broker-replacement" => ("restart.after", Some(0.0)),
+        let kind = FaultKind::all().iter().find(|it| it.name() == text("kind"));
+        let (length_key, default_length) = match kind {
+            Some(kind) if kind.accepts("restart.after") => {
+                ("restart.after", (!kind.stops_a_node()).then_some(0.0))
+            }
             _ => ("for", Some(0.0)),
         };
         let length = millis(length_key).or(default_length);
@@ -304,6 +306,13 @@ restart.after = "1m"
             outline(TEXT)["settings"]["[settings]"]["min.insync.replicas"],
             "2"
         );
+    }
+
+    #[test]
+    fn the_kind_decides_which_key_has_the_length() {
+        let fault = &outline(&TEXT.replace("\"crash\"", "'mirror-crash'"))["faults"][1];
+        assert_eq!(fault["length_key"], "restart.after");
+        assert_eq!(fault["length"], 60000.0);
     }
 
     #[test]

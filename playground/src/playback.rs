@@ -6,7 +6,7 @@ use isrlab_reports::human::capitalized;
 use isrlab_reports::narrator::{Tone, blocks_only_acks_all, describe_outage, explain};
 use isrlab_reports::run_log::{PartitionHistory, RunDetails};
 use isrlab_runner::Plan;
-use isrlab_sim::cluster::spec::{Device, FaultKind, FaultSpec, LinkEnd, LinkSelector, Node};
+use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
 use isrlab_sim::cluster::{BrokerChangeKind, Change, ClusterSpec, Resource};
 use isrlab_sim::protocol::{Acks, IsrProfile};
 use serde::Serialize;
@@ -26,7 +26,7 @@ pub struct Playback {
     profile: &'static str,
     has_zookeeper: bool,
     session_timeout: f64,
-    /// `replica.lag.time.max.ms`; `None` if the ISR rule counts records.
+    /// `replica.lag.time.max.ms`; `None` if the ISR profile counts records.
     lag_time_max: Option<f64>,
     brokers: Vec<Broker>,
     partitions: Vec<Partition>,
@@ -149,7 +149,7 @@ impl Playback {
             });
         let failovers = faults
             .clone()
-            .filter(|(fault, _)| matches!(fault.kind, FaultKind::ControllerFailover { .. }));
+            .filter(|(fault, _)| matches!(fault.kind, FaultKind::ControllerFailover));
         let saturations = log.series.utilisation().into_iter().filter_map(|series| {
             LinkState::of_resource(spec, &series.resource, windows_ms(&series.full_spans()))
         });
@@ -201,19 +201,9 @@ fn brokers(run: &RunDetails) -> Vec<Broker> {
             continue;
         };
         let fault = &run.spec.faults[*index];
-        let name = match fault.kind {
-            FaultKind::SlowDisk { .. }
-            | FaultKind::Degrade {
-                device: Device::Disk,
-                ..
-            } => "slow disk",
-            FaultKind::Degrade { .. } => "slow network",
-            FaultKind::MetadataDelay { .. } => "late metadata",
-            FaultKind::Hold { .. } => "late message",
-            FaultKind::FetcherStall { .. } => "stalled fetcher",
-            _ => continue,
-        };
-        if let Some(&window) = periods[*index].next() {
+        if let Some(name) = fault.kind.symptom()
+            && let Some(&window) = periods[*index].next()
+        {
             let brokers = broker.iter().chain(&fault.brokers);
             degradations.extend(brokers.map(|&id| (id, window, name)));
         }
@@ -301,14 +291,15 @@ fn brokers_and_clients(spec: &ClusterSpec) -> Vec<DrawnNode> {
 
 impl LinkState {
     fn of_fault(spec: &ClusterSpec, fault: &FaultSpec, windows: Vec<Window>) -> Option<LinkState> {
-        let ends = |link: &LinkSelector| {
-            let clients = match &link.client {
+        let ends = || {
+            let clients = match &fault.client {
                 Some(LinkEnd::Broker(id)) => vec![DrawnNode::Broker(*id)],
                 Some(LinkEnd::Client(name)) => drawn_nodes(spec, &[Node::Client(name.clone())]),
                 None => brokers_and_clients(spec),
             };
             match Vec::from_iter(
-                link.broker
+                fault
+                    .broker_id()
                     .iter()
                     .chain(&fault.brokers)
                     .map(|&id| DrawnNode::Broker(id)),
@@ -317,19 +308,14 @@ impl LinkState {
                 servers => [clients, servers],
             }
         };
-        let ([from, to], both_ways, state) = match &fault.kind {
-            FaultKind::Partition {
-                from,
-                to,
-                both_ways,
-                ..
-            } => {
-                let ends = [from, to].map(|nodes| drawn_nodes(spec, nodes));
-                (ends, *both_ways, "cut")
+        let ([from, to], both_ways, state) = match fault.kind {
+            FaultKind::Partition => {
+                let ends = [&fault.from, &fault.to].map(|nodes| drawn_nodes(spec, nodes));
+                (ends, fault.both_ways, "cut")
             }
-            FaultKind::LinkStall { link, .. } => (ends(link), true, "cut"),
-            FaultKind::LinkDelay { link, .. } => (ends(link), true, "slow"),
-            FaultKind::LinkLoss { link, .. } => (ends(link), true, "lossy"),
+            FaultKind::LinkStall => (ends(), true, "cut"),
+            FaultKind::LinkDelay => (ends(), true, "slow"),
+            FaultKind::LinkLoss => (ends(), true, "lossy"),
             _ => return None,
         };
         Some(LinkState {

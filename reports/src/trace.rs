@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use isrlab_runner::layout::Layout;
 use isrlab_scenarios::printable::one_line;
-use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, Node};
+use isrlab_sim::cluster::spec::{LinkEnd, Node};
 use isrlab_sim::cluster::{
     BrokerChangeKind, Change, ClusterSpec, Event, Interest, IsrAuthor, Observer, RunSummary,
     StepKind,
@@ -230,11 +230,7 @@ impl Observer for Tracer<'_> {
                         Change::FaultStarted { fault, .. } | Change::FaultEnded { fault },
                     ) => {
                         brokers.extend(self.fault_brokers[*fault]);
-                        if let FaultKind::LinkStall { link, .. }
-                        | FaultKind::LinkDelay { link, .. }
-                        | FaultKind::LinkLoss { link, .. } = &self.spec.faults[*fault].kind
-                            && let Some(LinkEnd::Broker(id)) = link.client
-                        {
+                        if let Some(LinkEnd::Broker(id)) = self.spec.faults[*fault].client {
                             brokers.push(id);
                         }
                     }

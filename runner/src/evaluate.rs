@@ -1,7 +1,7 @@
 //! Turns the summary of a run into its checks.
 
 use isrlab_scenarios::ExpectationObserver;
-use isrlab_sim::cluster::spec::{FaultKind, Operation};
+use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::cluster::{ClusterSpec, InvariantResult, LimitKind, Metric, RunSummary};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{RecordCounts, Recovery};
@@ -23,18 +23,7 @@ pub fn checks(cell: &Cell, expectations: &ExpectationObserver, summary: &RunSumm
             .map(|result| invariant(cell, result)),
     );
     for verdict in scenario.evaluate(&cell.spec.profile, expectations, summary) {
-        let (status, evidence) = match (verdict.held, verdict.is_open, verdict.premise_held) {
-            (false, ..) => (
-                Status::Violated,
-                format!("got {}, expected {}", verdict.got, verdict.wanted),
-            ),
-            (_, true, _) => (Status::Undecided, verdict.got),
-            (.., false) => (
-                Status::NotTested,
-                format!("this never happened: {}", verdict.premise),
-            ),
-            _ => (Status::Held, verdict.got),
-        };
+        let (status, evidence) = (verdict.status, verdict.evidence);
         let expectation = &scenario.expectations()[verdict.index];
         if let (Status::Held, Some((property, at))) = (status, expectation.violation_at()) {
             add_expected_violation(&mut checks, property, at);
@@ -155,13 +144,10 @@ fn applies(property: Property, spec: &ClusterSpec) -> bool {
     match property {
         LagNeverUnderstated | LagNeverNegative | LagMonotone => has_mirror || has_group,
         LagReachesZero => has_mirror,
-        ReassignedInSync => spec.faults.iter().any(|it| {
-            matches!(
-                it.kind,
-                FaultKind::Reassignment { .. }
-                    | FaultKind::Operation(Operation::Reassignment { .. })
-            )
-        }),
+        ReassignedInSync => spec
+            .faults
+            .iter()
+            .any(|it| it.kind == FaultKind::Reassignment),
         LagExact | StartOffsetNeverBack | NoRecordSkipped | AcquiredUntilExpiry => has_group,
         CreateTimeWithinLimits | LogAppendTimeMonotonic => {
             spec.topics.iter().any(|it| it.timestamps.is_some())

@@ -86,7 +86,7 @@ impl Clients {
                 .spec
                 .faults
                 .iter()
-                .any(|fault| is_admin_action(&fault.kind))
+                .any(|fault| is_admin_action(fault.kind))
         {
             "OperatorClients"
         } else {

@@ -60,13 +60,13 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
     plan.spec.faults.iter().enumerate().any(|(index, fault)| {
         let is_target = applied.brokers.get(&index) == Some(&broker);
         let start = fault.at.as_millis();
-        let end = start + fault.kind.length().as_millis() + SESSIONS_AFTER_FAULT * session_ms;
-        match &fault.kind {
+        let end = start + fault.active_time().as_millis() + SESSIONS_AFTER_FAULT * session_ms;
+        match fault.kind {
             // A shutdown lasts until the broker reaches the controller.
-            FaultKind::Shutdown { .. } | FaultKind::Operation(_) => is_target && start <= at_ms,
-            FaultKind::ControllerFailover { .. } => (start..end).contains(&at_ms),
-            FaultKind::Partition { from, to, .. } => {
-                let is_member = |node| from.contains(&node) || to.contains(&node);
+            FaultKind::Shutdown | FaultKind::BrokerReplacement => is_target && start <= at_ms,
+            FaultKind::ControllerFailover => (start..end).contains(&at_ms),
+            FaultKind::Partition => {
+                let is_member = |node| fault.from.contains(&node) || fault.to.contains(&node);
                 is_member(Node::Controller)
                     && is_member(Node::Broker(broker))
                     && (start..end).contains(&at_ms)

@@ -7,9 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use isrlab_sim::cluster::spec::{
-    BrokerRef, FaultKind, FaultSpec, ManualElection, MirrorFault, Operation, PartitionRef, Restart,
-};
+use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, FaultSpec, PartitionRef};
 use isrlab_sim::engine::SimTime;
 
 use crate::clients::Clients;
@@ -153,86 +151,80 @@ impl Driver<'_, '_> {
 
     fn apply(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
         let (plan, at) = (self.cluster.plan, fault.at.as_millis());
-        let end = at + fault.kind.length().as_millis();
+        let end = at + fault.active_time().as_millis();
         match fault.kind {
-            _ if is_admin_action(&fault.kind) => self.administer(index, &fault.kind),
-            FaultKind::ControllerFailover { pauses, .. } => {
+            _ if is_admin_action(fault.kind) => self.administer(index, fault),
+            FaultKind::ControllerFailover => {
                 let (id, starts_at) = (plan.controller, end.saturating_sub(CONTROLLER_STARTUP_MS));
                 if self.node(id).phase == Phase::Stopped {
                     self.node(id).starts_at = self.node(id).starts_at.max(Some(starts_at));
                     Ok(())
-                } else if pauses {
+                } else if fault.pauses {
                     self.pause(id, end)
                 } else {
                     self.kill(id, Some(starts_at))
                 }
             }
-            FaultKind::Mirror { fault, .. } => {
+            FaultKind::MirrorRestart | FaultKind::MirrorCrash => {
                 let id = plan.mirror.expect("the scenario has a mirror");
-                match fault {
+                match fault.kind {
                     _ if self.node(id).phase == Phase::Stopped => Ok(()),
-                    MirrorFault::Crash => self.kill(id, Some(end)),
-                    MirrorFault::Restart => {
+                    FaultKind::MirrorCrash => self.kill(id, Some(end)),
+                    _ => {
                         self.node(id).starts_at = Some(end);
                         self.terminate(id, None)
                     }
                 }
             }
-            FaultKind::Pause { broker, .. }
-            | FaultKind::Crash { broker, .. }
-            | FaultKind::DiskLoss { broker, .. }
-            | FaultKind::Shutdown { broker, .. } => self.apply_to_broker(index, fault, broker),
-            FaultKind::Operation(Operation::Restart(restart)) => self.replace(index, at, restart),
+            FaultKind::Pause | FaultKind::Crash | FaultKind::DiskLoss | FaultKind::Shutdown => {
+                self.apply_to_broker(index, fault)
+            }
+            FaultKind::BrokerReplacement => self.replace(index, at, fault),
             // The proxies and the cards apply the others.
             _ => Ok(()),
         }
     }
 
-    fn apply_to_broker(
-        &mut self,
-        index: usize,
-        fault: &FaultSpec,
-        broker: BrokerRef,
-    ) -> Result<()> {
-        let id = match broker {
+    fn apply_to_broker(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
+        let id = match fault.broker.expect("the plan refuses lists of brokers") {
             BrokerRef::Id(id) => id,
             BrokerRef::LeaderOf { topic, partition } => {
                 self.metadata((topic, partition))?.latest_leader().broker
             }
             BrokerRef::Subject => unreachable!("the plan replaces this role"),
-            BrokerRef::Listed => unreachable!("the plan refuses lists of brokers"),
         };
         let phase = self.node(id).phase;
         if phase == Phase::Stopped {
             return Ok(());
         }
         self.applied.brokers.insert(index, id);
-        let end = (fault.at + fault.kind.length()).as_millis();
+        let end = (fault.at + fault.active_time()).as_millis();
         match fault.kind {
-            FaultKind::Pause { .. } => self.pause(id, end),
-            FaultKind::Crash { restart_after, .. } => self.kill(id, restart_after.map(|_| end)),
-            FaultKind::DiskLoss { restart_after, .. } => {
-                self.kill(id, restart_after.map(|_| end))?;
+            FaultKind::Pause => self.pause(id, end),
+            FaultKind::Crash => self.kill(id, fault.restart_after.map(|_| end)),
+            FaultKind::DiskLoss => {
+                self.kill(id, fault.restart_after.map(|_| end))?;
                 self.act(Action::LoseDisk, id)
             }
-            FaultKind::Shutdown { restart_after, .. } if phase == Phase::Running => {
-                self.terminate(id, restart_after.map(|after| after.as_millis()))
+            FaultKind::Shutdown if phase == Phase::Running => {
+                self.terminate(id, fault.restart_after.map(|after| after.as_millis()))
             }
             _ => Ok(()),
         }
     }
 
     /// Stops a broker unless it is down, and starts it with an empty disk. The plan accepts no other restart.
-    fn replace(&mut self, index: usize, at: u64, restart: Restart) -> Result<()> {
-        let BrokerRef::Id(id) = restart.broker else {
-            unreachable!("the plan requires an id");
-        };
+    fn replace(&mut self, index: usize, at: u64, fault: &FaultSpec) -> Result<()> {
+        let id = fault.broker_id().expect("the plan requires an id");
         self.applied.brokers.insert(index, id);
-        let (node, after) = (self.node(id), restart.restart_after.as_millis());
+        let (node, after) = (
+            self.node(id),
+            fault.restart_after.unwrap_or_default().as_millis(),
+        );
         node.is_replaced = true;
         match node.phase {
             Phase::Stopped => node.starts_at = Some(at + after),
-            _ if restart.crashes => self.kill(id, Some(at + after))?,
+            _ if fault.crashes => self.kill(id, Some(at + after))?,
             _ => self.terminate(id, Some(after))?,
         }
         Ok(())
@@ -271,60 +263,45 @@ impl Driver<'_, '_> {
     }
 
     /// Sends the commands of an admin action to `OperatorClients.java`.
-    fn administer(&mut self, index: usize, kind: &FaultKind) -> Result<()> {
+    fn administer(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
         let plan = self.cluster.plan;
         let controller = self.nodes[&plan.controller];
         if controller.phase == Phase::Stopped || controller.paused_until.is_some() {
             return Ok(());
         }
-        let command = |action: &str, topic: usize, partition: usize, numbers: &[i32]| {
+        let command = |action: &str, (topic, partition): PartitionRef, numbers: &[i32]| {
             let numbers = String::from_iter(numbers.iter().map(|number| format!(" {number}")));
             let topic = &plan.spec.topics[topic].name;
             format!("{index} {action} {topic} {partition}{numbers}")
         };
-        let line = match *kind {
-            FaultKind::Reassignment {
-                topic,
-                partition,
-                ref replicas,
-            } => command("reassign", topic, partition, replicas),
-            FaultKind::Operation(Operation::Reassignment { ref targets, .. }) => {
-                return targets
-                    .iter()
-                    .try_for_each(|(&(topic, partition), replicas)| {
-                        let line = command("reassign", topic, partition, replicas);
-                        self.clients.command(&line)
-                    });
+        let partition = fault.partition;
+        let line = match fault.kind {
+            FaultKind::Reassignment => {
+                for (&partition, replicas) in &fault.reassignment.targets {
+                    self.clients
+                        .command(&command("reassign", partition, replicas))?;
+                }
+                return Ok(());
             }
-            FaultKind::CancelReassignment { topic, partition } => {
-                command("cancel", topic, partition, &[])
-            }
-            FaultKind::ElectLeader {
-                topic,
+            FaultKind::CancelReassignment => command("cancel", partition, &[]),
+            FaultKind::PreferredElection => command("elect-preferred", partition, &[]),
+            FaultKind::UncleanElection => command("elect-unclean", partition, &[]),
+            FaultKind::MinIsrChange => command(
+                "set-min-isr",
                 partition,
-                election,
-            } => match election {
-                ManualElection::Preferred => command("elect-preferred", topic, partition, &[]),
-                ManualElection::Unclean => command("elect-unclean", topic, partition, &[]),
-            },
-            FaultKind::MinIsrChange {
-                topic,
-                min_insync_replicas,
-            } => command("set-min-isr", topic, 0, &[min_insync_replicas as i32]),
+                &[fault.min_insync_replicas as i32],
+            ),
             // Kafka elects only the preferred replica, so the operator first changes the order.
-            FaultKind::Election {
-                topic,
-                partition,
-                leader,
-            } => {
-                let mut state = self.metadata((topic, partition))?.state().clone();
+            FaultKind::Election => {
+                let leader = fault.broker_id().expect("an election names a leader");
+                let mut state = self.metadata(partition)?.state().clone();
                 if state.removing.contains(&leader) {
                     return Ok(());
                 }
                 state.replicas.sort_by_key(|replica| *replica != leader);
                 self.clients
-                    .command(&command("reassign", topic, partition, &state.replicas))?;
-                command("elect-preferred", topic, partition, &[])
+                    .command(&command("reassign", partition, &state.replicas))?;
+                command("elect-preferred", partition, &[])
             }
             _ => unreachable!("only admin actions are passed"),
         };

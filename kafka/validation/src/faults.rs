@@ -1,15 +1,14 @@
 //! Queries about the faults of a scenario.
 
-use isrlab_scenarios::file;
-use isrlab_sim::cluster::spec::{BrokerRef, ClusterSpec, FaultKind, FaultSpec, Operation};
+use isrlab_sim::cluster::spec::{BrokerRef, ClusterSpec, FaultKind, FaultSpec};
 use isrlab_sim::engine::{SimDuration, SimTime};
 
 use crate::recording::FaultStart;
 use crate::{Error, Result};
 
 /// The kinds of faults that the harness can apply to a KRaft cluster.
-pub const FAULT_KINDS: &[file::FaultKind] = {
-    use file::FaultKind::*;
+pub const FAULT_KINDS: &[FaultKind] = {
+    use FaultKind::*;
     &[
         Pause,
         Crash,
@@ -33,23 +32,22 @@ pub const FAULT_KINDS: &[file::FaultKind] = {
 };
 
 /// Returns whether the proxies apply this fault.
-pub fn is_network_fault(fault: &FaultKind) -> bool {
-    matches!(
-        fault,
-        FaultKind::LinkDelay { .. } | FaultKind::LinkStall { .. } | FaultKind::Partition { .. }
-    )
+pub fn is_network_fault(kind: FaultKind) -> bool {
+    use FaultKind::*;
+    matches!(kind, LinkDelay | LinkStall | Partition)
 }
 
 /// Returns whether an operator applies this fault, with a request to the controller.
-pub fn is_admin_action(fault: &FaultKind) -> bool {
+pub fn is_admin_action(kind: FaultKind) -> bool {
+    use FaultKind::*;
     matches!(
-        fault,
-        FaultKind::Election { .. }
-            | FaultKind::Reassignment { .. }
-            | FaultKind::Operation(Operation::Reassignment { .. })
-            | FaultKind::CancelReassignment { .. }
-            | FaultKind::ElectLeader { .. }
-            | FaultKind::MinIsrChange { .. }
+        kind,
+        Election
+            | Reassignment
+            | CancelReassignment
+            | PreferredElection
+            | UncleanElection
+            | MinIsrChange
     )
 }
 
@@ -67,24 +65,15 @@ pub fn at_fixed_times(faults: &[FaultSpec], starts: &[FaultStart]) -> Result<Vec
         let fault = fault.ok_or_else(|| Error::UnknownFault {
             name: start.name.clone(),
         })?;
-        let mut kind = fault.kind.clone();
-        if let Some(id) = start.subject
-            && let FaultKind::Pause { broker, .. }
-            | FaultKind::Crash { broker, .. }
-            | FaultKind::DiskLoss { broker, .. }
-            | FaultKind::Shutdown { broker, .. } = &mut kind
-        {
-            *broker = BrokerRef::Id(id);
-        }
         Ok(FaultSpec {
             name: format!("{}-{index}", fault.name),
-            kind,
+            broker: start.subject.map(BrokerRef::Id).or(fault.broker),
             at: SimTime::from_millis(start.at_ms),
             spread: SimDuration::ZERO,
             every: None,
             until: None,
             after: None,
-            brokers: fault.brokers.clone(),
+            ..fault.clone()
         })
     };
     starts.iter().enumerate().map(fix).collect()

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use isrlab_sim::cluster::spec::{
-    BrokerRef, BrokerSpec, ClusterSpec, ConsumerSpec, FaultKind, ThrottleSide,
-};
+use isrlab_sim::cluster::spec::{BrokerSpec, ClusterSpec, ConsumerSpec, ThrottleSide};
 use isrlab_sim::engine::SimTime;
 
 /// Whether throughput decides the result, so that totals are compared in place of single events.
@@ -23,11 +21,10 @@ pub fn has_stored_records(spec: &ClusterSpec) -> bool {
 /// Returns the inbound and the outbound limit of a broker's card at a time. The faults must happen once each.
 pub fn card_limits(spec: &ClusterSpec, broker: &BrokerSpec, now: SimTime) -> [Option<u64>; 2] {
     let slowed = spec.faults.iter().filter_map(|fault| {
-        let FaultKind::Degrade { limit, length, .. } = fault.kind else {
-            return None;
-        };
-        let is_target = fault.kind.broker() == Some(BrokerRef::Id(broker.id));
-        (is_target && (fault.at..fault.at + length).contains(&now)).then_some(limit)
+        let is_active = (fault.at..fault.at + fault.length).contains(&now);
+        fault
+            .limit
+            .filter(|_| is_active && fault.broker_id() == Some(broker.id))
     });
     [broker.machine.inbound, broker.machine.outbound].map(|own| slowed.clone().chain(own).min())
 }
@@ -62,7 +59,7 @@ pub fn throttled_replicas(spec: &ClusterSpec, topic: usize) -> String {
 
 /// Returns the time after which the throttles have forgotten that the stored records were replicated.
 pub fn settling_time(spec: &ClusterSpec) -> Duration {
-    let windows = spec.replication.quota_windows;
+    let windows = spec.replication.quota_windows();
     let seconds = u64::from(windows.count + 1) * u64::from(windows.size_seconds);
     let is_needed = has_throttle(spec) && has_stored_records(spec);
     Duration::from_secs(if is_needed { seconds } else { 0 })

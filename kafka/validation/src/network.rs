@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSelector, LinkSpec, Node};
+use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, Node};
 use isrlab_sim::engine::{SimDuration, SimTime, Stream, Streams};
 
 use crate::faults::{is_network_fault, start_times};
@@ -33,7 +33,7 @@ pub fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
 /// Whether the scenario has latencies or network faults, which only proxies can apply.
 pub fn needs_proxies(spec: &ClusterSpec) -> bool {
     let mut faults = spec.faults.iter();
-    !custom_links(spec).is_empty() || faults.any(|fault| is_network_fault(&fault.kind))
+    !custom_links(spec).is_empty() || faults.any(|fault| is_network_fault(fault.kind))
 }
 
 /// Removes the limit of socket buffers from a simulation whose real run has proxies.
@@ -47,9 +47,11 @@ pub fn hide_socket_buffers(spec: &mut ClusterSpec) {
     settings.socket_send_buffer = largest;
     settings.socket_receive_buffer = largest;
     settings.replica_socket_receive_buffer = largest;
-    let producers = spec.producers.iter_mut().map(|it| &mut it.host);
-    for host in producers.chain(spec.consumers.iter_mut().map(|it| &mut it.host)) {
-        host.socket_buffer = Some(largest);
+    for producer in &mut spec.producers {
+        producer.settings.send_buffer = largest;
+    }
+    for consumer in &mut spec.consumers {
+        consumer.client.consumer.receive_buffer = largest;
     }
 }
 
@@ -105,23 +107,18 @@ fn arrival(
     for fault in &spec.faults {
         let last_start = start_times(fault, spec).take_while(|at| *at <= sent).last();
         let Some(end) = last_start
-            .map(|at| at + fault.kind.length())
+            .map(|at| at + fault.active_time())
             .filter(|end| sent < *end)
         else {
             continue;
         };
-        let selects =
-            |link: &LinkSelector| selector_matches(link.client.as_ref(), link.broker, ends);
+        let is_selected = selector_matches(fault.client.as_ref(), fault.broker_id(), ends);
+        let (from, to) = (&fault.from, &fault.to);
         let crosses = |from: &[Node], to: &[Node]| from.contains(sender) && to.contains(receiver);
-        match &fault.kind {
-            FaultKind::LinkDelay { link, extra, .. } if selects(link) => latency += *extra,
-            FaultKind::LinkStall { link, .. } if selects(link) => held_until = held_until.max(end),
-            FaultKind::Partition {
-                from,
-                to,
-                both_ways,
-                ..
-            } if crosses(from, to) || (*both_ways && crosses(to, from)) => {
+        match fault.kind {
+            FaultKind::LinkDelay if is_selected => latency += fault.extra,
+            FaultKind::LinkStall if is_selected => held_until = held_until.max(end),
+            FaultKind::Partition if crosses(from, to) || (fault.both_ways && crosses(to, from)) => {
                 held_until = held_until.max(end);
             }
             _ => {}

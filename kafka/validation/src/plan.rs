@@ -7,13 +7,13 @@ use isrlab_scenarios::file::{ClientLibrary, Mirror};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
-    BrokerRef, BrokerSpec, ClusterSpec, FaultKind, MachineSpec, Node, Operation, PartitionRef,
-    PartitionStart, TopicSpec,
+    BrokerRef, BrokerSpec, ClusterSpec, FaultKind, MachineSpec, Node, PartitionRef, PartitionStart,
+    TopicSpec,
 };
 use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{CheckerConfig, RecordEvent};
-use isrlab_sim::protocol::profile::OffsetReset;
+use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::protocol::timestamp::Compression;
 
 use crate::faults::{FAULT_KINDS, at_fixed_times, is_admin_action};
@@ -129,7 +129,7 @@ impl Plan {
             FaultStart {
                 name: spec.faults[index].name.clone(),
                 at_ms: at.as_millis(),
-                subject: (spec.faults[index].kind.broker() == Some(BrokerRef::Subject))
+                subject: (spec.faults[index].broker == Some(BrokerRef::Subject))
                     .then(|| schedule.brokers[&index]),
                 effect: String::new(),
             }
@@ -322,7 +322,7 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
         reject(&format!("producer.{}.", table.name), &keys)?;
     }
     for table in &file.topics {
-        let settings = scenario.properties_of("topic", &table.name);
+        let settings = scenario.file().properties_of("topic", &table.name);
         let keys = [("compression.type", settings.contains("compression.type="))];
         reject(&format!("topic.{}.", table.name), &keys)?;
     }
@@ -349,7 +349,7 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
                 ),
                 (
                     "compression.type",
-                    producer.timestamps.compression != Compression::None,
+                    producer.settings.compression != Compression::None,
                 ),
             ],
         )
@@ -367,16 +367,14 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     }
     let has_zookeeper = spec.profile.controller.has_zookeeper();
     spec.faults.iter().try_for_each(|fault| {
-        let affects_controller = match &fault.kind {
-            FaultKind::Partition { from, to, .. } => {
-                from.iter().chain(to).any(|node| *node == Node::Controller)
-            }
-            kind => matches!(kind, FaultKind::ControllerFailover { .. }),
-        };
-        let has_role = matches!(fault.kind.broker(), Some(BrokerRef::LeaderOf { .. }));
-        let has_id = matches!(fault.kind.broker(), Some(BrokerRef::Id(_)));
-        let needs_id = matches!(fault.kind, FaultKind::Degrade { .. } | FaultKind::Operation(Operation::Restart(_)));
-        let is_admin = is_admin_action(&fault.kind);
+        let mut nodes = fault.from.iter().chain(&fault.to);
+        let affects_controller = fault.kind == FaultKind::ControllerFailover
+            || nodes.any(|node| *node == Node::Controller);
+        let has_role = matches!(fault.broker, Some(BrokerRef::LeaderOf { .. }));
+        let has_id = fault.broker_id().is_some();
+        let needs_id = fault.limit.is_some() || fault.kind.restarts_brokers();
+        let moves = &fault.reassignment;
+        let is_admin = is_admin_action(fault.kind);
         reject(
             &format!("fault.{}", fault.name),
             &[
@@ -390,7 +388,9 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
                 ),
                 (
                     ".concurrency",
-                    matches!(&fault.kind, FaultKind::Operation(Operation::Reassignment { targets, concurrency, .. }) if *concurrency < targets.len()),
+                    moves
+                        .concurrency
+                        .is_some_and(|most| most < moves.targets.len()),
                 ),
                 (".broker: a role in place of an id", needs_id && !has_id),
                 (".broker: a role with ZooKeeper", has_role && has_zookeeper),
@@ -409,11 +409,11 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
 
 /// Checks what limits the throughput: cards, racks, socket buffers, throttles and stored records.
 fn check_capacity(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
-    let producers = spec.producers.iter().map(|producer| &producer.host);
-    let mut hosts = producers.chain(spec.consumers.iter().map(|consumer| &consumer.host));
-    let sets_buffer = hosts.any(|host| host.socket_buffer.is_some())
-        || (scenario.server_properties().lines())
-            .any(|line| line.contains("socket.") && line.contains(".buffer.bytes="));
+    let file = scenario.file();
+    let producers = file.producers.iter().map(|it| &it.settings);
+    let clients = producers.chain(file.consumers.iter().map(|it| &it.settings));
+    let mut names = clients.chain(&file.settings).flat_map(|it| it.names());
+    let sets_buffer = names.any(|name| name.ends_with(".buffer.bytes"));
     let stored = spec.topics.iter().map(|topic| topic.storage);
     let records = stored.clone().map(|it| u128::from(it.records));
     let bytes = stored.map(|it| u128::from(it.records) * u128::from(it.record_bytes));
@@ -448,7 +448,9 @@ fn check_capacity(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
 
 /// Returns the settings of a topic as `key=value` lines.
 fn topic_settings(scenario: &Scenario, spec: &ClusterSpec, topic: usize) -> String {
-    let settings = scenario.properties_of("topic", &spec.topics[topic].name);
+    let settings = scenario
+        .file()
+        .properties_of("topic", &spec.topics[topic].name);
     let lines = settings.split_inclusive('\n');
     String::from_iter(lines.filter(|line| !line.contains(".throttled.replicas=")))
         + &throttled_replicas(spec, topic)
@@ -457,11 +459,12 @@ fn topic_settings(scenario: &Scenario, spec: &ClusterSpec, topic: usize) -> Stri
 /// Returns the lines for `server.properties`, and the feature level that the scenario sets.
 fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Option<String>)> {
     let settings = scenario.file().settings.as_ref();
-    let level = settings.and_then(|settings| settings.eligible_leader_replicas_version);
+    let level =
+        settings.and_then(|settings| settings.get::<u32>("eligible.leader.replicas.version"));
     let feature = level
         .filter(|_| version.is_at_least(4, 0))
         .map(|level| format!("{ELR_FEATURE}={level}"));
-    let properties = scenario.server_properties();
+    let properties = scenario.file().server_properties();
     let mut others = properties
         .lines()
         .filter_map(|line| line.strip_prefix("# "));
@@ -498,8 +501,8 @@ fn share_group(
         return Ok(Default::default());
     };
     let table = &scenario.file().share_groups[0];
-    let settings =
-        scenario.server_properties() + &scenario.properties_of("share-group", &group.name);
+    let settings = scenario.file().server_properties()
+        + &scenario.file().properties_of("share-group", &group.name);
     // The harness does not change the configuration of a group.
     let is_group_setting =
         |line: &&str| line.starts_with("share.") && !line.starts_with("share.acquire.mode=");

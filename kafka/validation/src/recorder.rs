@@ -184,7 +184,7 @@ impl<'a> Recorder<'a> {
             .spec
             .faults
             .iter()
-            .filter(|fault| is_network_fault(&fault.kind));
+            .filter(|fault| is_network_fault(fault.kind));
         let fault_times = actions
             .map(|action| action.at_ms)
             .chain(network_faults.map(|fault| fault.at.as_millis() as i64));

@@ -7,7 +7,7 @@ use isrlab_models::isr::{
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::{
     Arrivals, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, LagSpec, LinkSpec, LinksSpec,
-    PartitionSpec, PartitionStart, ProducerSpec, ReplicationSettings, TopicSpec,
+    PartitionSpec, PartitionStart, ProducerSpec, TopicSpec,
 };
 use isrlab_sim::cluster::{Event, Interest, Observer, RunOptions, Step, StepKind};
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
@@ -40,11 +40,11 @@ impl Shape {
         let setting = &self.setting;
         let profile = profile_of(setting).expect("a bare isr_profile");
         let ms = |value: u64| SimDuration::from_millis(value);
-        let mut replication = ReplicationSettings::of_profile(&profile);
+        let mut replication = profile.defaults;
         replication.replica_lag_time_max = ms(setting.lag.into());
         replication.replica_lag_max_messages = setting.messages_max.into();
         replication.replica_fetch_min_bytes = 0;
-        replication.isr_check_period = Some(ms(setting.period.into()));
+        replication.isr_check_period = Some(ms(setting.period.into()).into());
         let followers = usize::from(setting.followers);
         let mut brokers: Vec<BrokerSpec> =
             (1..=followers as i32 + 1).map(BrokerSpec::new).collect();
@@ -86,16 +86,11 @@ impl Shape {
         }
         let pause = |(index, (at, length)): (usize, (u64, u64))| FaultSpec {
             name: format!("pause-{index}"),
-            kind: FaultKind::Pause {
-                broker: (index as i32 + 2).into(),
-                length: ms(length),
-            },
+            kind: FaultKind::Pause,
+            broker: Some((index as i32 + 2).into()),
+            length: ms(length),
             at: SimTime::from_millis(at),
-            spread: Default::default(),
-            every: None,
-            after: None,
-            brokers: Vec::new(),
-            until: None,
+            ..FaultSpec::default()
         };
         let start = match setting.start {
             Start::Established => PartitionStart::Established,

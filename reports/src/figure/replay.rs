@@ -1,7 +1,6 @@
 //! Rows over virtual time: the form that all figures of a replay have.
 
 use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::engine::SimTime;
 use itertools::Itertools;
 
@@ -20,11 +19,10 @@ pub fn panel(run: &RunDetails, actor: Option<&str>, summary: String, rows: Vec<R
         .faults
         .iter()
         .zip(&run.faults)
-        .filter(|(fault, _)| match fault.kind {
-            FaultKind::ShareWrites { group, .. } => {
-                actor == Some(&run.spec.lag.share_groups[group].name)
-            }
-            _ => true,
+        .filter(|(fault, _)| {
+            fault
+                .share_group
+                .is_none_or(|group| actor == Some(&run.spec.lag.share_groups[group].name))
         });
     let periods = periods.map(|(fault, periods)| (fault.name.as_str(), periods.clone()));
     let moments = scripted(&run.spec, actor).into_iter().map(|(name, times)| {
@@ -60,10 +58,7 @@ pub fn panel(run: &RunDetails, actor: Option<&str>, summary: String, rows: Vec<R
 fn scripted(spec: &ClusterSpec, actor: Option<&str>) -> Vec<(&'static str, Vec<SimTime>)> {
     let times = |list: &[(SimTime, i64)]| list.iter().map(|it| it.0).collect();
     if let Some(mirror) = spec.lag.mirrors.iter().find(|it| actor == Some(&it.name)) {
-        vec![
-            ("task restarts", mirror.restarts.clone()),
-            ("source recreated", Vec::from_iter(mirror.source_recreated)),
-        ]
+        vec![("source recreated", Vec::from_iter(mirror.source_recreated))]
     } else if let Some(group) = spec
         .lag
         .share_groups

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use isrlab_scenarios::file::Fault;
 use isrlab_sim::cluster::BrokerChangeKind::{self, *};
-use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, Node, Operation};
+use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, LinkEnd, Node};
 use isrlab_sim::cluster::{
     Change, ClusterSpec, IsrAuthor, IsrCause, IsrChange, IsrChangeReplica, LeaderChange,
     RunSummary, Unavailability,
@@ -121,8 +121,8 @@ impl<'a> Causes<'a> {
         changes.iter().copied().rfind(|it| kinds.contains(&it.1))
     }
 
-    /// Names the faults that affect a broker, if `selects` accepts their kind, start and end.
-    fn faults(&self, broker: i32, selects: impl Fn(&FaultKind, u64, u64) -> bool) -> Vec<String> {
+    /// Names the faults that affect a broker, if `selects` accepts them with a start and an end.
+    fn faults(&self, broker: i32, selects: impl Fn(&FaultSpec, u64, u64) -> bool) -> Vec<String> {
         let faults =
             self.run
                 .spec
@@ -130,22 +130,21 @@ impl<'a> Causes<'a> {
                 .iter()
                 .zip(&self.occurrences)
                 .filter(|(fault, occurrences)| {
-                    let affects = |named: Option<i32>| match &fault.kind {
+                    let affects = |named: Option<i32>| match fault.kind {
                         _ if named == Some(broker) || fault.brokers.contains(&broker) => true,
-                        FaultKind::LinkStall { link, .. }
-                        | FaultKind::LinkDelay { link, .. }
-                        | FaultKind::LinkLoss { link, .. } => link
+                        kind if kind.affects_links() => fault
                             .client
                             .as_ref()
                             .is_none_or(|client| *client == LinkEnd::Broker(broker)),
-                        FaultKind::Partition { from, to, .. } => {
+                        FaultKind::Partition => {
+                            let FaultSpec { from, to, .. } = fault;
                             cuts_off(broker, from, to) || cuts_off(broker, to, from)
                         }
                         _ => named.is_none() && fault.brokers.is_empty(),
                     };
-                    occurrences.iter().any(|&(from, until, named)| {
-                        selects(&fault.kind, from, until) && affects(named)
-                    })
+                    occurrences
+                        .iter()
+                        .any(|&(from, until, named)| selects(fault, from, until) && affects(named))
                 });
         faults
             .map(|(fault, _)| format!("The scenario has a fault at this time: \"{}\".", fault.name))
@@ -155,16 +154,16 @@ impl<'a> Causes<'a> {
     /// Names the faults that have asked the broker's current process to shut down.
     fn shutdowns(&self, at: u64, broker: i32) -> Vec<String> {
         let started = self.latest(at, broker, &[Started]).map_or(0, |it| it.0);
-        self.faults(broker, |kind, from, _| {
-            matches!(kind, FaultKind::Shutdown { .. }) && (started..=at).contains(&from)
+        self.faults(broker, |fault, from, _| {
+            fault.kind == FaultKind::Shutdown && (started..=at).contains(&from)
         })
     }
 
     /// Names the faults that stop or pause a broker at this time.
     fn of_failure(&self, at: u64, broker: i32) -> Vec<String> {
-        let direct = self.faults(broker, |kind, from, until| match kind {
-            FaultKind::Operation(Operation::Restart(_)) => (from..=until).contains(&at),
-            _ => from == at && kind.broker().is_some(),
+        let direct = self.faults(broker, |fault, from, until| match fault.kind {
+            kind if kind.restarts_brokers() => (from..=until).contains(&at),
+            kind => from == at && fault.names_a_broker() && !kind.affects_links(),
         });
         [direct, self.shutdowns(at, broker)].concat()
     }
@@ -433,7 +432,7 @@ impl<'a> Causes<'a> {
         let period = duration(
             replication
                 .isr_check_period
-                .map_or(default_ms, |it| ms(it.as_nanos())),
+                .map_or(default_ms, |it| ms(it.0.as_nanos())),
         );
         let mut sentence = match replica.cause {
             IsrCause::Controller if change.new_isr.contains(&replica.broker) => {

@@ -26,22 +26,11 @@ pub fn describe_fault(fault: &Fault, broker: Option<i32>, followed: &PartitionNa
     };
     let topic = fault.topic.as_ref().unwrap_or(&followed.topic);
     let partition = format!("{topic}-{}", fault.partition.unwrap_or(0));
+    // Only the clauses that depend on other keys are here.
     let action = match fault.kind {
-        Pause => format!("{subject} pauses"),
-        Crash => format!("{subject} crashes"),
-        PowerLoss => format!("{subject} loses power"),
-        DiskLoss => format!("{subject} loses its disk"),
-        Shutdown => format!("{subject} shuts down"),
-        Election => format!("the scenario asks for {subject} as the leader"),
-        OffloadRecords => format!("records of {partition} move to tiered storage"),
-        DeleteCheckpoints => format!("{subject} loses its high watermark checkpoints"),
-        SlowNetwork => format!("the network card of {subject} is slow"),
-        SlowDisk => format!("the disk of {subject} is slow"),
-        MetadataDelay => format!("{subject} gets no metadata"),
         ControllerFailover if fault.how == Some(FailoverCause::Pause) => {
             "the controller pauses".to_owned()
         }
-        ControllerFailover => "the controller is down".to_owned(),
         Partition => {
             let (from, to) = (nodes(&fault.from), nodes(&fault.to));
             match fault.both_ways {
@@ -63,21 +52,16 @@ pub fn describe_fault(fault: &Fault, broker: Option<i32>, followed: &PartitionNa
             let ids = fault.replicas.iter().flatten().join(",");
             format!("an operator reassigns {partition} to [{ids}]")
         }
-        CancelReassignment => format!("an operator cancels the reassignment of {partition}"),
-        PreferredElection => format!("an operator asks for the preferred leader of {partition}"),
-        UncleanElection => format!("an operator asks for an unclean election in {partition}"),
-        DeleteRecords => format!("an operator deletes the records of {partition}"),
-        FetcherStall => format!("{subject} stops fetching {partition}"),
-        SessionExpiry => format!("the session of {subject} expires"),
-        Heartbeat => format!("{subject} sends a heartbeat"),
-        ThrottleChange => "an operator changes the replication throttle".to_owned(),
         MinIsrChange => {
             let value = fault.min_insync_replicas.unwrap_or_default();
             format!("an operator sets min.insync.replicas of {topic} to {value}")
         }
-        _ => match broker.or(fault.client_broker) {
-            Some(id) => format!("the fault {} affects broker {id}", fault.name),
-            None => format!("the fault {} happens", fault.name),
+        kind => match (kind.clause(), broker.or(fault.client_broker)) {
+            (Some(clause), _) => clause
+                .replace("{partition}", &partition)
+                .replace("{broker}", &subject),
+            (None, Some(id)) => format!("the fault {} affects broker {id}", fault.name),
+            (None, None) => format!("the fault {} happens", fault.name),
         },
     };
     let length = |length: NonZeroDuration| human::duration(human::ms(length.0.as_nanos()));

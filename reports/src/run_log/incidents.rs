@@ -223,7 +223,7 @@ impl RunLog {
                         (
                             fault,
                             &periods[..],
-                            can_affect(&fault.kind, targets, &name.brokers),
+                            can_affect(fault, targets, &name.brokers),
                         )
                     });
                 let blocked = blocked.get(&(&name.topic, episode.leaders[0]));
@@ -297,19 +297,13 @@ fn add_recoveries(incidents: &mut [Incident], all: &[BrokerEvent]) {
 }
 
 /// Returns whether a fault that named the brokers `targets` can directly affect a partition with these replicas.
-fn can_affect(kind: &FaultKind, targets: &BTreeSet<i32>, replicas: &[i32]) -> bool {
+fn can_affect(fault: &FaultSpec, targets: &BTreeSet<i32>, replicas: &[i32]) -> bool {
     let is_other = |node: &Node| matches!(node, Node::Broker(id) if !replicas.contains(id));
-    match kind {
-        FaultKind::Partition { from, to, .. } => [from, to]
+    match (fault.kind, &fault.client) {
+        (FaultKind::Partition, _) => [&fault.from, &fault.to]
             .iter()
             .all(|side| side.is_empty() || !side.iter().all(is_other)),
-        FaultKind::LinkStall { link, .. }
-        | FaultKind::LinkDelay { link, .. }
-        | FaultKind::LinkLoss { link, .. }
-            if matches!(link.client, Some(LinkEnd::Broker(id)) if !replicas.contains(&id)) =>
-        {
-            false
-        }
+        (_, Some(LinkEnd::Broker(id))) if !replicas.contains(id) => false,
         _ => targets.is_empty() || replicas.iter().any(|id| targets.contains(id)),
     }
 }

@@ -2,10 +2,7 @@
 
 use std::collections::HashSet;
 
-use isrlab_sim::cluster::spec::{
-    self, Device, FaultKind as Kind, FaultSpec, LinkEnd, LinkSelector, ManualElection, MirrorFault,
-    Operation, Restart, ScriptedStep, ThrottleSide, Trigger, WriteFault,
-};
+use isrlab_sim::cluster::spec::{self, FaultSpec, LinkEnd, ThrottleSide, Trigger};
 
 use super::mirror::client_names;
 use super::{
@@ -13,9 +10,7 @@ use super::{
 };
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{
-    Bandwidth, BrokerRef, Duration, FailoverCause, Fault, FaultKind, ListedBroker, Node,
-};
+use crate::file::{BrokerRef, Duration, FailoverCause, Fault, FaultKind, ListedBroker, Node};
 
 pub(super) fn build(
     blueprint: &Blueprint,
@@ -29,53 +24,23 @@ pub(super) fn build(
             table,
             at,
         };
-        let fault = FaultSpec {
-            name: table.name.clone(),
-            brokers: builder.listed_brokers()?,
-            kind: builder.kind(&faults, recordings)?,
-            at: table.at.time(),
-            spread: or_millis(table.spread, 0),
-            every: table.every.map(Into::into),
-            until: table.until.map(Duration::time),
-            after: builder.trigger()?,
-        };
+        let mut fault = builder.resolve()?;
+        if table.kind == FaultKind::Reassignment {
+            fault.reassignment = reassignment::build(blueprint, table, at, &faults, recordings)?;
+        }
         builder.check_times(&fault)?;
         faults.push(fault);
     }
     // A reassignment anywhere in the file can give the named broker its replica.
     for (fault, at) in blueprint.root.zip("fault", &faults) {
-        let (id, partition, key) = match fault.kind {
-            Kind::Election {
-                topic,
-                partition,
-                leader,
-            } => (leader, (topic, partition), "leader"),
-            Kind::FetcherStall {
-                broker: spec::BrokerRef::Id(id),
-                topic,
-                partition,
-                ..
-            } => (id, (topic, partition), "broker"),
+        let (id, key) = match (fault.kind, fault.broker_id()) {
+            (FaultKind::Election, Some(id)) => (id, "leader"),
+            (FaultKind::FetcherStall, Some(id)) => (id, "broker"),
             _ => continue,
         };
-        check_replica(id, &blueprint.replicas(partition, &faults), at, key)?;
+        check_replica(id, &blueprint.replicas(fault.partition, &faults), at, key)?;
     }
     Ok(faults)
-}
-
-/// Whether a fault needs the rules of a Kafka version. An ISR profile alone does not define them.
-pub(super) fn needs_a_version(fault: &FaultSpec) -> bool {
-    fault.kind.stops_a_node()
-        || fault.after.is_some()
-        || matches!(
-            fault.kind,
-            Kind::CancelReassignment { .. }
-                | Kind::ElectLeader { .. }
-                | Kind::MinIsrChange { .. }
-                | Kind::ThrottleChange { .. }
-                | Kind::Hold { .. }
-                | Kind::Operation(Operation::Restart(_))
-        )
 }
 
 struct FaultBuilder<'a> {
@@ -85,11 +50,9 @@ struct FaultBuilder<'a> {
 }
 
 impl FaultBuilder<'_> {
-    /// Converts the table to the simulator's kind of fault.
-    ///
-    /// The schema has checked that the table has the keys that its kind requires. The zeros that
-    /// stand in for absent keys here are therefore never used.
-    fn kind(&self, earlier: &[FaultSpec], recordings: &mut Recordings) -> Result<Kind, Problem> {
+    /// Resolves names and fills in defaults, key by key. The schema has checked that the table has
+    /// the keys that its kind requires, and none of another kind.
+    fn resolve(&self) -> Result<FaultSpec, Problem> {
         let FaultBuilder {
             blueprint,
             table,
@@ -102,196 +65,67 @@ impl FaultBuilder<'_> {
         ] {
             blueprint.check_brokers(id.as_slice(), at.entry(key))?;
         }
-        let broker = self.broker()?.unwrap_or(spec::BrokerRef::Id(0));
-        let (length, extra) = (or_millis(table.length, 0), or_millis(table.extra, 0));
-        let restart_after = table.restart_after.map(Into::into);
-        let follower = table.follower.unwrap_or(0);
-        let partition = || blueprint.topic_partition(table.topic.as_deref(), table.partition, at);
-        let step = |step| Kind::Step { broker, step };
-        let share_writes = |fault| {
-            let names: Vec<&str> = blueprint
-                .file
-                .share_groups
-                .iter()
-                .map(|group| group.name.as_str())
-                .collect();
-            let group = find_or_only(
-                "share-group",
-                table.share_group.as_deref(),
-                &names,
-                at,
-                "share-group",
-            );
-            group.map(|group| Kind::ShareWrites {
-                group,
-                fault,
-                length,
-            })
-        };
-        let stop_mirror = |fault| {
-            let names: Vec<&str> = blueprint
-                .file
-                .mirrors
-                .iter()
-                .map(|mirror| mirror.name.as_str())
-                .collect();
-            let length = or_millis(table.restart_after, 0);
-            find_or_only("mirror", table.mirror.as_deref(), &names, at, "mirror").map(|mirror| {
-                Kind::Mirror {
-                    mirror,
-                    fault,
-                    length,
-                }
-            })
-        };
-        let elect = |election| {
-            partition().map(|(topic, partition)| Kind::ElectLeader {
-                topic,
-                partition,
-                election,
-            })
-        };
-        let degrade = |device, limit: Bandwidth| Kind::Degrade {
-            broker,
-            device,
-            limit: limit.0,
-            length,
-        };
-        Ok(match table.kind {
-            FaultKind::Pause => Kind::Pause { broker, length },
-            FaultKind::Crash => Kind::Crash {
-                broker,
-                restart_after,
+        if table.kind == FaultKind::SlowDisk {
+            let accepted = "`extra` time for each request, or a `disk.throughput`";
+            at.require_one_of(["extra", "disk.throughput"], accepted)?;
+        }
+        let mirrors = blueprint.file.mirrors.iter().map(|it| &it.name);
+        let groups = blueprint.file.share_groups.iter().map(|it| &it.name);
+        let from = self.nodes("from", &table.from)?;
+        Ok(FaultSpec {
+            name: table.name.clone(),
+            kind: table.kind,
+            at: table.at.time(),
+            spread: or_millis(table.spread, 0),
+            every: table.every.map(Into::into),
+            until: table.until.map(Duration::time),
+            after: self.trigger()?,
+            brokers: self.listed_brokers()?,
+            broker: self.broker()?,
+            client: self.client()?,
+            to: match table.to.is_empty() && !from.is_empty() {
+                true => self.other_nodes(&from),
+                false => self.nodes("to", &table.to)?,
             },
-            FaultKind::PowerLoss => Kind::PowerLoss {
-                broker,
-                restart_after,
-                unflushed: or_millis(table.unflushed, 30_000),
+            from,
+            both_ways: table.both_ways.unwrap_or(true),
+            // A reassignment can move the partitions of all topics.
+            partition: match table.kind.accepts("topic") && table.kind != FaultKind::Reassignment {
+                true => blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?,
+                false => (0, 0),
             },
-            FaultKind::DiskLoss => Kind::DiskLoss {
-                broker,
-                restart_after,
-            },
-            FaultKind::Shutdown => Kind::Shutdown {
-                broker,
-                restart_after,
-            },
-            FaultKind::SlowDisk => {
-                let accepted = "`extra` time for each request, or a `disk.throughput`";
-                at.require_one_of(["extra", "disk.throughput"], accepted)?;
-                match table.disk_throughput {
-                    Some(limit) => degrade(Device::Disk, limit),
-                    None => Kind::SlowDisk {
-                        broker,
-                        extra,
-                        length,
-                    },
-                }
-            }
-            FaultKind::SlowNetwork => degrade(
-                Device::Network,
-                table.network_bandwidth.unwrap_or(Bandwidth(1)),
-            ),
-            FaultKind::ControllerFailover => Kind::ControllerFailover {
-                pauses: table.how == Some(FailoverCause::Pause),
-                length,
-            },
-            FaultKind::Partition => {
-                let from = self.nodes("from", &table.from)?;
-                let to = if table.to.is_empty() {
-                    self.other_nodes(&from)
-                } else {
-                    self.nodes("to", &table.to)?
-                };
-                Kind::Partition {
-                    from,
-                    to,
-                    both_ways: table.both_ways.unwrap_or(true),
-                    length,
-                }
-            }
-            FaultKind::LinkStall => Kind::LinkStall {
-                link: self.link()?,
-                length,
-            },
-            FaultKind::LinkDelay => Kind::LinkDelay {
-                link: self.link()?,
-                length,
-                extra,
-            },
-            FaultKind::LinkLoss => Kind::LinkLoss {
-                link: self.link()?,
-                length,
-                one_in: table.one_in.unwrap_or(100),
-            },
-            FaultKind::MirrorRestart => stop_mirror(MirrorFault::Restart)?,
-            FaultKind::MirrorCrash => stop_mirror(MirrorFault::Crash)?,
-            FaultKind::ShareWriteFails => share_writes(WriteFault::Fails)?,
-            FaultKind::ShareWriteResponseLost => share_writes(WriteFault::ResponseLost)?,
-            FaultKind::ShareWriteLate => share_writes(WriteFault::Late(extra))?,
-            FaultKind::Election => {
-                let (topic, partition) = partition()?;
-                Kind::Election {
-                    topic,
-                    partition,
-                    leader: table.leader.unwrap_or(0),
-                }
-            }
-            FaultKind::DeleteRecords => {
-                partition().map(|(topic, partition)| Kind::DeleteRecords { topic, partition })?
-            }
-            FaultKind::OffloadRecords => {
-                partition().map(|(topic, partition)| Kind::OffloadRecords { topic, partition })?
-            }
-            FaultKind::EmptyIsrChange => {
-                partition().map(|(topic, partition)| Kind::EmptyIsrChange { topic, partition })?
-            }
-            FaultKind::DeleteCheckpoints => Kind::DeleteCheckpoints { broker },
-            FaultKind::MetadataDelay => Kind::MetadataDelay { broker, length },
-            FaultKind::MetadataRefresh => step(ScriptedStep::MetadataRefresh),
-            FaultKind::SessionExpiry => step(ScriptedStep::SessionExpiry),
-            FaultKind::Heartbeat => step(ScriptedStep::Heartbeat),
-            FaultKind::LagTimeout => step(ScriptedStep::LagTimeout { follower }),
-            FaultKind::Reassignment => {
-                reassignment::build(blueprint, table, at, earlier, recordings)?
-            }
-            FaultKind::RollingRestart | FaultKind::BrokerReplacement => {
-                Kind::Operation(Operation::Restart(Restart {
-                    broker,
-                    crashes: table.crash.unwrap_or(false),
-                    replaces_disk: table.kind == FaultKind::BrokerReplacement,
-                    restart_after: or_millis(table.restart_after, 0),
-                    wait: table.wait.map_or(spec::Wait::FullIsr, |wait| wait.0),
-                }))
-            }
-            FaultKind::CancelReassignment => partition()
-                .map(|(topic, partition)| Kind::CancelReassignment { topic, partition })?,
-            FaultKind::PreferredElection => elect(ManualElection::Preferred)?,
-            FaultKind::UncleanElection => elect(ManualElection::Unclean)?,
-            FaultKind::MinIsrChange => Kind::MinIsrChange {
-                topic: partition()?.0,
-                min_insync_replicas: table.min_insync_replicas.unwrap_or(0),
-            },
-            FaultKind::ThrottleChange => Kind::ThrottleChange {
-                broker: self.broker()?,
-                rates: self.throttle_rates()?,
-            },
-            FaultKind::FetcherStall => {
-                partition().map(|(topic, partition)| Kind::FetcherStall {
-                    broker,
-                    topic,
-                    partition,
-                    length: table.length.map(Into::into),
-                })?
-            }
-            FaultKind::Hold => Kind::Hold {
-                message: table
-                    .message
-                    .map_or(spec::MessageKind::Fetch, |named| named.0),
-                broker: self.broker()?,
-                length,
-            },
+            mirror: self.index("mirror", table.mirror.as_deref(), mirrors)?,
+            share_group: self.index("share-group", table.share_group.as_deref(), groups)?,
+            length: or_millis(table.length, 0),
+            restart_after: table.restart_after.map(Into::into),
+            unflushed: or_millis(table.unflushed, 30_000),
+            extra: or_millis(table.extra, 0),
+            limit: table
+                .disk_throughput
+                .or(table.network_bandwidth)
+                .map(Into::into),
+            one_in: table.one_in.unwrap_or(100),
+            pauses: table.how == Some(FailoverCause::Pause),
+            crashes: table.crash.unwrap_or(false),
+            wait: table.wait.map_or(spec::Wait::FullIsr, |wait| wait.0),
+            follower: table.follower.unwrap_or(0),
+            min_insync_replicas: table.min_insync_replicas.unwrap_or(1),
+            rates: self.throttle_rates()?,
+            message: table.message,
+            reassignment: Default::default(),
         })
+    }
+
+    /// Returns the index of the table that `key` names, or of the only one. `None` if the kind has no such key.
+    fn index<'a>(
+        &self,
+        key: &str,
+        name: Option<&str>,
+        names: impl Iterator<Item = &'a String>,
+    ) -> Result<Option<usize>, Problem> {
+        let names = Vec::from_iter(names.map(String::as_str));
+        let find = || find_or_only(key, name, &names, self.at, key);
+        self.table.kind.accepts(key).then(find).transpose()
     }
 
     fn throttle_rates(&self) -> Result<Vec<(ThrottleSide, Option<u64>)>, Problem> {
@@ -299,7 +133,7 @@ impl FaultBuilder<'_> {
             self.table.leader_throttled_rate,
             self.table.follower_throttled_rate,
         ];
-        if given == [None, None] {
+        if self.table.kind == FaultKind::ThrottleChange && given == [None, None] {
             let accepted = "this key, `leader.replication.throttled.rate`, or both";
             return self.at.refuse(
                 "follower.replication.throttled.rate",
@@ -323,7 +157,7 @@ impl FaultBuilder<'_> {
             );
         }
         Ok(after.map(|event| Trigger {
-            event: event.0,
+            event,
             delay: or_millis(delay, 0),
         }))
     }
@@ -367,7 +201,15 @@ impl FaultBuilder<'_> {
     fn broker(&self) -> Result<Option<spec::BrokerRef>, Problem> {
         let at = self.at.entry("broker");
         match self.table.broker {
-            None => Ok((!self.listed_brokers()?.is_empty()).then_some(spec::BrokerRef::Listed)),
+            None => Ok(self.table.leader.map(Into::into)),
+            Some(BrokerRef::LeaderOf { .. }) if self.table.kind.affects_links() => {
+                self.at
+                    .refuse("broker", "names a leader", "the id of a broker")
+            }
+            Some(BrokerRef::Subject) if self.table.kind.affects_links() => {
+                self.at
+                    .refuse("broker", "is \"subject\"", "the id of a broker")
+            }
             Some(BrokerRef::Subject) if self.table.after.is_none() => self.at.refuse(
                 "broker",
                 "is \"subject\", but the fault follows no event",
@@ -392,7 +234,7 @@ impl FaultBuilder<'_> {
         }
     }
 
-    fn link(&self) -> Result<LinkSelector, Problem> {
+    fn client(&self) -> Result<Option<LinkEnd>, Problem> {
         let FaultBuilder {
             blueprint,
             table,
@@ -410,24 +252,8 @@ impl FaultBuilder<'_> {
                 format!("one clone, such as \"{first}\""),
             );
         }
-        let client = table
-            .client_broker
-            .map(LinkEnd::Broker)
-            .or(table.client_producer.clone().map(LinkEnd::Client));
-        match table.broker {
-            None => Ok(LinkSelector {
-                client,
-                broker: None,
-            }),
-            Some(BrokerRef::Id(id)) => Ok(LinkSelector {
-                client,
-                broker: Some(id),
-            }),
-            Some(BrokerRef::LeaderOf { .. }) => {
-                at.refuse("broker", "names a leader", "the id of a broker")
-            }
-            Some(BrokerRef::Subject) => at.refuse("broker", "is \"subject\"", "the id of a broker"),
-        }
+        let producer = table.client_producer.clone().map(LinkEnd::Client);
+        Ok(table.client_broker.map(LinkEnd::Broker).or(producer))
     }
 
     /// Resolves one side of a network partition. The name of a producer with `count` stands for
@@ -521,14 +347,14 @@ impl FaultBuilder<'_> {
         if fault.every.is_some() && !fault.can_repeat() {
             return self.at.refuse(
                 "every",
-                match fault.kind {
-                    Kind::Operation(_) => "is given for an operation",
-                    _ => "is given for a fault that waits for an event or a message",
+                match fault.is_operation() {
+                    true => "is given for an operation",
+                    false => "is given for a fault that waits for an event or a message",
                 },
                 "one [[fault]] for each occurrence",
             );
         }
-        let (length, spread) = (fault.kind.length(), fault.spread);
+        let (length, spread) = (fault.active_time(), fault.spread);
         if let Some(every) = fault.every.filter(|every| *every <= length + spread) {
             let later = if spread.is_zero() {
                 String::new()

@@ -16,7 +16,7 @@ mod reassignment;
 mod recorded;
 pub(crate) mod rules;
 mod scale;
-mod settings;
+pub(crate) mod settings;
 mod share;
 mod storage;
 mod sweep;
@@ -46,7 +46,7 @@ pub(crate) use share::range_notes;
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::expect::{Check, Expectation};
-use crate::file::{Duration, Named, NonZeroDuration, ScenarioFile, SignedDuration};
+use crate::file::{Duration, NonZeroDuration, ScenarioFile, SignedDuration};
 use crate::suggest::{did_you_mean, excerpt};
 use crate::sweep::SweepSpec;
 
@@ -65,7 +65,7 @@ pub(crate) struct Blueprint {
     pub root: Location,
     /// The keys of `[settings]` whose values come from `server.properties` files.
     pub properties: Vec<String>,
-    /// The profiles in `compare`, or the defaults if it is absent.
+    /// The profiles in `compare`, or the latest version if it is absent.
     pub listed: Vec<Profile>,
     /// The profiles to run: those `listed`, and the rules that are not.
     pub compare: Vec<Profile>,
@@ -147,9 +147,7 @@ impl Blueprint {
     /// # Errors
     /// If the file's settings contradict the defaults of the profile.
     pub fn cluster(&self, profile: &Profile) -> Result<ClusterSpec, Problem> {
-        let to_defects =
-            |defects: &[Named<Defect>]| defects.iter().map(|defect| defect.0).collect::<Vec<_>>();
-        let defects = to_defects(&self.file.defects);
+        let defects = &self.file.defects;
         if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
             let accepted = if *defect == Defect::Kip320FirstTry {
                 "a version up to 2.6"
@@ -162,18 +160,20 @@ impl Blueprint {
                 accepted,
             );
         }
-        let mut profile = profile.with_defects(&defects, &to_defects(&self.file.fixed));
+        let mut profile = profile.with_defects(defects, &self.file.fixed);
         // The profile may come from this scenario with other values of the rule's parameters.
         if let Some(own) = self.rules.iter().find(|own| own.is_in(&profile)) {
             profile = profile.with_rule(profile.name, own.rule);
         }
         let settings = settings::under(self, &profile);
+        let (replication, cluster) =
+            settings::build(&settings, self.root.entry("settings"), &mut profile)?;
         let mut spec = ClusterSpec {
-            replication: settings::build(&settings, self.root.entry("settings"), &mut profile)?,
+            replication,
             profile,
             duration: self.file.duration.0,
             brokers: self.brokers.clone(),
-            topics: timestamps::topics_under(self, &profile)?,
+            topics: timestamps::topics_under(self, &settings, &cluster, &profile)?,
             producers: clients::producers_under(self, &profile)?,
             consumers: clients::consumers(self, &profile)?,
             links: links::build(self)?,
@@ -185,10 +185,10 @@ impl Blueprint {
                 .file
                 .expectations
                 .iter()
-                .any(|table| table.violates.is_some() && table.when.is_some()),
+                .any(|table| table.violates.is_some() && table.at.is_some()),
         };
         share::apply_settings(self, &settings, &mut spec)?;
-        storage::apply(self, &settings, &mut spec)?;
+        storage::apply(self, &cluster, &mut spec)?;
         throttle::apply(self, &settings, &mut spec)?;
         spec.check().map_err(|error| {
             let path = error.key();
@@ -230,20 +230,11 @@ impl Blueprint {
                 "each name once",
             );
         }
-        Ok(if !profiles.is_empty() {
-            profiles
-        } else if timestamps::are_simulated(self) {
-            vec![timestamps::default_profile(self)]
-        } else if !self.file.share_groups.is_empty()
-            || throttle::has_key(self)
-            || self.faults.iter().any(faults::needs_a_version)
-        {
-            Profile::VERSIONS.last().copied().into_iter().collect()
+        let [.., latest] = Profile::VERSIONS;
+        Ok(if profiles.is_empty() {
+            vec![latest]
         } else {
-            ["pre-4485", "post-4485", "equal-leo"]
-                .iter()
-                .filter_map(|name| name.parse().ok())
-                .collect()
+            profiles
         })
     }
 
@@ -252,10 +243,10 @@ impl Blueprint {
         let (duration, every) = (self.file.duration.0, self.sample_every);
         let partitions = self.global_partition((self.topics.len(), 0)) as u64;
         let samples_max = SAMPLES_MAX / partitions;
-        let checks_state = self
-            .expectations
-            .iter()
-            .any(|expectation| matches!(expectation.check, Check::State(_)));
+        let checks_state = self.expectations.iter().any(|expectation| {
+            expectation.in_scope
+                && matches!(expectation.check, Check::Sample(_) | Check::ViolatesAt(..))
+        });
         match self.file.sample_every {
             Some(_) if duration.as_nanos() / every.as_nanos() > samples_max => {
                 let message = format!(

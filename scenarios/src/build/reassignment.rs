@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, Operation, PartitionRef, REPLICAS_MAX};
+use isrlab_sim::cluster::spec::{FaultSpec, PartitionRef, REPLICAS_MAX, Reassignment};
 use serde::Deserialize;
 
 use super::{Blueprint, Recordings};
@@ -37,7 +37,7 @@ pub(super) fn build(
     at: &Location,
     earlier: &[FaultSpec],
     recordings: &mut Recordings,
-) -> Result<FaultKind, Problem> {
+) -> Result<Reassignment, Problem> {
     for key in ["file", "add", "remove", "concurrency"] {
         at.forbid_both(["replicas", key])?;
         at.forbid_both([key, "partition"])?;
@@ -45,21 +45,18 @@ pub(super) fn build(
     for key in ["topic", "add", "remove"] {
         at.forbid_both(["file", key])?;
     }
-    let single = |(topic, partition), replicas| FaultKind::Reassignment {
-        topic,
-        partition,
-        replicas,
+    let single = |targets| Reassignment {
+        targets,
+        ..Reassignment::default()
     };
     let (targets, skipped) = if let Some(replicas) = &table.replicas {
         let partition = blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?;
         blueprint.check_assignment(replicas, at.entry("replicas"))?;
-        return Ok(single(partition, replicas.clone()));
+        return Ok(single([(partition, replicas.clone())].into()));
     } else if let Some(name) = &table.file {
-        let mut targets = parse_plan(blueprint, name, &recordings.read(name, at, ACCEPTED)?, at)?;
-        if targets.len() == 1
-            && let Some((partition, replicas)) = targets.pop_first()
-        {
-            return Ok(single(partition, replicas));
+        let targets = parse_plan(blueprint, name, &recordings.read(name, at, ACCEPTED)?, at)?;
+        if targets.len() == 1 {
+            return Ok(single(targets));
         }
         (targets, 0)
     } else if table.add.or(table.remove).is_some() {
@@ -68,11 +65,11 @@ pub(super) fn build(
         let accepted = "the new replicas, a `file`, or a broker in `add` or `remove`";
         return at.refuse("replicas", "is missing", accepted);
     };
-    Ok(FaultKind::Operation(Operation::Reassignment {
-        concurrency: table.concurrency.unwrap_or(targets.len()),
+    Ok(Reassignment {
+        concurrency: table.concurrency.or(Some(targets.len())),
         targets,
         skipped,
-    }))
+    })
 }
 
 /// Returns the new replicas of the partitions that have `remove` and lack `add`, and the number
@@ -103,7 +100,7 @@ fn add_and_remove(
         let topic = &blueprint.topics[index];
         for (number, partition) in topic.partitions.iter().enumerate() {
             let mut latest_first = earlier.iter().rev();
-            let assigned = latest_first.find_map(|fault| fault.kind.new_replicas((index, number)));
+            let assigned = latest_first.find_map(|fault| fault.new_replicas((index, number)));
             let mut replicas = assigned.unwrap_or(&partition.replicas).to_vec();
             let slot_of = |id| replicas.iter().position(|&replica| replica == id);
             let removed = match (table.add.and_then(slot_of), table.remove.map(slot_of)) {

@@ -1,9 +1,9 @@
-//! Replication throttles (KIP-73): their rates, and the replicas that they apply to.
+//! Replication throttles (KIP-73): the replicas that they apply to.
 
-use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, ThrottleSide, ThrottledReplica};
+use isrlab_sim::cluster::spec::{ClusterSpec, ThrottleSide, ThrottledReplica};
 use isrlab_sim::protocol::Profile;
 
-use super::{Blueprint, set};
+use super::Blueprint;
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Settings, Topic};
@@ -11,61 +11,34 @@ use crate::suggest::excerpt;
 
 /// Whether a key is a setting of replication throttles, and the profile has none.
 pub(super) fn lacks_key(profile: &Profile, key: &str) -> bool {
-    profile.throttle.is_none() && is_key(key)
+    profile.throttle.is_none()
+        && (key.contains(".replication.throttled.") || key.starts_with("replication.quota."))
 }
 
-fn is_key(key: &str) -> bool {
-    key.contains(".replication.throttled.") || key.starts_with("replication.quota.")
+/// Refuses the keys of throttles if the profile has none.
+fn check_keys(root: &Location, settings: &Settings, profile: &Profile) -> Result<(), Problem> {
+    let tables = ["topic", "fault"]
+        .into_iter()
+        .flat_map(|name| &root.entry(name).elements);
+    let keys = tables.flat_map(|at| at.keys().into_iter().map(move |key| (at, key)));
+    let mut keys = keys.chain(settings.names().map(|key| (root.entry("settings"), key)));
+    keys.find(|(_, key)| lacks_key(profile, key))
+        .map_or(Ok(()), |(at, key)| {
+            let message = format!(
+                "is given, but {} has no replication throttles",
+                profile.name
+            );
+            at.refuse(key, message, "kafka-0.10.1 and later")
+        })
 }
 
-/// Whether the scenario itself has a key of replication throttles.
-pub(super) fn has_key(blueprint: &Blueprint) -> bool {
-    first_key(blueprint).is_some()
-}
-
-/// Returns the first such key, and its table. Settings from `server.properties` do not count,
-/// because a broker ignores those that it does not know.
-fn first_key(blueprint: &Blueprint) -> Option<(&Location, &str)> {
-    let (file, root) = (&blueprint.file, &blueprint.root);
-    let topics = root.zip("topic", &file.topics).map(|(_, at)| at);
-    let faults = root.zip("fault", &file.faults).map(|(_, at)| at);
-    let tables = topics.chain(faults);
-    let mut keys = tables.flat_map(|at| at.keys().into_iter().map(move |key| (at, key)));
-    keys.find(|(_, key)| is_key(key)).or_else(|| {
-        let at = root.entry("settings");
-        let is_own = |key: &str| blueprint.properties.iter().all(|name| name != key);
-        Some((
-            at,
-            at.keys()
-                .into_iter()
-                .find(|key| is_key(key) && is_own(key))?,
-        ))
-    })
-}
-
-/// Sets the rates and windows of `spec`, and the throttled replicas of its brokers.
+/// Sets the throttled replicas of each broker.
 pub(super) fn apply(
     blueprint: &Blueprint,
     settings: &Settings,
     spec: &mut ClusterSpec,
 ) -> Result<(), Problem> {
-    if let (None, Some((at, key))) = (spec.profile.throttle, first_key(blueprint)) {
-        let message = format!(
-            "is given, but {} has no replication throttles",
-            spec.profile.name
-        );
-        return at.refuse(key, message, "kafka-0.10.1 and later");
-    }
-    let replication = &mut spec.replication;
-    replication.leader_throttled_rate = settings.leader_throttled_rate.and_then(|rate| rate.0);
-    replication.follower_throttled_rate = settings.follower_throttled_rate.and_then(|rate| rate.0);
-    let windows = &mut replication.quota_windows;
-    set(&mut windows.count, settings.quota_window_num);
-    set(
-        &mut windows.size_seconds,
-        settings.quota_window_size_seconds,
-    );
-
+    check_keys(&blueprint.root, settings, &spec.profile)?;
     for side in ThrottleSide::ALL {
         let key = format!("{side}.replication.throttled.replicas");
         let topics = &blueprint.file.topics;
@@ -104,10 +77,7 @@ fn replica_list(topic: &Topic, side: ThrottleSide) -> Option<&str> {
 
 /// Whether any broker has a rate for this side at some time of the run.
 fn has_rate(spec: &ClusterSpec, side: ThrottleSide) -> bool {
-    let mut changes = spec.faults.iter().flat_map(|fault| match &fault.kind {
-        FaultKind::ThrottleChange { rates, .. } => &rates[..],
-        _ => &[],
-    });
+    let mut changes = spec.faults.iter().flat_map(|fault| &fault.rates);
     spec.replication.throttled_rate(side).is_some()
         || changes.any(|&(changed, rate)| changed == side && rate.is_some())
 }

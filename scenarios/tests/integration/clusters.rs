@@ -2,8 +2,8 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::spec::{
-    Arrivals, BrokerSpec, ClusterSpec, FaultKind, LinkEnd, LinkSelector, LinkSpec, PartitionStart,
-    Partitioner, ProducerSpec, ReplicationSettings,
+    Arrivals, BrokerSpec, ClusterSpec, FaultKind, LinkEnd, LinkSpec, PartitionStart, Partitioner,
+    ProducerSpec,
 };
 use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::protocol::profile::ClientProfile;
@@ -39,7 +39,7 @@ fn defaults_are_those_of_the_simulator_and_of_the_profile() {
     );
     for profile in Profile::all() {
         let spec = spec_under(&text, profile.name);
-        assert_eq!(spec.replication, ReplicationSettings::of_profile(&profile));
+        assert_eq!(spec.replication, profile.defaults);
         assert_eq!(spec.brokers, [BrokerSpec::new(1), BrokerSpec::new(2)]);
         let interval = SimDuration::from_millis(1);
         let arrivals = Arrivals::Constant {
@@ -68,7 +68,10 @@ fn a_setting_that_is_given_holds_under_every_profile() {
         let settings = spec_under(text, profile).replication;
         assert_eq!(settings.replica_lag_time_max, SimDuration::from_secs(7));
         assert_eq!(settings.replica_fetch_max_bytes, 2 << 20);
-        assert_eq!(settings.isr_check_period, Some(SimDuration::from_millis(1)));
+        assert_eq!(
+            settings.isr_check_period,
+            Some(SimDuration::from_millis(1).into())
+        );
     }
 }
 
@@ -192,30 +195,16 @@ fn clones_have_names_partitions_and_links_of_their_own() {
         LinkSpec::constant(SimDuration::from_micros(500))
     );
 
-    let cut = LinkSelector {
-        client: Some(clone("p-2")),
-        broker: None,
-    };
-    assert_eq!(
-        spec.faults[0].kind,
-        FaultKind::LinkStall {
-            link: cut,
-            length: SimDuration::from_secs(1)
-        }
-    );
-    let all = LinkSelector {
-        client: None,
-        broker: None,
-    };
     let (length, extra) = (SimDuration::from_secs(1), SimDuration::from_millis(1));
+    let faults = spec.faults.iter();
     assert_eq!(
-        spec.faults[1].kind,
-        FaultKind::LinkDelay {
-            link: all,
-            length,
-            extra
-        }
+        Vec::from_iter(faults.map(|it| (it.kind, it.client.clone(), it.broker, it.length))),
+        [
+            (FaultKind::LinkStall, Some(clone("p-2")), None, length),
+            (FaultKind::LinkDelay, None, None, length)
+        ]
     );
+    assert_eq!(spec.faults[1].extra, extra);
 }
 
 #[test]

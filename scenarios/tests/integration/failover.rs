@@ -1,9 +1,10 @@
 //! Broker failures: their settings and faults, and expectations about leaders.
 
+use isrlab_scenarios::Status::{Held, Violated};
 use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::RunOptions;
-use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, LinkSpec, Node};
+use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, FaultSpec, LinkSpec, Node};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::controller::ControllerRules;
 
@@ -37,9 +38,8 @@ restart.after = "10s"
 
 [[expect]]
 that = "broker 2 takes over when the session of broker 1 has expired, and keeps the leadership"
-given.fault = "killed"
-leaders = [1, 2]
-leader.changes = ["15.5s"]
+given = 'fault("killed")'
+events = [{ change = "election", leaders = [1, 2], at = ["15.5s"] }]
 within = "1.5s"
 "#;
 
@@ -60,19 +60,19 @@ fn verdict_under(text: &str, profile: Option<&str>) -> Verdict {
 #[test]
 fn expectations_name_the_leaders() {
     let right = verdict(KILLED);
-    assert!(right.held && right.premise_held, "{right:?}");
+    assert_eq!(right.status, Held, "{right:?}");
     assert!(
-        right.got.starts_with("orders-0: led by 1, 2, changed at 1"),
+        right.evidence.starts_with("leaders [1, 2] took over at 1"),
         "{}",
-        right.got
+        right.evidence
     );
     for (from, to) in [
         ("[1, 2]", "[1, 3]"),
         ("[1, 2]", "[1]"),
-        ("[1, 2]", "[1, \"none\", 2]"),
+        ("[1, 2]", "[1, -1, 2]"),
         ("15.5s", "20s"),
     ] {
-        assert!(!verdict(&KILLED.replace(from, to)).held, "{to}");
+        assert_eq!(verdict(&KILLED.replace(from, to)).status, Violated, "{to}");
     }
 }
 
@@ -85,7 +85,7 @@ fn settings_of_brokers_and_controller_are_read() {
     assert_eq!(
         (
             settings.unclean_leader_election,
-            settings.leader_imbalance_check_interval
+            settings.leader_imbalance_check_interval()
         ),
         (true, None)
     );
@@ -104,7 +104,7 @@ fn brokers_fail_under_every_version() {
         .replace("15.5s", "16.5s")
         .replace("within = \"1.5s\"", "within = \"2.5s\"");
     let old = verdict(&old);
-    assert!(old.held && old.premise_held, "{old:?}");
+    assert_eq!(old.status, Held, "{old:?}");
     let newest =
         Scenario::parse(&KILLED.replace("compare = \"kafka-3.9\"\n", ""), "s.toml").unwrap();
     assert!(newest.profiles()[0].name.starts_with("kafka-"));
@@ -173,9 +173,10 @@ fn added_defects_cause_the_expected_results() {
     let names: Vec<&str> = added.clone().map(|entry| entry.name).collect();
     assert!(names.len() >= 5, "{names:?}");
     for entry in added {
-        assert!(verdict(entry.text).held, "{}", entry.name);
-        assert!(
-            !verdict(&entry.text.replace("\ndefects = ", "\nfixed = ")).held,
+        assert_eq!(verdict(entry.text).status, Held, "{}", entry.name);
+        assert_eq!(
+            verdict(&entry.text.replace("\ndefects = ", "\nfixed = ")).status,
+            Violated,
             "{}",
             entry.name
         );
@@ -192,15 +193,16 @@ fn defects_of_profiles_cause_the_expected_results() {
             .iter()
             .find(|entry| entry.name == defect.to_lowercase());
         let text = entry.unwrap().text;
-        assert!(verdict_under(text, Some(profile)).held, "{defect}");
-        assert!(
-            !verdict_under(&format!("fixed = \"{defect}\"\n{text}"), Some(profile)).held,
+        assert_eq!(verdict_under(text, Some(profile)).status, Held, "{defect}");
+        assert_eq!(
+            verdict_under(&format!("fixed = \"{defect}\"\n{text}"), Some(profile)).status,
+            Violated,
             "{defect}"
         );
     }
 }
 
-fn fault(text: &str) -> Result<FaultKind, String> {
+fn fault(text: &str) -> Result<FaultSpec, String> {
     let (before, rest) = KILLED.split_once("kind = \"crash\"\nbroker = 1\n").unwrap();
     let after = rest.replace("restart.after = \"10s\"\n", "");
     let scenario = Scenario::parse(&format!("{before}{text}\n{after}"), "s.toml");
@@ -209,7 +211,6 @@ fn fault(text: &str) -> Result<FaultKind, String> {
         .cluster_spec(&scenario.profiles()[0])
         .unwrap()
         .faults[0]
-        .kind
         .clone())
 }
 
@@ -220,15 +221,12 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
         partition: 0,
     };
     let (length, unflushed) = (SimDuration::from_secs(5), SimDuration::from_secs(30));
+    let it = fault("kind = \"power-loss\"\nbroker = \"leader of orders-0\"").unwrap();
     assert_eq!(
-        fault("kind = \"power-loss\"\nbroker = \"leader of orders-0\""),
-        Ok(FaultKind::PowerLoss {
-            broker: leader,
-            restart_after: None,
-            unflushed
-        })
+        (it.kind, it.broker, it.restart_after, it.unflushed),
+        (FaultKind::PowerLoss, Some(leader), None, unflushed)
     );
-    let isolated = fault("kind = \"partition\"\nfrom = 3\nfor = \"5s\"").unwrap();
+    let it = fault("kind = \"partition\"\nfrom = 3\nfor = \"5s\"").unwrap();
     let others = vec![
         Node::Broker(1),
         Node::Broker(2),
@@ -236,20 +234,19 @@ fn faults_name_brokers_leaders_and_groups_of_nodes() {
         Node::Controller,
     ];
     assert_eq!(
-        isolated,
-        FaultKind::Partition {
-            from: vec![Node::Broker(3)],
-            to: others,
-            both_ways: true,
+        (it.kind, it.from, it.to, it.both_ways, it.length),
+        (
+            FaultKind::Partition,
+            vec![Node::Broker(3)],
+            others,
+            true,
             length
-        }
+        )
     );
+    let it = fault("kind = \"controller-failover\"\nhow = \"pause\"\nfor = \"5s\"").unwrap();
     assert_eq!(
-        fault("kind = \"controller-failover\"\nhow = \"pause\"\nfor = \"5s\""),
-        Ok(FaultKind::ControllerFailover {
-            pauses: true,
-            length
-        })
+        (it.kind, it.pauses, it.length),
+        (FaultKind::ControllerFailover, true, length)
     );
     for (text, wanted) in [
         (
@@ -309,9 +306,9 @@ fn a_late_isr_change_notification_delays_the_preferred_election() {
             topic = [{{ name = 't', replicas = [1, 2, 3] }}]
             producer = [{{ name = 'app', rate = '10/s' }}]
             fault = [{{ name = 'stop', kind = 'shutdown', broker = 1, at = '0s', 'restart.after' = '{restart_s}s' }}, {other_fault}]
-            expect = [{{ that = 'it returns', 'leader.changes' = ['0s', '{elected_s}s'], within = '1s' }}]"
+            expect = [{{ that = 'it returns', events = [{{ change = 'election', at = ['0s', '{elected_s}s'] }}], within = '1s' }}]"
         );
         let verdict = verdict(&text);
-        assert!(verdict.held, "{}\n{text}", verdict.got);
+        assert_eq!(verdict.status, Held, "{}\n{text}", verdict.evidence);
     }
 }

@@ -347,7 +347,7 @@ fn add_and_remove_continue_from_earlier_reassignments() {
     let targets = spec
         .faults
         .iter()
-        .filter_map(|fault| fault.kind.new_replicas((0, 0)));
+        .filter_map(|fault| fault.new_replicas((0, 0)));
     assert_eq!(
         Vec::from_iter(targets),
         [&[4, 2, 3][..], &[4, 2, 3, 1], &[4, 3, 1]]
@@ -435,7 +435,7 @@ fn a_tiny_limit_without_a_unit_gets_a_note() {
     let notes = |fault: &str| {
         Scenario::parse(&in_zones(fault), "s.toml")
             .unwrap()
-            .notes(&[], &[])
+            .notes(&[])
     };
     let disk = |value| {
         notes(&format!(

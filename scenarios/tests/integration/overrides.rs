@@ -1,17 +1,13 @@
 //! `--set KEY=VALUE`.
 
-use isrlab_scenarios::{Axis, Scenario, library};
+use isrlab_scenarios::{Axis, Scenario, Selection, library};
 use isrlab_sim::cluster::spec::{Arrivals, ClusterSpec, FaultKind};
 use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::protocol::Profile;
 
 fn set(scenario: &Scenario, edits: &[(&str, &str)]) -> Result<Scenario, String> {
-    let edits: Vec<(String, String)> = edits
-        .iter()
-        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
-        .collect();
     scenario
-        .with_overrides(&edits)
+        .with_overrides(edits)
         .map_err(|error| error.to_string())
 }
 
@@ -53,7 +49,7 @@ fn values_of_every_section_can_be_set() {
         (scenario.seed(), scenario.duration()),
         (7, SimDuration::from_secs(80))
     );
-    assert_eq!(scenario.overrides().len(), edits.len());
+    assert_eq!(scenario.layers().len(), 1 + edits.len());
     let spec = spec(&scenario);
     assert_eq!(
         spec.replication.replica_lag_time_max,
@@ -89,8 +85,9 @@ fn values_of_every_section_can_be_set() {
         (interval, until.is_some()),
         (SimDuration::from_millis(20), true)
     );
-    assert!(
-        matches!(spec.faults[0].kind, FaultKind::LinkStall { length, .. } if length == SimDuration::from_secs(2))
+    assert_eq!(
+        (spec.faults[0].kind, spec.faults[0].length),
+        (FaultKind::LinkStall, SimDuration::from_secs(2))
     );
 }
 
@@ -142,7 +139,7 @@ fn wrong_overrides_are_named_as_such() {
         (".", "", "cannot be set"),
         ("title", "", "is an empty string"),
         ("duration", "1", "a duration needs a unit"),
-        ("expect.1.equals", "1", "cannot be set"),
+        ("expect.1.holds", "1", "cannot be set"),
         ("broker", "1", "cannot be set"),
         ("compare", "kafka-9", "did you mean \"kafka-3.9\"?"),
         ("seed", "-1", "is -1"),
@@ -180,7 +177,7 @@ fn more_partitions_leave_the_expectations_to_the_first_one() {
         .replace("name = \"orders\"", "name = \"orders\"\npartitions = 2");
     let error = Scenario::parse(&text, "s.toml").unwrap_err().to_string();
     assert!(
-        error.contains("expect.1.partition: is missing, and the topic has several partitions"),
+        error.contains("expect.1.of: is missing, and there are several partitions"),
         "{error}"
     );
 }
@@ -218,7 +215,7 @@ fn the_latency_of_a_link_replaces_that_of_each_way() {
 
 #[test]
 fn notes_name_the_keys_that_interact_with_an_override() {
-    let notes = |key: &str, value: &str| set(&flapping(), &[(key, value)]).unwrap().notes(&[], &[]);
+    let notes = |key: &str, value: &str| set(&flapping(), &[(key, value)]).unwrap().notes(&[]);
     let latency = notes("link.follower.latency", "50ms");
     let wanted = [
         "link.follower.latency also replaces request.latency = \"0s\", which the scenario sets explicitly",
@@ -242,7 +239,7 @@ fn notes_name_the_keys_that_interact_with_an_override() {
     let own = Scenario::parse(&own, "s.toml").unwrap();
     let kept = set(&own, &[("min.insync.replicas", "3")]).unwrap();
     assert_eq!(
-        kept.notes(&[], &[]),
+        kept.notes(&[]),
         [
             "min.insync.replicas does not apply to topic.orders, which has its own min.insync.replicas = 2"
         ]
@@ -255,11 +252,8 @@ fn an_override_without_effect_says_so() {
     let profiles: Vec<Profile> = ["kafka-0.8.2", "kafka-3.7"]
         .map(|name| name.parse().unwrap())
         .into();
-    let notes = |key: &str, value: &str| {
-        set(&scenario, &[(key, value)])
-            .unwrap()
-            .notes(&[], &profiles)
-    };
+    let scenario = scenario.select(Selection::Given(profiles));
+    let notes = |key: &str, value: &str| set(&scenario, &[(key, value)]).unwrap().notes(&[]);
     assert_eq!(
         notes("broker.session.timeout.ms", "5s"),
         ["broker.session.timeout.ms has no effect under kafka-0.8.2"]
@@ -278,7 +272,7 @@ fn an_override_without_effect_says_so() {
     ]
     .map(|axis| axis.parse().unwrap());
     assert_eq!(
-        scenario.notes(&axes, &profiles),
+        scenario.notes(&axes),
         ["broker.session.timeout.ms has no effect under kafka-0.8.2"]
     );
 }
@@ -288,12 +282,7 @@ fn the_sweeps_of_the_library_vary_only_keys_with_an_effect() {
     for entry in library() {
         let scenario = Scenario::from_library(entry.name).unwrap();
         let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);
-        assert_eq!(
-            scenario.notes(axes, scenario.profiles()),
-            Vec::<String>::new(),
-            "{}",
-            entry.name
-        );
+        assert_eq!(scenario.notes(axes), Vec::<String>::new(), "{}", entry.name);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::spec::{FaultKind, FaultSpec, WriteFault};
+use isrlab_sim::cluster::spec::{FaultKind, FaultSpec};
 use isrlab_sim::cluster::{ClusterSpec, NoObserver, RunOptions, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use proptest::prelude::*;
@@ -37,20 +37,16 @@ proptest! {
         group.alterations = alterations.map(|(at, to)| (SimTime::from_millis(at), existing(at, to))).collect();
         spec.faults = faults.iter().enumerate().map(|(number, &(at, length, kind))| FaultSpec {
             name: format!("fault-{number}"),
-            kind: FaultKind::ShareWrites {
-                group: 0,
-                fault: match kind {
-                    0 => WriteFault::Fails,
-                    1 => WriteFault::ResponseLost,
-                    _ => WriteFault::Late(SimDuration::from_millis(700)),
-                },
-                length: SimDuration::from_millis(length),
+            kind: match kind {
+                0 => FaultKind::ShareWriteFails,
+                1 => FaultKind::ShareWriteResponseLost,
+                _ => FaultKind::ShareWriteLate,
             },
+            share_group: Some(0),
+            extra: SimDuration::from_millis(if kind < 2 { 0 } else { 700 }),
+            length: SimDuration::from_millis(length),
             at: SimTime::from_millis(at),
-            spread: Default::default(), every: None,
-            after: None,
-            brokers: Vec::new(),
-            until: None,
+            ..FaultSpec::default()
         }).collect();
         spec.duration = SimDuration::from_secs(120);
         let lag = run(&spec).lag;

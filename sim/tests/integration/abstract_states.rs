@@ -60,15 +60,19 @@ fn cluster() -> ClusterSpec {
 
 #[test]
 fn a_leader_dies_with_uncommitted_records_and_rejoins() {
-    let cut = FaultKind::Partition {
+    let cut = FaultSpec {
+        kind: FaultKind::Partition,
         from: vec![Node::Broker(1)],
         to: vec![Node::Broker(2), Node::Broker(3)],
         both_ways: true,
         length: ms(2_000),
+        ..FaultSpec::default()
     };
-    let crash = FaultKind::Crash {
-        broker: 1.into(),
+    let crash = FaultSpec {
+        kind: FaultKind::Crash,
+        broker: Some(1.into()),
         restart_after: Some(ms(20_000)),
+        ..FaultSpec::default()
     };
     let mut spec = cluster();
     spec.replication.min_insync_replicas = 3;
@@ -102,10 +106,13 @@ fn a_leader_dies_with_uncommitted_records_and_rejoins() {
 
 #[test]
 fn a_reassignment_replaces_the_leader() {
-    let reassignment = FaultKind::Reassignment {
-        topic: 0,
-        partition: 0,
-        replicas: vec![2, 3],
+    let reassignment = FaultSpec {
+        kind: FaultKind::Reassignment,
+        reassignment: Reassignment {
+            targets: [((0, 0), vec![2, 3])].into(),
+            ..Default::default()
+        },
+        ..FaultSpec::default()
     };
     let mut spec = cluster();
     spec.topics[0].partitions[0].replicas = vec![1, 2];
@@ -147,9 +154,11 @@ fn a_partition_without_a_live_replica_is_offline() {
 
 #[test]
 fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
-    let late = FaultKind::MetadataDelay {
-        broker: 1.into(),
+    let late = FaultSpec {
+        kind: FaultKind::MetadataDelay,
+        broker: Some(1.into()),
         length: ms(45_000),
+        ..FaultSpec::default()
     };
     let mut spec = cluster();
     spec.faults = vec![named_fault("late", 1_000, late), pause(2, 2_000, 50_000)];
@@ -163,15 +172,19 @@ fn a_leader_with_late_metadata_has_another_isr_than_the_controller() {
 
 #[test]
 fn a_response_can_overtake_the_metadata_and_a_proposal_can_stay_open() {
-    let cut = |from, to, length| FaultKind::Partition {
+    let cut = |from, to, length| FaultSpec {
+        kind: FaultKind::Partition,
         from: vec![from],
         to: vec![to],
         both_ways: false,
         length: ms(length),
+        ..FaultSpec::default()
     };
-    let late = FaultKind::MetadataDelay {
-        broker: 1.into(),
+    let late = FaultSpec {
+        kind: FaultKind::MetadataDelay,
+        broker: Some(1.into()),
         length: ms(30_000),
+        ..FaultSpec::default()
     };
     let mut spec = cluster();
     spec.replication.replica_lag_time_max = ms(2_000);

@@ -38,7 +38,7 @@ fn five_thousand_records_a_second_are_healthy_at_any_latency() {
         let mut spec = batching("kafka-3.9", 20, rate());
         // Neither five batches of the default size nor the default socket buffers last for a round trip of 400 ms.
         spec.producers[0].settings.batch_size = 64 * 1024;
-        spec.producers[0].host.socket_buffer = Some(1 << 20);
+        spec.producers[0].settings.send_buffer = 1 << 20;
         spec.replication.socket_receive_buffer = 1 << 20;
         spec.links.producer = LinkSpec::constant(ms(latency));
         spec.links.follower = LinkSpec::constant(ms(1));
@@ -130,10 +130,10 @@ fn an_election_loses_unreplicated_records() {
             records: Some(2),
         }],
     };
-    let election = FaultKind::Election {
-        topic: 0,
-        partition: 0,
-        leader: 2,
+    let election = FaultSpec {
+        kind: FaultKind::Election,
+        broker: Some(BrokerRef::Id(2)),
+        ..FaultSpec::default()
     };
     spec.faults = vec![named_fault("election", 5_020, election)];
     spec.links.producer = LinkSpec::constant(ms(1));

@@ -5,7 +5,8 @@ use isrlab_sim::cluster::{ClusterSpec, Event, Interest, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::profile::{ClientProfile, OffsetReset};
+use isrlab_sim::protocol::client::OffsetReset;
+use isrlab_sim::protocol::profile::ClientProfile;
 
 use crate::common::*;
 
@@ -61,15 +62,17 @@ fn cluster(profile: &str, seconds: u64) -> ClusterSpec {
     spec
 }
 
-fn fault(kind: FaultKind, at: u64) -> FaultSpec {
-    named_fault(&format!("fault at {at}"), at, kind)
+fn fault(effect: FaultSpec, at: u64) -> FaultSpec {
+    named_fault(&format!("fault at {at}"), at, effect)
 }
 
 fn crash(broker: i32, at: u64, restart_after: Option<u64>) -> FaultSpec {
     fault(
-        FaultKind::Crash {
-            broker: broker.into(),
+        FaultSpec {
+            kind: FaultKind::Crash,
+            broker: Some(broker.into()),
             restart_after: restart_after.map(ms),
+            ..FaultSpec::default()
         },
         at,
     )
@@ -173,7 +176,7 @@ fn unclean(version: &str, reset: OffsetReset) -> RunSummary {
     spec.consumers = vec![consumer(version)];
     spec.consumers[0].client.consumer.auto_offset_reset = reset;
     // It finds the new leader later than the producer does.
-    spec.consumers[0].client.producer.retry_backoff = ms(3_000);
+    spec.consumers[0].client.consumer.retry_backoff = ms(3_000);
     let summary = simulate(&spec).1;
     assert!(
         summary.history.records.lost > 1_000,

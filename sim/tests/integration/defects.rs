@@ -51,10 +51,10 @@ fn move_leader(profile: &str) -> ClusterSpec {
     spec.faults = vec![named_fault(
         "election",
         1_000,
-        FaultKind::Election {
-            topic: 0,
-            partition: 0,
-            leader: 2,
+        FaultSpec {
+            kind: FaultKind::Election,
+            broker: Some(BrokerRef::Id(2)),
+            ..FaultSpec::default()
         },
     )];
     spec

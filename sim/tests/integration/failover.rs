@@ -133,8 +133,8 @@ fn simulate(spec: &ClusterSpec, seed: u64) -> (Recorder, RunSummary) {
     (recorder, summary)
 }
 
-fn fault(kind: FaultKind) -> FaultSpec {
-    named_fault("fault", 30_000, kind)
+fn fault(effect: FaultSpec) -> FaultSpec {
+    named_fault("fault", 30_000, effect)
 }
 
 impl Recorder {
@@ -170,9 +170,11 @@ fn a_healthy_cluster_changes_nothing() {
 #[test]
 fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultKind::Pause {
-        broker: BrokerRef::Id(1),
+    spec.faults = vec![fault(FaultSpec {
+        kind: FaultKind::Pause,
+        broker: Some(BrokerRef::Id(1)),
         length: ms(25_000),
+        ..FaultSpec::default()
     })];
     let (recorder, _) = simulate(&spec, 1);
     let fenced = recorder.when(1, BrokerChangeKind::Fenced);
@@ -214,9 +216,11 @@ fn a_paused_leader_is_fenced_and_comes_back_as_a_follower() {
 fn a_killed_broker_loses_its_leaderships_when_its_session_ends() {
     let mut spec = six_partitions("kafka-3.9", 400);
     let restart_after = Some(ms(20_000));
-    spec.faults = vec![fault(FaultKind::Crash {
-        broker: BrokerRef::Id(1),
+    spec.faults = vec![fault(FaultSpec {
+        kind: FaultKind::Crash,
+        broker: Some(BrokerRef::Id(1)),
         restart_after,
+        ..FaultSpec::default()
     })];
     let (recorder, summary) = simulate(&spec, 1);
     let fenced = recorder.when(1, BrokerChangeKind::Fenced);
@@ -242,13 +246,17 @@ fn a_killed_broker_loses_its_leaderships_when_its_session_ends() {
 
 #[test]
 fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
-    let crash = |after| FaultKind::Crash {
-        broker: BrokerRef::Id(1),
+    let crash = |after| FaultSpec {
+        kind: FaultKind::Crash,
+        broker: Some(BrokerRef::Id(1)),
         restart_after: Some(ms(after)),
+        ..FaultSpec::default()
     };
-    let pause = |length| FaultKind::Pause {
-        broker: BrokerRef::Id(1),
+    let pause = |length| FaultSpec {
+        kind: FaultKind::Pause,
+        broker: Some(BrokerRef::Id(1)),
         length: ms(length),
+        ..FaultSpec::default()
     };
     let cases = [
         ("kafka-3.9", crash(20_000), 7_000..9_010),
@@ -289,22 +297,25 @@ fn leaders_wait_for_a_silent_follower_until_it_leaves_the_isr() {
 
 #[test]
 fn kafka_15021_needs_a_follower_that_catches_up_outside_the_isr() {
-    let shutdown = |restart_after| FaultKind::Shutdown {
-        broker: BrokerRef::Id(1),
+    let shutdown = |restart_after| FaultSpec {
+        kind: FaultKind::Shutdown,
+        broker: Some(BrokerRef::Id(1)),
         restart_after,
+        ..FaultSpec::default()
     };
-    let stall = FaultKind::LinkStall {
-        link: LinkSelector {
-            client: Some(LinkEnd::Broker(1)),
-            broker: None,
-        },
+    let stall = FaultSpec {
+        kind: FaultKind::LinkStall,
+        client: Some(LinkEnd::Broker(1)),
         length: ms(21_500),
+        ..FaultSpec::default()
     };
-    let late_response = FaultKind::Partition {
+    let late_response = FaultSpec {
+        kind: FaultKind::Partition,
         from: vec![Node::Controller],
         to: vec![Node::Broker(1)],
         both_ways: false,
         length: ms(2_000),
+        ..FaultSpec::default()
     };
     let faults = [
         named_fault("in-sync", 2_000, shutdown(Some(ms(3_000)))),
@@ -348,9 +359,11 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
     };
     spec.faults = vec![FaultSpec {
         at: SimTime::ZERO,
-        ..fault(FaultKind::Pause {
-            broker: 1.into(),
+        ..fault(FaultSpec {
+            kind: FaultKind::Pause,
+            broker: Some(1.into()),
             length: ms(900_000),
+            ..FaultSpec::default()
         })
     }];
     let mut cluster = Simulation::new(&spec, 1).unwrap();
@@ -370,9 +383,11 @@ fn a_run_ends_before_requests_to_a_frozen_broker_fill_the_memory() {
 #[test]
 fn a_broker_that_restarts_immediately_waits_for_its_old_session() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultKind::Crash {
-        broker: BrokerRef::Id(1),
+    spec.faults = vec![fault(FaultSpec {
+        kind: FaultKind::Crash,
+        broker: Some(BrokerRef::Id(1)),
         restart_after: Some(ms(0)),
+        ..FaultSpec::default()
     })];
     let (recorder, _) = simulate(&spec, 1);
     assert!(
@@ -395,9 +410,11 @@ fn a_broker_that_restarts_immediately_waits_for_its_old_session() {
 #[test]
 fn a_controlled_shutdown_moves_leaders_first() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultKind::Shutdown {
-        broker: BrokerRef::Id(1),
+    spec.faults = vec![fault(FaultSpec {
+        kind: FaultKind::Shutdown,
+        broker: Some(BrokerRef::Id(1)),
         restart_after: Some(ms(5_000)),
+        ..FaultSpec::default()
     })];
     let (recorder, summary) = simulate(&spec, 1);
     assert!(
@@ -421,9 +438,11 @@ fn the_last_member_stays_in_the_isr() {
     spec.faults = (1..=3)
         .map(|broker| FaultSpec {
             name: format!("{broker}"),
-            ..fault(FaultKind::Crash {
-                broker: broker.into(),
+            ..fault(FaultSpec {
+                kind: FaultKind::Crash,
+                broker: Some(broker.into()),
                 restart_after: Some(ms(20_000)),
+                ..FaultSpec::default()
             })
         })
         .collect();
@@ -447,10 +466,12 @@ fn the_last_member_stays_in_the_isr() {
 fn a_power_loss_drops_the_end_of_the_log() {
     let mut spec = six_partitions("kafka-3.9", 90);
     let unflushed = ms(2_000);
-    let power_loss = FaultKind::PowerLoss {
-        broker: BrokerRef::Id(1),
+    let power_loss = FaultSpec {
+        kind: FaultKind::PowerLoss,
+        broker: Some(BrokerRef::Id(1)),
         restart_after: Some(ms(20_000)),
         unflushed,
+        ..FaultSpec::default()
     };
     spec.faults = vec![fault(power_loss)];
     let (recorder, summary) = simulate(&spec, 1);
@@ -474,9 +495,11 @@ fn a_power_loss_drops_the_end_of_the_log() {
 #[test]
 fn a_broker_with_an_empty_disk_copies_everything() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    let disk_loss = FaultKind::DiskLoss {
-        broker: BrokerRef::Id(1),
+    let disk_loss = FaultSpec {
+        kind: FaultKind::DiskLoss,
+        broker: Some(BrokerRef::Id(1)),
         restart_after: Some(ms(20_000)),
+        ..FaultSpec::default()
     };
     spec.faults = vec![fault(disk_loss)];
     let (recorder, _) = simulate(&spec, 1);
@@ -494,11 +517,13 @@ fn a_broker_with_an_empty_disk_copies_everything() {
 fn a_leader_behind_a_partition_is_replaced() {
     let mut spec = six_partitions("kafka-3.9", 120);
     let others = vec![Node::Broker(2), Node::Broker(3), Node::Controller];
-    spec.faults = vec![fault(FaultKind::Partition {
+    spec.faults = vec![fault(FaultSpec {
+        kind: FaultKind::Partition,
         from: vec![Node::Broker(1)],
         to: others,
         both_ways: true,
         length: ms(20_000),
+        ..FaultSpec::default()
     })];
     let (recorder, _) = simulate(&spec, 1);
     let fenced = recorder.when(1, BrokerChangeKind::Fenced);
@@ -511,11 +536,13 @@ fn a_leader_behind_a_partition_is_replaced() {
 fn hold_responses(profile: &str, length_ms: u64) -> Recorder {
     let mut spec = six_partitions(profile, 90);
     spec.brokers[0].heartbeat_phase = Some(ms(500));
-    spec.faults = vec![fault(FaultKind::Partition {
+    spec.faults = vec![fault(FaultSpec {
+        kind: FaultKind::Partition,
         from: vec![Node::Controller],
         to: vec![Node::Broker(1)],
         both_ways: false,
         length: ms(length_ms),
+        ..FaultSpec::default()
     })];
     simulate(&spec, 1).0
 }
@@ -541,13 +568,17 @@ fn from_4_0_on_a_broker_waits_one_interval_after_a_heartbeat_has_timed_out() {
 fn without_a_controller_nobody_is_fenced() {
     for pauses in [false, true] {
         let mut spec = six_partitions("kafka-3.9", 150);
-        let crash = FaultKind::Crash {
-            broker: BrokerRef::Id(1),
+        let crash = FaultSpec {
+            kind: FaultKind::Crash,
+            broker: Some(BrokerRef::Id(1)),
             restart_after: Some(ms(60_000)),
+            ..FaultSpec::default()
         };
-        let controller = FaultKind::ControllerFailover {
+        let controller = FaultSpec {
+            kind: FaultKind::ControllerFailover,
             pauses,
             length: ms(15_000),
+            ..FaultSpec::default()
         };
         spec.faults = vec![
             fault(crash),
@@ -585,9 +616,11 @@ fn a_fault_can_target_the_current_leader() {
         topic: 0,
         partition: 2,
     };
-    spec.faults = vec![fault(FaultKind::Pause {
-        broker,
+    spec.faults = vec![fault(FaultSpec {
+        kind: FaultKind::Pause,
+        broker: Some(broker),
         length: ms(2_000),
+        ..FaultSpec::default()
     })];
     let (recorder, summary) = simulate(&spec, 1);
     assert_eq!(recorder.brokers[0], (30_000, 3, BrokerChangeKind::Paused));
@@ -621,9 +654,11 @@ fn a_rolling_restart_of_a_hundred_brokers() {
             named_fault(
                 &format!("restart {number}"),
                 2_000 + 5_850 * number as u64,
-                FaultKind::Shutdown {
-                    broker: BrokerRef::Id(number + 1),
+                FaultSpec {
+                    kind: FaultKind::Shutdown,
+                    broker: Some(BrokerRef::Id(number + 1)),
                     restart_after: Some(ms(2_000)),
+                    ..FaultSpec::default()
                 },
             )
         })
@@ -672,9 +707,11 @@ fn with_zookeeper_a_killed_leader_is_replaced_when_its_session_ends() {
         let mut spec = six_partitions(profile, 90);
         let session = spec.replication.zookeeper_session_timeout.as_millis();
         let restart_after = Some(ms(30_000));
-        spec.faults = vec![fault(FaultKind::Crash {
-            broker: BrokerRef::Id(1),
+        spec.faults = vec![fault(FaultSpec {
+            kind: FaultKind::Crash,
+            broker: Some(BrokerRef::Id(1)),
             restart_after,
+            ..FaultSpec::default()
         })];
         let (recorder, summary) = simulate(&spec, 1);
         let fenced = recorder.when(1, BrokerChangeKind::Fenced);
@@ -706,38 +743,52 @@ fn with_zookeeper_every_fault_heals() {
     let broker = BrokerRef::Id(1);
     let restart_after = Some(ms(15_000));
     let unflushed = ms(500);
-    let cut_off = |from: Vec<Node>, to: Vec<Node>| FaultKind::Partition {
+    let cut_off = |from: Vec<Node>, to: Vec<Node>| FaultSpec {
+        kind: FaultKind::Partition,
         from,
         to,
         both_ways: true,
         length: ms(25_000),
+        ..FaultSpec::default()
     };
     let others = [Node::Broker(2), Node::Broker(3)];
     let kinds = [
-        FaultKind::Pause {
-            broker,
+        FaultSpec {
+            kind: FaultKind::Pause,
+            broker: Some(broker),
             length: ms(2_000),
+            ..FaultSpec::default()
         },
-        FaultKind::Pause {
-            broker,
+        FaultSpec {
+            kind: FaultKind::Pause,
+            broker: Some(broker),
             length: ms(30_000),
+            ..FaultSpec::default()
         },
-        FaultKind::Crash {
-            broker,
+        FaultSpec {
+            kind: FaultKind::Crash,
+            broker: Some(broker),
             restart_after: Some(ms(0)),
+            ..FaultSpec::default()
         },
-        FaultKind::PowerLoss {
-            broker,
+        FaultSpec {
+            kind: FaultKind::PowerLoss,
+            broker: Some(broker),
             restart_after,
             unflushed,
+            ..FaultSpec::default()
         },
-        FaultKind::DiskLoss {
-            broker,
+        FaultSpec {
+            kind: FaultKind::DiskLoss,
+            broker: Some(broker),
             restart_after,
+            ..FaultSpec::default()
         },
-        FaultKind::Shutdown {
-            broker,
+        FaultSpec {
+            kind: FaultKind::Shutdown,
+            broker: Some(broker),
             restart_after,
+            ..FaultSpec::default()
         },
         cut_off(
             vec![Node::Broker(1)],
@@ -777,16 +828,20 @@ fn with_zookeeper_sessions_end_without_a_controller_and_the_next_one_acts_on_it(
         (true, 4_000, 37_000),
     ] {
         let mut spec = six_partitions("kafka-1.0", 450);
-        let crash = FaultKind::Crash {
-            broker: BrokerRef::Id(1),
+        let crash = FaultSpec {
+            kind: FaultKind::Crash,
+            broker: Some(BrokerRef::Id(1)),
             restart_after: Some(ms(60_000)),
+            ..FaultSpec::default()
         };
         let controller = FaultSpec {
             name: "controller".into(),
             at: at_ms(33_000),
-            ..fault(FaultKind::ControllerFailover {
+            ..fault(FaultSpec {
+                kind: FaultKind::ControllerFailover,
                 pauses,
                 length: ms(length),
+                ..FaultSpec::default()
             })
         };
         spec.faults = vec![fault(crash), controller];
@@ -815,9 +870,11 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
         let crash = |broker: i32, at, restart| FaultSpec {
             name: format!("{broker}"),
             at: at_ms(at),
-            ..fault(FaultKind::Crash {
-                broker: broker.into(),
+            ..fault(FaultSpec {
+                kind: FaultKind::Crash,
+                broker: Some(broker.into()),
                 restart_after: Some(ms(restart)),
+                ..FaultSpec::default()
             })
         };
         // Broker 1 leads alone, dies, and returns after the others.
@@ -844,9 +901,11 @@ fn unclean_elections_are_on_by_default_up_to_0_10_2() {
 #[test]
 fn a_clone_continues_like_the_original() {
     let mut spec = six_partitions("kafka-3.9", 90);
-    spec.faults = vec![fault(FaultKind::Crash {
-        broker: BrokerRef::Id(1),
+    spec.faults = vec![fault(FaultSpec {
+        kind: FaultKind::Crash,
+        broker: Some(BrokerRef::Id(1)),
         restart_after: Some(ms(20_000)),
+        ..FaultSpec::default()
     })];
     let mut cluster = Simulation::new(&spec, 1).unwrap();
     let mut first = Recorder::default();
@@ -869,11 +928,13 @@ fn cut(one: i32, other: i32) -> FaultSpec {
     let [from, to] = [one, other].map(|id| vec![Node::Broker(id)]);
     FaultSpec {
         name: "cut".into(),
-        ..fault(FaultKind::Partition {
+        ..fault(FaultSpec {
+            kind: FaultKind::Partition,
             from,
             to,
             both_ways: true,
             length: ms(5_000),
+            ..FaultSpec::default()
         })
     }
 }
@@ -910,10 +971,10 @@ fn a_new_fetcher_does_not_cross_a_network_partition() {
     let mut spec = six_partitions("kafka-3.9", 40);
     spec.topics[0].partitions.truncate(1);
     spec.producers.truncate(1);
-    let election = fault(FaultKind::Election {
-        topic: 0,
-        partition: 0,
-        leader: 2,
+    let election = fault(FaultSpec {
+        kind: FaultKind::Election,
+        broker: Some(BrokerRef::Id(2)),
+        ..FaultSpec::default()
     });
     spec.faults = vec![
         cut(2, 3),

@@ -7,16 +7,16 @@ use isrlab_sim::protocol::Acks;
 
 use crate::common::*;
 
-fn fault(kind: FaultKind, at: u64) -> FaultSpec {
-    named_fault("fault", at, kind)
+fn fault(effect: FaultSpec, at: u64) -> FaultSpec {
+    named_fault("fault", at, effect)
 }
 
 fn election(leader: i32, at: u64) -> FaultSpec {
     fault(
-        FaultKind::Election {
-            topic: 0,
-            partition: 0,
-            leader,
+        FaultSpec {
+            kind: FaultKind::Election,
+            broker: Some(BrokerRef::Id(leader)),
+            ..FaultSpec::default()
         },
         at,
     )
@@ -115,28 +115,30 @@ fn the_start_of_a_fault_depends_on_the_seed() {
 #[test]
 fn a_stalled_link_delivers_all_at_its_end() {
     let mut spec = one_partition("post-4485", 2, 30_000);
-    let link = LinkSelector {
+    let link = FaultSpec {
         client: Some(LinkEnd::Broker(2)),
-        broker: None,
+        ..FaultSpec::default()
     };
     spec.faults = vec![fault(
-        FaultKind::LinkStall {
-            link,
+        FaultSpec {
+            kind: FaultKind::LinkStall,
             length: ms(18_000),
+            ..link
         },
         2_000,
     )];
     let (log, summary) = run(&spec, 1, 0);
     assert_eq!((log.shrinks, log.expands.len()), (vec![(2, 15_000)], 1));
     assert_eq!(summary.exercised.faults, [("fault".to_owned(), 1)]);
-    let nothing = LinkSelector {
+    let nothing = FaultSpec {
         client: Some(LinkEnd::Broker(1)),
-        broker: None,
+        ..FaultSpec::default()
     };
     spec.faults = vec![fault(
-        FaultKind::LinkStall {
-            link: nothing,
+        FaultSpec {
+            kind: FaultKind::LinkStall,
             length: ms(18_000),
+            ..nothing
         },
         2_000,
     )];
@@ -151,15 +153,17 @@ fn a_stalled_link_delivers_all_at_its_end() {
 #[test]
 fn a_delayed_link_is_slower_for_a_while() {
     let mut spec = one_partition("post-4485", 1, 3_000);
-    let link = LinkSelector {
+    let link = FaultSpec {
         client: Some(LinkEnd::Client("p".into())),
-        broker: Some(1),
+        broker: Some(1.into()),
+        ..FaultSpec::default()
     };
     spec.faults = vec![fault(
-        FaultKind::LinkDelay {
-            link,
+        FaultSpec {
+            kind: FaultKind::LinkDelay,
             length: ms(1_000),
             extra: ms(20),
+            ..link
         },
         1_000,
     )];
@@ -223,7 +227,7 @@ fn the_follower_state_of_a_new_leader_depends_on_the_version() {
     let shrinks = |profile: &str| {
         let mut spec = one_partition(profile, 3, 20_000);
         spec.replication.replica_lag_time_max = SimDuration::from_secs(10);
-        spec.replication.isr_check_period = Some(SimDuration::from_secs(5));
+        spec.replication.isr_check_period = Some(SimDuration::from_secs(5).into());
         spec.controller_link = LinkSpec::constant(SimDuration::ZERO);
         spec.producers[0].arrivals = every_ms(60_000, 10);
         for broker in [1, 3] {
@@ -260,14 +264,15 @@ fn the_follower_state_of_a_new_leader_depends_on_the_version() {
 fn a_connection_made_while_a_link_is_slow_is_slow_too() {
     let slow = |from: u64| {
         let mut spec = one_partition("kafka-2.6", 2, 20_000);
-        let link = LinkSelector {
+        let link = FaultSpec {
             client: Some(LinkEnd::Broker(1)),
-            broker: None,
+            ..FaultSpec::default()
         };
-        let delay = FaultKind::LinkDelay {
-            link,
+        let delay = FaultSpec {
+            kind: FaultKind::LinkDelay,
             length: ms(10_000),
             extra: ms(400),
+            ..link
         };
         spec.faults = vec![
             election(2, 5_000),
@@ -285,4 +290,24 @@ fn a_connection_made_while_a_link_is_slow_is_slow_too() {
         slow(4_000),
         slow(19_000)
     );
+}
+
+#[test]
+fn each_kind_has_its_own_keywords_and_no_misspelt_ones() {
+    let schema = schemars::schema_for!(FaultKind).to_value();
+    let variants = schema["oneOf"].as_array().unwrap();
+    assert_eq!(variants.len(), FaultKind::all().len());
+    let known = ["x-requires", "x-allows", "x-clause", "x-symptom"];
+    for (kind, variant) in FaultKind::all().iter().zip(variants) {
+        assert_eq!(variant["const"], kind.name());
+        for keyword in variant.as_object().unwrap().keys() {
+            let is_known = !keyword.starts_with("x-") || known.contains(&keyword.as_str());
+            assert!(is_known, "{kind:?}: {keyword}");
+        }
+        let mut clause = kind.clause().unwrap_or_default().replace("{broker}", "");
+        if kind.accepts("partition") {
+            clause = clause.replace("{partition}", "");
+        }
+        assert!(!clause.contains('{'), "{kind:?}: {clause}");
+    }
 }

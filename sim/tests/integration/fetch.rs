@@ -229,15 +229,13 @@ fn scripted_fetches_arrive_only_at_their_times() {
 fn a_follower_repeats_a_request_that_timed_out() {
     let mut spec = one_partition("kafka-3.9", 3, 90_000);
     spec.links.follower = round_trip(ms(200));
-    let crash = FaultKind::Crash {
-        broker: 1.into(),
+    let crash = FaultSpec {
+        kind: FaultKind::Crash,
+        broker: Some(1.into()),
         restart_after: Some(ms(20_000)),
+        ..FaultSpec::default()
     };
-    spec.faults = vec![FaultSpec {
-        name: "crash".into(),
-        kind: crash,
-        ..pause(1, 5_000, 0)
-    }];
+    spec.faults = vec![named_fault("crash", 5_000, crash)];
     let truncated_at = |spec: &ClusterSpec| {
         let samples = run(spec, 1, 10).0.samples;
         samples

@@ -44,12 +44,15 @@ fn cluster(profile: &str) -> ClusterSpec {
 }
 
 fn reassignment(at: u64, replicas: &[i32]) -> FaultSpec {
-    let kind = FaultKind::Reassignment {
-        topic: 0,
-        partition: 0,
-        replicas: replicas.to_vec(),
+    let effect = FaultSpec {
+        kind: FaultKind::Reassignment,
+        reassignment: Reassignment {
+            targets: [((0, 0), replicas.to_vec())].into(),
+            ..Default::default()
+        },
+        ..FaultSpec::default()
     };
-    named_fault(&format!("to {replicas:?}"), at, kind)
+    named_fault(&format!("to {replicas:?}"), at, effect)
 }
 
 fn simulate(spec: &ClusterSpec, seed: u64) -> (Recorder, RunSummary) {
@@ -100,17 +103,18 @@ fn a_reassignment_waits_for_its_new_replicas_and_can_be_replaced_from_2_4_on() {
         ("kafka-3.9", vec![1, 4]),
     ] {
         let mut spec = cluster(profile);
-        let link = LinkSelector {
+        let link = FaultSpec {
             client: Some(LinkEnd::Broker(3)),
-            broker: None,
+            ..FaultSpec::default()
         };
         spec.faults = vec![
             named_fault(
                 "stalled",
                 10_000,
-                FaultKind::LinkStall {
-                    link,
+                FaultSpec {
+                    kind: FaultKind::LinkStall,
                     length: ms(30_000),
+                    ..link
                 },
             ),
             reassignment(20_000, &[1, 3]),
@@ -136,11 +140,13 @@ fn a_removed_replica_returns_to_the_isr_only_with_kafka_1097() {
     for (defects, returns) in [(&[][..], false), (&[Defect::Kafka1097][..], true)] {
         let mut spec = cluster("kafka-0.8.2");
         spec.profile = spec.profile.with_defects(defects, &[]);
-        let late_metadata = FaultKind::Partition {
+        let late_metadata = FaultSpec {
+            kind: FaultKind::Partition,
             from: vec![Node::Controller],
             to: vec![Node::Broker(2)],
             both_ways: false,
             length: ms(2_000),
+            ..FaultSpec::default()
         };
         spec.faults = vec![
             reassignment(20_000, &[1, 3]),
@@ -174,13 +180,15 @@ fn partitions_move_while_brokers_fail() {
         for seed in 0..20 {
             let mut spec = cluster(profile);
             let crash = |broker: i32| {
-                let kind = FaultKind::Crash {
-                    broker: broker.into(),
+                let effect = FaultSpec {
+                    kind: FaultKind::Crash,
+                    broker: Some(broker.into()),
                     restart_after: Some(ms(7_000)),
+                    ..FaultSpec::default()
                 };
                 FaultSpec {
                     spread: ms(20_000),
-                    ..named_fault(&format!("{broker}"), 10_000, kind)
+                    ..named_fault(&format!("{broker}"), 10_000, effect)
                 }
             };
             let moved = [[3, 4], [5, 1], [2, 3]].map(|replicas| FaultSpec {

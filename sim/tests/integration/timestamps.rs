@@ -1,7 +1,7 @@
 //! Broker timestamps in a simulated cluster. The expected values were calculated by hand.
 
 use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
-use isrlab_sim::cluster::spec::{FaultKind, LinkEnd, LinkSelector, LinkSpec};
+use isrlab_sim::cluster::spec::{BrokerRef, FaultKind, FaultSpec, LinkEnd, LinkSpec};
 use isrlab_sim::cluster::{BatchOutcome, ClusterSpec, Event, Observer, RunSummary};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::protocol::timestamp::{
@@ -189,10 +189,10 @@ fn leader_moves_at(move_ms: u64) -> ClusterSpec {
     spec.faults.push(named_fault(
         "move",
         move_ms,
-        FaultKind::Election {
-            topic: 0,
-            partition: 0,
-            leader: 2,
+        FaultSpec {
+            kind: FaultKind::Election,
+            broker: Some(BrokerRef::Id(2)),
+            ..FaultSpec::default()
         },
     ));
     spec
@@ -239,12 +239,11 @@ fn lost_responses(max_in_flight: u32) -> ClusterSpec {
     spec.faults.push(named_fault(
         "stall",
         1_000,
-        FaultKind::LinkStall {
-            link: LinkSelector {
-                client: Some(LinkEnd::Client("p".into())),
-                broker: None,
-            },
+        FaultSpec {
+            kind: FaultKind::LinkStall,
+            client: Some(LinkEnd::Client("p".into())),
             length: SimDuration::from_secs(2),
+            ..FaultSpec::default()
         },
     ));
     spec

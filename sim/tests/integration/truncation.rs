@@ -56,16 +56,18 @@ fn cluster(replicas: i32, seconds: u64) -> ClusterSpec {
     spec
 }
 
-fn fault(at: u64, kind: FaultKind) -> FaultSpec {
-    named_fault(&format!("at {at}"), at, kind)
+fn fault(at: u64, effect: FaultSpec) -> FaultSpec {
+    named_fault(&format!("at {at}"), at, effect)
 }
 
 fn crash(broker: i32, at: u64, back: Option<u64>) -> FaultSpec {
     fault(
         at,
-        FaultKind::Crash {
-            broker: broker.into(),
+        FaultSpec {
+            kind: FaultKind::Crash,
+            broker: Some(broker.into()),
             restart_after: back.map(|back| ms(back - at)),
+            ..FaultSpec::default()
         },
     )
 }
@@ -78,10 +80,10 @@ fn kafka_1211_a_follower_truncates_committed_records_and_is_elected() {
     spec.faults = vec![
         fault(
             20_000,
-            FaultKind::Election {
-                topic: 0,
-                partition: 0,
-                leader: 2,
+            FaultSpec {
+                kind: FaultKind::Election,
+                broker: Some(BrokerRef::Id(2)),
+                ..FaultSpec::default()
             },
         ),
         crash(1, 20_005, None),
@@ -115,10 +117,10 @@ fn kafka_1211_two_quick_elections_are_enough() {
         .map(|(at, leader)| {
             fault(
                 at,
-                FaultKind::Election {
-                    topic: 0,
-                    partition: 0,
-                    leader,
+                FaultSpec {
+                    kind: FaultKind::Election,
+                    broker: Some(BrokerRef::Id(leader)),
+                    ..FaultSpec::default()
                 },
             )
         })
@@ -188,10 +190,10 @@ fn kafka_3410_a_broker_halts_instead_of_truncating() {
     spec.faults = vec![
         fault(
             20_000,
-            FaultKind::Election {
-                topic: 0,
-                partition: 0,
-                leader: 2,
+            FaultSpec {
+                kind: FaultKind::Election,
+                broker: Some(BrokerRef::Id(2)),
+                ..FaultSpec::default()
             },
         ),
         pause(1, 20_005, 15_000),
@@ -212,10 +214,10 @@ fn a_leader_that_wakes_after_its_successor_has_lost_nothing() {
     spec.faults = vec![
         fault(
             20_000,
-            FaultKind::Election {
-                topic: 0,
-                partition: 0,
-                leader: 2,
+            FaultSpec {
+                kind: FaultKind::Election,
+                broker: Some(BrokerRef::Id(2)),
+                ..FaultSpec::default()
             },
         ),
         pause(1, 20_005, 15_000),

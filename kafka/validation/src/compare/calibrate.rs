@@ -65,12 +65,10 @@ pub(super) fn calibrate(
         );
     }
     // The outage of a killed controller includes its start-up time.
-    let kills = spec.faults.iter().filter(|fault| {
-        matches!(
-            fault.kind,
-            FaultKind::ControllerFailover { pauses: false, .. }
-        )
-    });
+    let kills = spec
+        .faults
+        .iter()
+        .filter(|fault| fault.kind == FaultKind::ControllerFailover && !fault.pauses);
     if let (Some(fault), Some(active_ms)) = (
         kills.max_by_key(|fault| fault.at),
         recording.controller_active_ms(),

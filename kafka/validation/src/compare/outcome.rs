@@ -181,16 +181,14 @@ fn calibrate(spec: &ClusterSpec, recording: &OutcomeRecording, number: u64) -> C
     }
     for fault in &mut spec.faults {
         let at_ms = fault.at.as_millis() as i64;
-        if let FaultKind::ControllerFailover {
-            pauses: false,
-            length,
-        } = &mut fault.kind
+        if fault.kind == FaultKind::ControllerFailover
+            && !fault.pauses
             && let Some(active_ms) = recording
                 .controller_active_ms
                 .iter()
                 .find(|ms| **ms > at_ms)
         {
-            *length = millis(active_ms - at_ms);
+            fault.length = millis(active_ms - at_ms);
         }
     }
     spec

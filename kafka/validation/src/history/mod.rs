@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use isrlab_sim::cluster::spec::{FaultKind, ManualElection};
+use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::cluster::{Change, Event, LeaderChange, LocalRoleChange, Observer, Truncation};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{
@@ -72,7 +72,7 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
     let mut events = Vec::new();
     for fault in &plan.spec.faults {
         let at = run.window.start + fault.at.as_millis() as i64;
-        let end = at + fault.kind.length().as_millis() as i64;
+        let end = at + fault.active_time().as_millis() as i64;
         events.extend([
             (at, Evidence::DisturbanceBegan.into()),
             (end, Evidence::DisturbanceEnded.into()),
@@ -83,11 +83,9 @@ fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>
         .events("admin")
         .filter(|response| response.detail.is_empty())
     {
-        if let FaultKind::MinIsrChange {
-            topic,
-            min_insync_replicas: value,
-        } = plan.spec.faults[accepted.number as usize].kind
-        {
+        let fault = &plan.spec.faults[accepted.number as usize];
+        if fault.kind == FaultKind::MinIsrChange {
+            let (topic, value) = (fault.partition.0, fault.min_insync_replicas);
             let partitions = (0..)
                 .zip(&plan.partitions)
                 .filter(|(_, (other, _))| *other == topic);
@@ -465,15 +463,12 @@ impl<'a> PartitionHistory<'a> {
     }
 
     fn is_unclean_election_requested(&self) -> bool {
-        let (topic, partition) = self.plan.partitions[self.partition as usize];
-        let request = FaultKind::ElectLeader {
-            topic,
-            partition,
-            election: ManualElection::Unclean,
-        };
+        let partition = self.plan.partitions[self.partition as usize];
         self.plan.spec.faults.iter().any(|fault| {
             let age_ms = self.now - self.run.window.start - fault.at.as_millis() as i64;
-            fault.kind == request && (0..ELECTION_MS).contains(&age_ms)
+            fault.kind == FaultKind::UncleanElection
+                && fault.partition == partition
+                && (0..ELECTION_MS).contains(&age_ms)
         })
     }
 

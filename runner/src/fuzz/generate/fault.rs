@@ -93,100 +93,72 @@ impl Target<'_> {
             },
             false => BrokerRef::Id(id),
         };
-        let length = Some(self.length(random));
-        let extra = Some(Duration::from_millis(random.magnitude(10, 2_500)));
+        let length = self.length(random);
+        let extra = Duration::from_millis(random.magnitude(10, 2_500));
         let mut fault = Fault {
             kind,
             at: Duration::from_millis(at_ms),
+            broker: match kind.loses_data() {
+                true => Some(BrokerRef::Id(id)),
+                false => kind.requires("broker").then(|| broker.clone()),
+            },
+            topic: kind.accepts("topic").then(|| topic.name.clone()),
+            partition: kind.accepts("partition").then_some(partition),
+            length: kind.accepts("for").then_some(length),
+            restart_after: kind.accepts("restart.after").then_some(length),
+            extra: kind.accepts("extra").then_some(extra),
             ..Fault::default()
         };
+        let first = &topic.partitions[partition].replicas;
+        // Only the kinds with further keys need an arm.
         match kind {
-            Pause | MetadataDelay => (fault.broker, fault.length) = (Some(broker), length),
-            Crash | Shutdown => (fault.broker, fault.restart_after) = (Some(broker), length),
-            DiskLoss | PowerLoss => {
-                (fault.broker, fault.restart_after) = (Some(BrokerRef::Id(id)), length);
-                if kind == PowerLoss {
-                    fault.unflushed = Some(Duration::from_millis(random.magnitude(100, 30_000)));
-                }
+            PowerLoss => {
+                fault.unflushed = Some(Duration::from_millis(random.magnitude(100, 30_000)))
             }
-            SlowNetwork => {
-                (fault.broker, fault.length) = (Some(broker), length);
-                fault.network_bandwidth = Some(isrlab_scenarios::file::Bandwidth(100_000));
-            }
-            SlowDisk => (fault.broker, fault.length, fault.extra) = (Some(broker), length, extra),
+            SlowNetwork => fault.network_bandwidth = Some(Bandwidth(100_000)),
             RollingRestart => {
                 let ids = random.subset(&replicas, replicas.len().min(2));
                 fault.brokers = ids.into_iter().map(ListedBroker::Id).collect();
                 let wait = Wait(spec::Wait::Fixed(self.length(random).0));
-                (fault.restart_after, fault.wait) = (length, random.maybe(2, &[wait]));
+                fault.wait = random.maybe(2, &[wait]);
             }
-            BrokerReplacement => {
-                (fault.broker, fault.restart_after) = (Some(BrokerRef::Id(id)), length);
-                fault.crash = random.maybe(2, &[true]);
-            }
-            ControllerFailover => {
-                (fault.length, fault.how) = (length, random.maybe(2, &[FailoverCause::Pause]));
-            }
+            BrokerReplacement => fault.crash = random.maybe(2, &[true]),
+            ControllerFailover => fault.how = random.maybe(2, &[FailoverCause::Pause]),
             Partition => {
                 (fault.from, fault.to) = self.sides(id, &replicas, random);
-                (fault.length, fault.both_ways) = (length, random.maybe(2, &[false]));
+                fault.both_ways = random.maybe(2, &[false]);
             }
-            LinkStall | LinkDelay | LinkLoss => {
+            _ if kind.affects_links() => {
                 match (random.between(0, 3), self.client(random)) {
                     (0, Some(producer)) => fault.client_producer = Some(producer),
                     (1, _) => fault.broker = Some(BrokerRef::Id(id)),
                     _ => fault.client_broker = Some(id),
                 }
-                (fault.length, fault.extra) = (length, extra.filter(|_| kind == LinkDelay));
                 fault.one_in = (kind == LinkLoss).then(|| random.pick(&[2, 3, 10]));
             }
-            MirrorRestart | MirrorCrash => {
-                let mirror = *random
-                    .subset(&Vec::from_iter(&spec.lag.mirrors), 1)
-                    .first()?;
-                (fault.mirror, fault.restart_after) = (Some(mirror.name.clone()), length);
+            _ if kind.needs_mirror() => {
+                fault.mirror = Some(random.subset(&spec.lag.mirrors, 1).pop()?.name)
             }
-            ShareWriteFails | ShareWriteResponseLost | ShareWriteLate => {
-                let group = *random
-                    .subset(&Vec::from_iter(&spec.lag.share_groups), 1)
-                    .first()?;
-                (fault.share_group, fault.length) = (Some(group.name.clone()), length);
-                fault.extra = extra.filter(|_| kind == ShareWriteLate);
+            _ if kind.needs_share_group() => {
+                fault.share_group = Some(random.subset(&spec.lag.share_groups, 1).pop()?.name)
             }
-            Election | PreferredElection | UncleanElection | Reassignment | CancelReassignment
-            | DeleteRecords | OffloadRecords | EmptyIsrChange => {
-                (fault.topic, fault.partition) = (Some(topic.name.clone()), Some(partition));
-                let first = &topic.partitions[partition].replicas;
-                fault.leader = (kind == Election).then(|| random.pick(first));
-                fault.replicas =
-                    (kind == Reassignment).then(|| self.assignment(first, &replicas, random));
-            }
+            Election => fault.leader = Some(random.pick(first)),
+            Reassignment => fault.replicas = Some(self.assignment(first, &replicas, random)),
             MinIsrChange => {
-                let highest = topic.partitions[partition].replicas.len().min(3);
-                fault.topic = Some(topic.name.clone());
-                fault.min_insync_replicas = Some(random.between(1, highest) as u32);
+                fault.min_insync_replicas = Some(random.between(1, first.len().min(3)) as u32)
             }
             ThrottleChange => {
                 spec.profile.throttle?;
                 let mut rate = || Some(ThrottleRate(Some(random.magnitude(100, 100_000))));
                 (fault.leader_throttled_rate, fault.follower_throttled_rate) = (rate(), rate());
             }
-            FetcherStall => {
-                let first = &topic.partitions[partition].replicas;
-                (fault.topic, fault.partition) = (Some(topic.name.clone()), Some(partition));
-                (fault.broker, fault.length) = (Some(BrokerRef::Id(random.pick(first))), length);
-            }
+            FetcherStall => fault.broker = Some(BrokerRef::Id(random.pick(first))),
             Hold => {
-                fault.message = Some(Named(random.pick(&MessageKind::ALL)));
-                fault.length = length;
+                fault.message = Some(random.pick(&MessageKind::ALL));
                 fault.broker = random.maybe(2, &[broker]);
             }
-            DeleteCheckpoints | MetadataRefresh | SessionExpiry | Heartbeat => {
-                fault.broker = Some(broker)
-            }
-            LagTimeout => {
-                (fault.broker, fault.follower) = (Some(broker), Some(random.pick(&replicas)));
-            }
+            LagTimeout => fault.follower = Some(random.pick(&replicas)),
+            _ => {}
         }
         self.draw_timing(&mut fault, random);
         (!self.is_safe || self.is_safe_beside(&fault, others)).then_some(fault)
@@ -197,12 +169,11 @@ impl Target<'_> {
         use FaultKind::*;
         let until = fault.at.0 + SimDuration::from_millis(random.magnitude(8_000, 40_000));
         if self.has_triggers && random.one_in(4) {
-            fault.after = Some(Named(random.pick(&FaultTrigger::ALL)));
+            fault.after = Some(random.pick(&FaultTrigger::ALL));
             fault.delay = random
                 .one_in(2)
                 .then(|| Duration::from_millis(random.magnitude(1, 500)));
-            let takes_role = !matches!(fault.kind, LinkStall | LinkDelay | LinkLoss);
-            if takes_role && fault.broker.is_some() && random.one_in(2) {
+            if !fault.kind.affects_links() && fault.broker.is_some() && random.one_in(2) {
                 fault.broker = Some(BrokerRef::Subject);
             }
         } else if !matches!(fault.kind, Hold | RollingRestart | BrokerReplacement)

@@ -17,7 +17,7 @@ use share::ShareGroup;
 use super::event::Event;
 use super::monitor::{Monitor, View};
 use super::observer::{self, LagParts, LagSample, Observer};
-use super::spec::{ClusterSpec, WriteFault};
+use super::spec::{ClusterSpec, FaultSpec};
 use super::summary::LagSummary;
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::protocol::Offset;
@@ -261,8 +261,12 @@ impl LagActors {
     }
 
     /// A fault of a share group's writes to its share coordinator begins or ends.
-    pub fn set_write_fault(&mut self, group: usize, fault: WriteFault, is_active: bool) {
-        self.share_groups[group].faults.set(fault, is_active);
+    pub fn set_write_fault(&mut self, fault: &FaultSpec, is_active: bool) {
+        if let Some(group) = fault.share_group {
+            self.share_groups[group]
+                .faults
+                .set((fault.kind, fault.extra), is_active);
+        }
     }
 }
 

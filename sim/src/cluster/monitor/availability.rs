@@ -38,11 +38,8 @@ impl Monitor {
     }
 
     /// A fault of the network begins or ends.
-    pub fn on_network_fault(&mut self, kind: &FaultKind) {
-        if matches!(
-            kind,
-            FaultKind::Partition { .. } | FaultKind::LinkStall { .. }
-        ) {
+    pub fn on_network_fault(&mut self, kind: FaultKind) {
+        if matches!(kind, FaultKind::Partition | FaultKind::LinkStall) {
             self.changed_partitions
                 .extend((0..self.partitions.len() as u32).map(PartitionIndex));
         }

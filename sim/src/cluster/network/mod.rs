@@ -18,16 +18,12 @@ use transfer::{Host, Route, Transfers};
 use super::observer::SentMessage;
 use super::sampler::Sampler;
 use super::spec::{
-    BrokerSpec, ClientHost, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSelector, LinkSpec,
-    LinksSpec, Node, RackLink, ReplicationSettings,
+    BrokerSpec, ClientHost, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSpec, LinksSpec, Node,
+    RackLink, ReplicationSettings,
 };
 use crate::engine::{SimTime, Streams};
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::{Body, ConnectionId, Generation, Message};
-
-/// The defaults of a producer's `send.buffer.bytes` and of a consumer's `receive.buffer.bytes`.
-const PRODUCER_BUFFER: u64 = 128 << 10;
-const CONSUMER_BUFFER: u64 = 64 << 10;
 
 /// The node at the other end of a broker's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -135,20 +131,34 @@ impl Network {
                 .routes = routes;
         }
         let producers = (0..).zip(&spec.producers);
-        let producers = producers.map(|(index, it)| (Peer::Producer(index), &it.name, &it.host));
+        let producers = producers.map(|(index, it)| {
+            (
+                Peer::Producer(index),
+                &it.name,
+                &it.host,
+                it.settings.send_buffer,
+            )
+        });
         let consumers = (0..).zip(&spec.consumers);
-        let consumers = consumers.map(|(index, it)| (Peer::Consumer(index), &it.name, &it.host));
-        for (peer, name, host_spec) in producers.chain(consumers) {
-            let (kind, default, setting) = match peer {
-                Peer::Producer(_) => ("producer", PRODUCER_BUFFER, "send.buffer.bytes"),
-                _ => ("consumer", CONSUMER_BUFFER, "receive.buffer.bytes"),
+        let consumers = consumers.map(|(index, it)| {
+            (
+                Peer::Consumer(index),
+                &it.name,
+                &it.host,
+                it.client.consumer.receive_buffer,
+            )
+        });
+        for (peer, name, host_spec, buffer) in producers.chain(consumers) {
+            let (kind, setting) = match peer {
+                Peer::Producer(_) => ("producer", "send.buffer.bytes"),
+                _ => ("consumer", "receive.buffer.bytes"),
             };
             let client = Client {
                 peer,
                 end: LinkEnd::Client(name.clone()),
                 actor: format!("{kind} {name}"),
                 host: network.transfers.add_client(peer, name, host_spec),
-                buffer: (host_spec.socket_buffer.unwrap_or(default), setting),
+                buffer: (buffer, setting),
             };
             for (broker, _) in brokers.clone() {
                 network.add_client_link(&client, broker);
@@ -353,7 +363,7 @@ impl Network {
         let ends = &self.links[ConnectionId::to_controller(broker)].ends;
         self.faults
             .iter()
-            .filter(|fault| affects(&fault.spec.kind, ends) != [false; 2])
+            .filter(|fault| affects(&fault.spec, ends) != [false; 2])
             .map(|fault| fault.end)
             .max()
     }
@@ -435,7 +445,7 @@ impl Network {
         let mut links: Vec<_> = self
             .links
             .iter_mut()
-            .filter(|link| affects(&spec.kind, &link.ends) != [false; 2])
+            .filter(|link| affects(spec, &link.ends) != [false; 2])
             .collect();
         links.sort_by_key(|link| !matches!(link.peer, Peer::Fetcher(..)));
         for (index, link) in links.iter_mut().enumerate() {
@@ -458,50 +468,41 @@ impl Network {
         for link in self
             .links
             .iter_mut()
-            .filter(|link| affects(&spec.kind, &link.ends)[0])
+            .filter(|link| affects(spec, &link.ends)[0])
         {
             for direction in &mut link.directions {
                 match spec.kind {
-                    FaultKind::LinkDelay { extra, .. } => direction.delay -= extra,
-                    FaultKind::LinkLoss { .. } => {
-                        direction.losses.retain(|loss| loss.fault != spec.name)
-                    }
+                    FaultKind::LinkDelay => direction.delay -= spec.extra,
+                    FaultKind::LinkLoss => direction.losses.retain(|loss| loss.fault != spec.name),
                     _ => {}
                 }
             }
         }
     }
 
-    /// Whether a fault that passes `filter` affects the link between two nodes.
-    fn is_stalled(&self, ends: &[Node; 2], filter: fn(&FaultKind) -> bool) -> bool {
-        self.faults
-            .iter()
-            .any(|fault| filter(&fault.spec.kind) && affects(&fault.spec.kind, ends) != [false; 2])
+    /// Whether a fault of one of the `kinds` affects the link between two nodes.
+    fn is_stalled(&self, ends: &[Node; 2], kinds: &[FaultKind]) -> bool {
+        self.faults.iter().any(|fault| {
+            kinds.contains(&fault.spec.kind) && affects(&fault.spec, ends) != [false; 2]
+        })
     }
 
     pub fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
         let ends = [follower, leader].map(|broker| Node::Broker(self.brokers[broker].id));
-        self.is_stalled(&ends, |kind| {
-            matches!(
-                kind,
-                FaultKind::Partition { .. } | FaultKind::LinkStall { .. }
-            )
-        })
+        self.is_stalled(&ends, &[FaultKind::Partition, FaultKind::LinkStall])
     }
 
     /// Whether a network partition separates a broker from the controller.
     pub fn is_cut_from_controller(&self, broker: BrokerId) -> bool {
         let ends = [Node::Broker(self.brokers[broker].id), Node::Controller];
-        self.is_stalled(&ends, |kind| matches!(kind, FaultKind::Partition { .. }))
+        self.is_stalled(&ends, &[FaultKind::Partition])
     }
 
     /// Whether network partitions separate a broker from all of the first `producers` clients.
     pub fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
         let is_separated = |producer| {
             let link = &self.links[self.first_link(producer).index() + broker.index()];
-            self.is_stalled(&link.ends, |kind| {
-                matches!(kind, FaultKind::Partition { .. })
-            })
+            self.is_stalled(&link.ends, &[FaultKind::Partition])
         };
         producers > 0 && (0..producers).all(is_separated)
     }
@@ -515,7 +516,7 @@ impl Link {
         purpose: impl Fn(usize) -> String,
         streams: &Streams,
     ) {
-        let affected = affects(&fault.spec.kind, &self.ends);
+        let affected = affects(&fault.spec, &self.ends);
         for (direction_index, direction) in self
             .directions
             .iter_mut()
@@ -523,12 +524,12 @@ impl Link {
             .filter(|&(direction_index, _)| affected[direction_index])
         {
             match fault.spec.kind {
-                FaultKind::LinkDelay { extra, .. } => direction.delay += extra,
-                FaultKind::LinkLoss { one_in, .. } => {
+                FaultKind::LinkDelay => direction.delay += fault.spec.extra,
+                FaultKind::LinkLoss => {
                     let stream = streams.stream(&fault.spec.name, &purpose(direction_index));
                     direction.losses.push(Loss {
                         fault: fault.spec.name.clone(),
-                        one_in,
+                        one_in: fault.spec.one_in,
                         stream,
                     });
                 }
@@ -538,37 +539,22 @@ impl Link {
     }
 }
 
-/// Returns whether a fault affects each direction of a link, as `[requests, responses]`.
-fn affects(kind: &FaultKind, [client, server]: &[Node; 2]) -> [bool; 2] {
-    let selects = |LinkSelector {
-                       client: wanted,
-                       broker,
-                   }: &LinkSelector| {
-        let is_client = wanted.as_ref().is_none_or(|wanted| match (wanted, client) {
-            (LinkEnd::Broker(wanted), Node::Broker(actual)) => wanted == actual,
-            (LinkEnd::Client(wanted), Node::Client(actual)) => wanted == actual,
-            _ => false,
-        });
-        is_client
-            && matches!(server, Node::Broker(actual) if broker.is_none_or(|wanted| wanted == *actual))
-    };
-    match kind {
-        FaultKind::Partition {
-            from,
-            to,
-            both_ways,
-            ..
-        } => {
-            let forwards = from.contains(client) && to.contains(server);
-            let backwards = from.contains(server) && to.contains(client);
-            [
-                forwards || (*both_ways && backwards),
-                backwards || (*both_ways && forwards),
-            ]
-        }
-        FaultKind::LinkStall { link, .. }
-        | FaultKind::LinkDelay { link, .. }
-        | FaultKind::LinkLoss { link, .. } => [selects(link); 2],
-        _ => [false; 2],
+/// Returns whether a network fault affects each direction of a link, as `[requests, responses]`.
+fn affects(fault: &FaultSpec, [client, server]: &[Node; 2]) -> [bool; 2] {
+    if fault.kind == FaultKind::Partition {
+        let crosses = |from, to| fault.from.contains(from) && fault.to.contains(to);
+        let (forwards, backwards) = (crosses(client, server), crosses(server, client));
+        return [
+            forwards || (fault.both_ways && backwards),
+            backwards || (fault.both_ways && forwards),
+        ];
     }
+    let is_client = match (&fault.client, client) {
+        (Some(LinkEnd::Broker(wanted)), Node::Broker(actual)) => wanted == actual,
+        (Some(LinkEnd::Client(wanted)), Node::Client(actual)) => wanted == actual,
+        (wanted, _) => wanted.is_none(),
+    };
+    let is_server =
+        matches!(*server, Node::Broker(id) if fault.broker_id().is_none_or(|wanted| wanted == id));
+    [is_client && is_server; 2]
 }

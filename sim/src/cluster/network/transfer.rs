@@ -10,7 +10,7 @@ use super::flows::{Flows, ResourceId, Transfer};
 use super::{Envelope, MessageId, Network, Peer};
 use crate::cluster::observer::{Event, Observer};
 use crate::cluster::resource::{Resource, ResourceUsage};
-use crate::cluster::spec::{ClusterSpec, Device, Node};
+use crate::cluster::spec::{ClusterSpec, FaultKind, Node};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Acks;
 use crate::protocol::controller::BrokerId;
@@ -58,7 +58,11 @@ pub(super) struct Transfers {
 impl Transfers {
     pub fn new(spec: &ClusterSpec) -> Self {
         let mut flows = Flows::new();
-        let [slow_card, slow_disk] = [Device::Network, Device::Disk].map(|it| spec.degrades(it));
+        let [slow_card, slow_disk] = [FaultKind::SlowNetwork, FaultKind::SlowDisk].map(|kind| {
+            spec.faults
+                .iter()
+                .any(|it| it.kind == kind && it.limit.is_some())
+        });
         let mut add = |resource, limit: Option<u64>, may_degrade| {
             (limit.is_some() || may_degrade).then(|| flows.add_resource(resource, limit))
         };
@@ -170,12 +174,12 @@ impl Network {
         }
     }
 
-    /// Starts or ends a fault that limits a device to `limit` bytes per second. Call [`Self::advance`] next.
-    pub fn degrade(&mut self, broker: BrokerId, device: Device, limit: u64, applies: bool) {
+    /// Starts or ends a fault that limits a disk or a card to `limit` bytes per second. Call [`Self::advance`] next.
+    pub fn degrade(&mut self, broker: BrokerId, kind: FaultKind, limit: u64, applies: bool) {
         let Transfers { brokers, flows, .. } = &mut self.transfers;
-        let resources = match device {
-            Device::Network => [brokers[broker].inbound, brokers[broker].outbound],
-            Device::Disk => [brokers[broker].disk, None],
+        let resources = match kind {
+            FaultKind::SlowDisk => [brokers[broker].disk, None],
+            _ => [brokers[broker].inbound, brokers[broker].outbound],
         };
         for id in resources.into_iter().flatten() {
             flows.set_limit(id, limit, applies);

@@ -1,6 +1,6 @@
 //! The limits of machines and of the network between racks. Rates are in bytes per second.
 
-use super::{ClusterSpec, FaultKind, LinkSpec};
+use super::{ClusterSpec, LinkSpec};
 
 /// The limits of a broker's machine. `None` means no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,9 +31,6 @@ pub struct ClientHost {
     pub rack: Option<String>,
     /// The capacity of its network card in each direction; `None` for no limit.
     pub bandwidth: Option<u64>,
-    /// A producer's `send.buffer.bytes` or a consumer's `receive.buffer.bytes`; `None` for Kafka's
-    /// default.
-    pub socket_buffer: Option<u64>,
 }
 
 /// The links between nodes in different racks.
@@ -48,14 +45,6 @@ pub struct RackLink {
     pub capacity: Option<u64>,
 }
 
-/// A part of a broker's machine that a fault can slow down.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Device {
-    /// Both directions of the network card.
-    Network,
-    Disk,
-}
-
 impl ClusterSpec {
     /// Whether a card, a disk or a link between racks has a capacity at some time of the run.
     pub fn has_shared_limits(&self) -> bool {
@@ -65,8 +54,7 @@ impl ClusterSpec {
         machines.any(|it| it.inbound.or(it.outbound).or(it.disk).is_some())
             || clients.any(|host| host.bandwidth.is_some())
             || self.links.racks.iter().any(|link| link.capacity.is_some())
-            || self.degrades(Device::Network)
-            || self.degrades(Device::Disk)
+            || self.faults.iter().any(|fault| fault.limit.is_some())
     }
 
     /// Whether it has shared limits, or replicas that a throttle applies to.
@@ -76,10 +64,5 @@ impl ClusterSpec {
                 .brokers
                 .iter()
                 .any(|it| !it.throttled_replicas.is_empty())
-    }
-
-    pub(crate) fn degrades(&self, wanted: Device) -> bool {
-        let mut kinds = self.faults.iter().map(|fault| &fault.kind);
-        kinds.any(|kind| matches!(*kind, FaultKind::Degrade { device, .. } if device == wanted))
     }
 }

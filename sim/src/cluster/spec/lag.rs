@@ -5,7 +5,7 @@
 
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
-use crate::protocol::profile::OffsetReset;
+use crate::protocol::client::OffsetReset;
 use crate::protocol::share::ShareSettings;
 
 /// The mirrors and share groups of a cluster.
@@ -63,24 +63,12 @@ pub struct MirrorSpec {
     /// The time to live of the last replicated offset (LRO) under the rule `end-offsets`; `None`
     /// for no limit.
     pub lro_time_to_live: Option<SimDuration>,
-    /// When the task restarts in an orderly way, in ascending order.
-    pub restarts: Vec<SimTime>,
     /// When the source topic is deleted and recreated. Its offsets then restart at 0.
     pub source_recreated: Option<SimTime>,
     /// Every Nth offset of the source holds no record; at least 2.
     pub gap_every: Option<u32>,
     /// Bytes of a record in the target; at least 1. `None` keeps the size that it has in the source.
     pub record_bytes: Option<u32>,
-}
-
-/// The way in which a fault stops a mirror's task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MirrorFault {
-    /// It waits up to 5 s for the records in flight, and flushes its offset
-    /// (`WorkerSourceTask.finalOffsetCommit`).
-    Restart,
-    /// It flushes nothing.
-    Crash,
 }
 
 /// One share group on one partition.
@@ -133,15 +121,4 @@ impl ShareGroupSpec {
         let index = member as usize - 1;
         self.process_times[index] + self.record_process_times[index] * records
     }
-}
-
-/// The effect of a fault on the writes that are sent while it is active.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WriteFault {
-    /// They are not applied, and the leader learns that they failed.
-    Fails,
-    /// They are applied, but their responses are lost. The leader treats them as failed.
-    ResponseLost,
-    /// They are delayed by this time, which is above 0. Later writes wait behind them.
-    Late(SimDuration),
 }

@@ -6,18 +6,16 @@
 //! an application passes to its producer at one time.
 
 mod capacity;
+mod fault;
 mod lag;
-mod operation;
 mod storage;
 mod validate;
-
-use std::borrow::Cow;
 
 use serde::Serialize;
 
 pub use capacity::*;
+pub use fault::*;
 pub use lag::*;
-pub use operation::*;
 pub use storage::{Retention, StorageSpec};
 pub use validate::SpecError;
 
@@ -25,13 +23,12 @@ use super::clock::{ClockSpec, TimestampUnit};
 use crate::engine::{Distribution, SimDuration, SimTime};
 use crate::invariant::Invariant;
 use crate::protocol::client::{ProducerSettings, Stickiness};
-pub use crate::protocol::controller::kraft::ManualElection;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 pub use crate::protocol::node::ReplicationSettings;
 use crate::protocol::profile::ClientProfile;
 pub use crate::protocol::quota::ThrottleSide;
-use crate::protocol::timestamp::{Compression, TimestampPolicy};
-use crate::protocol::{Acks, Offset, Profile, ReplicaSet, named_enum};
+use crate::protocol::timestamp::TimestampPolicy;
+use crate::protocol::{Acks, Offset, Profile, ReplicaSet};
 
 /// The input of a run, except for the seed.
 #[derive(Clone, Debug, PartialEq)]
@@ -73,7 +70,7 @@ impl ClusterSpec {
             .map(|producer| producer.settings.request_timeout);
         // A delay that began during a fault outlasts it.
         let delays = self.faults.iter().filter_map(|fault| match fault.kind {
-            FaultKind::SlowDisk { extra, .. } | FaultKind::LinkDelay { extra, .. } => Some(extra),
+            FaultKind::SlowDisk | FaultKind::LinkDelay => Some(fault.extra),
             _ => None,
         });
         let timeouts = [
@@ -158,9 +155,7 @@ pub fn replicas_ever(
     target: PartitionRef,
 ) -> Vec<i32> {
     let mut ids = partition.replicas.clone();
-    let assignments = faults
-        .iter()
-        .filter_map(|fault| fault.kind.new_replicas(target));
+    let assignments = faults.iter().filter_map(|fault| fault.new_replicas(target));
     for &id in assignments.flatten() {
         if !ids.contains(&id) {
             ids.push(id);
@@ -326,27 +321,13 @@ pub struct ProducerSpec {
 }
 
 /// How a producer writes timestamps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ProducerTimestamps {
     /// The clock that it uses for CreateTime.
     pub clock: ClockSpec,
     pub unit: TimestampUnit,
     /// The time between the records of a batch. The last record is created with the batch.
     pub spacing: SimDuration,
-    /// `compression.type`.
-    pub compression: Compression,
-}
-
-impl Default for ProducerTimestamps {
-    /// A correct clock in milliseconds, no spacing and no compression.
-    fn default() -> Self {
-        ProducerTimestamps {
-            clock: ClockSpec::default(),
-            unit: TimestampUnit::default(),
-            spacing: SimDuration::ZERO,
-            compression: Compression::None,
-        }
-    }
 }
 
 impl ProducerSpec {
@@ -386,7 +367,7 @@ pub struct ConsumerSpec {
     pub start: SimTime,
     /// The time that it needs to process one record.
     pub record_time: SimDuration,
-    /// The client's settings. Backoffs and the metadata age come from its producer settings.
+    /// The client's settings.
     pub client: ClientProfile,
     pub host: ClientHost,
 }
@@ -525,322 +506,6 @@ impl LinkSpec {
     }
 }
 
-/// A fault or an operator's action, and its schedule.
-#[derive(Clone, Debug, PartialEq)]
-pub struct FaultSpec {
-    /// Its name in reports; unique.
-    pub name: String,
-    pub kind: FaultKind,
-    /// The ids that [`BrokerRef::Listed`] stands for; empty in other faults. A fault of a link
-    /// affects the links to these brokers, if there are any.
-    pub brokers: Vec<i32>,
-    /// When it first happens.
-    pub at: SimTime,
-    /// Each occurrence starts after a random delay of up to this length.
-    pub spread: SimDuration,
-    /// The repeat interval, counted from `at`; `None` for a one-off fault. It is longer than the
-    /// fault.
-    pub every: Option<SimDuration>,
-    /// Occurrences stop before this time.
-    pub until: Option<SimTime>,
-    /// The fault waits for an event from `at` to `until`, and happens at most once.
-    pub after: Option<Trigger>,
-}
-
-impl FaultSpec {
-    /// Whether `every` applies. An operation, or a fault that waits for an event or a message,
-    /// happens at most once.
-    pub fn can_repeat(&self) -> bool {
-        self.after.is_none()
-            && !matches!(self.kind, FaultKind::Hold { .. } | FaultKind::Operation(_))
-    }
-
-    /// Returns the part of the fault that affects one of its [`FaultSpec::brokers`]. The network
-    /// tells faults apart by name, so each part of a link fault has its own.
-    pub(crate) fn part(&self, id: i32) -> Cow<'_, FaultSpec> {
-        if self.brokers.is_empty() {
-            return Cow::Borrowed(self);
-        }
-        let mut part = self.clone();
-        if let FaultKind::LinkStall { link, .. }
-        | FaultKind::LinkDelay { link, .. }
-        | FaultKind::LinkLoss { link, .. } = &mut part.kind
-        {
-            (part.name, link.broker) = (format!("{} {id}", self.name), Some(id));
-        }
-        Cow::Owned(part)
-    }
-}
-
-/// The event that starts a fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Trigger {
-    pub event: FaultTrigger,
-    /// The time from the event to the fault.
-    pub delay: SimDuration,
-}
-
-named_enum! {
-    /// A kind of protocol event, in any partition. Each has a subject ([`BrokerRef::Subject`]). If an
-    /// event concerns several replicas, the subject is the one with the lowest slot.
-    pub enum FaultTrigger: "event" {
-        /// A leader asks for another ISR. The subject is the follower that would join or leave.
-        IsrProposal = "isr-proposal",
-        /// The controller or ZooKeeper stores an ISR without the subject.
-        IsrShrink = "isr-shrink",
-        /// The controller or ZooKeeper stores an ISR that adds the subject.
-        IsrExpand = "isr-expand",
-        /// The controller moves the leadership to the subject.
-        Election = "election",
-        /// The subject begins to lead in a new epoch.
-        BecomeLeader = "become-leader",
-        /// The subject removes records to follow its leader.
-        Truncation = "truncation",
-        /// The subject appends records as a leader.
-        Append = "append",
-        BrokerFenced = "broker-fenced",
-        BrokerUnfenced = "broker-unfenced",
-        BrokerRegistered = "broker-registered",
-        /// A partition has other replicas than before its reassignment. The subject is an added
-        /// replica, or else a removed one.
-        ReassignmentCompleted = "reassignment-completed",
-    }
-}
-
-named_enum! {
-    /// A kind of message that a fault can hold back.
-    pub enum MessageKind: "kind of message" {
-        AlterPartition = "alter-partition",
-        AlterPartitionResponse = "alter-partition-response",
-        /// A follower's fetch.
-        Fetch = "fetch",
-        FetchResponse = "fetch-response",
-        OffsetForLeaderEpoch = "offset-for-leader-epoch",
-        OffsetForLeaderEpochResponse = "offset-for-leader-epoch-response",
-        /// LeaderAndIsr or metadata records, from the controller to a broker.
-        Metadata = "metadata",
-        /// With ZooKeeper, the ping of a session.
-        Heartbeat = "heartbeat",
-        HeartbeatResponse = "heartbeat-response",
-        Produce = "produce",
-        ProduceResponse = "produce-response",
-    }
-}
-
-/// The broker that a fault affects.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BrokerRef {
-    Id(i32),
-    /// The leader of this partition when the fault starts. `topic` is an index into
-    /// [`ClusterSpec::topics`].
-    LeaderOf {
-        topic: usize,
-        partition: usize,
-    },
-    /// The subject of the event in [`FaultSpec::after`].
-    Subject,
-    /// Each broker in [`FaultSpec::brokers`].
-    Listed,
-}
-
-impl From<i32> for BrokerRef {
-    fn from(id: i32) -> Self {
-        BrokerRef::Id(id)
-    }
-}
-
-/// The effect of a fault.
-#[derive(Clone, Debug, PartialEq)]
-pub enum FaultKind {
-    /// The broker handles nothing for `length`, as in a garbage collection pause. Then it handles
-    /// everything that arrived, in order.
-    Pause {
-        broker: BrokerRef,
-        length: SimDuration,
-    },
-    /// The broker's process is killed. Its connections close, its logs keep all records, and its
-    /// high watermarks fall back to their last checkpoint. Without `restart_after` it stays down.
-    Crash {
-        broker: BrokerRef,
-        restart_after: Option<SimDuration>,
-    },
-    /// A crash that also loses the records appended in the last `unflushed`.
-    PowerLoss {
-        broker: BrokerRef,
-        restart_after: Option<SimDuration>,
-        unflushed: SimDuration,
-    },
-    /// A crash that also empties the logs.
-    DiskLoss {
-        broker: BrokerRef,
-        restart_after: Option<SimDuration>,
-    },
-    /// The broker hands over its leaderships and stops. It may start again later.
-    Shutdown {
-        broker: BrokerRef,
-        restart_after: Option<SimDuration>,
-    },
-    /// The broker needs `extra` more time for each request.
-    SlowDisk {
-        broker: BrokerRef,
-        extra: SimDuration,
-        length: SimDuration,
-    },
-    /// The broker's network card or disk carries at most `limit` bytes per second.
-    Degrade {
-        broker: BrokerRef,
-        device: Device,
-        limit: u64,
-        length: SimDuration,
-    },
-    /// Messages between two sets of nodes are held until the fault ends.
-    Partition {
-        from: Vec<Node>,
-        to: Vec<Node>,
-        both_ways: bool,
-        length: SimDuration,
-    },
-    /// Messages on the link are held until the fault ends.
-    LinkStall {
-        link: LinkSelector,
-        length: SimDuration,
-    },
-    /// Messages on the link take `extra` longer.
-    LinkDelay {
-        link: LinkSelector,
-        length: SimDuration,
-        extra: SimDuration,
-    },
-    /// One message in `one_in` is lost, and retransmitted after 200 ms.
-    LinkLoss {
-        link: LinkSelector,
-        length: SimDuration,
-        one_in: u32,
-    },
-    /// The active controller dies, and another one takes over after `length`. With `pauses`, it
-    /// only pauses for `length`.
-    ControllerFailover { pauses: bool, length: SimDuration },
-    /// The controller moves leadership to `leader`, or re-elects it. The fault has no effect if
-    /// `leader` is not in the ISR.
-    Election {
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        partition: usize,
-        leader: i32,
-    },
-    /// An operator deletes all committed records of a partition.
-    DeleteRecords {
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        partition: usize,
-    },
-    /// Replicas move the records below their checkpoints to tiered storage.
-    OffloadRecords {
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        partition: usize,
-    },
-    /// One step of the protocol happens now.
-    Step {
-        broker: BrokerRef,
-        step: ScriptedStep,
-    },
-    /// The broker receives no new metadata until the fault ends.
-    MetadataDelay {
-        broker: BrokerRef,
-        length: SimDuration,
-    },
-    /// The broker loses the checkpoints of its high watermarks.
-    DeleteCheckpoints { broker: BrokerRef },
-    /// The leader proposes an unchanged ISR to the controller.
-    EmptyIsrChange {
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        partition: usize,
-    },
-    /// An operator moves a partition to these brokers. New replicas fetch the whole log. The old
-    /// ones leave when the new ones have joined the ISR.
-    Reassignment {
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        partition: usize,
-        replicas: Vec<i32>,
-    },
-    /// An operator takes several steps. The fault ends with the last command.
-    Operation(Operation),
-    /// An operator cancels the reassignment of a partition.
-    CancelReassignment {
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        partition: usize,
-    },
-    /// An operator asks the controller for an election (ElectLeaders).
-    ElectLeader {
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        partition: usize,
-        election: ManualElection,
-    },
-    /// An operator sets `min.insync.replicas` of a topic.
-    MinIsrChange {
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        min_insync_replicas: u32,
-    },
-    /// An operator sets or removes the rates of replication throttles.
-    ThrottleChange {
-        /// `None` for all brokers.
-        broker: Option<BrokerRef>,
-        /// Bytes per second; `None` for no limit. A side that is not listed keeps its rate.
-        rates: Vec<(ThrottleSide, Option<u64>)>,
-    },
-    /// A follower stops fetching one partition until its next leader epoch or restart, and for at
-    /// most `length`.
-    FetcherStall {
-        broker: BrokerRef,
-        /// Index into [`ClusterSpec::topics`].
-        topic: usize,
-        partition: usize,
-        length: Option<SimDuration>,
-    },
-    /// The next such message arrives `length` later. Later messages on its connection wait behind
-    /// it. The fault starts when the message was due, and happens at most once.
-    Hold {
-        message: MessageKind,
-        /// The sender or the receiver; `None` for any. A role is resolved when the wait for the
-        /// message begins.
-        broker: Option<BrokerRef>,
-        length: SimDuration,
-    },
-    /// The task of a mirror stops. It starts again after `length`, or when it has stopped.
-    Mirror {
-        /// Index into [`LagSpec::mirrors`].
-        mirror: usize,
-        fault: MirrorFault,
-        length: SimDuration,
-    },
-    /// Writes of a share group to the share coordinator fail, lose their response or are delayed.
-    ShareWrites {
-        /// Index into [`LagSpec::share_groups`].
-        group: usize,
-        fault: WriteFault,
-        length: SimDuration,
-    },
-}
-
-/// A step of the protocol whose time a scenario fixes. Followers are broker ids.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ScriptedStep {
-    /// The leader finds this follower out of sync.
-    LagTimeout { follower: i32 },
-    /// Producers take their metadata from this broker.
-    MetadataRefresh,
-    /// The broker's session with the controller or ZooKeeper ends.
-    SessionExpiry,
-    /// The broker sends a heartbeat.
-    Heartbeat,
-}
-
 /// An end of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -849,114 +514,4 @@ pub enum Node {
     /// The producer or consumer of this name.
     Client(String),
     Controller,
-}
-
-/// Selects all links that match both ends.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LinkSelector {
-    /// The end that sends requests; `None` for any.
-    pub client: Option<LinkEnd>,
-    /// The end that receives requests; `None` for any.
-    pub broker: Option<i32>,
-}
-
-impl FaultKind {
-    /// Returns the length of one occurrence; zero for an instantaneous fault.
-    pub fn length(&self) -> SimDuration {
-        match self {
-            FaultKind::Pause { length, .. }
-            | FaultKind::MetadataDelay { length, .. }
-            | FaultKind::SlowDisk { length, .. }
-            | FaultKind::Degrade { length, .. }
-            | FaultKind::Partition { length, .. }
-            | FaultKind::LinkStall { length, .. }
-            | FaultKind::LinkDelay { length, .. }
-            | FaultKind::LinkLoss { length, .. }
-            | FaultKind::ControllerFailover { length, .. }
-            | FaultKind::Hold { length, .. }
-            | FaultKind::Mirror { length, .. }
-            | FaultKind::ShareWrites { length, .. } => *length,
-            FaultKind::Crash { restart_after, .. }
-            | FaultKind::PowerLoss { restart_after, .. }
-            | FaultKind::DiskLoss { restart_after, .. } => {
-                restart_after.unwrap_or(SimDuration::ZERO)
-            }
-            FaultKind::FetcherStall { length, .. } => length.unwrap_or(SimDuration::ZERO),
-            FaultKind::Election { .. }
-            | FaultKind::CancelReassignment { .. }
-            | FaultKind::ElectLeader { .. }
-            | FaultKind::MinIsrChange { .. }
-            | FaultKind::DeleteRecords { .. }
-            | FaultKind::Reassignment { .. }
-            | FaultKind::OffloadRecords { .. }
-            | FaultKind::EmptyIsrChange { .. }
-            | FaultKind::ThrottleChange { .. }
-            | FaultKind::Step { .. }
-            | FaultKind::Operation(_)
-            | FaultKind::DeleteCheckpoints { .. }
-            | FaultKind::Shutdown { .. } => SimDuration::ZERO,
-        }
-    }
-
-    /// Returns the affected broker, if the fault names one.
-    pub fn broker(&self) -> Option<BrokerRef> {
-        match self {
-            FaultKind::Pause { broker, .. }
-            | FaultKind::Crash { broker, .. }
-            | FaultKind::PowerLoss { broker, .. }
-            | FaultKind::DiskLoss { broker, .. }
-            | FaultKind::Shutdown { broker, .. }
-            | FaultKind::Step { broker, .. }
-            | FaultKind::FetcherStall { broker, .. }
-            | FaultKind::MetadataDelay { broker, .. }
-            | FaultKind::DeleteCheckpoints { broker }
-            | FaultKind::Degrade { broker, .. }
-            | FaultKind::SlowDisk { broker, .. } => Some(*broker),
-            FaultKind::Election { leader, .. } => Some(BrokerRef::Id(*leader)),
-            FaultKind::LinkStall { link, .. }
-            | FaultKind::LinkDelay { link, .. }
-            | FaultKind::LinkLoss { link, .. } => link.broker.map(BrokerRef::Id),
-            FaultKind::Hold { broker, .. } | FaultKind::ThrottleChange { broker, .. } => *broker,
-            FaultKind::Operation(Operation::Restart(restart)) => Some(restart.broker),
-            FaultKind::Operation(Operation::Reassignment { .. }) => None,
-            FaultKind::Partition { .. }
-            | FaultKind::CancelReassignment { .. }
-            | FaultKind::ElectLeader { .. }
-            | FaultKind::MinIsrChange { .. }
-            | FaultKind::ControllerFailover { .. }
-            | FaultKind::DeleteRecords { .. }
-            | FaultKind::Reassignment { .. }
-            | FaultKind::OffloadRecords { .. }
-            | FaultKind::EmptyIsrChange { .. }
-            | FaultKind::Mirror { .. }
-            | FaultKind::ShareWrites { .. } => None,
-        }
-    }
-
-    /// Returns the replicas that it assigns to a partition, if it reassigns that partition.
-    pub fn new_replicas(&self, target: PartitionRef) -> Option<&[i32]> {
-        match self {
-            FaultKind::Reassignment {
-                topic,
-                partition,
-                replicas,
-            } if (*topic, *partition) == target => Some(replicas),
-            FaultKind::Operation(Operation::Reassignment { targets, .. }) => {
-                targets.get(&target).map(Vec::as_slice)
-            }
-            _ => None,
-        }
-    }
-
-    /// Whether it stops a broker's process or the controller.
-    pub fn stops_a_node(&self) -> bool {
-        matches!(
-            self,
-            FaultKind::Crash { .. }
-                | FaultKind::PowerLoss { .. }
-                | FaultKind::DiskLoss { .. }
-                | FaultKind::Shutdown { .. }
-                | FaultKind::ControllerFailover { .. }
-        )
-    }
 }

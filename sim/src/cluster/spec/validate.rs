@@ -3,7 +3,7 @@
 //! The scenario loader checks types, ranges and references. This module checks only the rules that
 //! depend on the Kafka version or on several sections together.
 
-use crate::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, Operation, REPLICAS_MAX};
+use crate::cluster::spec::{ClusterSpec, LinkEnd, LinkSpec, REPLICAS_MAX};
 use crate::engine::Distribution;
 use crate::protocol::profile::FetchSizeRule;
 
@@ -70,16 +70,7 @@ impl ClusterSpec {
                 partition < self.topics[topic].partitions.len()
                     && self.replicas_ever((topic, partition)).len() > REPLICAS_MAX
             };
-            let is_refused = match &fault.kind {
-                FaultKind::Reassignment {
-                    topic, partition, ..
-                } => has_too_many(&(*topic, *partition)),
-                FaultKind::Operation(Operation::Reassignment { targets, .. }) => {
-                    targets.keys().any(has_too_many)
-                }
-                _ => false,
-            };
-            if is_refused {
+            if fault.reassignment.targets.keys().any(has_too_many) {
                 return Err(SpecError::TooManyReplicas {
                     fault: fault.name.clone(),
                 });

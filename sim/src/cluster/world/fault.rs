@@ -7,15 +7,14 @@ use crate::cluster::event::Event;
 use crate::cluster::lag::Mirror;
 use crate::cluster::network::{Envelope, Peer};
 use crate::cluster::observer::{self, BrokerChangeKind, Change, IsrAuthor, Observer};
-use crate::cluster::spec::{
-    BrokerRef, FaultKind, FaultSpec, FaultTrigger, ManualElection, PartitionRef, ScriptedStep,
-};
+use crate::cluster::spec::{BrokerRef, FaultKind, FaultSpec, FaultTrigger};
 use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Stream, Streams};
 use crate::history::{Evidence, RecordEvent, Removal};
 use crate::protocol::Offset;
+use crate::protocol::controller::kraft::ManualElection;
 use crate::protocol::controller::{BrokerId, Controller, PartitionIndex};
 use crate::protocol::node::broker::Disk;
-use crate::protocol::node::{Broker, ConnectionId, Event as NodeEvent, Host, ReplicaIndex};
+use crate::protocol::node::{Broker, ConnectionId, Event as NodeEvent, Host};
 
 /// A fault and its occurrences.
 #[derive(Clone, Debug)]
@@ -73,11 +72,11 @@ impl Fault {
         let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else {
             return;
         };
-        if let FaultKind::PowerLoss { unflushed, .. } = self.spec.kind {
+        if self.spec.kind == FaultKind::PowerLoss {
             let flush = if self.spec.after.is_some() {
                 SimTime::ZERO
             } else {
-                at - unflushed
+                at - self.spec.unflushed
             };
             scheduler.schedule(flush.max(scheduler.now()), Event::Flush(index));
         }
@@ -88,7 +87,7 @@ impl Fault {
 
     fn first_event(&self, index: u32) -> Event {
         match self.spec.kind {
-            FaultKind::Hold { .. } => Event::AwaitMessage(index),
+            FaultKind::Hold => Event::AwaitMessage(index),
             _ => Event::FaultStarts(index),
         }
     }
@@ -114,12 +113,12 @@ impl Fault {
     }
 
     fn on_log_end(&mut self, now: SimTime, host: Host, end: Offset) {
-        if let FaultKind::PowerLoss { unflushed, .. } = self.spec.kind
+        if self.spec.kind == FaultKind::PowerLoss
             && self.spec.after.is_some()
             && self.next.is_some()
         {
             self.unflushed.push_back((now, host, end));
-            self.flush_before(now - unflushed);
+            self.flush_before(now - self.spec.unflushed);
         }
     }
 
@@ -229,7 +228,7 @@ impl Cluster {
 
     /// Returns the broker that a fault names now.
     fn resolve(&self, fault: &Fault) -> Option<BrokerId> {
-        match fault.spec.kind.broker()? {
+        match fault.spec.broker? {
             BrokerRef::Id(id) => Some(self.spec.broker_index(id)),
             BrokerRef::LeaderOf { topic, partition } => {
                 let partition = self.spec.partition_index((topic, partition));
@@ -242,7 +241,6 @@ impl Cluster {
                 )
             }
             BrokerRef::Subject => fault.subject,
-            BrokerRef::Listed => None,
         }
     }
 
@@ -250,7 +248,7 @@ impl Cluster {
     pub(super) fn await_message(&mut self, index: u32) {
         let broker = self.resolve(&self.faults[index as usize]);
         let fault = &mut self.faults[index as usize];
-        if let FaultKind::Hold { message, .. } = fault.spec.kind {
+        if let Some(message) = fault.spec.message {
             fault.subject = broker.or(fault.subject);
             self.environment
                 .network
@@ -269,7 +267,7 @@ impl Cluster {
         fault.schedule(index, &mut self.environment.scheduler);
         let spec = fault.spec.clone();
         let named = match spec.kind {
-            FaultKind::Hold { broker, .. } => broker.and(fault.subject),
+            FaultKind::Hold => spec.broker.and(fault.subject),
             _ => self.resolve(&self.faults[index as usize]),
         };
         let brokers = match &spec.brokers[..] {
@@ -277,22 +275,22 @@ impl Cluster {
             [] => vec![named.unwrap_or(BrokerId(0))],
             ids => ids.iter().map(|&id| self.spec.broker_index(id)).collect(),
         };
-        let end = now + spec.kind.length();
+        let end = now + spec.active_time();
         let active = &mut self.faults[index as usize].active;
         active.extend(brokers.iter().map(|&broker| (broker, end)));
         let (fault, broker) = (index as usize, named.map(|id| self.spec.brokers[id].id));
         observer.emit(now, Change::FaultStarted { fault, broker });
         let (mut has_effect, mut stopped, mut has_end) = (false, Vec::new(), true);
-        if let FaultKind::Operation(operation) = &spec.kind {
-            self.begin_operation(index, operation, &brokers);
+        if spec.is_operation() {
+            self.begin_operation(index, &spec, &brokers);
             (has_effect, has_end) = (true, self.operate(index, observer));
         } else {
             for broker in brokers {
                 let id = self.spec.brokers[broker].id;
-                let applied = self.apply_fault(index, &spec.part(id), broker, end, observer);
+                let applied = self.apply_fault(index, &spec, broker, end, observer);
                 self.settle(observer);
                 has_effect |= applied;
-                if applied && spec.kind.stops_a_node() && spec.kind.broker().is_some() {
+                if applied && spec.kind.stops_a_node() && spec.names_a_broker() {
                     observer.emit(now, Evidence::StoppedByFault { broker: id });
                     stopped.push(broker);
                 }
@@ -321,193 +319,164 @@ impl Cluster {
         end: SimTime,
         observer: &mut dyn Observer,
     ) -> bool {
+        use FaultKind::*;
+        let partition = self.spec.partition_index(spec.partition);
         match spec.kind {
-            FaultKind::Pause { .. } if !self.brokers[id].is_running() => return false,
-            FaultKind::Pause { .. } => {
+            Pause if !self.brokers[id].is_running() => false,
+            Pause => {
                 if self.environment.machines[id].pause(index) {
                     self.emit_process_event(id, BrokerChangeKind::Paused, observer);
                 }
+                true
             }
-            FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay += extra,
-            FaultKind::Degrade { device, limit, .. } => {
-                self.environment.network.degrade(id, device, limit, true);
-                self.environment.advance_transfers();
+            Crash | PowerLoss | DiskLoss => self.crash(index, spec, id, observer),
+            Shutdown => self.broker(id, observer, |broker, cx| {
+                broker.shut_down(spec.restart_after, cx)
+            }),
+            SlowDisk | SlowNetwork => {
+                self.environment.machines[id].disk_delay += spec.extra;
+                if let Some(limit) = spec.limit {
+                    self.environment.network.degrade(id, spec.kind, limit, true);
+                    self.environment.advance_transfers();
+                }
+                true
             }
-            FaultKind::MetadataDelay { .. } => self.controller.hold_metadata(id, index),
-            FaultKind::Mirror { mirror, fault, .. } => {
-                return self.mirror(mirror, observer, |mirror, clients| {
-                    mirror.start_fault(fault, clients)
-                });
+            MetadataDelay => {
+                self.controller.hold_metadata(id, index);
+                true
             }
-            FaultKind::ShareWrites { group, fault, .. } => {
-                self.lag.set_write_fault(group, fault, true)
+            MirrorRestart | MirrorCrash => spec.mirror.is_some_and(|mirror| {
+                self.mirror(mirror, observer, |mirror, clients| {
+                    mirror.start_fault(spec.kind, clients)
+                })
+            }),
+            ShareWriteFails | ShareWriteResponseLost | ShareWriteLate => {
+                self.lag.set_write_fault(spec, true);
+                true
             }
-            FaultKind::Crash { restart_after, .. } => {
-                return self.broker(id, observer, |broker, cx| {
-                    broker.crash(Disk::Kept, restart_after, cx)
-                });
+            Partition | LinkStall | LinkDelay | LinkLoss => {
+                self.environment.monitor.on_network_fault(spec.kind);
+                let part = spec.part(self.spec.brokers[id].id);
+                self.environment.network.start_fault(&part, end)
             }
-            FaultKind::PowerLoss {
-                restart_after,
-                unflushed,
-                ..
-            } => {
-                let (now, fault) = (self.now(), &mut self.faults[index as usize]);
-                fault.flush_before(now - unflushed);
-                let ends = fault.flushed[id].clone();
-                return self.broker(id, observer, |broker, cx| {
-                    broker.crash(Disk::Flushed(&ends), restart_after, cx)
-                });
+            ControllerFailover => self.stop_controller(spec.pauses, observer),
+            Election => self.administer(observer, |it| it.prefer_leader(partition, id)),
+            Reassignment => spec.reassignment.targets.iter().all(|(&target, ids)| {
+                let partition = self.spec.partition_index(target);
+                let brokers = Vec::from_iter(ids.iter().map(|&id| self.spec.broker_index(id)));
+                self.administer(observer, |it| it.reassign(partition, &brokers).is_ok())
+            }),
+            CancelReassignment => self.administer_as(IsrAuthor::REASSIGNMENT, observer, |it| {
+                it.cancel_reassignment(partition).is_ok()
+            }),
+            PreferredElection => {
+                self.administer_as(IsrAuthor::PREFERRED_ELECTION, observer, |it| {
+                    it.elect_leader(partition, ManualElection::Preferred)
+                        .is_ok()
+                })
             }
-            FaultKind::DiskLoss { restart_after, .. } => {
-                return self.broker(id, observer, |broker, cx| {
-                    broker.crash(Disk::Empty, restart_after, cx)
-                });
-            }
-            FaultKind::Shutdown { restart_after, .. } => {
-                return self.broker(id, observer, |broker, cx| {
-                    broker.shut_down(restart_after, cx)
-                });
-            }
-            FaultKind::Partition { .. }
-            | FaultKind::LinkStall { .. }
-            | FaultKind::LinkDelay { .. }
-            | FaultKind::LinkLoss { .. } => {
-                self.environment.monitor.on_network_fault(&spec.kind);
-                return self.environment.network.start_fault(spec, end);
-            }
-            FaultKind::ControllerFailover { pauses, .. } => {
-                return self.stop_controller(pauses, observer);
-            }
-            FaultKind::Election {
-                topic,
-                partition,
-                leader,
-            } => {
-                return self.elect((topic, partition), leader, observer);
-            }
-            FaultKind::Reassignment {
-                topic,
-                partition,
-                ref replicas,
-            } => {
-                let partition = self.spec.partition_index((topic, partition));
-                let brokers: Vec<_> = replicas
-                    .iter()
-                    .map(|&id| self.spec.broker_index(id))
-                    .collect();
-                return self.controller(observer, |node, cx| {
-                    node.administer(cx, |controller| {
-                        controller.reassign(partition, &brokers).is_ok()
-                    })
-                });
-            }
-            FaultKind::CancelReassignment { topic, partition } => {
-                let partition = self.spec.partition_index((topic, partition));
-                return self.administer(IsrAuthor::REASSIGNMENT, observer, |controller| {
-                    controller.cancel_reassignment(partition).is_ok()
-                });
-            }
-            FaultKind::ElectLeader {
-                topic,
-                partition,
-                election,
-            } => {
-                let partition = self.spec.partition_index((topic, partition));
-                let author = match election {
-                    ManualElection::Preferred => IsrAuthor::PREFERRED_ELECTION,
-                    ManualElection::Unclean => IsrAuthor::UNCLEAN_ELECTION,
-                };
-                return self.administer(author, observer, |controller| {
-                    controller.elect_leader(partition, election).is_ok()
-                });
-            }
-            FaultKind::MinIsrChange {
-                topic,
-                min_insync_replicas,
-            } => {
-                let partitions = self.spec.partitions_of(topic).map(PartitionIndex);
-                let change = |controller: &mut Controller| {
-                    partitions.for_each(|partition| {
-                        controller.set_min_insync_replicas(partition, min_insync_replicas)
-                    });
+            UncleanElection => self.administer_as(IsrAuthor::UNCLEAN_ELECTION, observer, |it| {
+                it.elect_leader(partition, ManualElection::Unclean).is_ok()
+            }),
+            MinIsrChange => {
+                let partitions = self.spec.partitions_of(spec.partition.0);
+                self.administer(observer, |controller| {
+                    for partition in partitions.map(PartitionIndex) {
+                        controller.set_min_insync_replicas(partition, spec.min_insync_replicas);
+                    }
                     true
-                };
-                return self.controller(observer, |node, cx| node.administer(cx, change));
+                })
             }
-            FaultKind::ThrottleChange { broker, ref rates } => {
-                let affected = match broker {
-                    Some(_) => std::slice::from_mut(&mut self.brokers[id]),
-                    None => &mut self.brokers[..],
+            ThrottleChange => {
+                let affected = match spec.names_a_broker() {
+                    true => std::slice::from_mut(&mut self.brokers[id]),
+                    false => &mut self.brokers[..],
                 };
                 for broker in affected {
-                    for &(side, rate) in rates {
+                    for &(side, rate) in &spec.rates {
                         broker.set_throttle_rate(side, rate);
                     }
                 }
+                true
             }
-            FaultKind::FetcherStall {
-                topic,
-                partition,
-                length,
-                ..
-            } => {
-                let Some(replica) = self.replica_on(id, (topic, partition)) else {
-                    return false;
-                };
+            FetcherStall => self.host_on(id, partition).is_some_and(|host| {
                 let is_stalled = self.broker(id, observer, |broker, cx| {
-                    broker.stall_replica(replica, index, cx)
+                    broker.stall_replica(host.replica, index, cx)
                 });
                 // This fault lasts until something starts the partition again.
-                if is_stalled && length.is_none() {
+                if is_stalled && spec.length.is_zero() {
                     observer.emit(self.now(), Evidence::DisturbanceBegan);
-                    self.stalls.push((
-                        index,
-                        Host {
-                            broker: id,
-                            replica,
-                        },
-                    ));
+                    self.stalls.push((index, host));
                 }
-                return is_stalled;
-            }
+                is_stalled
+            }),
             // The network has already taken the message.
-            FaultKind::Hold { .. } => {}
-            // Its operator runs the commands.
-            FaultKind::Operation(_) => {}
-            FaultKind::DeleteRecords { topic, partition } => {
-                let Some(leader) = self.reachable_leader((topic, partition)) else {
-                    return false;
-                };
-                let high_watermark = self.brokers[leader.broker]
-                    .replica(leader.replica)
-                    .log()
-                    .high_watermark;
-                for host in self.hosts((topic, partition)) {
+            Hold => true,
+            // The operator runs the commands.
+            RollingRestart | BrokerReplacement => true,
+            DeleteRecords => self.reachable_leader(partition).is_some_and(|leader| {
+                let replica = self.brokers[leader.broker].replica(leader.replica);
+                let high_watermark = replica.log().high_watermark;
+                for host in self.hosts(partition) {
                     self.broker(host.broker, observer, |broker, cx| {
                         broker.delete_records(host.replica, high_watermark, cx)
                     });
                 }
-            }
-            FaultKind::OffloadRecords { topic, partition } => {
-                let hosts = self.hosts((topic, partition)).into_iter();
-                return hosts
+                true
+            }),
+            OffloadRecords => {
+                let hosts = self.hosts(partition).into_iter();
+                hosts
                     .filter(|host| self.brokers[host.broker].offload_records(host.replica))
                     .count()
-                    > 0;
+                    > 0
             }
-            FaultKind::DeleteCheckpoints { .. } => return self.brokers[id].delete_checkpoints(),
-            FaultKind::EmptyIsrChange { topic, partition } => {
-                let Some(host) = self.reachable_leader((topic, partition)) else {
-                    return false;
-                };
-                return self.broker(host.broker, observer, |broker, cx| {
+            DeleteCheckpoints => self.brokers[id].delete_checkpoints(),
+            EmptyIsrChange => self.reachable_leader(partition).is_some_and(|host| {
+                self.broker(host.broker, observer, |broker, cx| {
                     broker.propose_same_isr(host.replica, cx)
-                });
+                })
+            }),
+            SessionExpiry => self.controller(observer, |node, cx| node.expire_session(id, cx)),
+            Heartbeat if self.environment.machines[id].is_paused() => false,
+            Heartbeat => self.broker(id, observer, Broker::heartbeat_now),
+            LagTimeout | MetadataRefresh if !self.is_responsive(id) => false,
+            LagTimeout => {
+                let follower = self.spec.broker_index(spec.follower);
+                self.broker(id, observer, |broker, cx| broker.time_out(follower, cx))
             }
-            FaultKind::Step { step, .. } => return self.take_step(id, step, observer),
+            MetadataRefresh => {
+                let version = self.brokers[id].metadata_version();
+                for producer in &mut self.producers {
+                    producer.set_metadata(version);
+                }
+                !self.producers.is_empty()
+            }
         }
-        true
+    }
+
+    /// Kills a broker's process. Returns whether that had an effect.
+    fn crash(
+        &mut self,
+        index: u32,
+        spec: &FaultSpec,
+        id: BrokerId,
+        observer: &mut dyn Observer,
+    ) -> bool {
+        let ends;
+        let disk = match spec.kind {
+            FaultKind::PowerLoss => {
+                let (now, fault) = (self.now(), &mut self.faults[index as usize]);
+                fault.flush_before(now - spec.unflushed);
+                ends = fault.flushed[id].clone();
+                Disk::Flushed(&ends)
+            }
+            FaultKind::DiskLoss => Disk::Empty,
+            _ => Disk::Kept,
+        };
+        self.broker(id, observer, |broker, cx| {
+            broker.crash(disk, spec.restart_after, cx)
+        })
     }
 
     pub(super) fn end_fault(&mut self, index: u32, observer: &mut dyn Observer) {
@@ -537,51 +506,50 @@ impl Cluster {
 
     /// Ends the effect of a fault on the first of its `active` brokers.
     fn revert_fault(&mut self, index: u32, observer: &mut dyn Observer) {
-        let fault = &mut self.faults[index as usize];
-        let (id, _) = fault.active.pop_front().expect("the fault has started");
-        match fault.spec.kind {
-            FaultKind::Pause { .. } => self.resume(index, id, observer),
-            FaultKind::SlowDisk { extra, .. } => self.environment.machines[id].disk_delay -= extra,
-            FaultKind::Degrade { device, limit, .. } => {
-                self.environment.network.degrade(id, device, limit, false);
-                self.environment.advance_transfers();
+        use FaultKind::*;
+        let Fault { spec, active, .. } = &mut self.faults[index as usize];
+        let (id, _) = active.pop_front().expect("the fault has started");
+        match spec.kind {
+            Pause => self.resume(index, id, observer),
+            SlowDisk | SlowNetwork => {
+                self.environment.machines[id].disk_delay -= spec.extra;
+                if let Some(limit) = spec.limit {
+                    self.environment
+                        .network
+                        .degrade(id, spec.kind, limit, false);
+                    self.environment.advance_transfers();
+                }
             }
-            FaultKind::MetadataDelay { .. } => self.release_metadata(index, id, observer),
-            FaultKind::Hold { .. } => {
+            MetadataDelay => self.release_metadata(index, id, observer),
+            Hold => {
                 for message in self.environment.network.release(index) {
                     self.arrive(Event::Deliver(message), observer);
                 }
             }
-            FaultKind::FetcherStall {
-                topic,
-                partition,
-                length: Some(_),
-                ..
-            } => {
-                if let Some(replica) = self.replica_on(id, (topic, partition)) {
+            FetcherStall if !spec.length.is_zero() => {
+                let partition = self.spec.partition_index(spec.partition);
+                if let Some(host) = self.host_on(id, partition) {
                     self.broker(id, observer, |broker, cx| {
-                        broker.resume_replica(replica, index, cx)
+                        broker.resume_replica(host.replica, index, cx)
                     });
                 }
             }
-            FaultKind::Mirror { mirror, .. } => self.mirror(mirror, observer, Mirror::end_fault),
-            FaultKind::ShareWrites { group, fault, .. } => {
-                self.lag.set_write_fault(group, fault, false)
+            MirrorRestart | MirrorCrash => {
+                if let Some(mirror) = spec.mirror {
+                    self.mirror(mirror, observer, Mirror::end_fault);
+                }
             }
-            FaultKind::Partition { .. }
-            | FaultKind::LinkStall { .. }
-            | FaultKind::LinkDelay { .. }
-            | FaultKind::LinkLoss { .. } => {
-                self.environment.monitor.on_network_fault(&fault.spec.kind);
-                self.environment
-                    .network
-                    .end_fault(&fault.spec.part(self.spec.brokers[id].id));
+            ShareWriteFails | ShareWriteResponseLost | ShareWriteLate => {
+                self.lag.set_write_fault(spec, false)
             }
-            FaultKind::ControllerFailover { .. } => {
+            Partition | LinkStall | LinkDelay | LinkLoss => {
+                self.environment.monitor.on_network_fault(spec.kind);
+                let part = spec.part(self.spec.brokers[id].id);
+                self.environment.network.end_fault(&part);
+            }
+            ControllerFailover => {
                 let mut active = self.faults.iter().filter(|other| !other.active.is_empty());
-                if !active
-                    .any(|other| matches!(other.spec.kind, FaultKind::ControllerFailover { .. }))
-                {
+                if !active.any(|other| other.spec.kind == ControllerFailover) {
                     self.controller(observer, |node, cx| node.start(cx));
                 }
             }
@@ -591,6 +559,15 @@ impl Cluster {
 
     /// Runs an operator's command on the controller. Returns whether it succeeded.
     fn administer(
+        &mut self,
+        observer: &mut dyn Observer,
+        command: impl FnOnce(&mut Controller) -> bool,
+    ) -> bool {
+        self.controller(observer, |node, cx| node.administer(cx, command))
+    }
+
+    /// Like [`Self::administer`], and reports the ISR changes as those of `author`.
+    fn administer_as(
         &mut self,
         author: IsrAuthor,
         observer: &mut dyn Observer,
@@ -611,21 +588,20 @@ impl Cluster {
         self.settle(observer);
     }
 
-    fn hosts(&self, partition: PartitionRef) -> Vec<Host> {
-        self.config.partitions[self.spec.partition_index(partition)]
-            .hosts
-            .clone()
+    fn hosts(&self, partition: PartitionIndex) -> Vec<Host> {
+        self.config.partitions[partition].hosts.clone()
     }
 
-    fn replica_on(&self, id: BrokerId, partition: PartitionRef) -> Option<ReplicaIndex> {
-        let mut hosts = self.hosts(partition).into_iter();
-        Some(hosts.find(|host| host.broker == id)?.replica)
+    fn host_on(&self, id: BrokerId, partition: PartitionIndex) -> Option<Host> {
+        self.hosts(partition)
+            .into_iter()
+            .find(|host| host.broker == id)
     }
 
-    fn reachable_leader(&self, partition: PartitionRef) -> Option<Host> {
+    fn reachable_leader(&self, partition: PartitionIndex) -> Option<Host> {
         self.environment
             .monitor
-            .reachable_leader(view!(self), self.spec.partition_index(partition))
+            .reachable_leader(view!(self), partition)
             .ok()
     }
 
@@ -659,22 +635,6 @@ impl Cluster {
         was_active
     }
 
-    /// An election fails if the candidate is dead or outside the ISR.
-    fn elect(
-        &mut self,
-        partition: PartitionRef,
-        candidate: i32,
-        observer: &mut dyn Observer,
-    ) -> bool {
-        let (partition, broker) = (
-            self.spec.partition_index(partition),
-            self.spec.broker_index(candidate),
-        );
-        self.controller(observer, |node, cx| {
-            node.administer(cx, |controller| controller.prefer_leader(partition, broker))
-        })
-    }
-
     fn release_metadata(&mut self, fault: u32, id: BrokerId, observer: &mut dyn Observer) {
         let (now, other_delays) = (self.now(), self.controller.release_metadata(id, fault));
         // If another delay of this broker also ends now, the last one delivers the metadata.
@@ -697,31 +657,6 @@ impl Cluster {
             self.environment.report_direct(&envelope, observer);
             self.deliver(envelope, observer);
         }
-        self.controller(observer, |node, cx| node.administer(cx, |_| true));
-    }
-
-    /// Runs one protocol step now. Saved counterexamples consist of such steps.
-    fn take_step(&mut self, id: BrokerId, step: ScriptedStep, observer: &mut dyn Observer) -> bool {
-        match step {
-            ScriptedStep::SessionExpiry => {
-                self.controller(observer, |node, cx| node.expire_session(id, cx))
-            }
-            ScriptedStep::Heartbeat => {
-                !self.environment.machines[id].is_paused()
-                    && self.broker(id, observer, Broker::heartbeat_now)
-            }
-            _ if !self.is_responsive(id) => false,
-            ScriptedStep::LagTimeout { follower } => {
-                let follower = self.spec.broker_index(follower);
-                self.broker(id, observer, |broker, cx| broker.time_out(follower, cx))
-            }
-            ScriptedStep::MetadataRefresh => {
-                let version = self.brokers[id].metadata_version();
-                self.producers
-                    .iter_mut()
-                    .for_each(|producer| producer.set_metadata(version));
-                !self.producers.is_empty()
-            }
-        }
+        self.administer(observer, |_| true);
     }
 }

@@ -1,4 +1,4 @@
-//! The operator, who takes the steps of an [`Operation`].
+//! The operator, who takes the steps of an [operation](FaultSpec::is_operation).
 //!
 //! Like a script around Kafka's tools, it polls the controller's metadata and the brokers'
 //! processes, and runs commands. It knows none of Kafka's rules.
@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use super::Cluster;
 use crate::cluster::event::Event;
 use crate::cluster::observer::Observer;
-use crate::cluster::spec::{Operation, Restart, Wait};
+use crate::cluster::spec::{FaultKind, FaultSpec, Wait};
 use crate::cluster::summary::OperationSummary;
 use crate::engine::SimDuration;
 use crate::history::Evidence;
@@ -50,7 +50,7 @@ enum Work {
 
 #[derive(Clone, Debug)]
 struct Restarts {
-    spec: Restart,
+    spec: Box<FaultSpec>,
     /// The current broker, followed by the later ones.
     brokers: VecDeque<BrokerId>,
     phase: Phase,
@@ -99,16 +99,12 @@ impl Work {
 
 impl Cluster {
     /// Gives the fault with this index an operator. A restart handles the `brokers` in order.
-    pub(super) fn begin_operation(
-        &mut self,
-        index: u32,
-        operation: &Operation,
-        brokers: &[BrokerId],
-    ) {
-        let (unit, steps, work) = match operation {
-            Operation::Restart(spec) => {
+    pub(super) fn begin_operation(&mut self, index: u32, spec: &FaultSpec, brokers: &[BrokerId]) {
+        let targets = &spec.reassignment.targets;
+        let (unit, steps, work) = match spec.reassignment.concurrency {
+            None => {
                 let work = Restarts {
-                    spec: *spec,
+                    spec: Box::new(spec.clone()),
                     brokers: brokers.iter().copied().collect(),
                     phase: Phase::Stopping,
                     closing: SimDuration::ZERO,
@@ -116,17 +112,13 @@ impl Cluster {
                 };
                 ("broker", brokers.len(), Work::Restarts(work))
             }
-            Operation::Reassignment {
-                targets,
-                concurrency,
-                ..
-            } => {
+            Some(concurrency) => {
                 let pending = targets.iter().map(|(&partition, ids)| {
                     let replicas = ids.iter().map(|&id| self.spec.broker_index(id));
                     (self.spec.partition_index(partition), replicas.collect())
                 });
                 let work = Moves {
-                    concurrency: *concurrency,
+                    concurrency,
                     pending: pending.collect(),
                     moving: Vec::new(),
                 };
@@ -134,14 +126,11 @@ impl Cluster {
             }
         };
         let summary = OperationSummary {
-            name: self.spec.faults[index as usize].name.clone(),
+            name: spec.name.clone(),
             unit,
             steps,
             steps_completed: 0,
-            skipped: match operation {
-                Operation::Reassignment { skipped, .. } => *skipped,
-                Operation::Restart(_) => 0,
-            },
+            skipped: spec.reassignment.skipped,
             started: self.now(),
             finished: None,
         };
@@ -208,7 +197,10 @@ impl Cluster {
                         return Some(POLL_INTERVAL);
                     }
                     work.phase = Phase::Down;
-                    return Some(std::mem::take(&mut work.closing) + work.spec.restart_after);
+                    return Some(
+                        std::mem::take(&mut work.closing)
+                            + work.spec.restart_after.unwrap_or_default(),
+                    );
                 }
                 (Phase::Down, wait) => {
                     self.broker(id, observer, Broker::start);
@@ -239,7 +231,7 @@ impl Cluster {
         work: &mut Restarts,
         observer: &mut dyn Observer,
     ) -> bool {
-        let spec = work.spec;
+        let spec = &work.spec;
         let begins = self.broker(id, observer, |broker, cx| match spec.crashes {
             true => broker.crash(Disk::Kept, None, cx),
             false => broker.shut_down(None, cx),
@@ -252,7 +244,7 @@ impl Cluster {
             work.closing = self.environment.machines[id].draw(Delay::Shutdown);
         }
         let is_down = !self.brokers[id].is_running();
-        if is_down && spec.replaces_disk {
+        if is_down && spec.kind == FaultKind::BrokerReplacement {
             self.broker(id, observer, Broker::replace_disk);
         }
         is_down

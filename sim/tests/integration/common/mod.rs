@@ -38,25 +38,22 @@ pub fn every_ms(first: u64, interval: u64) -> Arrivals {
 }
 
 /// A fault that happens once, at `at` milliseconds.
-pub fn named_fault(name: &str, at: u64, kind: FaultKind) -> FaultSpec {
+pub fn named_fault(name: &str, at: u64, effect: FaultSpec) -> FaultSpec {
     FaultSpec {
         name: name.into(),
-        kind,
         at: at_ms(at),
-        spread: SimDuration::ZERO,
-        every: None,
-        after: None,
-        brokers: Vec::new(),
-        until: None,
+        ..effect
     }
 }
 
 pub fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
-    let kind = FaultKind::Pause {
-        broker: broker.into(),
+    let effect = FaultSpec {
+        kind: FaultKind::Pause,
+        broker: Some(broker.into()),
         length: ms(length),
+        ..FaultSpec::default()
     };
-    named_fault(&format!("pause of {broker}"), at, kind)
+    named_fault(&format!("pause of {broker}"), at, effect)
 }
 
 /// One partition on brokers 1 to `replicas`. A producer sends one record every 10 ms from 5 ms on.
@@ -69,7 +66,7 @@ pub fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterS
         checks_properties: false,
         invariants: Vec::new(),
         profile,
-        replication: ReplicationSettings::of_profile(&profile),
+        replication: profile.defaults,
         duration: ms(duration_ms),
         brokers: brokers
             .iter()

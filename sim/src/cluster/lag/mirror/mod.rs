@@ -18,7 +18,7 @@ use super::{RETRY_BACKOFF, SampleTimes, millis};
 use crate::cluster::event::Event;
 use crate::cluster::monitor::{Monitor, View};
 use crate::cluster::observer;
-use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorFault, MirrorSpec};
+use crate::cluster::spec::{ClusterSpec, FaultKind, MirrorSpec};
 use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::history::{RecordEvent, Span, Stream};
 use crate::properties::{Property, Suspended};
@@ -40,7 +40,6 @@ pub(super) enum Step {
     SampleSent,
     SampleArrives,
     SampleReturns(Reading),
-    Restart,
     /// The source topic is deleted and recreated.
     Recreate,
     /// The simulator compares each rule's lag with the true lag.
@@ -65,7 +64,6 @@ impl Step {
             Step::SampleSent => "end-offset-asked",
             Step::SampleArrives => "end-offset-read",
             Step::SampleReturns(_) => "end-offset-returns",
-            Step::Restart => "restart",
             Step::Recreate => "source-recreated",
             Step::SampleLag => "sample",
         }
@@ -120,8 +118,7 @@ pub(in crate::cluster) struct Mirror {
     generation: u32,
     /// The number of active faults. The task starts when there is none.
     faults: u32,
-    /// Whether the scenario has a restart or a fault for this mirror. Either can revive a failed
-    /// task.
+    /// Whether the scenario has a fault for this mirror, which can revive a failed task.
     may_restart: bool,
     /// The source offset that the task last flushed. A restarted task resumes after it.
     flushed_offset: Option<Offset>,
@@ -158,8 +155,10 @@ impl Mirror {
             phase: Phase::Polling,
             generation: 0,
             faults: 0,
-            may_restart: !spec.restarts.is_empty() || cluster.faults.iter().any(|fault| {
-                matches!(fault.kind, FaultKind::Mirror { mirror, .. } if cluster.lag.mirrors[mirror].name == spec.name)
+            may_restart: cluster.faults.iter().any(|fault| {
+                fault
+                    .mirror
+                    .is_some_and(|mirror| cluster.lag.mirrors[mirror].name == spec.name)
             }),
             flushed_offset: None,
             next_record: 0,
@@ -179,9 +178,6 @@ impl Mirror {
             .add(mirror.samples.after(SimTime::ZERO), Step::SampleLag);
         mirror.set_first_timers(SimTime::ZERO);
         mirror.timers.add(SimTime::ZERO, Step::SampleSent);
-        for &at in &spec.restarts {
-            mirror.timers.add(at, Step::Restart);
-        }
         if let Some(at) = spec.source_recreated {
             mirror.timers.add(at, Step::Recreate);
         }
@@ -260,7 +256,6 @@ impl Mirror {
             Step::SampleReturns(end) => {
                 self.on_sampled(end, now, |rule| rule == LagRule::EndOffsets)
             }
-            Step::Restart => self.stop(MirrorFault::Restart, clients),
             Step::Recreate => {
                 self.base = source.high_watermark;
                 self.truncate_backlog(0);
@@ -434,7 +429,7 @@ impl Mirror {
     }
 
     /// Stops the task until the fault ends. Returns whether that has an effect.
-    pub fn start_fault(&mut self, fault: MirrorFault, clients: &mut MirrorClients<'_>) -> bool {
+    pub fn start_fault(&mut self, fault: FaultKind, clients: &mut MirrorClients<'_>) -> bool {
         self.faults += 1;
         let applies = self.phase != Phase::Stopped;
         if applies {
@@ -449,15 +444,16 @@ impl Mirror {
     }
 
     /// Stops the task. A restart of a running task is graceful: it waits up to `STOP_TIMEOUT` for
-    /// the records in flight, and then flushes. Any other stop is immediate and does not flush.
-    fn stop(&mut self, fault: MirrorFault, clients: &mut MirrorClients<'_>) {
+    /// the records in flight, and then flushes (`WorkerSourceTask.finalOffsetCommit`).
+    /// Any other stop is immediate and does not flush.
+    fn stop(&mut self, fault: FaultKind, clients: &mut MirrorClients<'_>) {
         match (fault, self.phase) {
-            (MirrorFault::Restart, Phase::Polling | Phase::Blocked) => {
+            (FaultKind::MirrorRestart, Phase::Polling | Phase::Blocked) => {
                 self.phase = Phase::Stopping;
                 self.set_timer(clients.now() + STOP_TIMEOUT, TaskStep::StopTimeout);
                 self.run_callbacks(clients);
             }
-            (MirrorFault::Restart, Phase::Stopping) => {}
+            (FaultKind::MirrorRestart, Phase::Stopping) => {}
             _ => self.end_task(Phase::Stopped, clients),
         }
     }

@@ -1,6 +1,6 @@
 //! Faults of writes to the share coordinator.
 
-use crate::cluster::spec::WriteFault;
+use crate::cluster::spec::FaultKind;
 use crate::engine::SimDuration;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,12 +13,13 @@ pub(crate) enum WriteOutcome {
 /// The faults that are active at the same time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WriteFaults {
-    active: Vec<WriteFault>,
+    /// The kind of each, and the time that it adds to a write.
+    active: Vec<(FaultKind, SimDuration)>,
 }
 
 impl WriteFaults {
     /// Starts or ends a fault.
-    pub fn set(&mut self, fault: WriteFault, is_active: bool) {
+    pub fn set(&mut self, fault: (FaultKind, SimDuration), is_active: bool) {
         if is_active {
             self.active.push(fault);
         } else if let Some(at) = self.active.iter().position(|active| *active == fault) {
@@ -29,8 +30,11 @@ impl WriteFaults {
     /// Returns the outcome of a write that is sent now. A lost write takes precedence over a lost
     /// response.
     pub fn outcome(&self) -> WriteOutcome {
-        let has = |fault| self.active.contains(&fault);
-        match (has(WriteFault::Fails), has(WriteFault::ResponseLost)) {
+        let has = |kind| self.active.iter().any(|fault| fault.0 == kind);
+        match (
+            has(FaultKind::ShareWriteFails),
+            has(FaultKind::ShareWriteResponseLost),
+        ) {
             (true, _) => WriteOutcome::Lost,
             (false, true) => WriteOutcome::ResponseLost,
             (false, false) => WriteOutcome::Arrives,
@@ -39,11 +43,9 @@ impl WriteFaults {
 
     /// Returns the extra latency of a write that is sent now.
     pub fn extra(&self) -> SimDuration {
-        let late = self.active.iter().filter_map(|fault| match fault {
-            WriteFault::Late(extra) => Some(*extra),
-            _ => None,
-        });
-        late.fold(SimDuration::ZERO, |all, extra| all + extra)
+        self.active
+            .iter()
+            .fold(SimDuration::ZERO, |all, &(_, extra)| all + extra)
     }
 }
 
@@ -54,21 +56,23 @@ mod tests {
     #[test]
     fn faults_add_up_and_end_one_by_one() {
         let mut faults = WriteFaults::default();
-        let late = WriteFault::Late(SimDuration::from_millis(3));
-        for fault in [WriteFault::ResponseLost, late, late, WriteFault::Fails] {
+        let fails = (FaultKind::ShareWriteFails, SimDuration::ZERO);
+        let lost = (FaultKind::ShareWriteResponseLost, SimDuration::ZERO);
+        let late = (FaultKind::ShareWriteLate, SimDuration::from_millis(3));
+        for fault in [lost, late, late, fails] {
             faults.set(fault, true);
         }
         assert_eq!(
             (faults.outcome(), faults.extra()),
             (WriteOutcome::Lost, SimDuration::from_millis(6))
         );
-        faults.set(WriteFault::Fails, false);
+        faults.set(fails, false);
         faults.set(late, false);
         assert_eq!(
             (faults.outcome(), faults.extra()),
             (WriteOutcome::ResponseLost, SimDuration::from_millis(3))
         );
-        faults.set(WriteFault::ResponseLost, false);
+        faults.set(lost, false);
         assert_eq!(faults.outcome(), WriteOutcome::Arrives);
     }
 }
