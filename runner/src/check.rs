@@ -2,6 +2,7 @@
 //!
 //! docs/reference/verdicts.md has the same table for users.
 
+pub use isrlab_scenarios::Status;
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
@@ -43,20 +44,6 @@ impl CheckKind {
     pub fn is_users(self) -> bool {
         matches!(self, CheckKind::Expectation | CheckKind::Invariant)
     }
-}
-
-/// The result of a check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Status {
-    /// Its premise never held.
-    NotTested,
-    Held,
-    /// The run ended before it held or was violated.
-    Undecided,
-    /// It is violated, and that was expected or allowed.
-    Allowed,
-    Violated,
 }
 
 /// The effect of a check on a command. The greatest of all checks decides.

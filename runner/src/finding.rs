@@ -23,7 +23,7 @@ impl Finding {
     /// Returns `None` unless the check is a violated property, invariant or expectation. It may be expected or allowed.
     pub fn of(check: &Check) -> Option<Finding> {
         let (property, cause) = match check.kind {
-            // Only `violates` with `when` shows this violation, so a changed run cannot be searched for it.
+            // Only `violates` with `at` shows this violation, so a changed run cannot be searched for it.
             CheckKind::Guarantee if check.status == Status::Allowed && check.cause.is_empty() => {
                 return None;
             }

@@ -184,7 +184,6 @@ impl Results {
             for expectation in plan.scenario.expectations() {
                 let (name, place) = (expectation.that(), plan.scenario.location_of(expectation));
                 if expectation.is_under(plan.profile(number))
-                    && !expectation.is_only_for_sweeps()
                     && !totals
                         .iter()
                         .any(|it| it.check.name == name && it.check.place == place)
@@ -268,20 +267,6 @@ impl Results {
                 .any(|it| it.check.name == name && it.check.place == place);
             let reason = match plan.kind {
                 _ if is_checked => continue,
-                // These belong to the scenario's own sweep.
-                FolderKind::Replay
-                    if expectation.is_only_for_sweeps()
-                        && plan.scenario.sweep().is_some()
-                        && self
-                            .checks
-                            .iter()
-                            .any(|it| it.check.kind == CheckKind::Expectation) =>
-                {
-                    continue;
-                }
-                FolderKind::Replay if expectation.is_only_for_sweeps() => {
-                    "conditions in `cells` apply only to sweeps".to_owned()
-                }
                 FolderKind::Fuzz => DROPPED_BY_SEARCH.to_owned(),
                 _ => expectation.skip_reason(&plan.profiles),
             };

@@ -1,7 +1,7 @@
-//! Parses the expressions of ISR rules and invariants, and checks their names and units.
+//! Parses the expressions of ISR rules, invariants and expectations, and checks their names and units.
 //!
 //! The syntax is a subset of Rust's expressions, and `syn` parses it. A duration is a literal with a
-//! suffix, such as `500ms`.
+//! suffix, such as `500ms`. A rate is a number that is divided by `s`.
 
 use std::ops::Range;
 
@@ -21,6 +21,8 @@ const SYNTAX: &str = "names, whole numbers, durations such as 500ms or 1.5s, tru
 /// Limits the characters of operators and parentheses, and with them the depth of the recursion.
 const SYMBOLS_MAX: usize = 120;
 const BYTES_MAX: usize = 1_000;
+/// The most names that an error lists.
+const NAMES_MAX: usize = 30;
 
 /// The names that an expression can use, each with its value. A name may be a call such as `fault("gc")`.
 pub(crate) type Names<Q> = Vec<(String, Expression<Q>)>;
@@ -39,7 +41,7 @@ pub(crate) fn parse<Q: Quantity>(
         (_, found) => {
             let example = match unit {
                 Unit::Time => "5s or lag_time_max / 2",
-                _ => "lag <= 100",
+                _ => "a <= b",
             };
             let problem = parser.problem(range_of(&syntax), format!("is {found}"));
             Err(problem.accepted(format!("{unit}, such as {example}")))
@@ -134,6 +136,9 @@ impl<Q: Quantity> Parser<'_, Q> {
             Expr::Path(_) => self.name(self.text_of(syntax), syntax),
             Expr::Call(call) => self.call(call),
             Expr::Binary(binary) => match self.text_of(&binary.op).parse() {
+                Ok(Operator::Divide) if self.is_per_second(&binary.right) => {
+                    self.rate(&binary.left)
+                }
                 Ok(operator) => self.binary(operator, [&binary.left, &binary.right], &binary.op),
                 Err(_) => Err(self.unsupported(range_of(&binary.op))),
             },
@@ -155,21 +160,37 @@ impl<Q: Quantity> Parser<'_, Q> {
         }
     }
 
+    fn is_per_second(&self, divisor: &Expr) -> bool {
+        self.text_of(divisor) == "s" && self.names.iter().all(|(name, _)| name != "s")
+    }
+
+    fn rate(&self, number: &Expr) -> Result<Typed<Q>, Problem> {
+        match self.text_of(number).replace('_', "").parse::<f64>() {
+            Ok(rate) if rate == 0.0 || (1e-6..=1e12).contains(&rate.abs()) => {
+                Ok(constant((rate * 1e6).round() as i64, Unit::Rate))
+            }
+            _ => Err(self
+                .problem(range_of(number), "has no valid number before /s")
+                .accepted("a rate such as 500/s or 0.5/s")),
+        }
+    }
+
     fn literal(&self, literal: &Lit) -> Result<Typed<Q>, Problem> {
         let text = self.text_of(literal).replace('_', "");
         let refuse = |reason: &str| {
             let message = format!("has \"{}\", which {reason}", excerpt(&text));
             Err(self.problem(range_of(literal), message).accepted(
-                "a whole number, or a duration in whole milliseconds such as 500ms, 1.5s or 2m",
+                "a whole number, a duration such as 500ms, 1.5s or 2m, or a rate such as 0.5/s",
             ))
         };
         match (literal, text.parse::<i64>(), text.parse::<SimDuration>()) {
             (Lit::Bool(flag), ..) => Ok(constant(flag.value.into(), Unit::Condition)),
             (_, Ok(number), _) => Ok(constant(number, Unit::Number)),
-            (.., Ok(time)) if time.as_nanos().is_multiple_of(1_000_000) => {
-                Ok(constant(time.as_millis() as i64, Unit::Time))
+            (.., Ok(time)) if time.as_nanos().is_multiple_of(Q::TICK_NS) => {
+                let ticks = i64::try_from(time.as_nanos() / Q::TICK_NS);
+                ticks.map_or_else(|_| refuse("is too long"), |it| Ok(constant(it, Unit::Time)))
             }
-            (.., Ok(_)) => refuse("is finer than a broker's clock"),
+            (.., Ok(_)) => refuse("is finer than a broker's clock (1ms)"),
             (Lit::Float(number), ..) if number.suffix().is_empty() => {
                 refuse("is not a whole number; write x * 3 / 2 for 1.5 times x")
             }
@@ -182,12 +203,15 @@ impl<Q: Quantity> Parser<'_, Q> {
         let typed = found.and_then(|(_, value)| Some((value.clone(), value.unit()?)));
         typed.ok_or_else(|| {
             let names = || self.names.iter().map(|(known, _)| known.as_str());
+            let more = names()
+                .nth(NAMES_MAX)
+                .map(|_| "… (docs/reference/scenarios.md lists all)");
             self.problem(
                 range_of(syntax),
                 format!("has the unknown name {}", excerpt(name)),
             )
             .help(did_you_mean(name, names()))
-            .accepted(Vec::from_iter(names().take(50)).join(", "))
+            .accepted(Vec::from_iter(names().take(NAMES_MAX).chain(more)).join(", "))
         })
     }
 
@@ -219,6 +243,12 @@ impl<Q: Quantity> Parser<'_, Q> {
                 (Unit::Time, Unit::Number) | (Unit::Number, Unit::Time) => {
                     Some("a duration needs a unit, as in 500ms; a parameter too, as in \"500ms\"")
                 }
+                (Unit::Rate, Unit::Number) | (Unit::Number, Unit::Rate) => {
+                    Some("a rate needs a unit, as in 500/s")
+                }
+                _ if operator == Operator::Divide => {
+                    Some("a divisor is a plain number; write a * 100 <= b for a share")
+                }
                 (Unit::Offset, Unit::Records) | (Unit::Records, Unit::Offset) => {
                     Some("the difference of two offsets is a number of records")
                 }
@@ -238,7 +268,12 @@ impl<Q: Quantity> Parser<'_, Q> {
                 Err(self.problem(range_of(right), "divides by 0"))
             }
             (Expression::Constant(left, _), Expression::Constant(right, _)) => {
-                Ok(constant(operator.apply(left, right), unit))
+                match operator.apply(left, right) {
+                    i64::MIN | i64::MAX => {
+                        Err(self.problem(range_of(token), "has a result that is too large"))
+                    }
+                    value => Ok(constant(value, unit)),
+                }
             }
             (left, right) => Ok((Expression::Binary(operator, Box::new([left, right])), unit)),
         }
@@ -266,14 +301,14 @@ fn constant<Q>(value: i64, unit: Unit) -> Typed<Q> {
     (Expression::Constant(value, unit), unit)
 }
 
-/// Gives a plain number the unit that fits the `other` operand. Only 0 can become a duration.
+/// Gives a plain number the unit that fits the `other` operand. Only 0 can become a duration or a rate.
 fn adopt<Q>(operand: Typed<Q>, operator: Operator, other: Unit) -> Typed<Q> {
     let Expression::Constant(value, Unit::Number) = operand.0 else {
         return operand;
     };
     match (operator, other) {
         (Operator::Multiply | Operator::Divide, _) | (_, Unit::Condition) => operand,
-        (_, Unit::Time) if value != 0 => operand,
+        (_, Unit::Time | Unit::Rate) if value != 0 => operand,
         (Operator::Add | Operator::Subtract, Unit::Offset) => constant(value, Unit::Records),
         _ => constant(value, other),
     }

@@ -19,15 +19,13 @@ arrivals = { kind = "constant", interval = "10ms" }
 
 [[expect]]
 that = "50 % <of> \"it\" & more"
-cells = "every"
-metric = "records_appended"
-equals = 1
+scope = "every-run"
+holds = "records_appended == 1"
 
 [[expect]]
 that = "something is appended"
-cells = "every"
-metric = "records_appended"
-"at.least" = 1
+scope = "every-run"
+holds = "records_appended >= 1"
 "#;
 
 fn lab() -> Lab {
@@ -128,7 +126,7 @@ fn the_action_runs_all_commands_and_writes_a_summary() {
     let lab = Lab::new();
     let good = lab.run(&["show", "broker-killed"]).out;
     lab.write("good.toml", &good);
-    lab.write("bad.toml", good.replace("equals = 2", "equals = 3"));
+    lab.write("bad.toml", good.replace("== 2", "== 3"));
     let program = std::path::PathBuf::from(env!("CARGO_BIN_EXE_isrlab"));
     let path = std::env::join_paths(
         std::iter::once(program.parent().unwrap().to_owned())

@@ -5,8 +5,7 @@ use crate::common::*;
 const FAILS: &str = r#"
 [[expect]]
 that = "the follower is removed"
-metric = "isr_shrinks"
-equals = 7
+holds = "isr_shrinks == 7"
 "#;
 
 #[test]
@@ -26,7 +25,7 @@ fn an_expectation_that_fails_says_what_came_and_how_to_repeat_it() {
         .code(1)
         .err_is("")
         .out_has("\"the follower is removed\" failed");
-    let got = got.out_has("got isr_shrinks = 0, expected exactly 7");
+    let got = got.out_has("got isr_shrinks = 0, expected isr_shrinks == 7");
     let got = got.out_has("small.toml:15");
     let command = "isrlab replay small.toml --profile post-4485 --set duration=3001ms --seed 5";
     let got = got.out_has(&format!("{command}\n"));

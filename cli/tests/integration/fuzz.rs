@@ -102,9 +102,8 @@ fn the_header_names_a_few_profiles() {
 
 #[test]
 fn a_failed_expectation_is_a_finding_and_is_shrunk() {
-    let lab = lab_with(
-        "[[expect]]\nthat = \"the ISR never shrinks\"\nmetric = \"isr_shrinks\"\nequals = 0\n",
-    );
+    let lab =
+        lab_with("[[expect]]\nthat = \"the ISR never shrinks\"\nholds = \"isr_shrinks == 0\"\n");
     let search =
         "isrlab fuzz c.toml --seeds 2 --set fuzz.kinds=shutdown --set fuzz.faults.max=3 --out f";
     lab.run_line(search)
@@ -147,9 +146,9 @@ fn a_search_without_records_gets_no_green_tick() {
 #[test]
 fn junit_has_a_case_for_each_expectation() {
     let lab = lab_with(
-        "[[expect]]\nthat = 'holds'\nmetric = 'records_acked'\nat.least = 1\n\
+        "[[expect]]\nthat = 'holds'\nholds = 'records_acked >= 1'\n\
          [[expect]]\nthat = 'dropped'\nviolates = 'committed-is-kept'\n\
-         [[expect]]\nthat = 'never'\nmetric = 'records_acked'\nequals = 0\n",
+         [[expect]]\nthat = 'never'\nholds = 'records_acked == 0'\n",
     );
     lab.run_line(
         "isrlab fuzz c.toml --seeds 1 --set fuzz.kinds=pause --set fuzz.faults.max=1 --junit j.xml",

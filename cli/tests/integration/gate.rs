@@ -75,20 +75,24 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
                    --set producer.app.request.timeout.ms=500ms";
     let unreplicated = "--set producer.app.acks=1 --set link.follower.latency=200ms --duration 15s";
     let longer = "--set min.insync.replicas=3 --duration 121s";
-    for (metric, bound, options, code) in [
-        ("records_failed", "equals = 0", stuck, 3),
-        ("records_lost", "equals = 0", stuck, 0),
-        ("records_lost", "equals = 0", unreplicated, 3),
-        ("under_min_isr_ms", "equals = 0", "--duration 12s", 3),
-        ("isr_shrinks", "at.most = 3", "--duration 12s", 3),
-        ("isr_stayed_out", "equals = 0", "--duration 12s", 3),
-        ("brokers_fenced", "at.most = 1", "--duration 12s", 3),
-        ("at_min_isr_ms", "at.most = '100s'", "--duration 30s", 3),
-        ("produce_wait_ms_max", "between = ['1ms', '30s']", stuck, 3),
-        ("produce_wait_ms_max", "at.most = '12s'", expired, 3),
-        ("produce_wait_ms_max", "at.most = '12s'", longer, 1),
+    for (condition, options, code) in [
+        ("records_failed == 0", stuck, 3),
+        ("records_lost == 0", stuck, 0),
+        ("records_lost == 0", unreplicated, 3),
+        ("under_min_isr_ms == 0", "--duration 12s", 3),
+        ("isr_shrinks <= 3", "--duration 12s", 3),
+        ("isr_stayed_out == 0", "--duration 12s", 3),
+        ("brokers_fenced <= 1", "--duration 12s", 3),
+        ("at_min_isr_ms <= 100s", "--duration 30s", 3),
+        (
+            "produce_wait_ms_max >= 1ms && produce_wait_ms_max <= 30s",
+            stuck,
+            3,
+        ),
+        ("produce_wait_ms_max <= 12s", expired, 3),
+        ("produce_wait_ms_max <= 12s", longer, 1),
     ] {
-        let expectation = format!("[[expect]]\nthat = 'x'\nmetric = '{metric}'\n{bound}");
+        let expectation = format!("[[expect]]\nthat = 'x'\nholds = '{condition}'");
         lab.write("s.toml", format!("{cluster}\n{expectation}"));
         run_in(&lab, "replay s.toml --strict --no-files").code(0);
         run_in(
@@ -103,9 +107,9 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
 fn an_exact_count_is_undecided_while_it_can_grow() {
     let lab = lab();
     let rest = "\n[[fault]]\nname = 'late'\nkind = 'crash'\nbroker = 2\nat = '118s'\n\
-                [[expect]]\nthat = 'x'\nmetric = 'isr_shrinks'\nequals = 3\n";
-    for cells in ["", "cells = 'as-written'"] {
-        lab.write("s.toml", lab.read("no-expectation.toml") + rest + cells);
+                [[expect]]\nthat = 'x'\nholds = 'isr_shrinks == 3'\n";
+    for scope in ["", "scope = 'as-written'"] {
+        lab.write("s.toml", lab.read("no-expectation.toml") + rest + scope);
         run_in(&lab, "replay s.toml --strict --no-files")
             .code(3)
             .out_has("isr_shrinks = 3, but");
@@ -118,7 +122,7 @@ fn a_stalled_or_slow_follower_does_not_pass_a_limit_on_the_outage() {
     let text = lab.read("no-expectation.toml");
     let cluster = text.split("kind =").next().unwrap();
     let rest = "at = '10s'\nfor = '20s'\n\
-                [[expect]]\nthat = 'x'\nmetric = 'unavailable_ms_max'\nat.most = '10s'";
+                [[expect]]\nthat = 'x'\nholds = 'unavailable_ms_max <= 10s'";
     for (fault, code, part) in [
         ("'fetcher-stall'\nbroker = 2", 1, "= 20 s"),
         (
@@ -154,15 +158,9 @@ fn more_seeds_do_not_hide_a_fault_that_never_happened() {
 fn an_expectation_about_other_cells_has_not_held() {
     let lab = lab();
     let gate = lab.read("gate.toml");
-    lab.write(
-        "s.toml",
-        format!("{gate}\ncells = 'min.insync.replicas <= 2'"),
-    );
-    run_in(&lab, "replay s.toml --strict").code(3);
-    run_in(&lab, "sweep s.toml --vary min.insync.replicas=2,3")
-        .out_has("No expectation applies to 1 cell");
-    lab.write("s.toml", format!("{gate}\ncells = 'as-written'"));
+    lab.write("s.toml", format!("{gate}\nscope = 'as-written'"));
     run_in(&lab, "replay s.toml --strict --set brokers=4").code(3);
+    run_in(&lab, "sweep s.toml --vary brokers=3,4").out_has("No expectation applies to 1 cell");
     run_in(&lab, "sweep s.toml --strict --vary brokers=3,4")
         .code(3)
         .out_has("1 of 2 cells pass");
@@ -173,8 +171,7 @@ fn a_run_that_ends_just_after_a_cut_does_not_pass_no_loss() {
     let lab = lab();
     let text = lab.read("no-expectation.toml");
     let cluster = text.split("kind =").next().unwrap();
-    let rest =
-        "at = '10s'\nfor = '30s'\n[[expect]]\nthat = 'x'\nmetric = 'records_lost'\nequals = 0";
+    let rest = "at = '10s'\nfor = '30s'\n[[expect]]\nthat = 'x'\nholds = 'records_lost == 0'";
     for peers in ["2, 3, 'controller'", "2, 3", "'controller'"] {
         lab.write(
             "s.toml",
@@ -194,7 +191,7 @@ fn a_run_that_ends_just_after_a_cut_does_not_pass_no_loss() {
 fn a_missing_junit_file_and_an_early_timeout_are_incomplete() {
     let command = "isrlab replay gate.toml --no-files --junit gate.toml/j.xml";
     lab().run_line(command).code(3).out_has("\n? ");
-    run_in(&lab(), "check isr --rule post-4485 --timeout 1ms").code(3);
+    run_in(&lab(), "check isr --profile post-4485 --timeout 1ms").code(3);
 }
 
 #[test]
@@ -385,7 +382,7 @@ proptest! {
         let generator = Generator::new(&random_cluster(), &profile.parse().unwrap());
         let text = generator.scenario(seed.into(), &Corpus::default()).unwrap().file().to_toml();
         let lab = Lab::new();
-        lab.write("s.toml", format!("{text}\n[[expect]]\nthat = 'short'\nmetric = 'produce_wait_ms_max'\nat.most = '{limit_s}s'"));
+        lab.write("s.toml", format!("{text}\n[[expect]]\nthat = 'short'\nholds = 'produce_wait_ms_max <= {limit_s}s'"));
         let [replay, sweep] = ["replay", "sweep"].map(|verb| {
             let command = format!("{verb} s.toml --seeds 2 --no-files {}", if is_strict { "--strict" } else { "" });
             let json = lab.run_line(&format!("isrlab {command} --format json")).json();

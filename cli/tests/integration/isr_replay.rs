@@ -5,7 +5,7 @@ use isrlab_models::isr::{
     Action, Behaviour, Graph, Measure, Schedule, Setting, Snapshot, Start, TimedEvent, Witness,
     exact_bound, scenario, verify,
 };
-use isrlab_scenarios::ExpectationObserver;
+use isrlab_scenarios::{ExpectationObserver, Status};
 use isrlab_sim::cluster::{Event, Interest, Observer, Step, StepKind};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::IsrProfile;
@@ -111,13 +111,10 @@ fn replay_witness(witness: &Witness) -> Vec<String> {
     }
     // Some runs need no ISR check, so the premise of an expectation may not hold.
     let verdicts = read.evaluate(profile, &follower.expectations, &summary);
-    let wrong = verdicts.iter().filter(|verdict| !verdict.held);
-    differences.extend(wrong.map(|verdict| {
-        format!(
-            "{}: {} instead of {}",
-            verdict.expectation, verdict.got, verdict.wanted
-        )
-    }));
+    let wrong = verdicts
+        .iter()
+        .filter(|verdict| verdict.status == Status::Violated);
+    differences.extend(wrong.map(|verdict| verdict.evidence.clone()));
     differences
 }
 
@@ -169,7 +166,7 @@ fn the_simulator_follows_each_worst_case_of_two_followers() {
 #[test]
 fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
     let lab = Lab::new();
-    let line = "isrlab check isr --rule pre-4485 --followers 1 --quiet --save saved.toml";
+    let line = "isrlab check isr --profile pre-4485 --followers 1 --quiet --save saved.toml";
     lab.run_line(line).code(1).err_is("");
     let replay = || lab.run_line("isrlab replay saved.toml --no-files --format json");
     replay().code(0).out_has("the ISR check removes broker 2");
@@ -183,7 +180,7 @@ fn a_saved_counterexample_replays_and_a_changed_one_does_not() {
 #[test]
 fn a_property_without_a_counterexample_saves_nothing() {
     let lab = Lab::new();
-    let line = "isrlab check isr --rule equal-leo --followers 1 --property g1 --save saved.toml";
+    let line = "isrlab check isr --profile equal-leo --followers 1 --property g1 --save saved.toml";
     lab.run_line(line)
         .code(3)
         .err_has("there is no counterexample");

@@ -42,14 +42,14 @@ fn a_check_leaves_a_folder_and_its_report() {
             "--log-size=2",
             "--replicas",
             "2",
-            "--rule",
+            "--profile",
             "kip-101",
             "--threads",
             "2",
         ],
         &[
             "isr",
-            "--rule",
+            "--profile",
             "pre-4485",
             "--allow",
             "all",
@@ -58,13 +58,19 @@ fn a_check_leaves_a_folder_and_its_report() {
         ],
         &[
             "timestamps",
-            "--rule",
+            "--profile",
             "kafka-0.10",
             "--condition",
             "create-time",
         ],
-        &["mirror-lag", "--rule", "jira", "--condition", "no-fault"],
-        &["share-lag", "--rule", "kip-1226", "--condition", "no-fault"],
+        &["mirror-lag", "--profile", "jira", "--condition", "no-fault"],
+        &[
+            "share-lag",
+            "--profile",
+            "kip-1226",
+            "--condition",
+            "no-fault",
+        ],
     ];
     for (check, code) in checks.into_iter().zip([1, 0, 0, 1, 0]) {
         let mut args = vec!["check"];
@@ -120,7 +126,7 @@ fn a_check_does_not_touch_a_folder_of_somebody_elses() {
     let args = [
         "check",
         "timestamps",
-        "--rule",
+        "--profile",
         "kafka-0.10",
         "--condition",
         "create-time",
@@ -137,7 +143,7 @@ fn a_check_does_not_touch_a_folder_of_somebody_elses() {
 #[test]
 fn the_page_of_a_sweep_has_the_failure_and_its_command() {
     let lab = Lab::new();
-    let expect = "[[expect]]\nthat = 'few records'\ncells = 'every'\nmetric = 'records_appended'\n'at.most' = 100\n";
+    let expect = "[[expect]]\nthat = 'few records'\nscope = 'every-run'\nholds = 'records_appended <= 100'\n";
     lab.write("small.toml", format!("{SMALL}{expect}"));
     let vary = "producer.p.record.bytes=100,200";
     lab.run(&[

@@ -5,7 +5,7 @@ use crate::common::{Lab, SMALL, total};
 /// A folder with `s.toml`, whose only expectation fails wherever it applies.
 fn lab(top: &str, expect: &str) -> Lab {
     let lab = Lab::new();
-    let wrong = "[[expect]]\nthat = 'nothing is appended'\nmetric = 'records_appended'\nequals = 0";
+    let wrong = "[[expect]]\nthat = 'nothing is appended'\nholds = 'records_appended == 0'";
     lab.write("s.toml", format!("{top}\n{SMALL}\n{wrong}\n{expect}\n"));
     lab
 }

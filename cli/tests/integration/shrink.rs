@@ -171,7 +171,7 @@ fn a_failed_expectation_still_needs_a_fault() {
         topic = [{ name = "a", replication.factor = 3 }]
         producer = [{ name = "p", rate = "2/s" }]
         fault = [{ name = "x", kind = "crash", broker = 1, at = "3s" }]
-        expect = [{ that = "writes go on", metric = "records_acked", at.least = 70 }]
+        expect = [{ that = "writes go on", holds = "records_acked >= 70" }]
         "#,
     );
     assert_eq!(result.finding.to_string(), "expectation:writes go on");
@@ -191,7 +191,7 @@ fault = [
   { name = "x", kind = "crash", broker = 2, at = "5123ms", restart.after = "10s" },
   { name = "y", kind = "crash", broker = 3, at = "12345ms", restart.after = "9876ms" },
 ]
-expect = [{ that = "waits are short", metric = "produce_wait_ms_max", at.most = "15s" }]
+expect = [{ that = "waits are short", holds = "produce_wait_ms_max <= 15s" }]
 "#;
 
 #[test]
@@ -219,7 +219,7 @@ fn a_failed_expectation_keeps_its_question() {
     );
     let story = story.unwrap().paragraphs.concat();
     for part in [
-        "at most 15 s",
+        "expected produce_wait_ms_max <= 15s",
         "(waits for follower 2, waits for follower 3)",
         "broker 3 is unfenced",
     ] {

@@ -73,5 +73,5 @@ settings = { "replica.lag.time.max.ms" = "5s" }
 topic = [{ name = "a", replicas = [1, 2, 3] }]
 producer = [{ name = "p", rate = "10/s" }]
 fault = [{ name = "gc", kind = "pause", broker = 3, at = "5s", for = "20s" }]
-expect = [{ that = "the follower returns", metric = "isr_flaps", "at.least" = 1 }]
+expect = [{ that = "the follower returns", holds = "isr_flaps >= 1" }]
 "#;

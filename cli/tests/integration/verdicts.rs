@@ -181,7 +181,7 @@ fn a_violation_must_be_expected_by_name_and_must_then_happen() {
         .code(1)
         .out_has("no violation of it");
     run("violates = \"recovers\"", "").code(1);
-    run("metric = \"records_lost\"\nat.least = 1", "").code(1);
+    run("holds = \"records_lost >= 1\"", "").code(1);
     run("violates = \"commited-is-kept\"", "")
         .code(2)
         .err_has("did you mean");
@@ -387,5 +387,24 @@ proptest! {
         prop_assert_eq!(records.iter().sum::<f64>(), lost);
         let junit = lab.read("junit.xml");
         prop_assert!(records.iter().all(|&count| junit.contains(&human::plural(count, "record", "records"))), "{junit}");
+    }
+}
+
+#[test]
+fn only_a_condition_that_requires_a_loss_expects_it() {
+    let lab = Lab::new();
+    let scenario = isrlab_scenarios::Scenario::from_library("acks-one-loses").unwrap();
+    let (cluster, _) = scenario.source_text().split_once("[[expect]]").unwrap();
+    for (condition, code) in [
+        ("!(records_lost == 0)", 0),
+        ("records_lost >= 0", 1),
+        ("records_lost >= 1 || events > 0", 1),
+    ] {
+        lab.write(
+            "s.toml",
+            format!("{cluster}[[expect]]\nthat = 'x'\nholds = '{condition}'"),
+        );
+        lab.run_line("isrlab replay s.toml --no-files --strict")
+            .code(code);
     }
 }

@@ -7,7 +7,7 @@ use std::error::Error;
 
 use isrlab_checker::retrace;
 use isrlab_checker::trace::{COMMAND_MARK, PathStep, Trace};
-use isrlab_scenarios::file::{BrokerRef, Duration, Expect, Fault, FaultKind, Named, ScenarioFile};
+use isrlab_scenarios::file::{BrokerRef, Duration, Expect, Fault, FaultKind, ScenarioFile};
 use isrlab_scenarios::{COUNTEREXAMPLE_MARK, Scenario};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::MessageKind;
@@ -46,7 +46,7 @@ impl Replay for Cluster {
             }
         }
         Err(ReplayError::Unsupported(
-            "a timed run of these steps does not show the violation; --traces FOLDER saves the counterexample with a command that repeats it",
+            "a timed run of these steps does not show the violation; --out DIR saves the counterexample with a command that repeats it",
         ))
     }
 }
@@ -128,7 +128,7 @@ impl Timeline {
         let (kind, offset) =
             message.map_or((FaultKind::MetadataDelay, 0), |_| (FaultKind::Hold, offset));
         let fault = self.add(kind, Some(client), Some(Step::Deliver(lane)));
-        fault.message = message.map(Named);
+        fault.message = message;
         fault.at.0 += SimDuration::from_millis(offset);
     }
 
@@ -219,8 +219,8 @@ impl Timeline {
                 self.about,
                 conclusion.join("\n")
             )),
-            defects: model.bounds.defects.iter().copied().map(Named).collect(),
-            fixed: model.bounds.fixed.iter().copied().map(Named).collect(),
+            defects: model.bounds.defects.to_vec(),
+            fixed: model.bounds.fixed.to_vec(),
             faults: self.faults.iter().map(|it| it.0.clone()).collect(),
             ..base.file().clone()
         };
@@ -228,10 +228,10 @@ impl Timeline {
             PropertyHistory::NAMES.contains(&trace.violated.name),
             self.now - TICK,
         );
-        let expect = |that, name: &str, when| Expect {
+        let expect = |that, name: &str, at| Expect {
             that,
             violates: Some(name.into()),
-            when,
+            at,
             ..Expect::default()
         };
         let marked = format!("{COUNTEREXAMPLE_MARK}{property} is violated");

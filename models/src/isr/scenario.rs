@@ -5,8 +5,8 @@
 
 use isrlab_scenarios::COUNTEREXAMPLE_MARK;
 use isrlab_scenarios::file::{
-    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectationScope, Link, Millis, Named,
-    Producer, ScenarioFile, Settings, Topic, TopicStart,
+    ArrivalKind, Arrivals, Broker, Bytes, Duration, Expect, ExpectationScope, ExpectedEvents, Link,
+    PartitionChange, Producer, ScenarioFile, Settings, Topic, TopicStart,
 };
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::invariant::StateQuantity;
@@ -23,7 +23,7 @@ use crate::replay::{ReplayError, timed_step};
 /// Returns the scenario of a witness, as TOML.
 ///
 /// # Errors
-/// If no profile of the simulator has both the ISR rule and the reset of the setting.
+/// If no profile of the simulator has both the ISR profile and the reset of the setting.
 pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
     let (setting, schedule) = (&witness.setting, witness.schedule());
     let profile =
@@ -77,20 +77,30 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
         sample_every: Some(micros(sample_every)),
         compare: vec![profile.name.into()],
         expectations_scope: Some(ExpectationScope::AsWritten),
-        settings: Some(Settings {
-            replica_lag_time_max_ms: Some(Millis(leader.lag.time_max.unsigned_abs())),
-            replica_lag_max_messages: Some(leader.lag.messages_max),
-            min_insync_replicas: setting.custom.map(|custom| custom.min_isr),
-            isr_check_period: Some(Duration::from_millis(
-                ticks(setting, setting.period) / 1_000,
-            )),
-            replica_fetch_wait_max_ms: Some(Millis(0)),
-            replica_fetch_min_bytes: Some(Bytes(0)),
-            replica_fetch_max_bytes: setting
-                .reads
-                .map(|reads| Bytes(setting.records(reads.records).unsigned_abs())),
-            ..Settings::default()
-        }),
+        settings: Some(
+            Settings::default()
+                .with(
+                    "replica.lag.time.max.ms",
+                    <Duration>::from_millis(leader.lag.time_max.unsigned_abs()),
+                )
+                .with("replica.lag.max.messages", leader.lag.messages_max)
+                .with(
+                    "min.insync.replicas",
+                    setting.custom.map(|custom| custom.min_isr),
+                )
+                .with(
+                    "isr.check.period",
+                    <Duration>::from_millis(ticks(setting, setting.period) / 1_000),
+                )
+                .with("replica.fetch.wait.max.ms", "0s")
+                .with("replica.fetch.min.bytes", 0)
+                .with(
+                    "replica.fetch.max.bytes",
+                    setting
+                        .reads
+                        .map(|reads| setting.records(reads.records).unsigned_abs()),
+                ),
+        ),
         brokers: brokers(&schedule),
         topics: vec![topic(&schedule)],
         producers: producer(&schedule).into_iter().collect(),
@@ -283,7 +293,7 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
     let (times, records): (Vec<_>, Vec<_>) = appends.unzip();
     (!times.is_empty()).then(|| Producer {
         name: "producer".into(),
-        acks: Some(Named(Acks::Leader)),
+        settings: Settings::default().with("acks", Acks::Leader),
         record_bytes: Some(Bytes(1)),
         arrivals: Some(Arrivals {
             kind: Some(ArrivalKind::Recorded),
@@ -297,39 +307,49 @@ fn producer(schedule: &Schedule) -> Option<Producer> {
 
 /// Expects the times at which a follower leaves and joins the ISR. Returns `None` if it does neither.
 fn expect_isr_changes(schedule: &Schedule, slot: usize) -> Option<Expect> {
-    let mut was_member = schedule.states[0].isr.contains(slot);
-    let mut expect = Expect {
+    let changes = [
+        (PartitionChange::IsrShrink, [true, false]),
+        (PartitionChange::IsrExpand, [false, true]),
+    ];
+    let events = Vec::from_iter(changes.into_iter().filter_map(|(change, membership)| {
+        let steps = (schedule.events.iter())
+            .filter(|it| [it.before.isr, it.after.isr].map(|isr| isr.contains(slot)) == membership);
+        let times = Vec::from_iter(steps.map(|it| micros(it.micros)));
+        (!times.is_empty()).then_some(ExpectedEvents {
+            change,
+            broker: Some(broker_id(slot)),
+            at: Some(times),
+            leaders: None,
+        })
+    }));
+    (!events.is_empty()).then(|| Expect {
         that: format!(
             "broker {} leaves and joins the ISR as in the model",
             broker_id(slot)
         ),
-        broker: Some(broker_id(slot)),
+        events,
         ..Expect::default()
-    };
-    for timed in &schedule.events {
-        if timed.after.isr.contains(slot) != was_member {
-            let times = if was_member {
-                &mut expect.shrinks
-            } else {
-                &mut expect.expands
-            };
-            times.get_or_insert_default().push(micros(timed.micros));
-            was_member = !was_member;
-        }
-    }
-    (expect.shrinks.is_some() || expect.expands.is_some()).then_some(expect)
+    })
 }
 
 /// Expects the state after an event, at `when` in microseconds.
 fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -> Expect {
     let after = &timed.after;
+    let mut holds = format!("hw == {}", after.high_watermark);
+    let leader = (&after.log_end_offset, &after.log_end_offset);
+    let followers = after.actual_leo.iter().zip(&after.known_leo);
+    for (slot, (actual, known)) in [leader].into_iter().chain(followers).enumerate() {
+        let (id, not) = (
+            broker_id(slot),
+            if after.isr.contains(slot) { "" } else { "!" },
+        );
+        holds +=
+            &format!("\n&& {not}in_isr({id}) && leo({id}) == {actual} && offset({id}) == {known}");
+    }
     Expect {
         that: format!("step {step}: {}", describe(setting, timed)),
-        when: Some(micros(when)),
-        isr: Some(broker_ids(after.isr)),
-        high_watermark: Some(after.high_watermark),
-        log_ends: log_ends(after.log_end_offset, &after.actual_leo),
-        known_log_ends: log_ends(after.log_end_offset, &after.known_leo),
+        at: Some(micros(when)),
+        holds: Some(holds),
         ..Expect::default()
     }
 }

@@ -107,7 +107,7 @@ impl<'a> Grid<'a> {
             .plots
             .iter()
             .copied()
-            .chain(expected.filter_map(|it| Some(it.metric()?.name)))
+            .chain(expected.flat_map(|it| it.metrics()).map(|it| it.name))
             .unique()
             .collect_vec();
         let is_set = |name| (self.results.cells.iter()).any(|it| it.metric(name).max() > Some(0.0));

@@ -14,8 +14,7 @@ fn expectations_decide_the_exit_code() {
         (1, 0, false, Status::NotTested, ExitCode::Held),
         (1, 0, true, Status::NotTested, ExitCode::Inconclusive),
     ] {
-        let text =
-            format!("{DEMO}\n[[expect]]\nthat = 'few'\nmetric = 'isr_shrinks'\nat.most = {limit}");
+        let text = format!("{DEMO}\n[[expect]]\nthat = 'few'\nholds = 'isr_shrinks <= {limit}'");
         let plan = Plan {
             strict,
             ..plan_of(&text, "demo.toml", &["pre-4485"], 2)

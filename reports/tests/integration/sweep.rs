@@ -29,9 +29,8 @@ latency = { kind = "log-normal", median = "5ms", sigma = 0.5 }
 
 [[expect]]
 that = "something is appended"
-cells = "every"
-metric = "records_appended"
-"at.least" = 1
+scope = "every-run"
+holds = "records_appended >= 1"
 "#;
 
 const VARY: [&str; 2] = [
@@ -128,18 +127,14 @@ fn a_failing_run_is_kept_with_its_command_and_the_rest_goes_on() {
 
 #[test]
 fn an_expectation_that_applies_to_no_cell_does_not_pass_strict() {
-    let mut plan = plan(
-        &TEXT.replace("every", "link.far.latency <= 5ms"),
-        &VARY[1..],
-        1,
-    );
+    let mut plan = plan(&TEXT.replace("every-run", "as-written"), &VARY[1..], 1);
     let report = run(&plan);
     let check = &report.checks(CheckKind::Expectation)[0].check;
     assert_eq!(
         (check.status, &*check.place),
         (Status::NotTested, "t.toml:19")
     );
-    assert_has(&report.document.text(), &["no cell meets"]);
+    assert_has(&report.document.text(), &["as written"]);
     assert_eq!(report.exit_code(), ExitCode::Held);
     plan.strict = true;
     assert_eq!(run(&plan).exit_code(), ExitCode::Inconclusive);
@@ -158,10 +153,11 @@ fn a_grid_that_cannot_be_run_is_refused() {
         (&["seed=1,2"], 1, "--seeds"),
         (&["compare=pre-4485,equal-leo"], 1, "--profile"),
         (&["duration=1s,2s"], 1, "varied and set"),
+        (&["properties.duration=1s,2s"], 1, "varied and set"),
         (&[], 0, "0 runs"),
     ] {
         let mut plan = plan(TEXT, vary, seeds);
-        let overrides = [("duration".into(), "7s".into())];
+        let overrides = [("duration", "7s")];
         plan.scenario = plan.scenario.with_overrides(&overrides).unwrap();
         let error = plan.check(control(&AtomicBool::new(false))).unwrap_err();
         assert_has(&error.to_string(), &[reason]);

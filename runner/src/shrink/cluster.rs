@@ -148,14 +148,38 @@ fn map_brokers(file: &mut ScenarioFile, count: usize, new_id: NewId<'_>) {
         ids.all(|id| map_id(id, new_id))
     });
     file.faults.retain_mut(|fault| map_fault(fault, new_id));
+    // An id that does not exist makes the file invalid, so an expectation keeps its brokers.
+    let kept_id = |id| new_id(id).unwrap_or(i32::MAX);
     for table in &mut file.expectations {
-        let leaders = table.leaders.iter_mut().flatten();
-        let ids = (table.isr.iter_mut().flatten())
-            .chain(&mut table.broker)
-            .chain(leaders.flat_map(|leader| &mut leader.0));
-        // An id that does not exist makes the file invalid, so an expectation keeps its brokers.
-        ids.for_each(|id| *id = new_id(*id).unwrap_or(i32::MAX));
+        table.holds = table
+            .holds
+            .as_ref()
+            .map(|text| map_arguments(text, kept_id));
+        for events in &mut table.events {
+            let ids = events
+                .leaders
+                .iter_mut()
+                .flatten()
+                .chain(&mut events.broker);
+            ids.filter(|id| **id >= 0).for_each(|id| *id = kept_id(*id));
+        }
     }
+}
+
+/// Replaces the broker ids in calls such as `leo(2)`.
+fn map_arguments(condition: &str, new_id: impl Fn(i32) -> i32) -> String {
+    let map = |part: &str| {
+        let (before, argument) = part.strip_suffix(')')?.rsplit_once('(')?;
+        let id = new_id(argument.trim().parse().ok()?);
+        before
+            .trim_end()
+            .ends_with(char::is_alphabetic)
+            .then(|| format!("{before}({id})"))
+    };
+    let parts = condition.split_inclusive(')');
+    parts
+        .map(|part| map(part).unwrap_or_else(|| part.to_owned()))
+        .collect()
 }
 
 /// Returns whether the broker stays.
@@ -195,4 +219,13 @@ fn map_fault(fault: &mut Fault, new_id: NewId<'_>) -> bool {
         .chain(&mut fault.leader)
         .chain(&mut fault.follower);
     has_sides && ids.all(|id| map_id(id, new_id))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_broker_ids_are_replaced_in_a_condition() {
+        let mapped = super::map_arguments("!(in_isr( 1 )) || min(leo(2), 2) > (2)", |id| id + 1);
+        assert_eq!(mapped, "!(in_isr(2)) || min(leo(3), 2) > (2)");
+    }
 }

@@ -208,7 +208,7 @@ fn prepare(
     profile: &Profile,
     finding: &Finding,
 ) -> Result<Scenario, RunError> {
-    let mut file = scenario.file().clone();
+    let mut file = scenario.file_under(profile);
     let applying = scenario.expectations().iter().filter(|expectation| {
         finding.property == EXPECTATION
             && expectation.that() == finding.cause
@@ -216,12 +216,12 @@ fn prepare(
     });
     let tables = applying.map(|expectation| Expect {
         under: Vec::new(),
-        given_fault: Vec::new(),
-        cells: Vec::new(),
+        given: None,
+        scope: None,
         ..file.expectations[expectation.index()].clone()
     });
     file.expectations = tables.collect();
-    let expects_violation = |table: &Expect| table.violates.is_some() && table.when.is_none();
+    let expects_violation = |table: &Expect| table.violates.is_some() && table.at.is_none();
     if file.expectations.iter().any(expects_violation) {
         return Err(RunError::refused(format!(
             "\"{}\" expects a violation that does not happen, so there is no failure to shrink",

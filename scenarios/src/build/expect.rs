@@ -1,56 +1,28 @@
 //! The `[[expect]]` tables.
-//!
-//! An axis is a key that a sweep varies. A cell is one value of each axis under one profile.
 
-use isrlab_sim::cluster::metric::{Metric, Unit};
 use isrlab_sim::cluster::spec::PartitionRef;
-use isrlab_sim::cluster::{MetricValue, PropertyHistory};
+use isrlab_sim::cluster::{METRICS, Metric, PropertyHistory};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::expression::{Expression, Quantity, Unit};
+use isrlab_sim::protocol::mirror::LagRule;
 
-use super::{Blueprint, check_order, check_replica, find, or_millis};
+use super::{Blueprint, check_order, check_replica, find};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::expect::{
-    Check, Expectation, IsrCheck, LeaderCheck, MetricCheck, Partition, State, StateCheck,
-    StateValue, Subject,
+    Check, Condition, EventCheck, Expectation, RunQuantity, SampleCheck, SampleQuantity, Series,
+    Subject,
 };
-use crate::file::{Duration, Expect, ExpectationScope, MaybeKnown, Quantity};
-use crate::suggest::{did_you_mean, excerpt};
-use crate::sweep::{Axis, Cells, Condition};
-
-/// The keys that every type of check accepts.
-const COMMON: [&str; 4] = ["that", "under", "given.fault", "cells"];
-const COMPARISONS: [&str; 4] = ["equals", "at.least", "at.most", "between"];
-/// The keys that check a partition's state at the time `when`.
-const PARTITION_STATE: [&str; 5] = [
-    "isr",
-    "high.watermark",
-    "log.ends",
-    "known.log.ends",
-    "violates",
-];
-/// The state keys that both mirrors and share groups have.
-const LAG_STATE: [&str; 3] = ["reported.lag", "true.lag", "end.age"];
-const MIRROR_STATE: [&str; 3] = ["lag.then", "leo", "lro"];
-const SHARE_STATE: [&str; 5] = [
-    "start.offset",
-    "end.offset",
-    "in.flight",
-    "persisted.start.offset",
-    "persisted.count",
-];
-
-const CHECKS: &str = "a `metric` with equals, at.least, at.most or between; or the times in `shrinks` and `expands`; or \
-                      the `leaders`; or a property in `violates`; or the state at the time `when`";
+use crate::expression::parse;
+use crate::file::{Duration, Expect, ExpectationScope, PartitionChange};
+use crate::suggest::{did_you_mean, excerpt, quoted_list};
 
 /// The run that a scenario is loaded for. It decides which expectations apply.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scope<'a> {
-    /// Each axis of the sweep with the index of its value; `None` in a replay.
-    pub point: Option<&'a [(&'a Axis, usize)]>,
     /// Whether the cluster is the same as in the file.
     pub as_written: bool,
     /// The profiles that the file itself compares; `None` while it is loaded without overrides.
@@ -60,63 +32,44 @@ pub(crate) struct Scope<'a> {
 impl Scope<'_> {
     /// A replay of the file without overrides.
     pub const FILE: Self = Scope {
-        point: None,
         as_written: true,
         compare: None,
     };
-
-    fn matches_cells(self, cells: &Cells) -> bool {
-        match cells {
-            Cells::Every => true,
-            Cells::AsWritten => self.as_written,
-            Cells::Where(conditions) => self
-                .point
-                .is_some_and(|point| conditions.iter().all(|condition| condition.is_met(point))),
-        }
-    }
 }
 
 pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expectation>, Problem> {
-    let as_written = blueprint.file.expectations_scope == Some(ExpectationScope::AsWritten);
-    let default_under = as_written.then(|| scope.compare.unwrap_or(&blueprint.listed).to_vec());
-    let faults: Vec<&str> = blueprint
-        .faults
-        .iter()
-        .map(|fault| fault.name.as_str())
-        .collect();
+    let (default_scope, as_written) = (
+        blueprint.file.expectations_scope,
+        Some(ExpectationScope::AsWritten),
+    );
+    let default_under =
+        (default_scope == as_written).then(|| scope.compare.unwrap_or(&blueprint.listed).to_vec());
     let tables = blueprint.root.zip("expect", &blueprint.file.expectations);
     let expectations = tables.enumerate().map(|(index, (table, at))| {
         if table.that.trim().contains(['\n', '\r']) {
             return at.refuse("that", "has a line break", "a sentence on one line");
-        }
-        for (name, at) in at.zip("given.fault", &table.given_fault) {
-            find("fault", name, &faults, at)?;
         }
         let builder = CheckBuilder {
             blueprint,
             table,
             at,
         };
-        let cells = builder.cells()?.unwrap_or(if as_written {
-            Cells::AsWritten
-        } else {
-            Cells::Every
-        });
-        let in_scope = scope.matches_cells(&cells);
+        let is_as_written = table.scope.or(default_scope) == as_written;
+        let in_scope = scope.as_written || !is_as_written;
         Ok(Expectation {
             index,
-            in_scope,
-            cells,
-            metric: table.metric.and_then(|name| Metric::find(name.0.0)),
             that: table.that.clone(),
             under: builder.under()?.or_else(|| default_under.clone()),
-            given_faults: table.given_fault.clone(),
-            // Skip a check for other cells: it may be invalid in this cell's cluster. When the
-            // file is loaded without overrides, build all checks to find their mistakes.
-            check: if in_scope || scope.compare.is_none() {
-                builder.check()?
-            } else {
-                Check::OutOfScope
+            is_as_written,
+            in_scope,
+            given: table
+                .given
+                .as_ref()
+                .map(|text| builder.given(text))
+                .transpose()?,
+            check: match builder.check() {
+                Err(_) if !in_scope => Check::OutOfScope,
+                check => check?,
             },
             span: at.span,
         })
@@ -131,58 +84,6 @@ struct CheckBuilder<'a> {
 }
 
 impl CheckBuilder<'_> {
-    fn cells(&self) -> Result<Option<Cells>, Problem> {
-        Ok(match &self.table.cells[..] {
-            [] => None,
-            [word] if word == "every" => Some(Cells::Every),
-            [word] if word == "as-written" => Some(Cells::AsWritten),
-            texts => {
-                let conditions = self
-                    .at
-                    .zip("cells", texts)
-                    .map(|(text, at)| self.condition(text, at));
-                Some(Cells::Where(conditions.collect::<Result<_, _>>()?))
-            }
-        })
-    }
-
-    /// Parses a condition. If the file has a sweep, one of its values must meet the condition.
-    fn condition(&self, text: &str, at: &Location) -> Result<Condition, Problem> {
-        const ACCEPTED: &str = "\"every\", \"as-written\", or conditions such as \"link.follower.latency <= 20ms\", with an \
-                                operator of <, <=, =, !=, >=, > surrounded by spaces";
-        let condition = text.parse::<Condition>().map_err(|error| {
-            at.problem(format!("is \"{}\", {error}", excerpt(text)))
-                .accepted(ACCEPTED)
-        })?;
-        let Some(sweep) = &self.blueprint.sweep else {
-            return Ok(condition);
-        };
-        let Some(axis) = sweep.axes.iter().find(|axis| axis.key() == condition.key) else {
-            let varied: Vec<&str> = sweep.axes.iter().map(Axis::key).collect();
-            return Err(at
-                .problem(format!(
-                    "is about {}, which the sweep does not vary",
-                    condition.key
-                ))
-                .accepted(format!("a key in `vary` of [sweep]: {}", varied.join(", ")))
-                .help(did_you_mean(&condition.key, varied.into_iter())));
-        };
-        // An axis with mixed units is probably a mistake itself. That is reported when its values are set.
-        if axis.is_numeric()
-            && !(0..axis.values().len()).any(|value| condition.is_met(&[(axis, value)]))
-        {
-            let values: Vec<&str> = axis.values().iter().map(|value| value.text()).collect();
-            let accepted = format!(
-                "a condition that one of its values meets: {}",
-                values.join(", ")
-            );
-            return Err(at
-                .problem("is met by no value of the sweep")
-                .accepted(accepted));
-        }
-        Ok(condition)
-    }
-
     /// Returns the profiles that the expectation is limited to; `None` if `under` is absent.
     fn under(&self) -> Result<Option<Vec<Profile>>, Problem> {
         let Blueprint {
@@ -206,414 +107,296 @@ impl CheckBuilder<'_> {
         }
     }
 
+    fn given(&self, text: &str) -> Result<Condition<RunQuantity>, Problem> {
+        let faults = (self.blueprint.faults.iter().enumerate()).map(|(index, fault)| {
+            (
+                format!("fault(\"{}\")", fault.name),
+                RunQuantity::Fault(index),
+            )
+        });
+        condition(text, faults.chain(metric_names()), self.at.entry("given"))
+    }
+
     fn check(&self) -> Result<Check, Problem> {
-        let CheckBuilder {
-            blueprint,
-            table,
-            at,
-        } = *self;
-        blueprint.check_brokers(table.broker.as_slice(), at.entry("broker"))?;
-        blueprint.check_brokers(table.isr.as_deref().unwrap_or_default(), at.entry("isr"))?;
-        let first_of = |keys: [&'static str; 2]| keys.into_iter().find(|key| at.has(key));
-        if let Some(when) = table.when {
-            self.state(when).map(Check::State)
-        } else if let Some(name) = &table.violates {
-            if blueprint.file.invariant_names().any(|it| it == name) {
-                self.allow_only("violates", &[])?;
-                return Ok(Check::ViolatesInvariant(name.clone()));
+        let CheckBuilder { table, at, .. } = *self;
+        match (&table.holds, &table.violates, table.at) {
+            (Some(text), _, time) => {
+                self.allow_only(&["holds", "of", "at"])?;
+                time.map_or_else(|| self.metrics(text), |time| self.sample(text, time))
             }
-            self.allow_only("violates", &["cause"])?;
-            let guarantees = Property::ALL
-                .iter()
-                .copied()
-                .filter(|property| !property.is_self_check());
-            let cause = table
-                .cause
-                .as_ref()
-                .map(|cause| choose(cause, Cause::all(), Cause::name, at.entry("cause")));
-            let property = choose(name, guarantees, Property::name, at.entry("violates"));
-            let own = did_you_mean(name, blueprint.file.invariant_names());
-            Ok(Check::Violates {
-                property: property.map_err(|problem| match own {
-                    Some(own) => problem.help(own),
-                    None => problem,
-                })?,
-                cause: cause.transpose()?,
-            })
-        } else if let Some(metric) = table.metric.and_then(|name| Metric::find(name.0.0)) {
-            self.allow_only("metric", &[&COMPARISONS[..], &["topic"]].concat())?;
-            self.metric(metric).map(Check::Metric)
-        } else if let Some(key) = first_of(["shrinks", "expands"]) {
-            self.allow_only(
-                key,
-                &[
-                    "shrinks",
-                    "expands",
-                    "within",
-                    "broker",
-                    "topic",
-                    "partition",
-                ],
-            )?;
-            self.isr_changes().map(Check::Isr)
-        } else if let Some(key) = first_of(["leaders", "leader.changes"]) {
-            self.allow_only(
-                key,
-                &["leaders", "leader.changes", "within", "topic", "partition"],
-            )?;
-            let (topic, number) = self.sole_or_named_partition()?;
-            Ok(Check::Leaders(LeaderCheck {
-                partition: self.describe((topic, number)),
-                first_leader: blueprint.topics[topic].partitions[number].replicas[0],
-                leaders: table
-                    .leaders
-                    .as_ref()
-                    .map(|leaders| leaders.iter().map(|leader| leader.0).collect()),
-                changes: self.times("leader.changes", &table.leader_changes)?,
-                within: or_millis(table.within, 0),
-            }))
-        } else {
-            let (key, needed) = match self.other_key(&["topic"]) {
-                None => {
-                    return at.refuse(
-                        "metric",
-                        "is missing: the expectation checks nothing",
-                        CHECKS,
-                    );
-                }
-                Some(key @ "cause") => (key, "`violates`"),
-                Some(key @ ("within" | "broker" | "partition")) => {
-                    (key, "`shrinks`, `expands` or `leaders`")
-                }
-                Some(key) if COMPARISONS.contains(&key) => (key, "a `metric`"),
-                Some(key) => (key, "`when`"),
-            };
-            at.refuse(key, format!("is given without {needed}"), CHECKS)
+            (_, Some(name), Some(time)) => {
+                self.allow_only(&["at", "violates", "of"])?;
+                let name = choose(
+                    name,
+                    PropertyHistory::NAMES,
+                    |name| name,
+                    at.entry("violates"),
+                )?;
+                let partition = self.blueprint.global_partition(self.partition()?);
+                Ok(Check::ViolatesAt(name, partition, self.sample_time(time)?))
+            }
+            (_, Some(name), None) => self.violates(name),
+            _ if at.has("events") => {
+                self.allow_only(&["events", "of", "within"])?;
+                self.events()
+            }
+            _ => at.refuse(
+                "holds",
+                "is missing: the expectation checks nothing",
+                "`holds`, `events` or `violates`",
+            ),
         }
     }
 
-    /// Returns the first key of the table that is neither common nor among `allowed`.
-    fn other_key(&self, allowed: &[&str]) -> Option<&str> {
-        self.at
+    /// Refuses the keys of other types of check. The first allowed key chose the type.
+    fn allow_only(&self, allowed: &[&str]) -> Result<(), Problem> {
+        let allowed = [allowed, &["that", "under", "scope", "given"]].concat();
+        match self
+            .at
             .keys()
             .into_iter()
-            .find(|key| !COMMON.contains(key) && !allowed.contains(key))
-    }
-
-    /// Refuses all keys except `selector`, which chose the type of check, and those that go with it.
-    fn allow_only(&self, selector: &str, allowed: &[&str]) -> Result<(), Problem> {
-        match self.other_key(&[allowed, &[selector]].concat()) {
+            .find(|key| !allowed.contains(key))
+        {
             Some(key) => self.at.refuse(
                 key,
-                format!("cannot be combined with `{selector}`"),
+                format!("cannot be combined with `{}`", allowed[0]),
                 allowed.join(", "),
             ),
             None => Ok(()),
         }
     }
 
-    fn metric(&self, metric: &'static Metric) -> Result<MetricCheck, Problem> {
+    fn violates(&self, name: &str) -> Result<Check, Problem> {
+        let invariants = || self.blueprint.file.invariant_names();
+        if invariants().any(|it| it == name) {
+            self.allow_only(&["violates"])?;
+            return Ok(Check::ViolatesInvariant(name.to_owned()));
+        }
+        self.allow_only(&["violates", "cause"])?;
+        let guarantees = Property::ALL
+            .iter()
+            .copied()
+            .filter(|it| !it.is_self_check());
+        let property = choose(name, guarantees, Property::name, self.at.entry("violates"));
+        let property = with_help(property, did_you_mean(name, invariants()))?;
+        let cause = (self.table.cause.as_ref())
+            .map(|it| choose(it, Cause::all(), Cause::name, self.at.entry("cause")));
+        Ok(Check::Violates(property, cause.transpose()?))
+    }
+
+    fn metrics(&self, text: &str) -> Result<Check, Problem> {
+        let misplaced = words(text).find(|word| SampleQuantity::NAMES.contains(word));
+        let help = misplaced.map(|name| format!("{name} needs a time in `at`"));
+        let condition = with_help(
+            condition(text, metric_names(), self.at.entry("holds")),
+            help,
+        )?;
+        let Some(topic) = &self.table.of else {
+            return Ok(Check::Metrics(condition, None));
+        };
+        if let Some(metric) = condition.metrics().iter().find(|it| !it.per_topic) {
+            let message = format!(
+                "cannot be combined with {}, a metric of the whole cluster",
+                metric.name
+            );
+            return self
+                .at
+                .refuse("of", message, "no `of`, or only metrics about timestamps");
+        }
+        Ok(Check::Metrics(
+            condition,
+            Some(self.blueprint.topic(Some(topic), self.at, "of")?),
+        ))
+    }
+
+    fn sample(&self, text: &str, time: Duration) -> Result<Check, Problem> {
+        let subject = self.subject()?;
+        if time.0.is_zero() && !matches!(subject, Subject::Partition(..)) {
+            let accepted = format!(
+                "{} or later, when lags are first sampled",
+                self.blueprint.sample_every
+            );
+            return self.at.refuse("at", "is 0s", accepted);
+        }
+        let names = subject
+            .quantities()
+            .into_iter()
+            .map(|it| (it.to_string(), it));
+        let misplaced = words(text).find_map(Metric::find);
+        let help = misplaced.map(|it| format!("{} is about the whole run; remove `at`", it.name));
+        let condition = with_help(condition(text, names, self.at.entry("holds")), help)?;
+        Ok(Check::Sample(SampleCheck {
+            subject,
+            at: self.sample_time(time)?,
+            condition,
+        }))
+    }
+
+    fn subject(&self) -> Result<Subject, Problem> {
+        let (blueprint, at) = (self.blueprint, self.at.entry("of"));
+        match Vec::from_iter(self.table.of.iter().flat_map(|it| it.split_whitespace()))[..] {
+            ["mirror", name, "by", rule] => {
+                let names = Vec::from_iter(blueprint.lag.mirrors.iter().map(|it| it.name.as_str()));
+                find("mirror", name, &names, at)?;
+                Ok(Subject::Mirror(
+                    name.to_owned(),
+                    choose(rule, LagRule::NAMES, |name| name, at)?,
+                ))
+            }
+            ["share-group", name] => {
+                let names =
+                    Vec::from_iter(blueprint.lag.share_groups.iter().map(|it| it.name.as_str()));
+                find("share-group", name, &names, at).map(|_| Subject::ShareGroup(name.to_owned()))
+            }
+            _ => {
+                let partition = self.partition()?;
+                let brokers = blueprint.replicas(partition, &blueprint.faults);
+                Ok(Subject::Partition(
+                    blueprint.global_partition(partition),
+                    brokers,
+                ))
+            }
+        }
+    }
+
+    /// Returns the partition that `of` names, or the only one.
+    fn partition(&self) -> Result<PartitionRef, Problem> {
         let CheckBuilder {
             blueprint,
             table,
             at,
         } = *self;
-        let topic = match &table.topic {
-            None => None,
-            Some(name) if metric.per_topic => {
-                Some((name.clone(), blueprint.topic(Some(name), at, "topic")?))
-            }
-            Some(_) => {
-                let message = format!(
-                    "cannot be combined with {}, a metric of the whole cluster",
-                    metric.name
-                );
-                return at.refuse("topic", message, "no topic, or a metric about timestamps");
-            }
-        };
-        let accepted = "equals, at.least, at.most, at.least with at.most, or between";
-        let ([min_key, max_key], min, max) =
-            match (table.equals, table.between, table.at_least, table.at_most) {
-                (None, None, None, None) => {
-                    return at.refuse("metric", "is compared with nothing", accepted);
-                }
-                (Some(value), None, None, None) => (["equals"; 2], Some(value), Some(value)),
-                (None, Some([min, max]), None, None) => (["between"; 2], Some(min), Some(max)),
-                (None, None, min, max) => (["at.least", "at.most"], min, max),
-                _ => return at.refuse("metric", "has several comparisons", accepted),
+        let topics = &blueprint.topics;
+        let mut accepted = format!("a partition such as \"{}-0\"", topics[0].name);
+        if table.holds.is_some() {
+            let rules = quoted_list(&LagRule::NAMES);
+            accepted += &format!(
+                ", \"share-group NAME\", or \"mirror NAME by RULE\" with the rule {rules}"
+            );
+        }
+        let Some(name) = &table.of else {
+            // If an override adds partitions, the expectation is still about the first one.
+            let count = blueprint.root.entry("topic").element(0).entry("partitions");
+            return match topics.len() == 1
+                && (topics[0].partitions.len() == 1 || count.span.is_override())
+            {
+                true => Ok((0, 0)),
+                false => at.refuse(
+                    "of",
+                    "is missing, and there are several partitions",
+                    accepted,
+                ),
             };
-        let min = min
-            .map(|bound| in_unit_of(metric, bound, at.entry(min_key)))
-            .transpose()?;
-        let max = max
-            .map(|bound| in_unit_of(metric, bound, at.entry(max_key)))
-            .transpose()?;
-        if let Some((min, max)) = min
-            .zip(max)
-            .filter(|(min, max)| min.as_f64() > max.as_f64())
+        };
+        match name
+            .rsplit_once('-')
+            .map(|(topic, number)| (topic, number.parse()))
         {
-            return at.refuse(
-                min_key,
-                format!("requires {min} or more and {max} or less"),
-                "the lower bound first",
-            );
-        }
-        Ok(MetricCheck {
-            metric,
-            topic,
-            min,
-            max,
-        })
-    }
-
-    fn isr_changes(&self) -> Result<IsrCheck, Problem> {
-        let CheckBuilder {
-            blueprint,
-            table,
-            at,
-        } = *self;
-        let partition = self.sole_or_named_partition()?;
-        let replicas = blueprint.replicas(partition, &blueprint.faults);
-        if let Some(broker) = table.broker {
-            check_replica(broker, &replicas, at, "broker")?;
-        }
-        if replicas.len() == 1 {
-            return Err(
-                at.problem("is about the ISR of a partition with one replica, which never changes")
-            );
-        }
-        Ok(IsrCheck {
-            partition: self.describe(partition),
-            broker: table.broker,
-            shrinks: self.times("shrinks", &table.shrinks)?,
-            expands: self.times("expands", &table.expands)?,
-            within: or_millis(table.within, 0),
-        })
-    }
-
-    fn sole_or_named_partition(&self) -> Result<PartitionRef, Problem> {
-        let CheckBuilder {
-            blueprint,
-            table,
-            at,
-        } = *self;
-        let (topic, number) =
-            blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?;
-        let count = blueprint.topics[topic].partitions.len();
-        // If an override adds partitions, the expectation is still about the first one.
-        let is_resized = blueprint
-            .root
-            .entry("topic")
-            .element(topic)
-            .entry("partitions")
-            .span
-            .is_override();
-        if count > 1 && table.partition.is_none() && !is_resized {
-            return at.refuse(
-                "partition",
-                "is missing, and the topic has several partitions",
-                format!("0 to {}", count - 1),
-            );
-        }
-        Ok((topic, number))
-    }
-
-    /// Returns the name and the cluster-wide index of a partition.
-    fn describe(&self, (topic, number): PartitionRef) -> Partition {
-        let name = format!("{}-{number}", self.blueprint.topics[topic].name);
-        Partition {
-            name,
-            index: self.blueprint.global_partition((topic, number)),
+            Some((topic, Ok(number))) => blueprint.partition(
+                blueprint.topic(Some(topic), at, "of")?,
+                Some(number),
+                at,
+                "of",
+            ),
+            _ => at.refuse("of", format!("is \"{}\"", excerpt(name)), accepted),
         }
     }
 
-    /// Converts the times under `key`. They must be sorted and within the run.
-    fn times(
-        &self,
-        key: &str,
-        times: &Option<Vec<Duration>>,
-    ) -> Result<Option<Vec<SimTime>>, Problem> {
-        let (Some(times), end) = (times, self.blueprint.end()) else {
-            return Ok(None);
-        };
-        check_order(times, PartialOrd::le, self.at.entry(key))?;
-        if let Some(Duration(last)) = times.last().filter(|last| last.0 > end) {
+    fn sample_time(&self, time: Duration) -> Result<SimTime, Problem> {
+        self.check_times(&[time], self.at)?;
+        let every = self.blueprint.sample_every;
+        if !time.0.as_nanos().is_multiple_of(every.as_nanos()) {
+            let message = format!("is {}, but there is no sample at that time", time.0);
             return self.at.refuse(
-                key,
-                format!("has {last}, which is after the end of the run at {end}"),
-                "times within the run",
-            );
-        }
-        Ok(Some(Duration::times(times)))
-    }
-
-    fn state(&self, Duration(when): Duration) -> Result<StateCheck, Problem> {
-        let CheckBuilder {
-            blueprint,
-            table,
-            at,
-        } = *self;
-        at.forbid_both(["mirror", "share-group"])?;
-        let (subject, keys) = if let Some(name) = &table.mirror {
-            let names: Vec<&str> = blueprint
-                .lag
-                .mirrors
-                .iter()
-                .map(|mirror| mirror.name.as_str())
-                .collect();
-            find("mirror", name, &names, at.entry("mirror"))?;
-            let keys = [LAG_STATE, MIRROR_STATE].concat();
-            self.allow_only("mirror", &[&keys[..], &["rule", "when"]].concat())?;
-            if table.rule.is_none() {
-                return at.refuse(
-                    "rule",
-                    "is missing",
-                    "jira, jira-corrected, last-polled, end-offsets or flushed",
-                );
-            }
-            (
-                Subject::Lag {
-                    actor: name.clone(),
-                    rule: table.rule.clone(),
-                },
-                keys,
-            )
-        } else if let Some(name) = &table.share_group {
-            let names: Vec<&str> = blueprint
-                .lag
-                .share_groups
-                .iter()
-                .map(|group| group.name.as_str())
-                .collect();
-            find("share-group", name, &names, at.entry("share-group"))?;
-            let keys = [&LAG_STATE[..], &SHARE_STATE].concat();
-            self.allow_only("share-group", &[&keys[..], &["when"]].concat())?;
-            (
-                Subject::Lag {
-                    actor: name.clone(),
-                    rule: None,
-                },
-                keys,
-            )
-        } else {
-            if let Some(key) = LAG_STATE
-                .iter()
-                .chain(&MIRROR_STATE)
-                .chain(&SHARE_STATE)
-                .find(|key| at.has(key))
-            {
-                return at.refuse(
-                    key,
-                    "is given without `mirror` or `share-group`",
-                    "one of the two",
-                );
-            }
-            self.allow_only(
-                "when",
-                &[&PARTITION_STATE[..], &["topic", "partition"]].concat(),
-            )?;
-            let (topic, number) =
-                blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?;
-            for key in ["log.ends", "known.log.ends"]
-                .into_iter()
-                .filter(|key| at.has(key))
-            {
-                at.require_length(
-                    key,
-                    blueprint.topics[topic].partitions[number].replicas.len(),
-                )?;
-            }
-            if let Some(name) = &table.violates {
-                choose(
-                    name,
-                    PropertyHistory::NAMES,
-                    |name| name,
-                    at.entry("violates"),
-                )?;
-            }
-            (
-                Subject::Partition(self.describe((topic, number))),
-                PARTITION_STATE.to_vec(),
-            )
-        };
-        let (expected, end, every) = (
-            expected_state(table),
-            blueprint.end(),
-            blueprint.sample_every,
-        );
-        if expected.is_empty() {
-            at.refuse(
-                "when",
-                "is given, but nothing to check at that time",
-                keys.join(", "),
-            )
-        } else if when > end {
-            at.refuse(
-                "when",
-                format!("is {when}, which is after the end of the run at {end}"),
-                "a time within the run",
-            )
-        } else if !when.as_nanos().is_multiple_of(every.as_nanos()) {
-            let message = format!("is {when}, but there is no sample at that time");
-            at.refuse(
-                "when",
+                "at",
                 message,
                 format!("a multiple of sample.every, {every}"),
-            )
-        } else if when.is_zero() && matches!(subject, Subject::Lag { .. }) {
-            at.refuse(
-                "when",
-                "is 0s",
-                format!("{every} or later, when lags are first sampled"),
-            )
-        } else {
-            Ok(StateCheck {
-                subject,
-                at: SimTime::ZERO + when,
-                expected,
-            })
+            );
         }
+        Ok(SimTime::ZERO + time.0)
+    }
+
+    /// Checks that the times under the key `at` of a table are sorted and within the run.
+    fn check_times(&self, times: &[Duration], table: &Location) -> Result<(), Problem> {
+        let end = self.blueprint.end();
+        if let Some(Duration(late)) = times.iter().find(|it| it.0 > end) {
+            let message = format!("has {late}, which is after the end of the run at {end}");
+            return table.refuse("at", message, "times within the run");
+        }
+        check_order(times, PartialOrd::le, table.entry("at"))
+    }
+
+    fn events(&self) -> Result<Check, Problem> {
+        let (blueprint, partition) = (self.blueprint, self.partition()?);
+        let replicas = blueprint.replicas(partition, &blueprint.faults);
+        let series = self
+            .at
+            .zip("events", &self.table.events)
+            .map(|(events, at)| {
+                at.forbid_both(["leaders", "broker"])?;
+                events
+                    .broker
+                    .map_or(Ok(()), |id| check_replica(id, &replicas, at, "broker"))?;
+                self.check_times(events.at.as_deref().unwrap_or_default(), at)?;
+                match (
+                    events.change == PartitionChange::Election,
+                    &events.leaders,
+                    &events.at,
+                ) {
+                    (_, None, None) => {
+                        at.refuse("at", "is missing", "all times of the change; [] for never")
+                    }
+                    (false, Some(_), _) => {
+                        at.refuse("leaders", "is only for elections", "`at` and `broker`")
+                    }
+                    (false, ..) if replicas.len() == 1 => Err(at.problem(
+                        "is about the ISR of a partition with one replica, which never changes",
+                    )),
+                    _ => Ok(Series::new(events.clone(), replicas[0])),
+                }
+            });
+        Ok(Check::Events(EventCheck {
+            partition: blueprint.global_partition(partition),
+            within: self.table.within.unwrap_or_default().0,
+            series: series.collect::<Result<_, _>>()?,
+        }))
     }
 }
 
-fn expected_state(table: &Expect) -> State {
-    let number = |value: Option<i64>| value.map(|value| StateValue::Number(Some(value)));
-    let maybe_known = |value: Option<MaybeKnown>| value.map(|value| StateValue::Number(value.0));
-    let isr = table
-        .isr
-        .as_ref()
-        .map(|ids| StateValue::sorted_ids(ids.iter().copied()));
-    let values = [
-        ("isr", isr),
-        ("high.watermark", number(table.high_watermark)),
-        ("log.ends", table.log_ends.clone().map(StateValue::List)),
-        (
-            "known.log.ends",
-            table.known_log_ends.clone().map(StateValue::List),
-        ),
-        ("violates", table.violates.clone().map(StateValue::Name)),
-        ("reported.lag", maybe_known(table.reported_lag)),
-        ("true.lag", number(table.true_lag)),
-        (
-            "end.age",
-            number(table.end_age.map(|millis| millis.0 as i64)),
-        ),
-        ("lag.then", maybe_known(table.lag_then)),
-        ("leo", maybe_known(table.leo)),
-        ("lro", maybe_known(table.lro)),
-        ("start.offset", number(table.start_offset)),
-        ("end.offset", number(table.end_offset)),
-        ("in.flight", table.in_flight.clone().map(StateValue::List)),
-        (
-            "persisted.start.offset",
-            maybe_known(table.persisted_start_offset),
-        ),
-        ("persisted.count", maybe_known(table.persisted_count)),
-    ];
-    values
-        .into_iter()
-        .filter_map(|(key, value)| Some((key, value?)))
-        .collect()
+fn metric_names() -> impl Iterator<Item = (String, RunQuantity)> {
+    METRICS
+        .iter()
+        .map(|it| (it.name.to_owned(), RunQuantity::Metric(it)))
+}
+
+fn condition<Q: Quantity>(
+    text: &str,
+    names: impl Iterator<Item = (String, Q)>,
+    at: &Location,
+) -> Result<Condition<Q>, Problem> {
+    let names = names
+        .map(|(name, it)| (name, Expression::Quantity(it)))
+        .collect();
+    let expression = parse(text, Unit::Condition, &names, at)?;
+    if expression.quantities().next().is_none() {
+        return Err(at
+            .problem("does not depend on the run")
+            .accepted("a condition such as isr_shrinks == 0"));
+    }
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    Ok(Condition { text, expression })
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_alphanumeric() && c != '_')
+}
+
+/// Replaces the help of a problem, if there is a better one.
+fn with_help<T>(result: Result<T, Problem>, help: Option<String>) -> Result<T, Problem> {
+    match (result, help) {
+        (Err(problem), Some(help)) => Err(problem.help(help)),
+        (result, _) => result,
+    }
 }
 
 /// Returns the choice that has this name.
@@ -637,34 +420,4 @@ fn choose<T: Copy>(
                 .accepted(names.join(", "));
             problem.help(did_you_mean(name, names.into_iter()))
         })
-}
-
-/// Converts a bound to the metric's unit. A plain number for a time is in milliseconds.
-fn in_unit_of(metric: &Metric, bound: Quantity, at: &Location) -> Result<MetricValue, Problem> {
-    let accepted = match (metric.unit, bound) {
-        (Unit::Count, Quantity::Integer(count)) => return Ok(MetricValue::Count(count)),
-        (Unit::PerSecond, Quantity::Integer(rate)) => {
-            return Ok(MetricValue::PerSecond(rate as f64));
-        }
-        (Unit::PerSecond, Quantity::Float(rate)) => return Ok(MetricValue::PerSecond(rate)),
-        (Unit::Milliseconds, Quantity::Duration(duration)) => {
-            return Ok(MetricValue::Nanos(duration.as_nanos()));
-        }
-        (Unit::Milliseconds, Quantity::Integer(millis @ 0..)) => {
-            return Ok((millis as u64)
-                .checked_mul(1_000_000)
-                .map_or(MetricValue::Millis(millis), MetricValue::Nanos));
-        }
-        (Unit::Milliseconds, Quantity::Float(millis @ 0.0..1.8e13)) => {
-            return Ok(MetricValue::Nanos((millis * 1e6).round() as u64));
-        }
-        (Unit::Count, _) => "an integer",
-        (Unit::PerSecond, _) => "a finite number per second",
-        (Unit::Milliseconds, _) => {
-            "a duration such as \"20s\", or a number of milliseconds of 0 or more"
-        }
-    };
-    Err(at
-        .problem(format!("has the wrong unit for the metric {}", metric.name))
-        .accepted(accepted))
 }

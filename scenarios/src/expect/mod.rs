@@ -1,42 +1,142 @@
-//! Expectations: the checks of `[[expect]]` tables, the observer that collects their data during a
-//! run, and their verdicts.
-//!
-//! A cell of a sweep is one combination of varied values under one profile. It runs once per seed.
+//! Expectations: the checks of `[[expect]]` tables, and their verdicts.
 
-mod evaluate;
+mod events;
+mod interval;
+mod metrics;
 mod observer;
-mod state;
+mod sample;
 
-pub use evaluate::Verdict;
-pub(crate) use evaluate::{RunLength, evaluate};
-use isrlab_sim::cluster::MetricValue;
-use isrlab_sim::cluster::metric::Metric;
+pub(crate) use events::{EventCheck, Series};
+use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::cluster::metric::{Metric, Premise};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::expression::Expression;
+pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
-pub(crate) use state::{State, StateValue, Subject};
+pub(crate) use sample::{SampleCheck, SampleQuantity, Subject};
+use serde::{Deserialize, Serialize};
 
 use crate::source::Span;
-use crate::sweep::Cells;
 
 /// One checked `[[expect]]` table.
 #[derive(Clone, Debug)]
 pub struct Expectation {
     pub(crate) index: usize,
-    /// Whether the replay or sweep cell that the scenario was loaded for is among `cells`.
-    pub(crate) in_scope: bool,
-    pub(crate) cells: Cells,
-    /// The expectation as a sentence.
     pub(crate) that: String,
     /// The profiles that it applies to; `None` for every profile.
     pub(crate) under: Option<Vec<Profile>>,
-    /// The names of the faults that must happen for the expectation to count as tested.
-    pub(crate) given_faults: Vec<String>,
-    pub(crate) metric: Option<&'static Metric>,
+    /// Whether it applies only to the cluster as written in the file.
+    pub(crate) is_as_written: bool,
+    /// False if it is about the cluster as written, and overrides have changed that.
+    pub(crate) in_scope: bool,
+    pub(crate) given: Option<Condition<RunQuantity>>,
     pub(crate) check: Check,
     pub(crate) span: Span,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Check {
+    /// The expectation is about another cluster, and is not valid in this one.
+    OutOfScope,
+    /// Has the index of a topic, or `None` for the whole cluster.
+    Metrics(Condition<RunQuantity>, Option<usize>),
+    Sample(SampleCheck),
+    Events(EventCheck),
+    Violates(Property, Option<Cause>),
+    ViolatesInvariant(String),
+    /// Has a property or [`NOTHING`], and the cluster-wide index of a partition.
+    ViolatesAt(&'static str, usize, SimTime),
+}
+
+const NOTHING: &str = "nothing";
+
+#[derive(Clone, Debug)]
+pub(crate) struct Condition<Q> {
+    /// As the user wrote it, on one line.
+    pub text: String,
+    pub expression: Expression<Q>,
+}
+
+/// The result of a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Status {
+    /// Its premise never held.
+    NotTested,
+    /// It had something to test, and passed.
+    Held,
+    /// The run ended before it held or was violated.
+    Undecided,
+    /// It is violated, and that was expected or allowed.
+    Allowed,
+    /// It is violated, and nothing excuses that.
+    Violated,
+}
+
+/// The result of one expectation in one run.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Verdict {
+    /// Its index among the `[[expect]]` tables, from 0.
+    pub index: usize,
+    /// Never [`Status::Allowed`].
+    pub status: Status,
+    /// The observed values with their units, or the reason why it was not tested.
+    pub evidence: String,
+}
+
+/// A finished run. An override can make its duration differ from the one that expectations assume.
+#[derive(Clone, Copy)]
+pub(crate) struct Run<'a> {
+    pub summary: &'a RunSummary,
+    pub observer: &'a ExpectationObserver,
+    /// The duration in the scenario file.
+    pub written: SimDuration,
+    pub actual: SimDuration,
+}
+
+impl Run<'_> {
+    fn is_shorter(self) -> bool {
+        self.actual < self.written
+    }
+
+    fn is_longer(self) -> bool {
+        self.actual > self.written
+    }
+
+    /// Returns a failure, unless the changed duration alone can explain it.
+    fn mismatch(self, is_explained: bool, got: &str, wanted: &str) -> (Status, String) {
+        let Run {
+            written, actual, ..
+        } = self;
+        match is_explained {
+            true => (
+                Status::NotTested,
+                format!("it assumes a run of {written}, not {actual}"),
+            ),
+            false => (Status::Violated, format!("got {got}, expected {wanted}")),
+        }
+    }
+
+    /// `found` has whether an observation is the wanted one, and its text. A shorter run may lack it.
+    fn compare(
+        self,
+        found: Option<(bool, String)>,
+        missing: &str,
+        wanted: &str,
+    ) -> (Status, String) {
+        match found {
+            Some((true, got)) => (Status::Held, got),
+            Some((false, got)) => self.mismatch(false, &got, wanted),
+            None => self.mismatch(self.is_shorter(), missing, wanted),
+        }
+    }
+}
+
+fn never_happened(premise: &str) -> (Status, String) {
+    (Status::NotTested, format!("this never happened: {premise}"))
 }
 
 impl Expectation {
@@ -50,25 +150,28 @@ impl Expectation {
         self.index
     }
 
-    /// Returns the metric that it limits, also if it is about other cells of a sweep.
-    pub fn metric(&self) -> Option<&'static Metric> {
-        self.metric
-    }
-
-    /// Returns the lowest and the highest value that it allows for a metric of the whole cluster. An open end is infinite.
-    pub fn bounds(&self, metric: &str) -> Option<(f64, f64)> {
+    /// Returns the metrics in `holds`, each once.
+    pub fn metrics(&self) -> Vec<&'static Metric> {
         match &self.check {
-            Check::Metric(check) if check.metric.name == metric && check.topic.is_none() => Some((
-                check.min.map_or(f64::NEG_INFINITY, |it| it.as_f64()),
-                check.max.map_or(f64::INFINITY, |it| it.as_f64()),
-            )),
-            _ => None,
+            Check::Metrics(condition, _) => condition.metrics(),
+            _ => Vec::new(),
         }
     }
 
-    /// Whether it selects sweep cells by conditions, so that it never applies to a replay.
-    pub fn is_only_for_sweeps(&self) -> bool {
-        matches!(self.cells, Cells::Where(_))
+    /// Returns the lowest and the highest value that it allows for a metric of the whole cluster, in
+    /// the metric's unit. An open end is infinite. `None` if no constant limits the metric.
+    pub fn bounds(&self, metric: &str) -> Option<(f64, f64)> {
+        let Check::Metrics(condition, None) = &self.check else {
+            return None;
+        };
+        let (low, high) = metrics::limits(&condition.expression, metric);
+        (low.is_finite() || high.is_finite()).then_some((low, high))
+    }
+
+    /// Whether it needs the scenario's own faults: it is about the file as written, or names a fault.
+    pub fn needs_own_faults(&self) -> bool {
+        let mut given = self.given.iter().flat_map(|it| it.expression.quantities());
+        self.is_as_written || given.any(|it| matches!(it, RunQuantity::Fault(_)))
     }
 
     /// Explains why it applies to none of the runs under `profiles`, as a clause.
@@ -78,132 +181,142 @@ impl Expectation {
                 let names: Vec<&str> = under.iter().map(|profile| profile.name).collect();
                 format!("no run uses {}", names.join(" or "))
             }
-            _ if self.is_only_for_sweeps() => "no cell meets the conditions in `cells`".to_owned(),
             _ => "no run has the cluster as written in the scenario file".to_owned(),
         }
     }
 
-    /// Whether `under` includes the profile. Unlike [`Expectation::applies_to`], this ignores `cells`.
+    /// Whether `under` includes the profile. Unlike [`Expectation::applies_to`], this ignores `scope`.
     pub fn is_under(&self, profile: &Profile) -> bool {
         self.under
             .as_ref()
             .is_none_or(|under| under.iter().any(|listed| listed.name == profile.name))
     }
 
+    /// Whether it must hold in this replay or sweep cell under the profile.
+    pub fn applies_to(&self, profile: &Profile) -> bool {
+        self.in_scope && self.is_under(profile)
+    }
+
     /// Whether it expects a violation. It must name the property; for a loss that the settings
-    /// allow, a positive lower bound on `records_lost` is enough.
+    /// allow, a condition that requires lost records is enough.
     pub(crate) fn expects(&self, violation: &Violation) -> bool {
         match &self.check {
-            Check::Violates { property, cause } => {
-                *property == violation.property
-                    && cause.is_none_or(|cause| cause == violation.cause)
+            Check::Violates(property, cause) => {
+                *property == violation.property && cause.is_none_or(|it| it == violation.cause)
             }
-            Check::Metric(MetricCheck {
-                metric,
-                min: Some(min),
-                ..
-            }) => {
-                metric.name == "records_lost"
-                    && min.as_f64() > 0.0
-                    && violation.allowed_by.is_some()
+            Check::Metrics(condition, _) => {
+                violation.allowed_by.is_some() && condition.requires_loss()
             }
             _ => false,
         }
     }
 
-    /// Returns the property in `violates` and the time in `when`, if it has both.
+    /// Returns the property in `violates` and the time in `at`, if it has both.
     pub fn violation_at(&self) -> Option<(&str, SimTime)> {
-        let Check::State(check) = &self.check else {
-            return None;
-        };
-        check.expected.iter().find_map(|entry| match entry {
-            ("violates", StateValue::Name(name)) if name != "nothing" => {
-                Some((name.as_str(), check.at))
-            }
+        match self.check {
+            Check::ViolatesAt(name, _, at) if name != NOTHING => Some((name, at)),
             _ => None,
-        })
+        }
     }
 
     /// Whether the run must sample its partitions for this expectation.
     pub fn needs_samples(&self) -> bool {
-        self.in_scope
-            && matches!(
-                self.check,
-                Check::State(StateCheck {
-                    subject: Subject::Partition(_),
-                    ..
-                })
-            )
+        match &self.check {
+            Check::Sample(check) => matches!(check.subject, Subject::Partition(..)),
+            check => matches!(check, Check::ViolatesAt(..)),
+        }
     }
 
-    /// Whether it must hold in this replay or sweep cell under the profile.
-    pub fn applies_to(&self, profile: &Profile) -> bool {
-        self.in_scope && self.is_under(profile)
+    pub(crate) fn evaluate(&self, run: Run<'_>) -> Verdict {
+        let (status, evidence) = match (self.compare(run), self.unmet_premise(run.summary)) {
+            ((Status::Held, _), Some(premise)) => never_happened(premise),
+            (result, _) => result,
+        };
+        Verdict {
+            index: self.index,
+            status,
+            evidence,
+        }
+    }
+
+    fn unmet_premise(&self, summary: &RunSummary) -> Option<&str> {
+        let premises = match &self.check {
+            // Each metric has its own.
+            Check::Metrics(..) => Vec::new(),
+            Check::Events(check) => check.premises(),
+            Check::Sample(_) if !self.needs_samples() => vec![Premise::LAG],
+            _ => vec![Premise::RAN],
+        };
+        match &self.given {
+            Some(given) if !given.is_certain(summary) => Some(&given.text),
+            _ => Some(premises.iter().find(|it| !(it.holds)(summary))?.sentence),
+        }
+    }
+
+    fn compare(&self, run: Run<'_>) -> (Status, String) {
+        let Run {
+            summary, observer, ..
+        } = run;
+        match &self.check {
+            Check::Metrics(condition, topic) => {
+                let of_topic = topic.map(|topic| summary.for_topic(topic));
+                let summary = of_topic.as_ref().unwrap_or(summary);
+                condition.evaluate(Run { summary, ..run }, self.is_as_written)
+            }
+            Check::Sample(SampleCheck { at, condition, .. }) => {
+                let found = observer.samples.get(&self.index).cloned();
+                run.compare(found, "no sample", &format!("{} at {at}", condition.text))
+            }
+            Check::Events(_) | Check::OutOfScope => match observer.events.get(&self.index) {
+                Some(check) => check.evaluate(run),
+                None => (Status::Violated, "the run was not observed".to_owned()),
+            },
+            Check::Violates(property, cause) => {
+                let same = summary
+                    .history
+                    .violations
+                    .iter()
+                    .filter(|it| it.property == *property);
+                let best = same.max_by_key(|it| self.expects(it));
+                let got = best.map_or(NO_VIOLATION.into(), |it| {
+                    violated(property.name(), Some(it.cause))
+                });
+                let found = best
+                    .filter(|it| self.expects(it))
+                    .map(|_| (true, got.clone()));
+                run.compare(found, &got, &violated(property.name(), *cause))
+            }
+            Check::ViolatesInvariant(name) => {
+                let (mut results, wanted) = (summary.invariants.iter(), violated(name, None));
+                let first = results
+                    .find(|it| it.name == *name)
+                    .and_then(|it| it.violation.as_ref());
+                run.compare(
+                    first.map(|it| (true, format!("{wanted} at {}", it.at))),
+                    NO_VIOLATION,
+                    &wanted,
+                )
+            }
+            &Check::ViolatesAt(name, partition, at) => {
+                let describe =
+                    |names: &[&str]| format!("{} is violated at {at}", names.join(" and "));
+                let history = summary
+                    .properties
+                    .get(partition)
+                    .filter(|_| at <= SimTime::ZERO + run.actual);
+                let found = history.map(|it| match it.violated_at(at) {
+                    [] => (name == NOTHING, describe(&[NOTHING])),
+                    names => (names.contains(&name), describe(names)),
+                });
+                run.compare(found, "no sample", &describe(&[name]))
+            }
+        }
     }
 }
 
-#[derive(Clone, Debug)]
-pub(crate) enum Check {
-    /// The expectation is about other sweep cells, so its check was not resolved.
-    OutOfScope,
-    Metric(MetricCheck),
-    Violates {
-        property: Property,
-        cause: Option<Cause>,
-    },
-    /// Has the name of an `[[invariant]]`.
-    ViolatesInvariant(String),
-    Isr(IsrCheck),
-    Leaders(LeaderCheck),
-    State(StateCheck),
-}
+const NO_VIOLATION: &str = "no violation of it";
 
-/// Inclusive bounds on a metric. At least one of `min` and `max` is set.
-#[derive(Clone, Debug)]
-pub(crate) struct MetricCheck {
-    pub metric: &'static Metric,
-    /// The name and index of the topic; `None` for the whole cluster.
-    pub topic: Option<(String, usize)>,
-    pub min: Option<MetricValue>,
-    pub max: Option<MetricValue>,
-}
-
-/// The times at which replicas leave and join an ISR. `within` is the tolerance for each time.
-#[derive(Clone, Debug)]
-pub(crate) struct IsrCheck {
-    pub partition: Partition,
-    /// `None` stands for all replicas.
-    pub broker: Option<i32>,
-    /// `None` is not checked, and an empty list means never. The same holds for `expands`.
-    pub shrinks: Option<Vec<SimTime>>,
-    pub expands: Option<Vec<SimTime>>,
-    pub within: SimDuration,
-}
-
-/// The leaders of a partition, and the times at which they change.
-#[derive(Clone, Debug)]
-pub(crate) struct LeaderCheck {
-    pub partition: Partition,
-    /// The id of the broker that leads at the start of the run.
-    pub first_leader: i32,
-    /// An element is `None` while the partition has no leader.
-    pub leaders: Option<Vec<Option<i32>>>,
-    pub changes: Option<Vec<SimTime>>,
-    pub within: SimDuration,
-}
-
-/// The state of a partition, a mirror or a share group in one sample.
-#[derive(Clone, Debug)]
-pub(crate) struct StateCheck {
-    pub subject: Subject,
-    pub at: SimTime,
-    pub expected: State,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct Partition {
-    /// Such as `orders-0`.
-    pub name: String,
-    /// The cluster-wide partition index.
-    pub index: usize,
+fn violated(name: &str, cause: Option<Cause>) -> String {
+    let cause = cause.map(|cause| format!(" (cause: {})", cause.name()));
+    format!("{name} is violated{}", cause.unwrap_or_default())
 }

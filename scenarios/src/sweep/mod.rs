@@ -1,13 +1,10 @@
-//! The axes of a sweep, and conditions that select its cells. A cell is one value of each axis.
+//! The axes of a sweep. A cell is one value of each axis.
 
 mod axis;
-mod condition;
 mod quantity;
 mod range;
 
 pub use axis::{Axis, AxisValue, VaryError};
-pub(crate) use condition::{Cells, Condition};
-pub use range::RangeError;
 
 /// The `[sweep]` table.
 #[derive(Clone, Debug, PartialEq)]

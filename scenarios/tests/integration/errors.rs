@@ -27,8 +27,7 @@ for = "2s"
 
 [[expect]]
 that = "nobody leaves"
-metric = "isr_shrinks"
-equals = 0
+holds = "isr_shrinks == 0"
 "#;
 
 fn error_in(text: &str) -> LoadError {
@@ -51,7 +50,7 @@ fn the_valid_scenario_loads() {
         ("T", "s", 1)
     );
     assert_eq!(scenario.sample_every().to_string(), "10ms");
-    assert_eq!(scenario.profiles().len(), 3);
+    assert_eq!(scenario.profiles().len(), 1);
 }
 
 #[test]
@@ -219,12 +218,6 @@ fn every_wrong_value_is_named() {
             "does not exist under kafka-4.4; it exists under timestamp.rules = \"kafka-3026\"",
         ),
         (
-            "metric = \"isr_shrinks\"",
-            "topic = \"orders\"\nmetric = \"isr_shrinks\"",
-            "expect.1.topic",
-            "a metric of the whole cluster",
-        ),
-        (
             "topic = \"orders\"",
             "record.bytes = \"1 MiB\"",
             "producer.p.record.bytes",
@@ -283,73 +276,6 @@ fn every_wrong_value_is_named() {
             "for = \"2s\"\nextra = \"2s\"",
             "fault.gc.extra",
             "does not belong to kind \"pause\"",
-        ),
-        (
-            "equals = 0",
-            "equals = \"0s\"",
-            "expect.1.equals",
-            "has the wrong unit for the metric",
-        ),
-        ("equals = 0", "equals = inf", "expect.1.equals", "is inf"),
-        (
-            "equals = 0",
-            "between = [2, 1]",
-            "expect.1.between",
-            "requires 2 or more and 1 or less",
-        ),
-        (
-            "equals = 0",
-            "between = [2]",
-            "expect.1.between",
-            "has 1 element",
-        ),
-        (
-            "equals = 0",
-            "",
-            "expect.1.metric",
-            "is compared with nothing",
-        ),
-        (
-            "equals = 0",
-            "shrinks = []",
-            "expect.1.shrinks",
-            "cannot be combined with `metric`",
-        ),
-        (
-            "equals = 0",
-            "equals = 0\nunder = \"kafka-2.5\"",
-            "expect.1.under",
-            "is not compared",
-        ),
-        (
-            "equals = 0",
-            "equals = 0\ngiven.fault = \"cg\"",
-            "expect.1.given.fault",
-            "there is no fault",
-        ),
-        (
-            "metric = \"isr_shrinks\"\nequals = 0",
-            "shrinks = [\"11s\"]",
-            "expect.1.shrinks",
-            "after the end of the run",
-        ),
-        (
-            "metric = \"isr_shrinks\"\nequals = 0",
-            "shrinks = [\"2s\", \"1s\"]",
-            "expect.1.shrinks",
-            "is not greater",
-        ),
-        (
-            "metric = \"isr_shrinks\"\nequals = 0",
-            "broker = 4\nshrinks = []",
-            "expect.1.broker",
-            "no broker has the id 4",
-        ),
-        (
-            "metric = \"isr_shrinks\"",
-            "metric = \"isr_shrink\"",
-            "expect.1.metric",
-            "is \"isr_shrink\"",
         ),
     ];
     for (from, to, key, message) in cases {
@@ -663,4 +589,89 @@ fn byte_order_marks_and_carriage_returns_are_no_errors() {
     assert_eq!(scenario.source_text(), text);
     let wrong = error_in(&text.replace("title", "titel"));
     assert_eq!(wrong.position, Some(Position { line: 1, column: 1 }));
+}
+
+#[test]
+fn a_wrong_expectation_names_its_line_key_and_remedy() {
+    // The key, its value, and a part of the error.
+    for (key, value, part) in [
+        (
+            "holds",
+            "'isr_shrink == 0'",
+            "did you mean \"isr_shrinks\"?",
+        ),
+        ("holds", "'colour == 0'", "accepted: isr_shrinks, "),
+        (
+            "holds",
+            "'isr_shrinks == 0s'",
+            "a count (isr_shrinks) and a duration",
+        ),
+        ("holds", "'unavailable_ms <= 10'", "a duration needs a unit"),
+        ("holds", "'records_acked_per_s > 10'", "a rate needs a unit"),
+        ("holds", "'records_acked_per_s < inf/s'", "no valid number"),
+        ("holds", "'unavailable_ms >= 200000d'", "is too long"),
+        ("holds", "'unavailable_ms >= 100000d * 2'", "too large"),
+        ("holds", "'isr_shrinks / (1 - 1) == 0'", "divides by 0"),
+        (
+            "holds",
+            "'records_lost / records_acked == 0'",
+            "a divisor is a plain number",
+        ),
+        ("holds", "'isr_shrinks'", "accepted: a condition"),
+        ("holds", "'isr_shrinks = 0'", "has an unexpected"),
+        ("holds", "'0 < isr_shrinks < 3'", "has an unexpected"),
+        ("holds", "'!false'", "does not depend on the run"),
+        ("holds", "'hw == 0'", "needs a time in `at`"),
+        ("holds", "'isr_shrinks == 0'\nat = '1s'", "remove `at`"),
+        (
+            "of",
+            "'orders'\nholds = 'isr_shrinks == 0'",
+            "a metric of the whole cluster",
+        ),
+        (
+            "of",
+            "'orders'\nat = '1s'\nholds = 'hw > 0'",
+            "\"orders-0\"",
+        ),
+        ("of", "'orders-1'\nat = '1s'\nholds = 'hw > 0'", "0 to 0"),
+        (
+            "within",
+            "'1s'\nholds = 'isr_shrinks == 0'",
+            "cannot be combined with `holds`",
+        ),
+        ("under", "'kafka-2.5'", "is not compared"),
+        ("given", "'fault(\"cg\")'", "accepted: fault(\"gc\")"),
+        ("metric", "'isr_shrinks'", "unknown key"),
+        ("events", "[]", "is an empty array"),
+        ("events", "[{ change = 'isr-shrink' }]", "at: is missing"),
+        (
+            "events",
+            "[{ change = 'isr-shrink', leaders = [1] }]",
+            "only for elections",
+        ),
+        (
+            "events",
+            "[{ change = 'isr-shrink', at = ['11s'] }]",
+            "after the end of the run",
+        ),
+        (
+            "events",
+            "[{ change = 'isr-shrink', at = ['2s', '1s'] }]",
+            "is not greater",
+        ),
+        (
+            "events",
+            "[{ change = 'isr-shrink', broker = 4, at = [] }]",
+            "broker: is 4",
+        ),
+    ] {
+        let error = error("holds = \"isr_shrinks == 0\"", &format!("{key} = {value}"));
+        let (shown, line) = (error.to_string(), VALID.lines().count());
+        assert!(error.key.starts_with(&format!("expect.1.{key}")), "{shown}");
+        assert!(
+            shown.starts_with(&format!("s.toml:{line}:")) && shown.contains(part),
+            "{shown}"
+        );
+    }
+    assert!(error("holds =", "#").message.contains("checks nothing"));
 }

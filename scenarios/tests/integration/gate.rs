@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use isrlab_scenarios::{Axis, ExpectationObserver, Scenario, Verdict};
+use isrlab_scenarios::Status::{Held, Undecided, Violated};
+use isrlab_scenarios::{Axis, ExpectationObserver, RuleFile, Scenario, Verdict};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{RunOptions, RunSummary};
 
@@ -20,11 +21,7 @@ fn load(name: &str, tables: &str) -> Scenario {
 
 fn set(scenario: &Scenario, pairs: &str) -> Scenario {
     let pairs = pairs.split(' ').filter_map(|pair| pair.split_once('='));
-    scenario
-        .with_overrides(&Vec::from_iter(
-            pairs.map(|(key, value)| (key.into(), value.into())),
-        ))
-        .unwrap()
+    scenario.with_overrides(&Vec::from_iter(pairs)).unwrap()
 }
 
 fn run(scenario: &Scenario) -> (RunSummary, Vec<Verdict>) {
@@ -38,7 +35,7 @@ fn run(scenario: &Scenario) -> (RunSummary, Vec<Verdict>) {
 }
 
 fn with_file(scenario: &Scenario, file: &str) -> Scenario {
-    scenario.with_properties(&[path(file)]).unwrap().0
+    scenario.with_properties(&[path(file)]).unwrap()
 }
 
 fn min_isr(scenario: &Scenario) -> Option<usize> {
@@ -52,28 +49,23 @@ fn min_isr(scenario: &Scenario) -> Option<usize> {
 #[test]
 fn a_limit_on_an_open_wait_has_not_held() {
     for (name, overrides, expected) in [
-        ("gate", "", "held"),
-        ("gate", "duration=15s", "open"),
-        ("gate", "duration=10500ms", "open"),
-        ("never-writable", "", "failed"),
-        ("never-writable", "duration=5s", "open"),
-        ("p99-of-survivors", "fault.dies.at=119500ms", "held"),
-        ("p99-of-survivors", "min.insync.replicas=3", "failed"),
+        ("gate", "", Held),
+        ("gate", "duration=15s", Undecided),
+        ("gate", "duration=10500ms", Undecided),
+        ("never-writable", "", Violated),
+        ("never-writable", "duration=5s", Undecided),
+        ("p99-of-survivors", "fault.dies.at=119500ms", Held),
+        ("p99-of-survivors", "min.insync.replicas=3", Violated),
         (
             "p99-of-survivors",
             "min.insync.replicas=3 fault.dies.kind=shutdown producer.app.retries=0",
-            "open",
+            Undecided,
         ),
-        ("late-shrink", "", "held"),
-        ("late-shrink", "duration=19s", "open"),
+        ("late-shrink", "", Held),
+        ("late-shrink", "duration=19s", Undecided),
     ] {
         let verdict = run(&set(&load(name, ""), overrides)).1.remove(0);
-        let actual = match (verdict.held, verdict.is_open) {
-            (false, _) => "failed",
-            (true, true) => "open",
-            (true, false) => "held",
-        };
-        assert_eq!(actual, expected, "{name} {overrides}: {}", verdict.got);
+        assert_eq!(verdict.status, expected, "{name} {overrides}: {verdict:?}");
     }
 }
 
@@ -122,11 +114,8 @@ fn a_setting_beats_the_library_also_in_a_repeated_run() {
         "min-isr-3.properties",
     );
     assert_eq!(scenario.unused_settings(&[]), []);
-    let again = Scenario::parse(scenario.source_text(), scenario.origin()).unwrap();
-    assert_eq!(
-        min_isr(&again.with_overrides(scenario.overrides()).unwrap()),
-        Some(3)
-    );
+    let again = Scenario::from_layers(scenario.layers(), vec![], &[]).unwrap();
+    assert_eq!(min_isr(&again), Some(3));
 }
 
 #[test]
@@ -136,8 +125,9 @@ fn topics_of_strimzi_and_names_of_librdkafka_are_read() {
         assert_eq!(min_isr(scenario), Some(expected));
         assert_eq!(scenario.unused_settings(&[]), []);
     }
-    let producer =
-        with_file(&load("gate", ""), "librdkafka.properties").properties_of("producer", "app");
+    let producer = with_file(&load("gate", ""), "librdkafka.properties")
+        .file()
+        .properties_of("producer", "app");
     assert!(
         producer.contains("acks=1\ndelivery.timeout.ms=5000"),
         "{producer}"
@@ -284,28 +274,52 @@ fn a_setting_about_replication_applies_or_is_unused() {
         (chart, ""),
         (strimzi, ""),
     ] {
-        let unused = read(text).0.unused_settings(&[]);
+        let unused = read(text).unused_settings(&[]);
         let names = String::from_iter(unused.into_iter().map(|it| it.name));
         assert_eq!(names, expected, "{text}");
     }
     for (other_line, used) in [("", 0), ("node.id=1", 1)] {
-        let (scenario, properties) = read(&format!("request.timeout.ms=60000\n{other_line}"));
-        assert_eq!(properties.used_under(scenario.selected()).len(), used);
+        let scenario = read(&format!("request.timeout.ms=60000\n{other_line}"));
+        let notes = scenario.notes(&[]).concat();
+        assert!(
+            notes.contains(&format!("--properties: {used} of ")),
+            "{notes}"
+        );
     }
     for (key, name) in [
         ("properties.request.timeout.ms", "request.timeout.ms"),
         ("properties[request.timeout.ms]", "request.timeout.ms"),
         ("batch-size", "batch.size"),
     ] {
-        let (scenario, _) = read(&format!("linger.ms=5\nspring.kafka.producer.{key}=1"));
+        let scenario = read(&format!("linger.ms=5\nspring.kafka.producer.{key}=1"));
         let unused = scenario.unused_settings(&[]).remove(0);
         assert_eq!(unused.name, name);
         assert!(unused.reason.contains("Kafka lacks"), "{unused:?}");
     }
-    assert_eq!(min_isr(&read(chart).0), Some(3));
-    assert!(read(strimzi).1.notes(&[])[0].contains("--profile selects"));
+    assert_eq!(min_isr(&read(chart)), Some(3));
+    assert!(read(strimzi).notes(&[])[0].contains("--profile selects"));
 
     let axis: Axis = "min.insync.replicas=1,2".parse().unwrap();
-    let notes = with_file(&load("gate", ""), "strimzi.yaml").notes(&[axis], &[]);
+    let notes = with_file(&load("gate", ""), "strimzi.yaml").notes(&[axis]);
     assert!(!notes.concat().contains("does not apply"), "{notes:?}");
+}
+
+#[test]
+fn layers_apply_by_kind_and_not_in_the_order_of_the_calls() {
+    let scenario = with_file(
+        &set(&load("gate", ""), "min.insync.replicas=1"),
+        "min-isr-3.properties",
+    );
+    let scenario = scenario
+        .with_rule(&RuleFile::load("hybrid").unwrap())
+        .unwrap();
+    assert_eq!(min_isr(&scenario), Some(1));
+
+    let scenario = set(&scenario, "rule.records=7");
+    let stored = serde_json::to_string(scenario.layers()).unwrap();
+    let layers: Vec<_> = serde_json::from_str(&stored).unwrap();
+    let again = Scenario::from_layers(&layers, vec![], &["kafka-4.4+hybrid".into()]).unwrap();
+    assert_eq!(again.file(), scenario.file());
+    assert_eq!(again.selected()[0].name, "kafka-4.4+hybrid");
+    assert!(Scenario::from_layers(&[], vec![], &[]).is_err());
 }

@@ -49,7 +49,7 @@ const TABLES: [(&str, &str, Option<&str>, &str); 20] = [
         "DistributionTable",
         "[link.producer.latency]",
         Some("link.producer.latency."),
-        "kind = 'constant'\nvalue = '1s'",
+        "kind = 'uniform'\nmax = '1s'",
     ),
     (
         "Fault",
@@ -85,7 +85,7 @@ const TABLES: [(&str, &str, Option<&str>, &str); 20] = [
         "Expect",
         "[[expect]]",
         None,
-        "that = 't'\nmetric = 'isr_shrinks'\nequals = 0",
+        "that = 't'\nholds = 'isr_shrinks == 0'",
     ),
     ("Sweep", "[sweep]", None, ""),
     ("Fuzz", "[fuzz]", Some("fuzz."), ""),

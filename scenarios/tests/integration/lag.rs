@@ -1,6 +1,7 @@
 //! Mirrors and share groups in scenarios: the effect of defects, and error messages.
 
 use isrlab_scenarios::Scenario;
+use isrlab_scenarios::Status::{Held, Violated};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Event, NoObserver, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
@@ -113,9 +114,9 @@ fn errors_list_the_accepted_values() {
             "us.orders",
         ),
         (
-            "mirror-lag",
-            "name = \"us\"",
-            "name = \"us\"\nrestarts = [\"29s\", \"28s\"]",
+            "share-lag",
+            "[\"5.02s\"]",
+            "[\"5s\", \"4s\"]",
             "values in rising order",
         ),
         (
@@ -174,51 +175,33 @@ fn errors_list_the_accepted_values() {
         ),
         (
             "share-lag-failed-writes",
-            "share-group = \"write-fails\"\n\"reported.lag\" = 0",
-            "\"reported.lag\" = 0",
-            "one of the two",
+            "share-group write-fails",
+            "write-fails",
+            "share-group NAME",
         ),
         (
             "share-lag-failed-writes",
-            "\"in.flight\" = [18, 19]",
-            "lro = 3",
-            "start.offset",
+            "in_flight == 2",
+            "lro == 3",
+            "start_offset, end_offset",
         ),
         (
             "share-lag-failed-writes",
-            "\"in.flight\" = [18, 19]",
-            "topic = \"jobs\"",
-            "reported.lag",
-        ),
-        (
-            "share-lag-failed-writes",
-            "\"in.flight\" = [18, 19]",
-            "mirror = \"us\"",
-            "one of the two",
-        ),
-        (
-            "share-lag-failed-writes",
-            "when = \"5.05s\"",
-            "when = \"0s\"",
+            "at = \"5.05s\"",
+            "at = \"0s\"",
             "10ms or later, when lags are first sampled",
         ),
         (
-            "share-lag-failed-writes",
-            "\"reported.lag\" = 5",
-            "\"reported.lag\" = \"none\"",
-            "an integer, or \"unknown\"",
+            "mirror-lag",
+            "holds = ",
+            "at = '1s'\nof = 'mirror us'\nholds = ",
+            "\"end-offsets\" or \"flushed\"",
         ),
         (
             "mirror-lag",
-            "[[expect]]",
-            "[[expect]]\nthat = \"x\"\nwhen = \"1s\"\nmirror = \"us\"\nleo = 1\n[[expect]]",
-            "end-offsets or flushed",
-        ),
-        (
-            "mirror-lag",
-            "[[expect]]",
-            "[[expect]]\nthat = \"x\"\nwhen = \"1s\"\nmirror = \"us\"\nrule = \"jira\"\n[[expect]]",
-            "reported.lag, true.lag",
+            "holds = ",
+            "at = '1s'\nof = 'mirror us by jira'\nholds = ",
+            "reported_lag, true_lag",
         ),
     ];
     for (name, from, to, accepted) in cases {
@@ -238,42 +221,41 @@ fn a_lag_is_compared_with_the_sample_at_that_time() {
         scenario.evaluate(&profile, &observer, &summary)
     };
     let unchanged = verdicts(&Scenario::from_library(name).unwrap());
-    assert!(
-        unchanged
-            .iter()
-            .all(|verdict| verdict.held && verdict.premise_held)
-    );
+    assert!(unchanged.iter().all(|verdict| verdict.status == Held));
     for (from, to, got) in [
         (
-            "\"reported.lag\" = 0",
-            "\"reported.lag\" = \"unknown\"",
-            "reported lag 0, true lag 1",
+            "reported_lag == 0",
+            "!has_reported_lag",
+            "has_reported_lag = true, true_lag = 1",
         ),
         (
-            "= 5\n\"true.lag\" = 7",
-            "= 5\n\"true.lag\" = 6",
-            "reported lag 5, true lag 7",
+            "5 && true_lag == 7",
+            "5 && true_lag == 6",
+            "reported_lag = 5, true_lag = 7",
+        ),
+        ("in_flight == 2", "in_flight == 1", "in_flight = 2"),
+        (
+            "persisted_count == 2",
+            "persisted_count == 1",
+            "persisted_count = 2",
         ),
         (
-            "\"in.flight\" = [18, 19]",
-            "\"in.flight\" = [19]",
-            "in flight [18, 19]",
-        ),
-        (
-            "\"persisted.count\" = 2",
-            "\"persisted.count\" = 1",
-            "persisted count 2",
-        ),
-        (
-            "\"persisted.start.offset\" = 18",
-            "\"start.offset\" = 19",
-            "start offset 18",
+            "persisted_start_offset == 18",
+            "start_offset == 19",
+            "start_offset = 18",
         ),
     ] {
         let verdicts = verdicts(&changed(name, from, to).unwrap());
-        let failed: Vec<_> = verdicts.iter().filter(|verdict| !verdict.held).collect();
+        let failed: Vec<_> = verdicts
+            .iter()
+            .filter(|verdict| verdict.status == Violated)
+            .collect();
         assert_eq!(failed.len(), 1, "{to}");
-        assert!(failed[0].got.contains(got), "{to}: {}", failed[0].got);
+        assert!(
+            failed[0].evidence.contains(got),
+            "{to}: {}",
+            failed[0].evidence
+        );
     }
 }
 
@@ -335,16 +317,14 @@ name = "workers"
 "alter.to" = [0]
 [[expect]]
 that = "the old response does not complete the new write"
-when = "250ms"
-share-group = "workers"
-"start.offset" = 0
-"true.lag" = 1
+of = "share-group workers"
+at = "250ms"
+holds = "start_offset == 0 && true_lag == 1"
 [[expect]]
 that = "its own response does"
-when = "400ms"
-share-group = "workers"
-"start.offset" = 1
-"true.lag" = 0
+of = "share-group workers"
+at = "400ms"
+holds = "start_offset == 1 && true_lag == 0"
 "#;
     let scenario = Scenario::parse(text, "altered.toml").unwrap();
     let profile = scenario.profiles()[0];
@@ -352,10 +332,6 @@ share-group = "workers"
     let summary = summary(&scenario, &mut observer);
     assert_eq!(summary.lag.groups.writes, 2);
     for verdict in scenario.evaluate(&profile, &observer, &summary) {
-        assert!(
-            verdict.held,
-            "{}: {} instead of {}",
-            verdict.expectation, verdict.got, verdict.wanted
-        );
+        assert_eq!(verdict.status, Held, "{verdict:?}");
     }
 }

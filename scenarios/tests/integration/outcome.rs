@@ -1,5 +1,6 @@
 //! Runs scenarios and collects the expectations that do not hold.
 
+use isrlab_scenarios::Status::Held;
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::RunOptions;
@@ -38,21 +39,12 @@ pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> 
     );
     let wrong = verdicts
         .into_iter()
-        .filter(|verdict| !verdict.held || verdict.is_open || !verdict.premise_held);
+        .filter(|verdict| verdict.status != Held);
     let lines = wrong.map(|verdict| {
         format!(
-            "{} under {}, seed {seed}: {}\n  got:    {}\n  wanted: {}\n  premise ({}): {}\n",
+            "{} under {}, seed {seed}: {verdict:?}\n",
             scenario.name(),
             profile.name,
-            verdict.expectation,
-            verdict.got,
-            verdict.wanted,
-            if verdict.premise_held {
-                "held"
-            } else {
-                "did not hold"
-            },
-            verdict.premise,
         )
     });
     lines.collect()

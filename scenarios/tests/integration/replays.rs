@@ -1,6 +1,7 @@
 //! The keys that replay an exact sequence: recorded fetches, inline arrivals, earlier leader terms,
 //! and the state at a time.
 
+use isrlab_scenarios::Status::Held;
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::RunOptions;
@@ -47,24 +48,18 @@ latency = "0s"
 
 [[expect]]
 that = "the leader knows nothing before the first fetch"
-when = "2ms"
-isr = [2, 1]
-high.watermark = 2
-log.ends = [5, 3]
-known.log.ends = [5, -1]
+at = "2ms"
+holds = "isr_size == 2 && in_isr(2) && in_isr(1) && hw == 2 && leo(1) == 5 && leo(2) == 3 && offset(1) == 5 && offset(2) == -1"
 
 [[expect]]
 that = "then it knows the fetch offset, and the follower has the response"
-when = "5ms"
-log.ends = [8, 5]
-known.log.ends = [8, 3]
+at = "5ms"
+holds = "leo(1) == 8 && leo(2) == 5 && offset(1) == 8 && offset(2) == 3"
 
 [[expect]]
 that = "after the last fetch nothing moves"
-when = "10ms"
-high.watermark = 5
-log.ends = [8, 8]
-known.log.ends = [8, 5]
+at = "10ms"
+holds = "hw == 5 && leo(1) == 8 && leo(2) == 8 && offset(1) == 8 && offset(2) == 5"
 "#;
 
 fn verdicts(text: &str) -> Vec<(bool, String)> {
@@ -82,7 +77,7 @@ fn verdicts(text: &str) -> Vec<(bool, String)> {
     let verdicts = scenario.evaluate(&profile, &observer, &summary);
     verdicts
         .into_iter()
-        .map(|verdict| (verdict.held, verdict.got))
+        .map(|verdict| (verdict.status == Held, verdict.evidence))
         .collect()
 }
 
@@ -95,9 +90,10 @@ fn the_state_is_as_expected_at_each_time() {
 
 #[test]
 fn a_different_state_is_reported() {
-    let wrong = TEXT.replace("high.watermark = 5", "high.watermark = 6");
+    let wrong = TEXT.replace("hw == 5", "hw == 6");
     let last = verdicts(&wrong).pop().unwrap();
-    let got = "t-0 at 0.010 s: high watermark 5, log ends [8, 8], known log ends [8, 5]";
+    let got = "got hw = 5, leo(1) = 8, leo(2) = 8, offset(1) = 8, offset(2) = 5, expected hw == 6 \
+               && leo(1) == 8 && leo(2) == 8 && offset(1) == 8 && offset(2) == 5 at 0.010 s";
     assert_eq!(last, (false, got.to_owned()));
 }
 
@@ -213,34 +209,34 @@ fn errors_name_their_key() {
             "has 7us",
         ),
         (
-            "when = \"2ms\"",
-            "when = \"2.5ms\"",
-            "expect.1.when",
+            "at = \"2ms\"",
+            "at = \"2.5ms\"",
+            "expect.1.at",
             "there is no sample",
         ),
         (
-            "when = \"10ms\"",
-            "when = \"11ms\"",
-            "expect.3.when",
+            "at = \"10ms\"",
+            "at = \"11ms\"",
+            "expect.3.at",
             "after the end of the run",
         ),
         (
-            "when = \"2ms\"\n",
+            "at = \"2ms\"\n",
             "",
-            "expect.1.isr",
-            "is given without `when`",
+            "expect.1.holds",
+            "unknown name isr_size",
         ),
         (
-            "when = \"2ms\"",
-            "when = \"2ms\"\nshrinks = []",
-            "expect.1.shrinks",
-            "cannot be combined with `when`",
+            "at = \"2ms\"",
+            "at = \"2ms\"\ncause = 'x'",
+            "expect.1.cause",
+            "cannot be combined with `holds`",
         ),
         (
-            "known.log.ends = [5, -1]",
-            "known.log.ends = [5]",
-            "expect.1.known.log.ends",
-            "has 1 element",
+            "offset(2)",
+            "offset(3)",
+            "expect.1.holds",
+            "unknown name offset(3)",
         ),
     ] {
         let changed = TEXT.replacen(from, to, 1);

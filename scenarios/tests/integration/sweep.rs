@@ -21,20 +21,12 @@ seeds = 3
 
 [[expect]]
 that = "as written"
-cells = "as-written"
-metric = "isr_shrinks"
-equals = 0
+scope = "as-written"
+holds = "isr_shrinks == 0"
 
 [[expect]]
 that = "everywhere"
-metric = "isr_shrinks"
-equals = 0
-
-[[expect]]
-that = "where it is near"
-cells = ["link.follower.latency <= 5ms", "replica.lag.time.max.ms > 5s"]
-metric = "isr_shrinks"
-equals = 0
+holds = "isr_shrinks == 0"
 "#;
 
 fn axes(scenario: &Scenario) -> Vec<Axis> {
@@ -78,17 +70,14 @@ fn expectations_apply_to_their_cells() {
             .unwrap()
     };
     assert_eq!(applying(&at(0, 0)), ["everywhere"]);
-    assert_eq!(applying(&at(0, 1)), ["everywhere", "where it is near"]);
+    assert_eq!(applying(&at(0, 1)), ["everywhere"]);
     assert_eq!(
         applying(&at(1, 1)),
-        ["as written", "everywhere", "where it is near"],
+        ["as written", "everywhere"],
         "10 s is the default"
     );
     assert_eq!(applying(&at(2, 1)), ["everywhere"]);
-    assert_eq!(
-        at(2, 1).expectations()[2].metric().unwrap().name,
-        "isr_shrinks"
-    );
+    assert_eq!(at(2, 1).expectations()[0].metrics()[0].name, "isr_shrinks");
 }
 
 #[test]
@@ -98,8 +87,8 @@ fn expectations_about_other_cells_are_not_checked() {
         .replace("brokers = 2", "brokers = 3")
         .replace("[1, 2]", "[1, 2, 3]")
         .replace(
-            "\"as-written\"\nmetric = \"isr_shrinks\"\nequals = 0",
-            "\"as-written\"\nbroker = 3\nshrinks = []",
+            "\"as-written\"\nholds = \"isr_shrinks == 0\"",
+            "\"as-written\"\nevents = [{ change = 'isr-shrink', broker = 3, at = [] }]",
         );
     let scenario = Scenario::parse(&text, "t.toml").unwrap();
     let axis: Axis = "topic.t.replicas=[1,2,3],[1,2]".parse().unwrap();
@@ -133,23 +122,7 @@ fn errors_in_a_sweep_give_the_reason() {
         ),
         ("seeds = 3", "seeds = 0", "sweep.seeds: is 0"),
         ("seeds = 3", "seed = 3", "sweep.seed: unknown key"),
-        ("\"as-written\"", "\"all\"", "expect.1.cells: is \"all\""),
-        ("latency <= 5ms", "latency<=5ms", "surrounded by spaces"),
-        (
-            "\"link.follower.latency <= 5ms\"",
-            "\"link.folower.latency <= 5ms\"",
-            "did you mean \"link.follower.latency\"?",
-        ),
-        (
-            "latency <= 5ms",
-            "latency < 1ms",
-            "is met by no value of the sweep",
-        ),
-        (
-            "latency <= 5ms",
-            "latency <= 5",
-            "is met by no value of the sweep",
-        ),
+        ("\"as-written\"", "\"all\"", "expect.1.scope: is \"all\""),
     ] {
         let text = TEXT.replace(from, to);
         assert_ne!(text, TEXT, "{from}");
@@ -164,7 +137,7 @@ fn only_a_change_of_the_cluster_leaves_the_scope_as_written() {
     let set = |key: &str, value: &str| {
         Scenario::parse(&text, "t.toml")
             .unwrap()
-            .with_overrides(&[(key.into(), value.into())])
+            .with_overrides(&[(key, value)])
             .unwrap()
     };
     for (key, value) in [

@@ -1,6 +1,8 @@
 //! How expectations are evaluated.
 
-use isrlab_scenarios::{ExpectationObserver, Scenario, Verdict};
+use IsrChangeKind::{Expand, Shrink};
+use Status::{Held, NotTested, Undecided, Violated};
+use isrlab_scenarios::{ExpectationObserver, Scenario, Status, Verdict};
 use isrlab_sim::cluster::{
     Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, Observer,
     RunSummary,
@@ -41,157 +43,16 @@ fn change(kind: IsrChangeKind, millis: u64, partition: usize, brokers: &[i32]) -
     (SimTime::from_millis(millis), Change::Isr(change).into())
 }
 
-fn evaluate(expect: &str, changes: &[Timed], summary: &RunSummary) -> Verdict {
-    let scenario = scenario(expect);
-    let profile = scenario.profiles()[0];
-    let mut observer = ExpectationObserver::new(&scenario, &profile);
-    changes
-        .iter()
-        .for_each(|(at, event)| observer.event(*at, event));
-    let mut verdicts = scenario.evaluate(&profile, &observer, summary);
-    assert_eq!(verdicts.len(), 1);
-    verdicts.remove(0)
-}
-
 fn checked() -> RunSummary {
     let mut summary = RunSummary::default();
     summary.exercised.isr_checks = 5;
+    (summary.events, summary.isr_shrinks, summary.duration_ns) = (1, 3, 60_000_000_000);
     summary.exercised.join_attempts = 1;
     summary
 }
 
-use IsrChangeKind::{Expand, Shrink};
-
-#[test]
-fn times_are_of_one_replica_of_one_partition() {
-    let changes = [
-        change(Shrink, 20_000, 2, &[2]),
-        change(Shrink, 20_000, 0, &[2, 3]),
-        change(Expand, 20_030, 2, &[2]),
-        change(Shrink, 40_001, 2, &[2]),
-    ];
-    let verdict_of = |times: &str| {
-        evaluate(
-            &format!("topic = \"b\"\nbroker = 2\n{times}"),
-            &changes,
-            &checked(),
-        )
-    };
-    let exact = verdict_of("shrinks = [\"20s\", \"40.001s\"]\nexpands = [\"20.03s\"]");
-    assert!(exact.held && exact.premise_held);
-    assert_eq!(
-        exact.got,
-        "broker 2 of b-0: left at 20.000, 40.001 s, joined at 20.030 s"
-    );
-    assert_eq!(exact.wanted, exact.got);
-    assert!(!verdict_of("shrinks = [\"20s\", \"40s\"]").held);
-    assert!(verdict_of("shrinks = [\"20s\", \"40s\"]\nwithin = \"1ms\"").held);
-    assert!(!verdict_of("shrinks = [\"20s\"]").held, "one too many");
-    assert!(!verdict_of("shrinks = []").held);
-    let both = evaluate(
-        "topic = \"a\"\npartition = 0\nshrinks = [\"20s\", \"20s\"]",
-        &changes,
-        &checked(),
-    );
-    assert!(both.held, "{both:?}");
-    let other = evaluate(
-        "topic = \"a\"\npartition = 1\nshrinks = []",
-        &changes,
-        &checked(),
-    );
-    assert!(other.held && other.got == "replicas of a-1: never left");
-}
-
-#[test]
-fn many_times_are_counted_and_not_all_kept() {
-    let changes: Vec<Timed> = (0..1_000).map(|at| change(Shrink, at, 2, &[2])).collect();
-    let verdict = evaluate("topic = \"b\"\nshrinks = []", &changes, &checked());
-    assert!(
-        !verdict.held && verdict.got.ends_with("0.007 s and 992 more times"),
-        "{}",
-        verdict.got
-    );
-}
-
-#[test]
-fn metrics_are_compared_in_their_unit() {
-    let mut summary = checked();
-    summary.isr_shrinks = 3;
-    summary.history.health.under_replicated.sum_ns = 40_000_000_000;
-    let verdict_of = |expect: &str| evaluate(expect, &[], &summary);
-    for (expect, held) in [
-        ("metric = \"isr_shrinks\"\nequals = 3", true),
-        ("metric = \"isr_shrinks\"\nat.least = 4", false),
-        ("metric = \"isr_shrinks\"\nat.most = 3", true),
-        ("metric = \"isr_shrinks\"\nat.least = 1\nat.most = 2", false),
-        ("metric = \"isr_shrinks\"\nbetween = [3, 9]", true),
-        ("metric = \"under_replicated_ms\"\nequals = \"40s\"", true),
-        ("metric = \"under_replicated_ms\"\nequals = 40000", true),
-        ("metric = \"under_replicated_ms\"\nat.most = 39999.5", false),
-        ("metric = \"isr_shrink_first_ms\"\nat.most = 1", false),
-    ] {
-        assert_eq!(verdict_of(expect).held, held, "{expect}");
-    }
-    let verdict = verdict_of("metric = \"under_replicated_ms\"\nbetween = [1, \"2s\"]");
-    assert_eq!(
-        (verdict.got.as_str(), verdict.wanted.as_str()),
-        ("under_replicated_ms = 40 s", "1 ms to 2 s")
-    );
-    assert_eq!(
-        verdict_of("metric = \"isr_shrink_first_ms\"\nat.least = 0").got,
-        "isr_shrink_first_ms is more than 0 ms: the run ended first"
-    );
-}
-
-#[test]
-fn a_premise_that_did_not_hold_is_named() {
-    let idle = RunSummary::default();
-    let verdict = evaluate("metric = \"isr_shrinks\"\nequals = 0", &[], &idle);
-    assert!(verdict.held && !verdict.premise_held);
-    assert_eq!(
-        verdict.premise,
-        "at least one ISR check had a follower to check"
-    );
-
-    let fault = "metric = \"isr_shrinks\"\nequals = 0\ngiven.fault = \"gc\"";
-    let verdict = evaluate(fault, &[], &checked());
-    assert_eq!(
-        (verdict.premise_held, verdict.premise.as_str()),
-        (false, "the fault gc happened")
-    );
-    let mut summary = checked();
-    summary.exercised.faults = vec![("gc".to_owned(), 1)];
-    assert!(evaluate(fault, &[], &summary).premise_held);
-
-    // "Never rejoins" needs an attempt to rejoin, unless the replica never left.
-    let mut summary = checked();
-    summary.exercised.join_attempts = 0;
-    assert!(!evaluate("topic = \"b\"\nexpands = []", &[], &summary).premise_held);
-    assert!(evaluate("topic = \"b\"\nshrinks = []\nexpands = []", &[], &summary).premise_held);
-}
-
-#[test]
-fn expectations_apply_only_under_their_profiles() {
-    let scenario = scenario("metric = \"isr_shrinks\"\nequals = 0\nunder = \"post-4485\"");
-    let [pre, post] = [scenario.profiles()[0], scenario.profiles()[1]];
-    let verdict_of = |profile| {
-        let observer = ExpectationObserver::new(&scenario, &profile);
-        scenario.evaluate(&profile, &observer, &checked()).len()
-    };
-    assert_eq!((verdict_of(pre), verdict_of(post)), (0, 1));
-    assert_eq!(
-        scenario.location_of(&scenario.expectations()[0]),
-        "s.toml:18"
-    );
-}
-
-/// The verdict of a run of another length than the 60 s of the file.
-fn evaluate_with_duration(
-    duration: &str,
-    expect: &str,
-    changes: &[Timed],
-    summary: &RunSummary,
-) -> Verdict {
+/// The file has a duration of 60 s.
+fn evaluate(duration: &str, expect: &str, changes: &[Timed], summary: &RunSummary) -> Verdict {
     let overrides = [("duration".to_owned(), duration.to_owned())];
     let scenario = scenario(expect)
         .with_overrides(&overrides)
@@ -204,99 +65,292 @@ fn evaluate_with_duration(
     scenario.evaluate(&profile, &observer, summary).remove(0)
 }
 
-#[test]
-fn a_shorter_run_is_checked_only_up_to_its_end() {
-    let changes = [change(Shrink, 20_000, 2, &[2])];
-    let verdict_of = |duration: &str, times: &str| {
-        let expect = format!("topic = \"b\"\nbroker = 2\n{times}");
-        evaluate_with_duration(duration, &expect, &changes, &checked())
-    };
-    let verdict = verdict_of("30s", "shrinks = [\"20s\", \"40s\"]");
-    assert!(verdict.held && !verdict.premise_held, "{verdict:?}");
-    assert_eq!(
-        verdict.premise,
-        "the run reached 40.000 s; it ended at 30.000 s"
-    );
-    // A wrong time within the run, or one that is missing, stays wrong.
-    assert!(!verdict_of("30s", "shrinks = [\"21s\", \"40s\"]").held);
-    assert!(!verdict_of("30s", "shrinks = [\"20s\", \"30s\", \"40s\"]").held);
-    assert!(!verdict_of("30s", "shrinks = []\nexpands = [\"40s\"]").held);
-    // An event whose tolerance extends beyond the end of the run does not count as missing.
-    let near = verdict_of("30s", "shrinks = [\"20s\", \"29.999s\"]\nwithin = \"5ms\"");
-    assert!(near.held && !near.premise_held);
-    let reached = verdict_of("30s", "shrinks = [\"20s\"]");
-    assert!(reached.held && reached.premise_held);
+fn holds(condition: &str, summary: &RunSummary) -> Verdict {
+    evaluate("60s", &format!("holds = '{condition}'"), &[], summary)
+}
+
+#[track_caller]
+fn assert_statuses(summary: &RunSummary, cases: &[(&str, Status)]) {
+    for (condition, status) in cases {
+        let verdict = holds(condition, summary);
+        assert_eq!(verdict.status, *status, "{condition}: {verdict:?}");
+    }
+}
+
+/// Expects broker 2 to leave and to join the ISR of b-0 at these times. An empty text is not checked.
+fn events(shrinks: &str, expands: &str) -> String {
+    let listed = [("shrink", shrinks), ("expand", expands)]
+        .into_iter()
+        .filter(|it| !it.1.is_empty());
+    let tables =
+        listed.map(|(kind, at)| format!("{{ change = 'isr-{kind}', broker = 2, at = {at} }},"));
+    format!("of = 'b-0'\nevents = [{}]\n", String::from_iter(tables))
 }
 
 #[test]
-fn a_longer_run_may_have_more_events_after_the_written_end() {
+fn times_are_of_one_replica_of_one_partition() {
     let changes = [
         change(Shrink, 20_000, 2, &[2]),
-        change(Shrink, 70_000, 2, &[2]),
+        change(Shrink, 20_000, 0, &[2, 3]),
+        change(Expand, 20_030, 2, &[2]),
+        change(Shrink, 40_001, 2, &[2]),
     ];
-    let verdict_of = |times: &str, changes: &[Timed]| {
-        evaluate_with_duration(
-            "90s",
-            &format!("topic = \"b\"\nbroker = 2\n{times}"),
-            changes,
-            &checked(),
-        )
-    };
-    let verdict = verdict_of("shrinks = [\"20s\"]", &changes);
-    assert!(verdict.held && !verdict.premise_held, "{verdict:?}");
-    let wanted = "the run ended at 60.000 s; it ended at 90.000 s";
-    assert_eq!(verdict.premise, wanted);
-    let early = [
-        change(Shrink, 20_000, 2, &[2]),
-        change(Shrink, 50_000, 2, &[2]),
-    ];
-    assert!(!verdict_of("shrinks = [\"20s\"]", &early).held);
-    assert!(
-        !verdict_of("shrinks = []", &changes[1..]).held,
-        "a longer run does not excuse it"
+    let exact = events("['20s', '40.001s']", "['20.03s']");
+    assert_eq!(
+        evaluate("60s", &exact, &changes, &checked()).evidence,
+        "broker 2 left at 20s, 40.001s; broker 2 joined at 20.03s"
     );
+    let of_all = |of, at| format!("of = '{of}'\nevents = [{{ change = 'isr-shrink', at = {at} }}]");
+    for (expect, status) in [
+        (exact, Held),
+        (events("['20s', '40s']", ""), Violated),
+        (events("['20s', '40s']", "") + "within = '1ms'", Held),
+        (events("['20s']", ""), Violated),
+        (events("['20s']", "").replace("b-0", "a-0"), Held),
+        (events("[]", ""), Violated),
+        (of_all("a-0", "['20s', '20s']"), Held),
+        (of_all("a-1", "[]"), Held),
+    ] {
+        assert_eq!(
+            evaluate("60s", &expect, &changes, &checked()).status,
+            status,
+            "{expect}"
+        );
+    }
+}
+
+#[test]
+fn many_times_are_counted_and_not_all_kept() {
+    let changes: Vec<Timed> = (0..1_000).map(|at| change(Shrink, at, 2, &[2])).collect();
+    let evidence = evaluate("60s", &events("[]", ""), &changes, &checked()).evidence;
+    assert!(
+        evidence.ends_with("7ms and 992 more times, expected broker 2 never left"),
+        "{evidence}"
+    );
+}
+
+#[test]
+fn metrics_are_compared_and_shown_in_their_unit() {
+    let mut summary = checked();
+    summary.history.health.under_replicated.sum_ns = 40_000_000_001;
+    (summary.requests, summary.records_acked) = (1, 90);
+    (
+        summary.timestamps.batches_accepted,
+        summary.timestamps.ahead_max_ms,
+    ) = (1, i64::MAX);
+    assert_statuses(
+        &summary,
+        &[
+            ("isr_shrinks == 3", Held),
+            ("isr_shrinks >= 1 && isr_shrinks <= 2", Violated),
+            ("under_replicated_ms == 40s + 1ns", Held),
+            ("under_replicated_ms <= 40s", Violated),
+            ("records_acked_per_s == 1.5/s", Held),
+            ("records_acked_per_s - 2/s > -0.5/s", Violated),
+            ("timestamp_ahead_ms_max / 1000 <= 100000d", Violated),
+        ],
+    );
+    let condition = "under_replicated_ms < 2s || records_acked_per_s == 0";
+    assert_eq!(
+        holds(condition, &summary).evidence,
+        format!(
+            "got under_replicated_ms = 40.000000001 s, records_acked_per_s = 1.5/s, expected {condition}"
+        )
+    );
+}
+
+#[test]
+fn no_operator_turns_an_open_wait_into_a_pass() {
+    let mut summary = checked();
+    (
+        summary.ends_before_change,
+        summary.requests,
+        summary.history.records.stuck,
+    ) = (true, 1, 5);
+    assert_statuses(
+        &summary,
+        &[
+            ("isr_shrinks >= 3", Held),
+            ("isr_shrinks >= 4", Violated),
+            ("isr_shrinks <= 2", Violated),
+            ("isr_shrinks != 2", Held),
+            ("isr_shrinks == 3", Undecided),
+            ("isr_shrinks != 4", Undecided),
+            ("!(isr_shrinks > 9)", Undecided),
+            ("(isr_shrinks > 9) == false", Undecided),
+            ("9 - isr_shrinks > 0", Undecided),
+            ("isr_shrinks * -1 > -9", Undecided),
+            ("isr_shrinks / 1000000000000 == 0", Undecided),
+            ("leader_changes <= isr_shrinks", Held),
+            ("brokers_fenced <= isr_shrinks", Undecided),
+            ("max(isr_shrinks, 1) < 9", Undecided),
+            ("isr_shrinks < 9 || isr_flaps == 0", Held),
+            ("isr_shrinks < 9 || isr_flaps == 1", Undecided),
+            ("isr_shrinks < 9 && isr_flaps == 0", Undecided),
+            ("isr_shrinks < 9 && isr_flaps == 1", Violated),
+            ("records_failed * 2 <= 10", Held),
+            ("records_failed * 2 < 10", Undecided),
+        ],
+    );
+}
+
+#[test]
+fn a_missing_value_is_not_tested_and_a_missing_event_is_late() {
+    assert_statuses(
+        &checked(),
+        &[
+            ("produce_latency_max_ms < 1s", NotTested),
+            ("!(produce_latency_max_ms < 1s)", NotTested),
+            (
+                "produce_latency_max_ms == produce_latency_min_ms",
+                NotTested,
+            ),
+            ("share_lag_last != 0 && isr_shrinks == 3", NotTested),
+            ("share_lag_last != 0 && isr_shrinks == 0", Violated),
+            ("share_lag_last != 0 || isr_shrinks == 3", Held),
+            ("share_lag_last != 0 || isr_shrinks == 0", NotTested),
+            ("isr_change_last_ms > 30s", NotTested),
+            ("isr_shrink_first_ms > 60s", Held),
+            ("!(isr_shrink_first_ms <= 20s)", Held),
+            ("isr_shrink_first_ms > 61s", Undecided),
+            ("isr_shrink_first_ms <= 1h", Violated),
+            ("isr_shrink_first_ms == recovery_ms", Undecided),
+            ("consumer_caught_up_ms <= 1h", Violated),
+        ],
+    );
+}
+
+#[test]
+fn a_premise_that_did_not_hold_is_named() {
+    let idle = RunSummary::default();
+    assert_statuses(
+        &idle,
+        &[
+            ("isr_shrinks == 0", NotTested),
+            ("!(isr_shrinks > 0)", NotTested),
+            ("isr_shrinks > 0", Violated),
+        ],
+    );
+    assert!(
+        holds("isr_shrinks == 0", &idle)
+            .evidence
+            .ends_with("had a follower to check")
+    );
+    assert_statuses(
+        &checked(),
+        &[
+            ("isr_shrinks == 3 && records_lost == 0", NotTested),
+            ("isr_shrinks == 0 || records_lost == 0", NotTested),
+        ],
+    );
+
+    let mut summary = checked();
+    summary.exercised.join_attempts = 0;
+    let given =
+        |condition, count| format!("given = '{condition}'\nholds = 'isr_shrinks == {count}'");
+    for (faults, expect, status) in [
+        (0, given("fault(\"gc\")", 3), NotTested),
+        (0, given("fault(\"gc\")", 0), Violated),
+        (1, given("fault(\"gc\")", 3), Held),
+        (1, given("isr_flaps > 0", 3), NotTested),
+        (1, given("!(share_lag_last > 0)", 3), NotTested),
+        // "Never rejoins" needs an attempt to rejoin, unless the replica never left.
+        (0, events("", "[]"), NotTested),
+        (0, events("[]", "[]"), Held),
+    ] {
+        summary.exercised.faults = vec![("gc".to_owned(), faults)];
+        assert_eq!(
+            evaluate("60s", &expect, &[], &summary).status,
+            status,
+            "{expect}"
+        );
+    }
+}
+
+#[test]
+fn only_required_comparisons_are_limits() {
+    for (condition, bounds) in [
+        (
+            "1 < isr_shrinks && isr_flaps > 7 && isr_shrinks < 5",
+            Some((2.0, 4.0)),
+        ),
+        ("isr_shrinks == 3", Some((3.0, 3.0))),
+        ("isr_shrinks != 3", None),
+        ("isr_shrinks < 3 || isr_flaps == 0", None),
+    ] {
+        assert_eq!(
+            scenario(&format!("holds = '{condition}'")).expectations()[0].bounds("isr_shrinks"),
+            bounds
+        );
+    }
+}
+
+#[test]
+fn expectations_apply_only_under_their_profiles() {
+    let scenario = scenario("holds = \"isr_shrinks == 0\"\nunder = \"post-4485\"");
+    let [pre, post] = [scenario.profiles()[0], scenario.profiles()[1]];
+    let verdict_of = |profile| {
+        let observer = ExpectationObserver::new(&scenario, &profile);
+        scenario.evaluate(&profile, &observer, &checked()).len()
+    };
+    assert_eq!((verdict_of(pre), verdict_of(post)), (0, 1));
+    assert_eq!(
+        scenario.location_of(&scenario.expectations()[0]),
+        "s.toml:18"
+    );
+}
+
+#[test]
+fn another_duration_excuses_only_the_events_that_it_adds_or_cuts_off() {
+    for (duration, seconds, expect, status) in [
+        ("30s", &[20][..], events("['20s']", ""), Held),
+        ("30s", &[20], events("['20s', '40s']", ""), NotTested),
+        ("30s", &[20], events("['21s', '40s']", ""), Violated),
+        ("30s", &[20], events("['20s', '30s', '40s']", ""), Violated),
+        ("30s", &[20], events("[]", "['40s']"), Violated),
+        (
+            "30s",
+            &[20],
+            events("['20s', '29.999s']", "") + "within = '5ms'",
+            NotTested,
+        ),
+        ("90s", &[20, 70], events("['20s']", ""), NotTested),
+        ("90s", &[20, 50], events("['20s']", ""), Violated),
+        ("90s", &[70], events("[]", ""), Violated),
+    ] {
+        let changes = Vec::from_iter(seconds.iter().map(|at| change(Shrink, at * 1_000, 2, &[2])));
+        assert_eq!(
+            evaluate(duration, &expect, &changes, &checked()).status,
+            status,
+            "{duration} {expect}"
+        );
+    }
 }
 
 #[test]
 fn a_bound_on_a_metric_assumes_the_written_duration() {
-    let mut summary = checked();
-    summary.isr_shrinks = 3;
-    let verdict_of = |duration: &str, bound: &str| {
-        let verdict = evaluate_with_duration(duration, &format!("metric = {bound}"), &[], &summary);
-        (verdict.held, verdict.premise_held)
-    };
-    assert_eq!(
-        verdict_of("30s", "\"isr_shrinks\"\nequals = 5"),
-        (true, false),
-        "more could have come"
-    );
-    assert_eq!(
-        verdict_of("30s", "\"isr_shrinks\"\nat.most = 2"),
-        (false, true),
-        "a count cannot fall"
-    );
-    assert_eq!(
-        verdict_of("90s", "\"isr_shrinks\"\nequals = 2"),
-        (true, false)
-    );
-    assert_eq!(
-        verdict_of("90s", "\"isr_shrinks\"\nat.least = 4"),
-        (false, true)
-    );
-    assert_eq!(
-        verdict_of("90s", "\"isr_shrinks\"\nequals = 0"),
-        (false, true),
-        "a longer run does not excuse it"
-    );
-    assert_eq!(
-        verdict_of("30s", "\"isr_shrink_first_ms\"\nequals = \"20s\""),
-        (true, false)
-    );
-    assert_eq!(
-        verdict_of("60s", "\"isr_shrink_first_ms\"\nequals = \"20s\""),
-        (false, true)
-    );
-    let verdict =
-        evaluate_with_duration("30s", "metric = \"isr_shrinks\"\nequals = 5", &[], &summary);
-    assert_eq!(verdict.premise, "the run lasted 60s; it lasted 30s");
+    for (seconds, condition, status) in [
+        (30, "isr_shrinks == 5", NotTested),
+        (30, "isr_shrinks <= 2", Violated),
+        (30, "isr_shrinks == 5 && !(isr_shrinks > 2)", Violated),
+        (90, "isr_shrinks == 2", NotTested),
+        (90, "isr_shrinks <= 2", Violated),
+        (90, "isr_shrinks >= 4", Violated),
+        (90, "isr_shrinks == 0", Violated),
+        (30, "isr_shrink_first_ms == 40s", NotTested),
+        (30, "isr_shrink_first_ms == 20s", Violated),
+        (60, "isr_shrink_first_ms == 20s", Violated),
+    ] {
+        let summary = RunSummary {
+            duration_ns: seconds * 1_000_000_000,
+            ..checked()
+        };
+        let verdict = evaluate(
+            &format!("{seconds}s"),
+            &format!("holds = '{condition}'"),
+            &[],
+            &summary,
+        );
+        assert_eq!(verdict.status, status, "{seconds} s: {condition}");
+    }
 }

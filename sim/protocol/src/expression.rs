@@ -1,4 +1,4 @@
-//! Typed expressions over named quantities. ISR rules and invariants are written in them.
+//! Typed expressions over named quantities. ISR rules, invariants and expectations are written in them.
 //!
 //! Every value is an `i64`. A condition is 0 or 1, and a time is in the unit of the clock. The
 //! scenario loader parses the text and checks the units.
@@ -18,6 +18,8 @@ pub enum Unit {
     Records,
     /// A number of replicas or faults, a broker id or an epoch.
     Count,
+    /// Millionths per second.
+    Rate,
 }
 
 impl fmt::Display for Unit {
@@ -29,12 +31,16 @@ impl fmt::Display for Unit {
             Unit::Offset => "an offset",
             Unit::Records => "a number of records",
             Unit::Count => "a count",
+            Unit::Rate => "a rate",
         })
     }
 }
 
 /// A value that an expression can read.
 pub trait Quantity: Copy {
+    /// The unit of its times, in nanoseconds.
+    const TICK_NS: u64 = 1_000_000;
+
     fn unit(self) -> Unit;
 }
 

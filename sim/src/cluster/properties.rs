@@ -1,4 +1,4 @@
-//! Evaluates the properties of [`PartitionView`] at each sampling time, for expectations with `when`.
+//! Evaluates the properties of [`PartitionView`] at each sampling time, for expectations with `at`.
 
 use crate::engine::SimTime;
 use crate::properties::Property;

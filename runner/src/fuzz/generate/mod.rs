@@ -5,9 +5,7 @@ mod fault;
 mod random;
 
 use fault::{Target, weight};
-use isrlab_scenarios::file::{
-    ExpectationScope, Fault, FaultKind, Fuzz, NonZeroDuration, ScenarioFile,
-};
+use isrlab_scenarios::file::{Fault, FaultKind, Fuzz, NonZeroDuration, ScenarioFile};
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime, Streams};
@@ -47,17 +45,16 @@ pub struct Generator {
 impl Generator {
     /// The scenarios keep the expectations and invariants of `base` that do not depend on its own faults.
     pub fn new(base: &Scenario, profile: &Profile) -> Self {
-        let mut template = base.file().clone();
-        let is_as_written = template.expectations_scope == Some(ExpectationScope::AsWritten);
+        let mut template = base.file_under(profile);
+        let mut checked = base.expectations().iter();
         template.expectations.retain_mut(|table| {
             let under = std::mem::take(&mut table.under);
-            let is_for_every_run = match &table.cells[..] {
-                [] => !is_as_written,
-                cells => cells == ["every"],
-            };
-            is_for_every_run
-                && (under.is_empty() || under.iter().any(|named| named.0 == profile.name))
-                && table.given_fault.is_empty()
+            checked.next().is_some_and(|it| !it.needs_own_faults())
+                && (under.is_empty()
+                    || under.iter().any(|named| {
+                        base.profile(&named.0)
+                            .is_ok_and(|it| it.name == profile.name)
+                    }))
                 && table.violates.is_none()
         });
         let limits = template.fuzz.take().unwrap_or_default();

@@ -8,6 +8,8 @@ mod open;
 
 use std::fmt;
 
+pub use open::OpenWait;
+
 use crate::cluster::summary::RunSummary;
 use crate::engine::SimTime;
 use crate::history::LatencyQuantiles;

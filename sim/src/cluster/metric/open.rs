@@ -1,36 +1,78 @@
 //! Waits that had not ended when the run did. See "Open waits" in docs/reference/verdicts.md.
 
-use super::{Metric, MetricValue};
+use super::{Metric, MetricValue, count, nanos};
 use crate::cluster::summary::RunSummary;
 use crate::engine::{SimDuration, SimTime};
+use crate::history::Recovery;
 use crate::protocol::Acks;
 
 const PENDING_CHANGE: &str = "a leader or an ISR was about to change";
 
+/// A wait that can still raise a metric.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OpenWait {
+    /// The highest value that the metric can reach; `None` for no limit.
+    pub worst: Option<MetricValue>,
+    /// What had not ended, as a clause.
+    pub reason: String,
+}
+
 impl Metric {
-    /// Describes the open wait that can still take the metric above `limit`, as a clause.
-    pub fn open_wait(&self, summary: &RunSummary, limit: MetricValue) -> Option<String> {
-        let (records, partitions) = (summary.history.records, summary.history.health.counts);
-        let exceeds_limit = |nanos| MetricValue::Nanos(nanos).as_f64() > limit.as_f64();
-        let outage_ns = summary.unavailable_max_ns.max(summary.commit_stall_max_ns);
-        let (is_open, state) = match self.name {
+    /// Returns the open wait that can take the metric above its value, if there is one.
+    pub fn open_wait(&self, summary: &RunSummary) -> Option<OpenWait> {
+        if let Some(state) = self.unlimited_wait(summary) {
+            return Some(OpenWait {
+                worst: None,
+                reason: format!("{state} when the run ended"),
+            });
+        }
+        let (records, value) = (summary.history.records, (self.value)(summary)?.as_f64());
+        let (stall_ns, plus) = (summary.commit_stall_max_ns, |more| {
+            count(value as u64 + more)
+        });
+        let (worst, reason) = match self.name {
             // A short `delivery.timeout.ms` would otherwise hide an outage of any length.
-            "produce_wait_ms_max" | "produce_stalled_ms"
-                if records.failed > 0 && (summary.ends_unavailable || exceeds_limit(outage_ns)) =>
-            {
-                return Some("records failed, and did not wait for the end of an outage".into());
-            }
+            "produce_wait_ms_max" | "produce_stalled_ms" if records.failed > 0 => (
+                nanos(summary.unavailable_max_ns.max(stall_ns))
+                    .filter(|_| !summary.ends_unavailable),
+                "records failed, and did not wait for the end of an outage".into(),
+            ),
             // These metrics count outages by their reasons, and a slow follower is none of them.
-            "unavailable_ms" | "unavailable_ms_max"
-                if exceeds_limit(summary.commit_stall_max_ns) =>
-            {
-                let stall = SimDuration::from_millis(summary.commit_stall_max_ns / 1_000_000);
-                return Some(format!("a leader committed no record for {stall}"));
+            "unavailable_ms" | "unavailable_ms_max" => {
+                let stall = SimDuration::from_millis(stall_ns / 1_000_000);
+                (
+                    nanos(stall_ns),
+                    format!("a leader committed no record for {stall}"),
+                )
             }
-            "records_failed" | "requests_failed" => {
-                let worst = (self.value)(summary)?.as_f64() + records.stuck as f64;
-                (worst > limit.as_f64(), "records were still waiting")
+            "records_failed" | "requests_failed" => (
+                plus(records.stuck),
+                "records were still waiting when the run ended".into(),
+            ),
+            "isr_stayed_out" => (
+                plus(summary.replicas_left_at_end),
+                "a replica had just left when the run ended".into(),
+            ),
+            name if name.starts_with("produce_latency_") => {
+                let mut worst = RunSummary::default();
+                worst.history.latency = summary.history.latency_at_worst?;
+                let (count, all) = (records.stuck + records.failed, records.offered);
+                (
+                    (self.value)(&worst),
+                    format!("{count} of {all} records failed or were still waiting"),
+                )
             }
+            _ => return None,
+        };
+        worst
+            .is_none_or(|it| it.as_f64() > value)
+            .then_some(OpenWait { worst, reason })
+    }
+
+    /// Describes the state at the end of the run that can raise the metric by any amount.
+    fn unlimited_wait(&self, summary: &RunSummary) -> Option<&'static str> {
+        let (records, partitions) = (summary.history.records, summary.history.health.counts);
+        let (is_open, state) = match self.name {
             "records_lost"
             | "records_read_then_lost"
             | "records_truncated"
@@ -82,30 +124,25 @@ impl Metric {
                 summary.consumers.ends_in_gap,
                 "a consumer was still waiting",
             ),
-            "isr_stayed_out" => {
-                let out = summary.replicas_stayed_out + summary.replicas_left_at_end;
-                (out as f64 > limit.as_f64(), "a replica had just left")
-            }
-            name if name.starts_with("produce_latency_") => {
-                let mut worst = RunSummary::default();
-                worst.history.latency = summary.history.latency_at_worst?;
-                let (count, all) = (records.stuck + records.failed, records.offered);
-                return ((self.value)(&worst)?.as_f64() > limit.as_f64())
-                    .then(|| format!("{count} of {all} records failed or were still waiting"));
-            }
             _ => return None,
         };
-        is_open.then(|| format!("{state} when the run ended"))
+        is_open.then_some(state)
     }
 
     /// For a metric without a value: how long the run has waited for its event. The true value is higher.
     pub fn time_so_far(&self, summary: &RunSummary) -> Option<MetricValue> {
+        let end = SimTime::from_nanos(summary.duration_ns);
         let since = match self.name {
             "isr_shrink_first_ms" | "mirror_backlog_gone_ms" | "share_backlog_gone_ms" => {
                 SimTime::ZERO
             }
-            "recovery_ms" | "recovery_estimate_ms" => summary.history.health.first_out_of_sync?,
+            "recovery_ms" | "recovery_estimate_ms" => {
+                summary.history.health.first_out_of_sync.unwrap_or(end)
+            }
+            "recovery_after_faults_ms" if summary.history.recovery == Recovery::FaultActive => end,
             "recovery_after_faults_ms" => summary.history.quiet_since?,
+            // The summary does not have the start of the consumer.
+            "consumer_caught_up_ms" => end,
             "operation_ms" => {
                 let unfinished = summary.operations.iter().filter(|it| it.finished.is_none());
                 unfinished.map(|it| it.started).min()?

@@ -1,0 +1,208 @@
+//! Conditions on the metrics of a run.
+//!
+//! A condition fails if it is false for the measured values. It holds only if it is true for all
+//! values that are still possible. So neither `!` nor arithmetic can turn an open wait into a pass.
+
+use isrlab_sim::cluster::RunSummary;
+use isrlab_sim::cluster::metric::{self, Metric, MetricValue};
+use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
+
+use super::interval::{ENDLESS, Interval, scaled};
+use super::{Condition, Run, Status, never_happened};
+
+/// A name in `given`, or in `holds` without `at`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RunQuantity {
+    Metric(&'static Metric),
+    /// Whether the fault with this index happened.
+    Fault(usize),
+}
+
+impl Quantity for RunQuantity {
+    const TICK_NS: u64 = 1;
+
+    fn unit(self) -> Unit {
+        match self.metric().map(|metric| metric.unit) {
+            Some(metric::Unit::Count) => Unit::Count,
+            Some(metric::Unit::Milliseconds) => Unit::Time,
+            Some(metric::Unit::PerSecond) => Unit::Rate,
+            None => Unit::Condition,
+        }
+    }
+}
+
+impl RunQuantity {
+    pub fn metric(self) -> Option<&'static Metric> {
+        match self {
+            RunQuantity::Metric(metric) => Some(metric),
+            RunQuantity::Fault(_) => None,
+        }
+    }
+}
+
+impl Condition<RunQuantity> {
+    /// Returns the metrics that it reads, each once.
+    pub fn metrics(&self) -> Vec<&'static Metric> {
+        let mut metrics: Vec<&Metric> = Vec::new();
+        for metric in self.expression.quantities().filter_map(RunQuantity::metric) {
+            if metrics.iter().all(|it| it.name != metric.name) {
+                metrics.push(metric);
+            }
+        }
+        metrics
+    }
+
+    fn truth(
+        &self,
+        summary: &RunSummary,
+        read: impl Fn(&Metric, &RunSummary) -> Interval,
+    ) -> Interval {
+        let faults = &summary.exercised.faults;
+        Interval::of(&self.expression, &|quantity| match quantity {
+            RunQuantity::Metric(metric) => read(metric, summary),
+            RunQuantity::Fault(index) => {
+                Interval::exactly(faults.get(index).is_some_and(|(_, count)| *count > 0))
+            }
+        })
+    }
+
+    /// Whether it is true however the open waits end.
+    pub(super) fn is_certain(&self, summary: &RunSummary) -> bool {
+        self.truth(summary, possible) == Interval::TRUE
+    }
+
+    /// Whether it is false in every run that loses no record.
+    pub(super) fn requires_loss(&self) -> bool {
+        let read = |metric: &Metric, _: &_| match metric.name {
+            "records_lost" => Interval::exactly(0),
+            _ => Interval::UNKNOWN,
+        };
+        self.truth(&RunSummary::default(), read) == Interval::FALSE
+    }
+
+    /// `is_as_written` says that its limits describe the run in the file, and no longer one.
+    pub(super) fn evaluate(&self, run: Run<'_>, is_as_written: bool) -> (Status, String) {
+        let (summary, metrics) = (run.summary, self.metrics());
+        let values = |shows_waits| {
+            Vec::from_iter(metrics.iter().map(|it| describe(it, summary, shows_waits))).join(", ")
+        };
+        if self.truth(summary, measured) == Interval::FALSE {
+            let written = self.truth(summary, |metric, _| {
+                let (low, high) = limits(&self.expression, metric.name);
+                at_written_duration(metric, run, is_as_written || low == high)
+            });
+            run.mismatch(written != Interval::FALSE, &values(false), &self.text)
+        } else if self.is_certain(summary) {
+            (Status::Held, values(false))
+        } else if self.truth(summary, measured) != Interval::TRUE {
+            (Status::NotTested, values(false))
+        } else if self.truth(summary, with_open_wait) == Interval::TRUE
+            && let Some(metric) = metrics.iter().find(|it| !(it.premise.holds)(summary))
+        {
+            never_happened(metric.premise.sentence)
+        } else {
+            (Status::Undecided, values(true))
+        }
+    }
+}
+
+/// The time of an event that never happened is endless.
+fn measured(metric: &Metric, summary: &RunSummary) -> Interval {
+    let never = || metric.time_so_far(summary).map(|_| ENDLESS);
+    let value = (metric.value)(summary).map(scaled).or_else(never);
+    value.map_or(Interval::UNKNOWN, Interval::exactly)
+}
+
+fn with_open_wait(metric: &Metric, summary: &RunSummary) -> Interval {
+    let Some(value) = (metric.value)(summary).map(scaled) else {
+        let so_far = metric.time_so_far(summary);
+        return so_far.map_or(Interval::UNKNOWN, |it| Interval(scaled(it) + 1, ENDLESS));
+    };
+    let worst = metric
+        .open_wait(summary)
+        .map(|it| it.worst.map_or(ENDLESS, scaled));
+    Interval(value, worst.unwrap_or(value))
+}
+
+/// A metric whose premise did not hold proves nothing.
+fn possible(metric: &Metric, summary: &RunSummary) -> Interval {
+    match (metric.premise.holds)(summary) {
+        true => with_open_wait(metric, summary),
+        false => Interval::UNKNOWN,
+    }
+}
+
+/// Returns the values that the metric could have had without an override of the duration.
+fn at_written_duration(metric: &Metric, run: Run<'_>, excuses_growth: bool) -> Interval {
+    match (
+        (metric.value)(run.summary).map(scaled),
+        metric.is_monotonic(),
+    ) {
+        (None, _) if run.is_shorter() => with_open_wait(metric, run.summary),
+        (Some(value), true) if run.is_shorter() => Interval(value, ENDLESS),
+        // A limit of 0 means "never", so it also applies to a longer run.
+        (Some(value), true) if run.is_longer() && excuses_growth => Interval(value.min(1), value),
+        _ => measured(metric, run.summary),
+    }
+}
+
+/// Returns the inclusive limits that comparisons with constants, joined by `&&`, put on a metric.
+/// They are in the metric's unit. An open end is infinite.
+pub(super) fn limits(condition: &Expression<RunQuantity>, name: &str) -> (f64, f64) {
+    use {Expression::*, Operator::*};
+    let open = (f64::NEG_INFINITY, f64::INFINITY);
+    let Binary(operator, operands) = condition else {
+        return open;
+    };
+    let (metric, limit, is_mirrored) = match &**operands {
+        [left, right] if *operator == And => {
+            let (left, right) = (limits(left, name), limits(right, name));
+            return (left.0.max(right.0), left.1.min(right.1));
+        }
+        [Quantity(RunQuantity::Metric(metric)), Constant(limit, _)] => (metric, *limit, false),
+        [Constant(limit, _), Quantity(RunQuantity::Metric(metric))] => (metric, *limit, true),
+        _ => return open,
+    };
+    let scale = if metric.unit == metric::Unit::Count {
+        1.0
+    } else {
+        1e6
+    };
+    let margin = f64::from(matches!(operator, Less | Greater));
+    let (low, high) = (
+        (limit as f64 + margin) / scale,
+        (limit as f64 - margin) / scale,
+    );
+    match (operator, is_mirrored) {
+        _ if metric.name != name => open,
+        (Equal, _) => (low, high),
+        (NotEqual, _) => open,
+        (Less | AtMost, false) | (Greater | AtLeast, true) => (open.0, high),
+        _ => (low, open.1),
+    }
+}
+
+fn describe(metric: &Metric, summary: &RunSummary, shows_wait: bool) -> String {
+    let (name, wait) = (
+        metric.name,
+        metric.open_wait(summary).filter(|_| shows_wait),
+    );
+    let [value, so_far] = [(metric.value)(summary), metric.time_so_far(summary)];
+    match (value.map(with_unit), wait, so_far.map(with_unit)) {
+        (Some(value), Some(wait), _) => format!("{name} = {value}, but {}", wait.reason),
+        (Some(value), ..) => format!("{name} = {value}"),
+        (.., Some(so_far)) => format!("{name} is more than {so_far}: the run ended first"),
+        _ => format!("{name} has no value"),
+    }
+}
+
+/// Returns a text such as `8.606 s`. It has every digit that is compared, so a value never looks
+/// equal to a limit that it exceeds.
+fn with_unit(value: MetricValue) -> String {
+    match (value, scaled(value) as f64) {
+        (MetricValue::Count(count), _) => count.to_string(),
+        (MetricValue::PerSecond(_), millionths) => format!("{}/s", millionths / 1e6),
+        (_, nanos @ 1e9..9e15) => format!("{} s", nanos / 1e9),
+        _ => format!("{value} ms"),
+    }
+}

@@ -1,0 +1,165 @@
+//! Conditions on one sample of a partition, a mirror or a share group.
+
+use std::fmt;
+
+use isrlab_sim::cluster::{Event, LagParts, LagSample, Sample};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::expression::{Quantity, Unit};
+
+use self::SampleQuantity::*;
+use super::Condition;
+use super::interval::Interval;
+
+isrlab_sim::protocol::quantities! {
+    /// A name in `holds` with `at`.
+    pub enum SampleQuantity {
+        HighWatermark, "hw", Offset, "Partition: the leader's high watermark.";
+        IsrSize, "isr_size", Count, "Partition: the number of replicas in the ISR.";
+        InIsr, "in_isr", Condition, "Partition: `in_isr(2)` says that broker 2 is in the ISR.";
+        Offset, "offset", Offset, "Partition: `offset(2)` is `leo(2)` as the leader knows it; -1 before the first fetch.";
+        Leo, "leo", Offset, "Partition: `leo(2)` is the log end offset of broker 2. Mirror: the end offset that its rule uses.";
+        Lro, "lro", Offset, "Mirror: the last replicated offset of its rule.";
+        LagThen, "lag_then", Records, "Mirror: the part of `true_lag` that was in the source when `leo` was read.";
+        HasReportedLag, "has_reported_lag", Condition, "Mirror or share group: `reported_lag` is known.";
+        ReportedLag, "reported_lag", Records, "Mirror or share group: the last reported lag.";
+        TrueLag, "true_lag", Records, "Mirror or share group: the records still to be replicated or delivered.";
+        EndAge, "end_age", Time, "Mirror or share group: the age of the end offset in the report.";
+        StartOffset, "start_offset", Offset, "Share group: the leader's start offset (SPSO).";
+        EndOffset, "end_offset", Offset, "Share group: the leader's end offset (SPEO).";
+        InFlight, "in_flight", Records, "Share group: the records from the start offset on whose state the leader knows.";
+        PersistedStartOffset, "persisted_start_offset", Offset, "Share group: the share coordinator's start offset.";
+        PersistedCount, "persisted_count", Records, "Share group: the share coordinator's delivery complete count.";
+    }
+}
+
+/// A quantity, with the broker id if each replica has its own value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Sampled(SampleQuantity, Option<i32>);
+
+impl Quantity for Sampled {
+    fn unit(self) -> Unit {
+        self.0.unit()
+    }
+}
+
+impl fmt::Display for Sampled {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0.name())?;
+        self.1.map_or(Ok(()), |broker| write!(f, "({broker})"))
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Subject {
+    /// The cluster-wide index of a partition, and the brokers that have it at some time.
+    Partition(usize, Vec<i32>),
+    /// The name of a mirror, and of the rule that computes its lag.
+    Mirror(String, &'static str),
+    ShareGroup(String),
+}
+
+impl Subject {
+    pub fn quantities(&self) -> Vec<Sampled> {
+        let (range, brokers) = match self {
+            Subject::Partition(_, brokers) => (HighWatermark..=IsrSize, &brokers[..]),
+            Subject::Mirror(..) => (Leo..=EndAge, &[][..]),
+            Subject::ShareGroup(_) => (HasReportedLag..=PersistedCount, &[][..]),
+        };
+        let plain = SampleQuantity::ALL
+            .into_iter()
+            .filter(|it| range.contains(it));
+        let of_broker = |&id| [InIsr, Offset, Leo].map(|it| Sampled(it, Some(id)));
+        Vec::from_iter(
+            plain
+                .map(|it| Sampled(it, None))
+                .chain(brokers.iter().flat_map(of_broker)),
+        )
+    }
+
+    fn is_in(&self, sample: &LagSample<'_>) -> bool {
+        match (self, sample.parts) {
+            (Subject::Mirror(name, rule), _) => name == sample.actor && *rule == sample.rule,
+            (Subject::ShareGroup(name), LagParts::Share { .. }) => name == sample.actor,
+            _ => false,
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct SampleCheck {
+    pub subject: Subject,
+    pub at: SimTime,
+    pub condition: Condition<Sampled>,
+}
+
+impl SampleCheck {
+    /// Returns whether the condition is known to be true, and the values that it read. Returns `None`
+    /// unless the event is a sample of the subject.
+    pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<(bool, String)> {
+        let read: &dyn Fn(Sampled) -> Option<i64> = match (event, &self.subject) {
+            (Event::Sample(sample), Subject::Partition(index, _)) if sample.partition == *index => {
+                &move |it| of_partition(it, sample)
+            }
+            (Event::Lag(sample), subject) if subject.is_in(sample) => {
+                &move |it| of_lag(it.0, sample)
+            }
+            _ => return None,
+        };
+        let expression = &self.condition.expression;
+        let mut values =
+            Vec::from_iter(
+                expression
+                    .quantities()
+                    .map(|it| match (read(it), it.unit()) {
+                        (None, _) => format!("{it} is unknown"),
+                        (Some(value), Unit::Condition) => format!("{it} = {}", value != 0),
+                        (Some(value), Unit::Time) => format!("{it} = {value} ms"),
+                        (Some(value), _) => format!("{it} = {value}"),
+                    }),
+            );
+        values.dedup();
+        let truth = Interval::of(expression, &|it| {
+            read(it).map_or(Interval::UNKNOWN, Interval::exactly)
+        });
+        Some((truth == Interval::TRUE, values.join(", ")))
+    }
+}
+
+fn of_partition(Sampled(quantity, broker): Sampled, sample: &Sample<'_>) -> Option<i64> {
+    let replica = sample.replicas.iter().find(|it| Some(it.broker) == broker);
+    let assigned = replica.filter(|it| it.is_assigned);
+    match quantity {
+        HighWatermark => Some(sample.high_watermark),
+        IsrSize => Some(sample.replicas.iter().filter(|it| it.in_isr).count() as i64),
+        InIsr => Some(replica.is_some_and(|it| it.in_isr).into()),
+        Offset => Some(assigned?.known_leo),
+        Leo => Some(assigned?.leo),
+        _ => None,
+    }
+}
+
+fn of_lag(quantity: SampleQuantity, sample: &LagSample<'_>) -> Option<i64> {
+    use LagParts::{Mirror, Share};
+    let if_known = |value: i64| (value >= 0).then_some(value);
+    match (quantity, sample.parts) {
+        (HasReportedLag, _) => Some(sample.reported.is_some().into()),
+        (ReportedLag, _) => sample.reported,
+        (TrueLag, _) => Some(sample.truth),
+        (EndAge, _) => sample.end_age_ms,
+        (Leo, Mirror { leo, .. }) => leo,
+        (Lro, Mirror { lro, .. }) => lro,
+        (LagThen, Mirror { truth_at_read, .. }) => truth_at_read,
+        (StartOffset, Share { leader, .. }) => Some(leader.start_offset()),
+        (EndOffset, Share { leader, .. }) => Some(leader.end_offset()),
+        (InFlight, Share { leader, .. }) => {
+            let (start, runs) = (leader.start_offset(), leader.runs());
+            Some(
+                runs.map(|(run, _)| (run.last + 1 - run.first.max(start)).max(0))
+                    .sum(),
+            )
+        }
+        (PersistedStartOffset, Share { persisted, .. }) => if_known(persisted.start_offset),
+        (PersistedCount, Share { persisted, .. }) => if_known(persisted.delivery_complete_count),
+        _ => None,
+    }
+}
