@@ -1,4 +1,4 @@
-//! Replays a scenario of the library, and reads a metric under each ISR rule.
+//! Replays a scenario of the library, and reads a metric under each ISR profile.
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
@@ -6,7 +6,7 @@ use isrlab_sim::cluster::metric::Metric;
 use isrlab_sim::cluster::{NoObserver, RunOptions};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let shorter = [("duration".to_owned(), "30s".to_owned())];
+    let shorter = [("duration", "30s")];
     let scenario = Scenario::from_library("kafka-4485")?.with_overrides(&shorter)?;
     let metric = Metric::find("isr_shrinks").ok_or("no such metric")?;
 

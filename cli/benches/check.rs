@@ -8,8 +8,8 @@ const SEARCHES: [&str; 5] = [
     "--disk-losses 1 --every-order",
     "--disk-losses 1 --fencings 1 --delays 2",
     "--brokers 3 --fencings 1 --delays 2",
-    "--rule stale-fetch-offset-fixed",
-    "--rule kafka-4.4-fixed",
+    "--search stale-fetch-offset-fixed",
+    "--search kafka-4.4-fixed",
 ];
 
 fn main() {

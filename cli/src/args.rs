@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use isrlab_reports::document::Document;
 
@@ -25,7 +24,7 @@ impl Format {
 }
 
 // A doc comment here would become the description of each command.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct OutputOptions {
     /// Write a JUnit report with a test case for each check
     #[arg(long, value_name = "FILE")]
@@ -36,26 +35,6 @@ pub struct OutputOptions {
     /// Hide progress and print only problems
     #[arg(long, short)]
     pub quiet: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct PlayArgs {
-    /// Name of a built-in scenario, or a scenario file [default: three healthy brokers]
-    #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
-    pub scenario: Option<String>,
-    /// Add your own ISR rule: a file, or a name from `isrlab list --rules`; repeatable
-    #[arg(long, value_name = "FILE")]
-    pub rule: Vec<String>,
-    /// Port on this machine; 0: any free one
-    #[arg(long, value_name = "N", default_value_t = 4485)]
-    pub port: u16,
-    /// Write the page and its simulator to a folder that any web server can serve, instead of
-    /// serving it
-    #[arg(long, value_name = "DIR")]
-    pub export: Option<PathBuf>,
-    /// With --export: the simulator for browsers [default: isrlab_playground.wasm beside this program]
-    #[arg(long, value_name = "FILE", requires = "export")]
-    pub module: Option<PathBuf>,
 }
 
 #[derive(Debug, PartialEq, thiserror::Error)]

@@ -1,16 +1,16 @@
 //! The commands, and the text of `--help`.
 
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory, Parser, Subcommand};
 
-use crate::args::PlayArgs;
 use crate::check::{CheckArgs, ExploreArgs};
 use crate::fuzz::FuzzArgs;
 use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
+use crate::paths;
+use crate::play::PlayArgs;
 use crate::runs::{ReplayArgs, SweepArgs};
 use crate::shrink::ShrinkArgs;
 use crate::trace::TraceArgs;
-use crate::{output, paths};
 
 /// Shown below the help of every command.
 const EXIT_CODES: &str = "\
@@ -60,7 +60,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
 
 impl Cli {
     /// Parses the command line. clap cannot group subcommands, so a template lists them.
-    pub fn from_args() -> Result<Self, output::Error> {
+    pub fn matches() -> ArgMatches {
         let command = Self::command();
         let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
         let header = *command.get_styles().get_header();
@@ -83,15 +83,13 @@ impl Cli {
         if !shows_help {
             paths::invalidate_junit();
         }
-        let matches = matches.unwrap_or_else(|error| error.exit());
-        paths::check_arguments(&matches)?;
-        Ok(Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
+        matches.unwrap_or_else(|error| error.exit())
     }
 }
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Run a scenario under one or more ISR rules or Kafka versions
+    /// Run a scenario under one or more profiles
     #[command(after_help = EXIT_CODES)]
     Replay(ReplayArgs),
     /// Run a scenario with many combinations of settings and seeds

@@ -7,8 +7,8 @@ use isrlab_runner::folder::{Folder, is_plain_name};
 use isrlab_runner::fuzz::{Example, PANIC};
 use isrlab_runner::shrink::{checks, shrink};
 use isrlab_runner::{CheckKind, Plan, Results, RunError, parallel};
-use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::ScenarioFile;
+use isrlab_scenarios::{Layer, Scenario};
 
 use crate::interrupt;
 use crate::shrink::{story_of, unjudged};
@@ -104,8 +104,12 @@ fn load(plan: &Plan, example: &Example) -> Result<Scenario, RunError> {
         return Err(RunError::refused("its run does not reach the end"));
     }
     let origin = example.files.last().map_or("example.toml", String::as_str);
-    Scenario::parse_with(&example.text, origin, plan.scenario.inputs().to_vec())
-        .map_err(|error| RunError::refused(error.to_string()))
+    Scenario::from_layers(
+        &[Layer::scenario(origin, &example.text)],
+        plan.scenario.inputs().to_vec(),
+        &[],
+    )
+    .map_err(|error| RunError::refused(error.to_string()))
 }
 
 /// Runs an example again, and returns its text with the story as `about`.

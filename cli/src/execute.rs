@@ -20,21 +20,14 @@ use serde_json::json;
 
 use crate::args::{Format, OutputOptions};
 use crate::progress::with_progress;
-use crate::scenario::{Changes, default_folder, print_notes};
+use crate::scenario::{ScenarioArgs, default_folder, print_notes};
 use crate::{examples, interrupt, output, paths};
 
 // A doc comment would become the description of each command.
 #[derive(Debug, Args)]
 pub struct RunOptions {
-    /// Use this Kafka version or ISR rule instead of the scenario's own, such as kafka-3.9 or
-    /// pre-4485; repeatable. `isrlab list --profiles` shows all
-    #[arg(long, value_name = "NAME")]
-    pub profile: Vec<String>,
-    /// Random seed; with --seeds, the first one [default: the scenario's]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
-    seed: Option<u64>,
     #[command(flatten)]
-    pub changes: Changes,
+    pub input: ScenarioArgs,
     /// Exit with 1 on a loss that the settings allow, and with 3 if a fault never happened, an
     /// expectation was not decided, or a setting was not used
     #[arg(long)]
@@ -67,18 +60,18 @@ pub struct Remote {
 }
 
 impl RunOptions {
-    /// Returns the plan of a replay. `reference` is the scenario's name or path, as given on the command line.
-    pub fn plan(&self, scenario: Scenario, reference: &str, seeds: u64) -> Plan {
+    /// Returns the plan of a replay.
+    pub fn plan(&self, scenario: Scenario, seeds: u64) -> Plan {
         Plan {
             seeds: Seeds {
-                first: self.seed.unwrap_or(scenario.seed()),
+                first: self.input.seed.unwrap_or(scenario.seed()),
                 count: seeds,
             },
             threads: self
                 .threads
                 .map_or_else(isrlab_runner::cores, NonZeroUsize::get),
             strict: self.strict,
-            ..Plan::replay(scenario, reference)
+            ..Plan::replay(scenario, self.input.reference())
         }
     }
 
@@ -94,7 +87,7 @@ impl RunOptions {
                 "--on needs --seeds, because a budget cannot be split between machines",
             ));
         }
-        print_notes(plan);
+        print_notes(&plan.scenario, &plan.axes);
         let (mut results, details, mut folder) = with_progress(!self.output.quiet, |control| {
             plan.check(control)?;
             let mut folder = self.claim_folder(plan)?;

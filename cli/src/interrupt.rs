@@ -3,21 +3,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
-/// Catches SIGINT and SIGTERM, and returns the flag that they set.
-pub fn catch() -> Arc<AtomicBool> {
-    static STOP: LazyLock<Arc<AtomicBool>> = LazyLock::new(install_handler);
-    Arc::clone(&STOP)
-}
-
-pub fn is_caught() -> bool {
-    catch().load(Ordering::Relaxed)
-}
-
-fn install_handler() -> Arc<AtomicBool> {
-    let stop = Arc::new(AtomicBool::new(false));
-    let handler_stop = Arc::clone(&stop);
-    let installed = ctrlc::set_handler(move || {
-        if handler_stop.swap(true, Ordering::Relaxed) {
+static STOP: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| {
+    let installed = ctrlc::set_handler(|| {
+        if STOP.swap(true, Ordering::Relaxed) {
             std::process::exit(isrlab_runner::ExitCode::Inconclusive as i32);
         }
         crate::output::note("stopping; press Ctrl-C again to exit immediately");
@@ -25,5 +13,15 @@ fn install_handler() -> Arc<AtomicBool> {
     if let Err(error) = installed {
         crate::output::note(&format!("note: Ctrl-C will exit immediately: {error}"));
     }
-    stop
+    Arc::default()
+});
+
+/// Catches SIGINT and SIGTERM, and returns the flag that they set.
+pub fn catch() -> Arc<AtomicBool> {
+    Arc::clone(&STOP)
+}
+
+/// Whether a signal has arrived. The first call starts to catch them.
+pub fn is_caught() -> bool {
+    STOP.load(Ordering::Relaxed)
 }

@@ -1,25 +1,25 @@
 //! The commands that read scenarios without running them.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_runner::ExitCode;
+use isrlab_scenarios::file::Settings;
 use isrlab_scenarios::{
-    Diagnostic, FileKind, LibraryEntry, LoadError, RuleFile, Scenario, library, library_groups,
-    rule_library, schema,
+    FileKind, LibraryEntry, LoadError, RuleFile, Scenario, library, library_groups, rule_library,
+    schema,
 };
 use isrlab_sim::protocol::profile::{Defect, Profile};
 use serde_json::{Value, json};
 
 use crate::args::Format;
 use crate::output::{self, Error};
-use crate::scenario::{Changes, load};
+use crate::scenario::{print_releases, read};
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// List the Kafka versions and ISR rules that --profile accepts
+    /// List the profiles that --profile accepts
     #[arg(long)]
     profiles: bool,
     /// List the ISR rules that `isrlab show` prints as rule files
@@ -35,9 +35,6 @@ pub struct ShowArgs {
     /// Name of a built-in scenario (see `isrlab list`) or ISR rule (`isrlab list --rules`), or a scenario file
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     scenario: String,
-    /// Print its broker settings as a server.properties
-    #[arg(long, conflicts_with = "format")]
-    as_properties: bool,
     /// Output format
     #[arg(long, value_enum, default_value = "text")]
     format: Format,
@@ -56,95 +53,82 @@ pub struct ValidateArgs {
     allow_outside_files: bool,
 }
 
-pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
-    if args.profiles {
-        return Ok(output::result(&profiles(args.format), ExitCode::Held));
+/// Prints `text` or `data`, and returns `code`.
+fn print(format: Format, text: &str, data: &Value, code: ExitCode) -> ExitCode {
+    match format {
+        Format::Text => output::result(text, code),
+        Format::Json => output::result(&format!("{data:#}\n"), code),
     }
-    if args.rules {
-        return Ok(output::result(&rules(args.format)?, ExitCode::Held));
-    }
-    let scenarios = library()
-        .iter()
-        .map(|entry| Scenario::from_library(entry.name));
-    let scenarios = scenarios.collect::<Result<Vec<Scenario>, _>>()?;
-    let profile_names = |scenario: &Scenario| -> Vec<&str> {
-        scenario
-            .profiles()
-            .iter()
-            .map(|profile| profile.name)
-            .collect()
-    };
-    let text = match args.format {
-        Format::Json => {
-            let describe = |scenario: &Scenario| {
-                json!({
-                    "name": scenario.name(),
-                    "title": scenario.title(),
-                    "duration_ms": scenario.duration().as_nanos() as f64 / 1e6,
-                    "compare": profile_names(scenario),
-                    "expectations": scenario.expectations().len(),
-                })
-            };
-            pretty_json(&Value::Array(scenarios.iter().map(describe).collect()))
-        }
-        Format::Text => {
-            let width = scenarios
-                .iter()
-                .map(|scenario| scenario.name().len())
-                .max()
-                .unwrap_or(0);
-            let line = |scenario: &Scenario| {
-                format!(
-                    "{:width$}  {}\n{:width$}  {}\n",
-                    scenario.name(),
-                    scenario.title(),
-                    "",
-                    profile_names(scenario).join(", ")
-                )
-            };
-            let mut lines = scenarios.iter().map(line);
-            let groups = library_groups().iter().map(|(title, entries)| {
-                let lines = String::from_iter(lines.by_ref().take(entries.len()));
-                format!("{title}:\n{lines}")
-            });
-            Vec::from_iter(groups).join("\n")
-        }
-    };
-    Ok(output::result(&text, ExitCode::Held))
 }
 
-/// Lists the Kafka versions with their changes, then the ISR rules.
-fn profiles(format: Format) -> String {
-    let about = |profile: &Profile| match profile.changes {
+pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
+    let (text, entries) = if args.profiles {
+        with_lines(Profile::all().map(describe_profile).collect())
+    } else if args.rules {
+        with_lines(
+            rule_library()
+                .iter()
+                .map(describe_rule)
+                .collect::<Result<_, _>>()?,
+        )
+    } else {
+        scenarios()?
+    };
+    Ok(print(args.format, &text, &entries.into(), ExitCode::Held))
+}
+
+/// Adds a text with the `name` and `about` of each entry.
+fn with_lines(entries: Vec<Value>) -> (String, Vec<Value>) {
+    let lines = entries.iter().map(|entry| {
+        let text = |key: &str| entry[key].as_str().unwrap_or_default();
+        format!("{:15}  {}\n", text("name"), text("about"))
+    });
+    (lines.collect(), entries)
+}
+
+/// Describes the scenarios of the library as text and as JSON.
+fn scenarios() -> Result<(String, Vec<Value>), LoadError> {
+    let width = library().iter().map(|it| it.name.len()).max().unwrap_or(0);
+    let (mut groups, mut entries) = (Vec::new(), Vec::new());
+    for (heading, group) in library_groups() {
+        let mut text = format!("{heading}:\n");
+        for LibraryEntry { name, .. } in *group {
+            let scenario = Scenario::from_library(name)?;
+            let profiles = Vec::from_iter(scenario.profiles().iter().map(|it| it.name));
+            text += &format!(
+                "{name:width$}  {}\n{:width$}  {}\n",
+                scenario.title(),
+                "",
+                profiles.join(", ")
+            );
+            entries.push(json!({
+                "name": name,
+                "title": scenario.title(),
+                "duration_ms": scenario.duration().as_nanos() as f64 / 1e6,
+                "profiles": profiles,
+                "expectations": scenario.expectations().len(),
+            }));
+        }
+        groups.push(text);
+    }
+    Ok((groups.join("\n"), entries))
+}
+
+fn describe_profile(profile: Profile) -> Value {
+    let about = match profile.changes {
         "" => format!(
-            "Only the ISR rule; Kafka versions: {}.",
+            "Only ISR membership; Kafka versions: {}.",
             profile.isr_profile.versions()
         ),
         changes => changes.to_owned(),
     };
-    match format {
-        Format::Json => {
-            let describe = |profile: Profile| {
-                json!({
-                    "name": profile.name,
-                    "about": about(&profile),
-                    "isr_profile": profile.isr_profile.name(),
-                    "defects": profile.defects.iter().map(Defect::name).collect::<Vec<_>>(),
-                    "defaults": profile.defaults.by_name().into_iter().collect::<BTreeMap<_, _>>(),
-                })
-            };
-            pretty_json(&Value::Array(Profile::all().map(describe).collect()))
-        }
-        Format::Text => {
-            let width = Profile::all()
-                .map(|profile| profile.name.len())
-                .max()
-                .unwrap_or(0);
-            Profile::all()
-                .map(|profile| format!("{:width$}  {}\n", profile.name, about(&profile)))
-                .collect()
-        }
-    }
+    json!({
+        "name": profile.name,
+        "about": about,
+        "isr_profile": profile.isr_profile.name(),
+        "defects": profile.defects.iter().map(Defect::name).collect::<Vec<_>>(),
+        "defaults": Settings::of(&profile.defaults).to_properties(),
+    })
 }
 
 fn describe_rule(entry: &LibraryEntry) -> Result<Value, LoadError> {
@@ -152,94 +136,59 @@ fn describe_rule(entry: &LibraryEntry) -> Result<Value, LoadError> {
     Ok(json!({ "name": entry.name, "about": about, "text": entry.text }))
 }
 
-fn rules(format: Format) -> Result<String, LoadError> {
-    let rules = rule_library().iter().map(describe_rule);
-    let rules = rules.collect::<Result<Vec<Value>, _>>()?;
-    let line = |rule: &Value| {
-        let text = |key: &str| rule[key].as_str().unwrap_or_default();
-        format!("{:15}  {}\n", text("name"), text("about"))
-    };
-    Ok(match format {
-        Format::Json => pretty_json(&Value::Array(rules)),
-        Format::Text => rules.iter().map(line).collect(),
-    })
-}
-
 pub fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
-    let rule = rule_library()
-        .iter()
-        .find(|entry| entry.name == args.scenario);
-    if let Some(entry) = rule.filter(|_| !args.as_properties) {
-        let text = match args.format {
-            Format::Text => entry.text.to_owned(),
-            Format::Json => pretty_json(&describe_rule(entry)?),
-        };
-        return Ok(output::result(&text, ExitCode::Held));
-    }
-    let scenario = load(&args.scenario, &Changes::default())?;
-    let text = match args.format {
-        _ if args.as_properties => match scenario.server_properties() {
-            none if none.is_empty() => "# The scenario uses Kafka's defaults.\n".to_owned(),
-            settings => settings,
-        },
-        Format::Text => scenario.source_text().to_owned(),
-        Format::Json => pretty_json(&json!({
-            "name": scenario.name(),
-            "title": scenario.title(),
-            "about": scenario.about(),
-            "text": scenario.source_text(),
-        })),
+    let data = match rule_library().iter().find(|it| it.name == args.scenario) {
+        Some(entry) => describe_rule(entry)?,
+        None => {
+            let scenario = read(&args.scenario, false)?;
+            json!({
+                "name": scenario.name(),
+                "title": scenario.title(),
+                "about": scenario.file().about(),
+                "text": scenario.source_text(),
+            })
+        }
     };
-    Ok(output::result(&text, ExitCode::Held))
+    let text = data["text"].as_str().unwrap_or_default();
+    Ok(print(args.format, text, &data, ExitCode::Held))
 }
 
-/// Loads each file and reports its errors. In JSON output, `sound` means that it is valid.
+/// Loads each file and reports its error.
 pub fn validate(args: &ValidateArgs) -> ExitCode {
-    let mut code = ExitCode::Held;
-    let mut text = String::new();
-    let mut findings = Vec::new();
+    let (mut code, mut text, mut entries) = (ExitCode::Held, String::new(), Vec::new());
     for file in &args.files {
         let name = file.display().to_string();
-        match validate_file(&name, args.allow_outside_files) {
-            Ok(description) => {
-                text += &format!("{name}: valid {description}\n");
-                findings.push(json!({ "file": name, "sound": true, "diagnostics": [] }));
-            }
-            Err(diagnostics) => {
+        let result = validate_file(&name, args.allow_outside_files);
+        let error = result.as_ref().err().map(Error::json);
+        entries.push(json!({ "file": name, "valid": result.is_ok(), "error": error }));
+        match result {
+            Ok(description) => text += &format!("{name}: valid {description}\n"),
+            Err(error) => {
                 code = ExitCode::BadInput;
-                findings.push(json!({
-                    "file": name,
-                    "sound": false,
-                    "diagnostics": [diagnostic_json(&diagnostics)],
-                    "omitted": 0,
-                }));
                 if args.format == Format::Text {
-                    output::error(&diagnostics.to_string());
+                    output::error(&error.to_string());
                 }
             }
         }
     }
-    let text = match args.format {
-        Format::Text => text,
-        Format::Json => pretty_json(&Value::Array(findings)),
-    };
-    output::result(&text, code)
+    print(args.format, &text, &entries.into(), code)
 }
 
 /// Checks a scenario or a rule file, prints its notes, and returns its kind and title.
-fn validate_file(name: &str, allow_outside_files: bool) -> Result<String, LoadError> {
+fn validate_file(name: &str, allow_outside_files: bool) -> Result<String, Error> {
     let is_built_in_rule = rule_library().iter().any(|entry| entry.name == name);
     if is_built_in_rule || FileKind::of(name.as_ref()) == Some(FileKind::Rule) {
         return Ok(format!("rule: {}", RuleFile::load(name)?.table().name()));
     }
-    let changes = Changes {
-        allow_outside_files,
-        ..Changes::default()
-    };
-    let scenario = load(name, &changes)?;
-    scenario.check_sweep()?;
+    let scenario = read(name, allow_outside_files)?;
+    print_releases(&scenario, &[]);
     let axes = scenario.sweep().map_or(&[][..], |sweep| &sweep.axes);
-    for note in scenario.notes(axes, scenario.profiles()) {
+    for axis in axes {
+        for value in 0..axis.values().len() {
+            scenario.at(&[(axis, value)])?;
+        }
+    }
+    for note in scenario.notes(axes) {
         output::note(&format!("{name}: note: {note}"));
     }
     Ok(format!("scenario: {}", scenario.title()))
@@ -247,21 +196,5 @@ fn validate_file(name: &str, allow_outside_files: bool) -> Result<String, LoadEr
 
 /// `isrlab schema`.
 pub fn print_schema() -> ExitCode {
-    output::result(&pretty_json(&schema()), ExitCode::Held)
-}
-
-fn diagnostic_json(diagnostic: &Diagnostic) -> Value {
-    json!({
-        "file": diagnostic.file,
-        "line": diagnostic.position.as_ref().map(|position| position.line),
-        "column": diagnostic.position.as_ref().map(|position| position.column),
-        "key": diagnostic.key,
-        "message": diagnostic.message,
-        "accepted": diagnostic.accepted,
-        "help": diagnostic.help,
-    })
-}
-
-fn pretty_json(value: &Value) -> String {
-    format!("{value:#}\n")
+    output::result(&format!("{:#}\n", schema()), ExitCode::Held)
 }

@@ -36,7 +36,6 @@ pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
     } else {
         ExitCode::Held
     };
-    let code = output::result(&args.format.render(&document::logs(&logs)), code);
     if let Some(folder) = &args.out {
         let names = Vec::from_iter(
             args.files
@@ -58,5 +57,8 @@ pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
             folder.path().display()
         ));
     }
-    Ok(code)
+    Ok(output::result(
+        &args.format.render(&document::logs(&logs)),
+        code,
+    ))
 }

@@ -23,28 +23,43 @@ mod scenario;
 mod shrink;
 mod trace;
 
-use clap::CommandFactory;
+use args::Format;
+use clap::{CommandFactory, FromArgMatches};
 use command::{Cli, Command};
 use isrlab_runner::ExitCode;
 
 fn main() -> std::process::ExitCode {
-    let code = Cli::from_args()
-        .and_then(|cli| run(cli.command))
-        .unwrap_or_else(output::failure);
+    let matches = Cli::matches();
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let mut options = &matches;
+    while let Some((_, inner)) = options.subcommand() {
+        options = inner;
+    }
+    let checked = paths::check_arguments(options, matches!(cli.command, Command::Shrink(_)));
+    let result = checked.map_err(Into::into).and_then(|()| run(cli.command));
+    let code = result.unwrap_or_else(|error| {
+        output::error(&error.to_string());
+        let code = error.exit_code();
+        if matches!(options.try_get_one("format"), Ok(Some(Format::Json))) {
+            let document = serde_json::json!({ "error": error.json(), "exit_code": code as u8 });
+            output::result(&format!("{document:#}\n"), code);
+        }
+        code
+    });
     std::process::ExitCode::from(code as u8)
 }
 
 fn run(command: Command) -> Result<ExitCode, output::Error> {
     Ok(match command {
-        Command::Check(command) => check::check(&command),
-        Command::Explore(args) => check::explore(&args),
+        Command::Check(command) => check::check(&command)?,
+        Command::Explore(args) => check::explore(&args)?,
         Command::Replay(args) => runs::replay(&args)?,
         Command::Sweep(args) => runs::sweep(&args)?,
         Command::Fuzz(args) => fuzz::fuzz(&args)?,
         Command::Shrink(args) => shrink::shrink(&args)?,
-        Command::Trace(args) => trace::trace(&args),
+        Command::Trace(args) => trace::trace(&args)?,
         Command::Logs(args) => logs::logs(&args)?,
-        Command::Play(args) => play::play(&args),
+        Command::Play(args) => play::play(&args)?,
         Command::List(args) => library::list(&args)?,
         Command::Show(args) => library::show(&args)?,
         Command::Validate(args) => library::validate(&args),

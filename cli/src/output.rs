@@ -7,6 +7,7 @@ use std::io::{self, ErrorKind, Write};
 use isrlab_kafka::logs;
 use isrlab_runner::{ExitCode, RunError};
 use isrlab_scenarios::printable::escape;
+use serde_json::{Value, json};
 
 /// The reason why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -15,6 +16,35 @@ pub enum Error {
     Runner(#[from] RunError),
     Scenario(#[from] isrlab_scenarios::LoadError),
     Logs(#[from] logs::Error),
+    #[error("{1}")]
+    Other(ExitCode, String),
+}
+
+impl Error {
+    pub fn exit_code(&self) -> ExitCode {
+        match self {
+            Error::Runner(error) => error.exit_code(),
+            Error::Logs(logs::Error::Read { .. }) => ExitCode::Inconclusive,
+            Error::Other(code, _) => *code,
+            _ => ExitCode::BadInput,
+        }
+    }
+
+    /// Returns the message, and for a mistake in a scenario also its place and the accepted values.
+    pub fn json(&self) -> Value {
+        let Error::Scenario(error) = self else {
+            return json!({ "message": self.to_string() });
+        };
+        json!({
+            "file": error.file,
+            "line": error.position.map(|position| position.line),
+            "column": error.position.map(|position| position.column),
+            "key": error.key,
+            "message": error.message,
+            "accepted": error.accepted,
+            "help": error.help,
+        })
+    }
 }
 
 /// Standard output, with control codes escaped. Each write must consist of whole characters.
@@ -49,17 +79,6 @@ pub fn result(text: &str, code: ExitCode) -> ExitCode {
 /// Prints an error. A failure to write it is ignored.
 pub fn error(message: &str) {
     note(&format!("error: {message}"));
-}
-
-/// Prints an error and returns its exit code.
-pub fn failure(error: impl Into<Error>) -> ExitCode {
-    let error = error.into();
-    self::error(&error.to_string());
-    match error {
-        Error::Runner(error) => error.exit_code(),
-        Error::Logs(logs::Error::Read { .. }) => ExitCode::Inconclusive,
-        _ => ExitCode::BadInput,
-    }
 }
 
 /// Prints a line to standard error.

@@ -17,15 +17,13 @@ static OUTPUTS: OnceLock<Vec<PathBuf>> = OnceLock::new();
 
 /// Stores the inputs and outputs of the command line, and fails if they overlap.
 ///
-/// `shrink --out`, `--traces` and `--export` may share a folder with inputs, so they call [`check_folder`] for each file.
-pub fn check_arguments(mut matches: &ArgMatches) -> Result<(), RunError> {
-    let outputs: &[&str] = match matches.subcommand_name() {
-        Some("shrink") => &["junit"],
-        _ => &["junit", "out", "save"],
+/// `shrink --out` and `--export` may share a folder with inputs, so they call [`check_folder`] for each file.
+pub fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(), RunError> {
+    let outputs: &[&str] = if is_shrink {
+        &[]
+    } else {
+        &["junit", "out", "save"]
     };
-    while let Some((_, inner)) = matches.subcommand() {
-        matches = inner;
-    }
     let paths = |ids: &[&str]| -> Vec<PathBuf> {
         let values = ids.iter().filter_map(|id| matches.try_get_raw(id).ok()?);
         values.flatten().map(PathBuf::from).collect()

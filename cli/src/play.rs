@@ -6,54 +6,54 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use isrlab_playground::{Backend, DEFAULT_SCENARIO, WORKER, page, percent_done, respond};
+use isrlab_playground::{Backend, DEFAULT_SCENARIO, Start, WORKER, page, percent_done, respond};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::{Control, ExitCode, Progress, RunError};
-use isrlab_scenarios::{LoadError, Scenario};
+use isrlab_scenarios::Scenario;
 
-use crate::args::PlayArgs;
 use crate::http::{self, Request, StatusCode};
-use crate::scenario::{ByDefault, Changes};
-use crate::{output, scenario};
+use crate::output::{self, Error};
+use crate::scenario::{ByDefault, ScenarioArgs, apply, print_notes};
 
 const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The file name of the simulator's WebAssembly build.
 const MODULE: &str = "isrlab_playground.wasm";
 
-pub fn play(args: &PlayArgs) -> ExitCode {
-    let (name, text) = match first_scenario(args) {
-        Ok(first) => first,
-        Err(error) => return output::failure(error),
-    };
-    let result = match &args.export {
-        Some(folder) => export(
-            folder,
-            args.module.as_deref(),
-            &page(Backend::Wasm, &name, &text),
-        ),
-        None => serve(args.port, page(Backend::Server, &name, &text)),
-    };
-    result.unwrap_or_else(output::failure)
+#[derive(Debug, clap::Args)]
+#[command(
+    mut_arg("scenario", |arg| arg.required(false).help("Name of a built-in scenario, or a scenario file [default: three healthy brokers]")),
+)]
+pub struct PlayArgs {
+    #[command(flatten)]
+    input: ScenarioArgs,
+    /// Port on this machine; 0: any free one
+    #[arg(long, value_name = "N", default_value_t = 4485)]
+    port: u16,
+    /// Write the page and its simulator to a folder that any web server can serve, instead of
+    /// serving it
+    #[arg(long, value_name = "DIR")]
+    export: Option<PathBuf>,
+    /// With --export: the simulator for browsers [default: isrlab_playground.wasm beside this program]
+    #[arg(long, value_name = "FILE", requires = "export")]
+    module: Option<PathBuf>,
 }
 
-/// Returns the name and the text of the scenario that the page opens; both are empty for its default.
-fn first_scenario(args: &PlayArgs) -> Result<(String, String), LoadError> {
-    let changes = &Changes {
-        rule: args.rule.clone(),
-        ..Changes::default()
+pub fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
+    let input = args.input.with_seed_as_key();
+    let scenario = match input.scenario {
+        Some(_) => input.load(ByDefault::Compared)?,
+        None => apply(
+            Scenario::parse(DEFAULT_SCENARIO, "mine")?,
+            &input,
+            ByDefault::Compared,
+        )?,
     };
-    let scenario = match &args.scenario {
-        Some(reference) => scenario::load(reference, changes)?,
-        None if args.rule.is_empty() => return Ok(Default::default()),
-        None => {
-            let default = Scenario::parse(DEFAULT_SCENARIO, "mine")?;
-            scenario::apply(default, changes, &[], ByDefault::Compared)?
-        }
-    };
-    Ok((
-        scenario.name().to_owned(),
-        scenario.source_text().to_owned(),
-    ))
+    print_notes(&scenario, &[]);
+    let start = Start::of(&scenario, !input.profile.is_empty())?;
+    Ok(match &args.export {
+        Some(folder) => export(folder, args.module.as_deref(), &page(Backend::Wasm, &start)),
+        None => serve(args.port, page(Backend::Server, &start)),
+    }?)
 }
 
 /// Serves the page on the loopback address until Ctrl-C.

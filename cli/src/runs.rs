@@ -1,20 +1,16 @@
 //! `isrlab replay` and `isrlab sweep`. A replay is a sweep that varies no key, and records the events of its runs.
 
 use clap::Args;
-use clap::builder::NonEmptyStringValueParser;
 use isrlab_runner::folder::FolderKind;
 use isrlab_runner::{ExitCode, Plan, RunError, plottable};
 use isrlab_scenarios::{Axis, VaryError};
 
 use crate::execute::{Remote, RunOptions};
 use crate::output::Error;
-use crate::scenario::{ByDefault, load_for};
+use crate::scenario::ByDefault;
 
 #[derive(Debug, Args)]
 pub struct ReplayArgs {
-    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
-    #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
-    scenario: String,
     /// Number of seeds for each profile and value [default: 1, or in a sweep the scenario's]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
@@ -41,15 +37,8 @@ pub struct SweepArgs {
 }
 
 fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
-    let scenario = load_for(
-        &args.scenario,
-        &args.run.changes,
-        &args.run.profile,
-        ByDefault::Compared,
-    )?;
-    Ok(args
-        .run
-        .plan(scenario, &args.scenario, args.seeds.unwrap_or(1)))
+    let scenario = args.run.input.load(ByDefault::Compared)?;
+    Ok(args.run.plan(scenario, args.seeds.unwrap_or(1)))
 }
 
 pub fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {

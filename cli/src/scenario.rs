@@ -3,16 +3,26 @@
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
-use isrlab_runner::Plan;
+use clap::builder::NonEmptyStringValueParser;
 use isrlab_scenarios::{Axis, LoadError, OwnRule, RuleFile, Scenario, Selection, library};
 use isrlab_sim::protocol::Profile;
 
 use crate::args::key_value;
 use crate::output;
 
-// The options that change a scenario. A doc comment would become the description of each command.
-#[derive(Debug, Default, clap::Args)]
-pub struct Changes {
+// The options of every command that runs a scenario. A doc comment would become the description of each.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ScenarioArgs {
+    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
+    #[arg(required = true, value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
+    pub scenario: Option<String>,
+    /// Use this profile instead of the scenario's, such as kafka-3.9, kafka-3.9.1 or pre-4485;
+    /// repeatable. `isrlab list --profiles` shows all
+    #[arg(long, value_name = "NAME")]
+    pub profile: Vec<String>,
+    /// Random seed of the first run [default: the scenario's]
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    pub seed: Option<u64>,
     /// Add your own ISR rule: a file, or a name from `isrlab list --rules`; repeatable. It runs on
     /// top of each --profile, unless one of them names a rule, as in kafka-4.4+hybrid
     #[arg(long, value_name = "FILE")]
@@ -29,7 +39,7 @@ pub struct Changes {
     #[arg(long, value_name = "FILE")]
     pub properties: Vec<PathBuf>,
     /// Simulated time per run, such as 70s or 10m [default: the scenario's]
-    #[arg(long, value_name = "D", allow_hyphen_values = true)]
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true)]
     pub duration: Option<String>,
     /// Allow the scenario to read recorded files outside its folder
     #[arg(long)]
@@ -47,42 +57,50 @@ pub enum ByDefault {
     First,
 }
 
-/// Loads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
-pub fn load(reference: &str, changes: &Changes) -> Result<Scenario, LoadError> {
-    load_for(reference, changes, &[], ByDefault::Compared).inspect(|it| print_unused(it, &[]))
+impl ScenarioArgs {
+    /// Returns the scenario's name or path as it was given; empty if there is none.
+    pub fn reference(&self) -> &str {
+        self.scenario.as_deref().unwrap_or_default()
+    }
+
+    /// Loads the scenario, and applies all options but `--seed`. The caller calls [`print_notes`].
+    pub fn load(&self, default: ByDefault) -> Result<Scenario, LoadError> {
+        let reference = self.reference();
+        let scenario = apply(read(reference, self.allow_outside_files)?, self, default)?;
+        let recorded = scenario.inputs().iter();
+        crate::paths::add_inputs(
+            recorded.map(|file| Path::new(reference).with_file_name(&file.name)),
+        )
+        .map_err(|error| LoadError::in_file(reference, error.to_string(), None))?;
+        Ok(scenario)
+    }
+
+    /// Turns `--seed` into `--set`, for the commands whose result is a scenario.
+    pub fn with_seed_as_key(&self) -> Self {
+        let mut args = self.clone();
+        args.set
+            .extend(self.seed.map(|seed| ("seed".to_owned(), seed.to_string())));
+        args
+    }
 }
 
-/// Like [`load`], and selects the `profiles` of `--profile`. The caller calls [`print_unused`].
-pub fn load_for(
-    reference: &str,
-    changes: &Changes,
-    profiles: &[String],
-    default: ByDefault,
-) -> Result<Scenario, LoadError> {
+/// Reads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
+pub fn read(reference: &str, allow_outside_files: bool) -> Result<Scenario, LoadError> {
     let in_library = library().iter().any(|entry| entry.name == reference);
     let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
-    let scenario = if !in_library && (looks_like_path || Path::new(reference).exists()) {
-        let read = if changes.allow_outside_files {
-            Scenario::from_path_with_outside_files
-        } else {
-            Scenario::from_path
-        };
-        read(reference)?
+    if in_library || !(looks_like_path || Path::new(reference).exists()) {
+        Scenario::from_library(reference)
+    } else if allow_outside_files {
+        Scenario::from_path_with_outside_files(reference)
     } else {
-        Scenario::from_library(reference)?
-    };
-    let scenario = apply(scenario, changes, profiles, default)?;
-    let recorded = scenario.inputs().iter();
-    crate::paths::add_inputs(recorded.map(|file| Path::new(reference).with_file_name(&file.name)))
-        .map_err(|error| LoadError::in_file(reference, error.to_string(), None))?;
-    Ok(scenario)
+        Scenario::from_path(reference)
+    }
 }
 
 /// Applies the changes, and checks them under the profiles that will run.
 pub fn apply(
     mut scenario: Scenario,
-    changes: &Changes,
-    profiles: &[String],
+    changes: &ScenarioArgs,
     default: ByDefault,
 ) -> Result<Scenario, LoadError> {
     for reference in &changes.rule {
@@ -91,10 +109,10 @@ pub fn apply(
     for path in &changes.invariants {
         scenario = scenario.with_invariants(path)?;
     }
-    let selection = select(&scenario, changes.rule.len(), profiles, default)?;
+    let selection = select(&scenario, changes.rule.len(), &changes.profile, default)?;
     scenario = scenario.select(selection);
     if !changes.properties.is_empty() {
-        scenario = scenario.with_properties(&changes.properties)?.0;
+        scenario = scenario.with_properties(&changes.properties)?;
     }
     let mut overrides = changes.set.clone();
     overrides.extend(
@@ -106,7 +124,29 @@ pub fn apply(
     if !overrides.is_empty() {
         scenario = scenario.with_overrides(&overrides)?;
     }
+    print_releases(&scenario, &changes.profile);
     Ok(scenario)
+}
+
+/// Prints the profile that each release selects, such as kafka-3.9.1. `given` are the names of `--profile`.
+pub fn print_releases(scenario: &Scenario, given: &[String]) {
+    let file = scenario.file();
+    let compared = file.compare.iter().filter(|_| given.is_empty());
+    let in_file = compared.chain(file.expectations.iter().flat_map(|it| &it.under));
+    for name in BTreeSet::from_iter(in_file.map(|name| &name.0).chain(given)) {
+        if let Ok(profile) = scenario.profile(name) {
+            print_selected(name, profile.name);
+        }
+    }
+}
+
+/// Prints the `profile` that a `name` selects, unless that is its own name.
+pub fn print_selected(name: &str, profile: &str) {
+    if name != profile {
+        output::note(&format!(
+            "note: {name} selects the profile {profile}, which models the latest release that it covers"
+        ));
+    }
 }
 
 /// Resolves the names of `--profile`. The last `added` rules of the scenario come from `--rule`.
@@ -144,59 +184,6 @@ fn select(
     })
 }
 
-/// Prints the settings of `--properties` that the scenario does not use. `axes` are those of a sweep.
-pub fn print_unused(scenario: &Scenario, axes: &[Axis]) {
-    const NAMES_MAX: usize = 8;
-    let Some(properties) = scenario.given_properties() else {
-        return;
-    };
-    let first_cell = scenario.at(&Vec::from_iter(axes.iter().map(|axis| (axis, 0))));
-    let replaced = first_cell
-        .as_ref()
-        .unwrap_or(scenario)
-        .replaced_properties();
-    let profiles = scenario.selected();
-    let mut used = [
-        properties.used_under(profiles),
-        properties.of_tables.clone(),
-    ]
-    .concat();
-    used.retain(|(name, _)| !replaced.contains(name));
-    let setting_count = properties.used.len()
-        + properties.of_tables.len()
-        + properties.not_simulated.len()
-        + properties.not_applicable.len()
-        + properties.unknown.len();
-    let list = |names: &BTreeSet<String>| Vec::from_iter(names.iter().cloned());
-    for (names, what) in [
-        (list(&properties.not_simulated), "not simulated"),
-        (
-            list(&properties.not_applicable),
-            "settings of topics or other clients",
-        ),
-        (properties.unknown.clone(), "not settings of Kafka"),
-        (replaced, "overridden by the scenario, --set or --vary"),
-    ] {
-        if !names.is_empty() {
-            let more = names.len().saturating_sub(NAMES_MAX);
-            let more = if more == 0 {
-                String::new()
-            } else {
-                format!(" and {more} more")
-            };
-            let shown = names[..names.len().min(NAMES_MAX)].join(", ");
-            output::note(&format!("note: --properties: {what}: {shown}{more}"));
-        }
-    }
-    for note in properties.notes(profiles) {
-        output::note(&format!("note: --properties: {note}"));
-    }
-    output::note(&format!(
-        "note: --properties: {} of {setting_count} settings are used",
-        used.len()
-    ));
-}
-
 /// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are
 /// replaced.
 pub fn default_folder(scenario: &Scenario) -> PathBuf {
@@ -214,9 +201,8 @@ pub fn default_folder(scenario: &Scenario) -> PathBuf {
 }
 
 /// Warns about values on the command line that have no effect, or a surprising one.
-pub fn print_notes(plan: &Plan) {
-    print_unused(&plan.scenario, &plan.axes);
-    for note in plan.scenario.notes(&plan.axes, &plan.profiles) {
+pub fn print_notes(scenario: &Scenario, axes: &[Axis]) {
+    for note in scenario.notes(axes) {
         output::note(&format!("note: {note}"));
     }
 }

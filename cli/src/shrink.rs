@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use clap::builder::NonEmptyStringValueParser;
 use isrlab_reports::document;
 use isrlab_reports::human::listed;
 use isrlab_reports::story::ShrunkFiles;
@@ -16,7 +15,7 @@ use isrlab_sim::protocol::Profile;
 use crate::args::Format;
 use crate::output::{self, Error};
 use crate::progress::with_progress;
-use crate::scenario::{ByDefault, Changes, default_folder, load_for};
+use crate::scenario::{ByDefault, ScenarioArgs, default_folder, print_notes};
 
 /// Shown below the help of `shrink`.
 pub const EXIT_CODES: &str = "\
@@ -28,17 +27,8 @@ Exit codes:
 
 #[derive(Debug, clap::Args)]
 pub struct ShrinkArgs {
-    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
-    #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
-    scenario: String,
-    /// Kafka version or ISR rule, such as kafka-3.9 [default: the first of the scenario's that fails]
-    #[arg(long, value_name = "NAME")]
-    profile: Option<String>,
-    /// The seed with which the scenario fails [default: the scenario's]
-    #[arg(long, value_name = "N")]
-    seed: Option<u64>,
     #[command(flatten)]
-    changes: Changes,
+    input: ScenarioArgs,
     /// The failure to keep: a property, a cause, or PROPERTY:CAUSE [default: the most serious]
     #[arg(long, value_name = "NAME")]
     finding: Option<String>,
@@ -57,19 +47,8 @@ pub struct ShrinkArgs {
 }
 
 pub fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
-    let mut scenario = load_for(
-        &args.scenario,
-        &args.changes,
-        args.profile.as_slice(),
-        ByDefault::Rules,
-    )?;
-    if let Some(seed) = args.seed {
-        scenario = scenario.with_overrides(&[("seed".to_owned(), seed.to_string())])?;
-    }
-    crate::scenario::print_unused(&scenario, &[]);
-    for note in scenario.notes(&[], scenario.selected()) {
-        output::note(&format!("note: {note}"));
-    }
+    let scenario = args.input.with_seed_as_key().load(ByDefault::Rules)?;
+    print_notes(&scenario, &[]);
     let path = output_path(args, &scenario)?;
     let (profile, finding) = choose_finding(&scenario, args.finding.as_deref())?;
     if args.expect && finding.property == EXPECTATION {
@@ -122,14 +101,11 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
             let rank = (
                 check.kind == CheckKind::AllowedLoss,
                 check.status == Status::Allowed,
-                Finding::of(&check),
             );
             found.extend(Finding::of(&check).map(|finding| (rank, *profile, finding)));
         }
     }
-    found.sort_by_key(|((is_allowed, is_expected, finding), ..)| {
-        (*is_allowed, *is_expected, finding.clone())
-    });
+    found.sort_by_key(|(rank, _, finding)| (*rank, finding.clone()));
     let is_wanted = |finding: &Finding| name.is_none_or(|name| finding.is_named(name));
     if let Some((_, profile, finding)) = found.iter().find(|(.., finding)| is_wanted(finding)) {
         return Ok((*profile, finding.clone()));

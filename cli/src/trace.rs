@@ -3,9 +3,7 @@
 use std::cell::Cell;
 use std::io::{BufWriter, ErrorKind, Write};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use isrlab_reports::trace::{Diagram, Filter, Line, Tracer};
 use isrlab_runner::folder::AtomicFile;
@@ -14,59 +12,51 @@ use isrlab_runner::{ExitCode, RunError, simulate};
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
 
-use crate::scenario::{ByDefault, Changes, load_for};
-use crate::{interrupt, output};
+use crate::interrupt;
+use crate::output::{self, Error};
+use crate::scenario::{ByDefault, ScenarioArgs, print_notes};
 
 /// The most accepted names that an error lists.
 const NAMES_MAX: usize = 12;
 
 #[derive(Debug, Args)]
+#[command(mut_arg("profile", |arg| arg.action(clap::ArgAction::Set).help("The profile of the run, such as kafka-3.9 or pre-4485 [default: the scenario's first]")))]
 pub struct TraceArgs {
-    /// Name of a built-in scenario (see `isrlab list`), or a scenario file
-    #[arg(value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
-    pub scenario: String,
+    #[command(flatten)]
+    input: ScenarioArgs,
     /// Start of the window, such as 19.9s. Without a window or --kind, only changes are shown [default: the start of the run]
-    #[arg(long, value_name = "T", allow_hyphen_values = true)]
-    pub from: Option<SimDuration>,
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    from: Option<SimDuration>,
     /// End of the window (inclusive) [default: the end of the run]
-    #[arg(long, value_name = "T", allow_hyphen_values = true)]
-    pub to: Option<SimDuration>,
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    to: Option<SimDuration>,
     /// Centre the window on the first change of this kind, such as isr-shrink, election, fault or violation
     #[arg(long, value_name = "EVENT", conflicts_with_all = ["from", "to"])]
-    pub around: Option<String>,
+    around: Option<String>,
     /// With --around: time to show before and after the event
     #[arg(
         long,
-        value_name = "D",
+        value_name = "DURATION",
         default_value = "50ms",
         requires = "around",
         allow_hyphen_values = true
     )]
-    pub window: SimDuration,
+    window: SimDuration,
     /// Show only events of this partition, such as orders-0; repeatable
     #[arg(long, value_name = "NAME")]
-    pub partition: Vec<String>,
+    partition: Vec<String>,
     /// Show only events of this broker; repeatable
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
-    pub broker: Vec<i32>,
+    broker: Vec<i32>,
     /// Show only events of this kind, such as isr-check or AlterPartition; repeatable
     #[arg(long, value_name = "NAME")]
-    pub kind: Vec<String>,
-    /// Kafka version or ISR rule, such as kafka-3.9 or pre-4485. `isrlab list --profiles` shows all
-    /// [default: the first one of the scenario]
-    #[arg(long, value_name = "NAME")]
-    pub profile: Option<String>,
-    /// Random seed [default: the scenario's]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
-    pub seed: Option<u64>,
-    #[command(flatten)]
-    pub changes: Changes,
+    kind: Vec<String>,
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
-    pub format: TraceFormat,
+    format: TraceFormat,
     /// Output file; - for standard output [default: -]
     #[arg(long, value_name = "FILE")]
-    pub out: Option<PathBuf>,
+    out: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -84,73 +74,50 @@ Exit codes:
   4  no line matches, or the event of --around never happens
   5  a self-check failed: this is a bug in isrlab";
 
-pub fn trace(args: &TraceArgs) -> ExitCode {
-    let scenario = match load_for(
-        &args.scenario,
-        &args.changes,
-        args.profile.as_slice(),
-        ByDefault::First,
-    ) {
-        Ok(scenario) => scenario,
-        Err(diagnostics) => return output::failure(diagnostics),
+pub fn trace(args: &TraceArgs) -> Result<ExitCode, Error> {
+    let scenario = args.input.load(ByDefault::First)?;
+    print_notes(&scenario, &[]);
+    let profile = &scenario.selected()[0];
+    let offered = match args.input.profile.is_empty() && args.input.rule.is_empty() {
+        true => scenario.profiles(),
+        false => scenario.selected(),
     };
-    crate::scenario::print_unused(&scenario, &[]);
-    let profile = scenario.selected()[0];
-    let spec = match scenario.cluster_spec(&profile) {
-        Ok(spec) => spec,
-        Err(diagnostics) => return output::failure(diagnostics),
-    };
-    if args.profile.is_none() && args.changes.rule.is_empty() && scenario.profiles().len() > 1 {
-        let others: Vec<&str> = scenario
-            .profiles()
-            .iter()
-            .map(|other| other.name)
-            .filter(|&name| name != profile.name)
-            .collect();
+    if offered.len() > 1 {
         output::note(&format!(
             "note: this is the run under {}; use --profile for another: {}",
             profile.name,
-            others.join(", ")
+            Vec::from_iter(offered[1..].iter().map(|other| other.name)).join(", ")
         ));
     }
     let run = Run {
-        spec,
-        seed: args.seed.unwrap_or(scenario.seed()),
-        stop: &interrupt::catch(),
+        spec: scenario.cluster_spec(profile)?,
+        seed: args.input.seed.unwrap_or(scenario.seed()),
     };
-    let written = filter(args, &run).and_then(|filter| write(args, scenario.name(), run, &filter));
-    written.err().unwrap_or(ExitCode::Held)
+    let filter = filter(args, &run)?;
+    write(args, scenario.name(), run, &filter)?;
+    Ok(ExitCode::Held)
 }
 
-/// Prints an error, and returns its exit code.
-fn fail<T>(code: ExitCode, message: String) -> Result<T, ExitCode> {
-    output::error(&message);
-    Err(code)
+fn fail<T>(code: ExitCode, message: String) -> Result<T, Error> {
+    Err(Error::Other(code, message))
 }
 
-struct Run<'a> {
+struct Run {
     spec: ClusterSpec,
     seed: u64,
-    stop: &'a AtomicBool,
 }
 
-impl Run<'_> {
+impl Run {
     /// Passes the selected lines to `on_line` until it returns `false`. Fails if there is no line.
-    fn trace(
-        &self,
-        filter: &Filter,
-        mut on_line: impl FnMut(Line) -> bool,
-    ) -> Result<(), ExitCode> {
+    fn trace(&self, filter: &Filter, mut on_line: impl FnMut(Line) -> bool) -> Result<(), Error> {
         let (wants_more, mut is_empty) = (Cell::new(true), true);
         let mut on_line = |line| {
             is_empty = false;
             wants_more.set(wants_more.get() && on_line(line));
         };
         let mut tracer = Tracer::new(&self.spec, filter, &mut on_line);
-        let mut keep_going = |_| wants_more.get() && !self.stop.load(Ordering::Relaxed);
-        let run = match simulate(&self.spec, self.seed, None, &mut tracer, &mut keep_going)
-            .map_err(output::failure)?
-        {
+        let mut keep_going = |_| wants_more.get() && !interrupt::is_caught();
+        let run = match simulate(&self.spec, self.seed, None, &mut tracer, &mut keep_going)? {
             Some(run) => run,
             None if wants_more.get() => {
                 return fail(
@@ -209,7 +176,7 @@ fn indexes(
     option: &str,
     wanted: &[impl ToString],
     accepted: impl Iterator<Item = impl ToString>,
-) -> Result<Vec<usize>, ExitCode> {
+) -> Result<Vec<usize>, Error> {
     let accepted = Vec::from_iter(accepted.map(|it| it.to_string()));
     let first = accepted[..accepted.len().min(NAMES_MAX)].join(", ");
     let more = if accepted.len() > NAMES_MAX {
@@ -230,7 +197,7 @@ fn indexes(
 }
 
 /// Builds the filter. With `--around`, this runs the simulation once to find the window.
-fn filter(args: &TraceArgs, run: &Run<'_>) -> Result<Filter, ExitCode> {
+fn filter(args: &TraceArgs, run: &Run) -> Result<Filter, Error> {
     let duration = run.spec.duration;
     let (from, to) = (args.from.unwrap_or_default(), args.to.unwrap_or(duration));
     for (option, time) in [("from", from), ("to", to)] {
@@ -285,12 +252,7 @@ fn filter(args: &TraceArgs, run: &Run<'_>) -> Result<Filter, ExitCode> {
 }
 
 /// Writes the trace to its file, or to standard output.
-fn write(
-    args: &TraceArgs,
-    scenario: &str,
-    mut run: Run<'_>,
-    filter: &Filter,
-) -> Result<(), ExitCode> {
+fn write(args: &TraceArgs, scenario: &str, mut run: Run, filter: &Filter) -> Result<(), Error> {
     let (from, to) = filter.window.clone().into_inner();
     // The end of a run closes all open periods, so an early end must be outside the window.
     run.spec.duration = run
@@ -298,10 +260,7 @@ fn write(
         .duration
         .min(to - SimTime::ZERO + SimDuration::from_nanos(1));
     let path = args.out.as_deref().filter(|path| *path != Path::new("-"));
-    let mut file = path
-        .map(AtomicFile::create)
-        .transpose()
-        .map_err(output::failure)?;
+    let mut file = path.map(AtomicFile::create).transpose()?;
     let out: &mut dyn Write = match &mut file {
         Some(file) => file,
         None => &mut BufWriter::new(output::Stdout),
@@ -329,7 +288,7 @@ fn write(
     if let Err(error) = written.and_then(|()| out.flush())
         && error.kind() != ErrorKind::BrokenPipe
     {
-        return Err(output::failure(RunError::io(
+        return Err(Error::from(RunError::io(
             "write",
             path.unwrap_or(Path::new("standard output")),
             error,
@@ -338,7 +297,7 @@ fn write(
     if let Some((file, path)) = file.zip(path)
         && (lines > 0 || traced.is_ok())
     {
-        file.commit().map_err(output::failure)?;
+        file.commit()?;
         output::note(&format!("{lines} lines in {}", path.display()));
     }
     traced

@@ -1,6 +1,6 @@
 //! The user's own ISR rules and invariants, as the input of a check.
 
-use isrlab_scenarios::file::{self, Broker, Duration, Millis, ScenarioFile, Settings, Topic};
+use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, Topic};
 use isrlab_scenarios::{InvariantFile, LoadError, OwnRule, RuleFile, Scenario};
 use isrlab_sim::invariant::Invariant;
 
@@ -28,7 +28,9 @@ pub enum DefinitionsError {
         names = SETTINGS.join(" and ")
     )]
     UnknownSetting(String),
-    #[error("--set {0} needs your own --rule or --invariants, because no built-in rule reads it")]
+    #[error(
+        "--set {0} needs your own --rule or --invariants, because no built-in profile reads it"
+    )]
     NothingToSet(String),
 }
 
@@ -67,6 +69,12 @@ impl Definitions {
         })
     }
 
+    /// Returns the `replica.lag.time.max.ms` of `--set`, if it is given.
+    pub(crate) fn lag_time_ms(&self) -> Option<i64> {
+        let time = self.settings.get::<file::Millis<1, { i64::MAX }>>(LAG_TIME);
+        time.map(|time| time.0 as i64)
+    }
+
     /// Whether there is a rule of the user.
     pub fn has_rules(&self) -> bool {
         !self.rules.is_empty()
@@ -83,10 +91,7 @@ fn idle_cluster() -> ScenarioFile {
         title: "An idle cluster".into(),
         duration: Duration::from_millis(1_000),
         compare: vec!["equal-leo".into()],
-        settings: Some(Settings {
-            replica_fetch_wait_max_ms: Some(Millis(0)),
-            ..Settings::default()
-        }),
+        settings: Some(Settings::default().with("replica.fetch.wait.max.ms", "0s")),
         brokers: (1..=3).map(broker).collect(),
         topics: vec![Topic {
             name: "records".into(),

@@ -27,15 +27,15 @@ pub(crate) fn cells<'a>(results: &'a Results, property: &str) -> Vec<&'a Cell> {
         .collect()
 }
 
-/// Returns the names of the rules that were checked.
-fn rules(results: &Results) -> Vec<&str> {
+/// Returns the names of the profiles that were checked.
+fn profiles(results: &Results) -> Vec<&str> {
     (results.matrix.iter())
-        .map(|cell| cell.rule.as_str())
+        .map(|cell| cell.profile.as_str())
         .unique()
         .collect()
 }
 
-/// Lists the conditions under which a property holds for every rule. `None` if there are none.
+/// Lists the conditions under which a property holds for every profile. `None` if there are none.
 pub(crate) fn holds_when(results: &Results, property: &str) -> Option<String> {
     let cells = cells(results, property);
     let mut conditions = cells.iter().map(|cell| &*cell.when).unique().collect_vec();
@@ -45,14 +45,14 @@ pub(crate) fn holds_when(results: &Results, property: &str) -> Option<String> {
     (!conditions.is_empty()).then(|| listed(&conditions, "and"))
 }
 
-/// Lists the conditions of the violations among `cells`, and names the rules unless all are affected.
+/// Lists the conditions of the violations among `cells`, and names the profiles unless all are affected.
 pub(crate) fn violated_when(results: &Results, mut cells: Vec<&Cell>) -> Option<String> {
     cells.retain(|cell| cell.verdict == Verdict::Violated);
     let phrase = |cells: &[&Cell]| {
-        if cells.len() == rules(results).len() {
+        if cells.len() == profiles(results).len() {
             return cells[0].when.clone();
         }
-        let names = cells.iter().map(|cell| &cell.rule).join(", ");
+        let names = cells.iter().map(|cell| &cell.profile).join(", ");
         format!("{} ({names})", cells[0].when)
     };
     let phrases = cells
@@ -82,17 +82,17 @@ pub(crate) fn monotonicity(results: &Results) -> Vec<String> {
     sentences.into_iter().flatten().collect()
 }
 
-/// Recommends a rule if it was checked without faults, and kept every guarantee.
-pub(crate) fn recommendation(results: &Results, rule: &str, formula: &str) -> Option<String> {
+/// Recommends a profile if it was checked without faults, and kept every guarantee.
+pub(crate) fn recommendation(results: &Results, profile: &str, formula: &str) -> Option<String> {
     let verdicts = (results.matrix.iter())
-        .filter(|cell| cell.rule == rule && cell.when == NO_FAULTS)
+        .filter(|cell| cell.profile == profile && cell.when == NO_FAULTS)
         .filter(|cell| results.property(cell).kind == PropertyKind::Guarantee)
         .map(|cell| cell.verdict);
     (verdicts.dedup().eq([Verdict::Holds]))
-        .then(|| format!("Use {rule}: {formula}. It keeps every guarantee {NO_FAULTS}."))
+        .then(|| format!("Use {profile}: {formula}. It keeps every guarantee {NO_FAULTS}."))
 }
 
-/// Sets the summary and the footer. `origins` has the name and the origin of every rule.
+/// Sets the summary and the footer. `origins` has the name and the origin of every profile.
 pub(crate) fn publish(results: &mut Results, summary: Vec<String>, origins: &[(&str, &str)]) {
     if !results.survey || summary.is_empty() {
         guarantees(results);
@@ -113,7 +113,7 @@ pub(crate) fn publish(results: &mut Results, summary: Vec<String>, origins: &[(&
         .join(", ");
     let checked = origins
         .iter()
-        .filter(|(rule, _)| rules(results).contains(rule))
+        .filter(|(profile, _)| profiles(results).contains(profile))
         .collect_vec();
     let legend = (checked.chunk_by(|a, b| a.1 == b.1))
         .map(|alike| {

@@ -2,9 +2,13 @@
 
 use std::ops::RangeInclusive;
 
+use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 
 use crate::definitions::Definitions;
+
+/// Returns the name of the model's profile that covers one of the simulator, if there is one.
+type Covering = fn(Profile) -> Option<&'static str>;
 
 /// The declaration of a parameter.
 #[derive(Debug)]
@@ -13,12 +17,13 @@ pub struct Parameter {
     pub kind: ParameterKind,
     /// The help text.
     pub about: &'static str,
-    /// Whether it selects a rule or a bound. A run in which the user gives no such
+    /// Whether it selects a profile or a bound. A run in which the user gives no such
     /// parameter is a [survey](crate::check::Results::survey).
     pub selects: bool,
     /// If it accepts any text beside its names: the placeholder in the help, such as `FILE`. The
     /// caller turns that text into [`Values::definitions`].
     pub any_text: Option<&'static str>,
+    covering: Covering,
 }
 
 #[derive(Debug)]
@@ -39,6 +44,7 @@ impl Parameter {
             about,
             selects: true,
             any_text: None,
+            covering: |_| None,
         }
     }
 
@@ -63,6 +69,19 @@ impl Parameter {
         about: &'static str,
     ) -> Self {
         Self::new(name, ParameterKind::Names(names), about)
+    }
+
+    /// Lets `--profile` take the names of releases too.
+    pub(crate) const fn covering(self, covering: Covering) -> Self {
+        Self { covering, ..self }
+    }
+
+    /// Returns the names that it accepts; none for a number or a flag.
+    pub fn accepted(&self) -> Vec<&'static str> {
+        match self.kind {
+            ParameterKind::Names(names) => names(),
+            _ => Vec::new(),
+        }
     }
 
     pub(crate) const fn flag(name: &'static str, about: &'static str) -> Self {
@@ -114,6 +133,47 @@ impl Values {
     /// Adds an argument, which must match the kind of the parameter.
     pub fn push(&mut self, parameter: &Parameter, argument: Argument) {
         self.arguments.push((parameter.name, argument));
+    }
+
+    /// Replaces each release in `--profile`, such as `kafka-3.9.1`, with the model's profile that covers it.
+    /// `report` gets each name before and after. Set [`Values::definitions`] first.
+    ///
+    /// # Errors
+    /// If the model has no such profile or rule.
+    pub fn resolve_profiles(&mut self, report: impl Fn(&str, &str)) -> Result<(), ParameterError> {
+        let Some(parameter) = self.parameters.iter().find(|it| it.name == "profile") else {
+            return Ok(());
+        };
+        let rules = self
+            .definitions
+            .rules
+            .iter()
+            .map(|it| it.0.name())
+            .collect_vec();
+        let built_in = parameter.accepted();
+        let find = |name: &str| {
+            let same = built_in.iter().copied().find(|it| *it == name);
+            same.or_else(|| (parameter.covering)(name.parse().ok()?))
+        };
+        for argument in &mut self.arguments {
+            let ("profile", Argument::Name(name)) = argument else {
+                continue;
+            };
+            let profile = match name.split_once('+') {
+                Some((base, rule)) if rules.contains(&rule) => {
+                    find(base).map(|base| format!("{base}+{rule}"))
+                }
+                _ if rules.contains(&name.as_str()) => continue,
+                _ => find(name).map(str::to_owned),
+            };
+            let profile = profile.ok_or_else(|| ParameterError::UnknownProfile {
+                name: name.clone(),
+                accepted: built_in.iter().chain(&rules).join(", "),
+            })?;
+            report(name, &profile);
+            *name = profile;
+        }
+        Ok(())
     }
 
     /// Returns these values after built-in `options`, such as `--brokers 3 --every-order`. So the
@@ -179,7 +239,7 @@ impl Values {
         error
     }
 
-    /// Whether no argument [selects](Parameter::selects) a rule or a bound.
+    /// Whether no argument [selects](Parameter::selects) a profile or a bound.
     pub(crate) fn is_survey(&self) -> bool {
         let selects = |it: &Parameter| it.selects && self.is_given(it.name);
         !self.parameters.iter().any(selects)
@@ -245,6 +305,10 @@ pub enum ParameterError {
          --max-leader-epoch or --crashes"
     )]
     StateTooLarge { bits: u32, max: u32 },
+    #[error("--profile {name}: no profile of this model covers it; accepted are {accepted}")]
+    UnknownProfile { name: String, accepted: String },
+    #[error("no --profile names the rule {0}; add --profile {0}")]
+    UnusedRule(String),
     #[error("the model cannot represent {0}")]
     Unrepresentable(String),
     #[error("--late has no effect without delays; add --delays N or --every-order")]

@@ -11,7 +11,7 @@ pub trait Replay {
     /// If the simulator cannot replay it.
     fn scenario(&self, _counterexample: &Trace) -> Result<String, ReplayError> {
         Err(ReplayError::Unsupported(
-            "the simulator cannot replay this model; use --traces FOLDER to write its counterexamples as text",
+            "the simulator cannot replay this model; use --out DIR to write its counterexamples as text",
         ))
     }
 }

@@ -24,7 +24,7 @@ use isrlab_runner::{Control, Plan, Progress, Results, RunError, parallel};
 use isrlab_scenarios::{Scenario, keys_of, library, library_groups};
 use isrlab_sim::history::DELAY_THRESHOLD;
 use isrlab_sim::protocol::Profile;
-pub use page::{Backend, WORKER, page};
+pub use page::{Backend, Start, WORKER, page};
 use playback::Playback;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -34,7 +34,7 @@ pub const DEFAULT_SCENARIO: &str = include_str!("../web/start.toml");
 
 /// Limits the samples of a run, summed over all partitions.
 const SAMPLES_MAX: usize = 150_000;
-/// Limits the Kafka versions that run side by side.
+/// Limits the profiles that run side by side.
 const PROFILES_MAX: usize = 4;
 /// The width of the large figures in pixels, before the page scales them.
 const FIGURE_WIDTH: f64 = 900.0;
@@ -44,7 +44,7 @@ const SLIDER_ZOOM: f64 = 1.09;
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase")]
 enum Request {
-    /// Lists the scenarios, Kafka versions and settings for the page's menus.
+    /// Lists the scenarios, profiles and settings for the page's menus.
     Options,
     /// Loads a scenario of the library, or the default scenario if `name` is empty.
     Open {
@@ -117,7 +117,7 @@ enum Error {
     Json(#[from] serde_json::Error),
     #[error("the library has no scenario {0:?}")]
     NoSuchScenario(String),
-    #[error("unknown Kafka version {0:?}")]
+    #[error("unknown profile {0:?}")]
     NoSuchProfile(String),
     #[error("the scenario no longer has this fault")]
     NoSuchFault,
@@ -209,7 +209,7 @@ fn run_scenario(
     let scenario = Scenario::parse(text, &origin)?;
     let mut plan = Plan::replay(limit_samples(scenario)?, &origin);
     if profiles.is_empty() {
-        // Prefer Kafka versions to profiles that are only an ISR rule.
+        // Prefer the profiles of Kafka releases to ISR profiles.
         let versions = plan
             .profiles
             .iter()
@@ -282,7 +282,7 @@ fn run_scenario(
             .collect(),
         title: plan.scenario.title().to_owned(),
         step_window_ms: ms(SENTENCE_WINDOW.as_nanos()),
-        story: about::steps(plan.scenario.about()),
+        story: about::steps(plan.scenario.file().about()),
         duration_ms: ms(spec.duration.as_nanos()),
         verdict: document.verdict.markup().into_string(),
         results: document
@@ -589,8 +589,7 @@ mod tests {
 
     #[test]
     fn an_expectation_that_holds_is_no_violation() {
-        let expect =
-            "[[expect]]\nthat = 'nothing is violated'\nmetric = 'records_lost'\nequals = 0";
+        let expect = "[[expect]]\nthat = 'nothing is violated'\nholds = 'records_lost == 0'";
         let verdict = run_default_with(expect)["verdict"].to_string();
         assert!(verdict.contains("verdict good"), "{verdict}");
     }

@@ -1,7 +1,10 @@
 //! Assembles the HTML page from the files in `web/`.
 
 use isrlab_reports::document::html::{PAGE_SCRIPT, PageTemplate};
+use isrlab_scenarios::{LoadError, Scenario};
 use maud::{PreEscaped, html};
+
+use crate::{DEFAULT_SCENARIO, PROFILES_MAX};
 
 /// The content of `worker.js`, which [`Backend::Wasm`] needs.
 pub const WORKER: &str = include_str!("../web/worker.js");
@@ -23,10 +26,44 @@ pub enum Backend {
     Wasm,
 }
 
-/// Returns the HTML of a page that opens the scenario `name` with the TOML `text`.
-///
-/// If both are empty, the page opens a healthy cluster of three brokers.
-pub fn page(backend: Backend, name: &str, text: &str) -> String {
+/// The scenario that a page opens. The default is a healthy cluster of three brokers.
+#[derive(Debug, Default)]
+pub struct Start {
+    /// Empty if `isrlab replay NAME` would run something else.
+    name: String,
+    text: String,
+    /// If empty, the page chooses among those of the text.
+    profiles: Vec<String>,
+}
+
+impl Start {
+    /// Opens `scenario`. Its overrides become part of the text, so edits, links and saved files keep them.
+    /// With `shows_all`, the page runs all selected profiles, and not only the first and the last.
+    ///
+    /// # Errors
+    /// If there are too many profiles, or no single text describes the runs under all of them.
+    pub fn of(scenario: &Scenario, shows_all: bool) -> Result<Self, LoadError> {
+        let shown = scenario.selected().iter().filter(|_| shows_all);
+        let mut start = Start {
+            profiles: shown.map(|profile| profile.name.to_owned()).collect(),
+            ..Start::default()
+        };
+        if start.profiles.len() > PROFILES_MAX {
+            let message = format!("the playground shows at most {PROFILES_MAX} profiles");
+            return Err(LoadError::in_file("--profile", message, None));
+        }
+        if scenario.layers().len() > 1 {
+            start.text = scenario.merged_text()?;
+        } else if scenario.source_text() != DEFAULT_SCENARIO {
+            start.name = scenario.name().to_owned();
+            start.text = scenario.source_text().to_owned();
+        }
+        Ok(start)
+    }
+}
+
+/// Returns the HTML of the page.
+pub fn page(backend: Backend, start: &Start) -> String {
     let (backend, extra_policy) = match backend {
         Backend::Server => ("server", "; connect-src 'self'"),
         Backend::Wasm => (
@@ -40,14 +77,14 @@ pub fn page(backend: Backend, name: &str, text: &str) -> String {
         header: html! {
             label.scenario { "Scenario " select #scenario {} }
             span #comparison {
-                span #versions {}
+                span #profiles {}
                 label { input #side-by-side type="checkbox"; "side by side" }
             }
             button #undo type="button" title="Undo (Ctrl+Z)" { "Undo" }
             button #redo type="button" title="Redo (Ctrl+Shift+Z)" { "Redo" }
         },
         main: html! {
-            div #start data-backend=(backend) data-name=(name) data-text=(text) {}
+            div #start data-backend=(backend) data-name=(start.name) data-text=(start.text) data-profiles=(start.profiles.join(" ")) {}
             (PreEscaped(include_str!("../web/play.html")))
         },
         style: concat!(

@@ -33,8 +33,8 @@ isrlab.controls = (() => {
   const brokers = (all, selectedId) =>
     all.map(({ id }) => option(id, id, { selected: id === selectedId }));
 
-  /** Returns a list for each chosen version. */
-  function versions([first, ...others], offered) {
+  /** Returns a list for each chosen profile. */
+  function profiles([first, ...others], offered) {
     const list = (text, attributes, ...extra) =>
       h(
         "label",
@@ -49,7 +49,7 @@ isrlab.controls = (() => {
       );
     const comparison = (value) =>
       list("and ", { value, "aria-label": "compare with" }, option("", "no other"));
-    return [list("Kafka ", { value: first }), others.map(comparison)];
+    return [list("Profile ", { value: first }), others.map(comparison)];
   }
 
   const menu = (actions, choose) =>
@@ -129,7 +129,7 @@ isrlab.controls = (() => {
     scenarios,
     settings,
     brokers,
-    versions,
+    profiles,
     menu,
     perPlayback,
     events,

@@ -8,7 +8,7 @@
   const { controls, drawing, figures, faultActions, faultEditor, shareLink, ClusterState } = isrlab;
   const { seconds, tomlDuration } = isrlab.format;
 
-  const VERSIONS_MAX = 4;
+  const PROFILES_MAX = 4;
   /** A larger cluster opens with one drawing, because two would not show all its brokers. */
   const SIDE_BY_SIDE_BROKERS_MAX = 4;
   /** Times that differ by fewer milliseconds than this count as equal. */
@@ -28,9 +28,9 @@
     originalText: null,
     /** Whether the scenario was chosen in the list, and is not from a file or a link. */
     isFromList: false,
-    /** The Kafka versions to run. If empty, the scenario decides. */
+    /** The profiles to run. If empty, the scenario decides. */
     profiles: [],
-    /** The scenarios, versions and settings of the menus. */
+    /** The scenarios, profiles and settings of the menus. */
     options: null,
     /** The latest successful response to a run request. */
     run: null,
@@ -44,7 +44,7 @@
     isRemovingFault: false,
     /** The id of the broker that was clicked last. */
     selectedBroker: null,
-    /** Whether each version has a drawing, and not only the last one. */
+    /** Whether each profile has a drawing, and not only the last one. */
     isSideBySide: false,
     /** Start of a fault that was just added. */
     newFaultTime: null,
@@ -100,10 +100,10 @@
     redoStack.length = 0;
   }
 
-  function replaceText(text) {
+  function replaceText(text, profiles = []) {
     pendingEdits = [];
     state.text = text;
-    state.profiles = [];
+    state.profiles = profiles;
     pushUndoStep();
     return run();
   }
@@ -130,12 +130,12 @@
   }
 
   /** Opens a scenario. Without `text`, it loads the scenario from the library. */
-  async function open(name, text) {
+  async function open(name, text, profiles) {
     const opened = text === undefined ? await backend.send({ type: "open", name }) : { text };
     if (opened.problem) return showProblem(opened.problem);
     Object.assign(state, { name, originalText: opened.text, isFromList: text === undefined });
     resetView();
-    await replaceText(state.originalText);
+    await replaceText(state.originalText, profiles);
   }
 
   /** Runs the scenario. Calls made during a run are merged into one follow-up run. */
@@ -183,7 +183,7 @@
     $("undo").disabled = undoStack.length < 2;
     $("redo").disabled = redoStack.length === 0;
     showText();
-    // Showing an outdated response would reset the versions that the user has chosen since.
+    // Showing an outdated response would reset the profiles that the user has chosen since.
     if (response.problem || profiles !== state.profiles) return;
     const elapsed = performance.now() - startedAt;
     // A playback remembers how to request its clips.
@@ -277,7 +277,7 @@
       state.isSideBySide =
         response.results_differ && playbacks[0].brokers.length <= SIDE_BY_SIDE_BROKERS_MAX;
     showScenarioName();
-    showVersions();
+    showProfiles();
     showSetting();
     $("title").textContent = response.title;
     $("verdict").innerHTML = $("findings").innerHTML = response.verdict;
@@ -380,17 +380,17 @@
     );
   }
 
-  /** Shows one list for each version in the run, and an empty one for adding a version. */
-  function showVersions() {
+  /** Shows one list for each profile in the run, and an empty one for adding a profile. */
+  function showProfiles() {
     const chosen = [...state.profiles, ""];
     const offered = [...(state.run.rules ?? []), ...state.options.profiles];
-    render("versions", controls.versions(chosen.slice(0, VERSIONS_MAX), offered));
+    render("profiles", controls.profiles(chosen.slice(0, PROFILES_MAX), offered));
     $("side-by-side").checked = state.isSideBySide;
     $("side-by-side").disabled = state.run.playbacks.length < 2;
   }
 
-  function runChosenVersions() {
-    const lists = [...$("versions").querySelectorAll("select")];
+  function runChosenProfiles() {
+    const lists = [...$("profiles").querySelectorAll("select")];
     const names = new Set(lists.map(({ value }) => value).filter(Boolean));
     state.profiles = undoStack.at(-1).profiles = [...names];
     state.isSideBySide = true;
@@ -574,7 +574,7 @@
   on("replicas", "click", openMenu);
   on("tabs", "change", ({ target }) => showTab(target.value));
   on("broker", "change", ({ target }) => selectBroker(Number(target.value)));
-  on("versions", "change", runChosenVersions);
+  on("profiles", "change", runChosenProfiles);
   on("speed", "change", showCluster);
   on("side-by-side", "change", ({ target }) => {
     state.isSideBySide = target.checked;
@@ -642,7 +642,8 @@
     render("key", controls.settings(settings));
     const link = shareLink.read();
     const isLinkDamaged = !link && shareLink.isPresent();
-    await open(link?.name ?? state.name, link?.text ?? (state.text || undefined));
+    const profiles = link ? [] : initial.profiles.split(" ").filter(Boolean);
+    await open(link?.name ?? state.name, link?.text ?? (state.text || undefined), profiles);
     if (link?.profiles?.length > 0) {
       state.profiles = link.profiles;
       state.isSideBySide = link.isSideBySide ?? true;

@@ -18,7 +18,7 @@
 //! The same scenario, seed and version give the same bytes on every machine and with any number of
 //! threads. No output contains a wall-clock time.
 //!
-//! A *profile* selects the rules of one Kafka version, or one ISR rule.
+//! A *profile* selects the rules of one Kafka version, or one ISR profile.
 //! A *replay* runs a scenario for each profile and seed. A *sweep* also varies
 //! settings. A *cell* is one profile with one value of each varied key, over all seeds.
 

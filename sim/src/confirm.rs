@@ -72,7 +72,7 @@ fn with_fix(mut profile: Profile, cause: Cause) -> Option<Profile> {
             Some(profile.with_defects(&[], &[Kafka1211, Kafka6361, Kafka7395]))
         }
         Cause::Defect(defect) => Some(profile.with_defects(&[], &[defect])),
-        // KAFKA-7128 has no switch. Its fix is the ISR rule of Kafka 2.0.1.
+        // KAFKA-7128 has no switch. Its fix is the ISR profile of Kafka 2.0.1.
         Cause::JoinedEarly => {
             if profile.isr_profile.rules().join != JoinRule::AtHighWatermarkAndEpochStart {
                 profile.isr_profile = IsrProfile::EpochStart;

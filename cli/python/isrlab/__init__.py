@@ -6,13 +6,14 @@
 True
 >>> result.table("events").query("event == 'election'")  # a pandas data frame
 
-Options have the names of the command line, with underscores: `--min-insync-replicas 2` is
-`min_insync_replicas=2`. A list repeats an option, a dictionary gives `KEY=VALUE`, and True sets a flag.
+Options have the names of the command line, with underscores: `--max-states 1000` is
+`max_states=1000`. A list repeats an option, a dictionary gives `KEY=VALUE`, and True sets a flag.
 `isrlab replay --help` lists them.
 """
 
 from __future__ import annotations
 
+import contextlib
 import html
 import json
 import os
@@ -31,7 +32,7 @@ from typing import Any
 import tomli_w
 from tqdm import tqdm
 
-__all__ = ["Diagnostic", "Failure", "Result", "check", "fuzz", "logs", "replay", "shrink", "sweep"]
+__all__ = ["Failure", "Result", "check", "fuzz", "logs", "replay", "shrink", "sweep"]
 
 _Path = str | os.PathLike[str]
 
@@ -39,26 +40,17 @@ Scenario = _Path | Mapping[str, Any]
 """The name of a built-in scenario, a file, TOML text with line breaks, or a dictionary."""
 
 
-@dataclass(frozen=True)
-class Diagnostic:
-    """An error in a scenario. Lines and columns count from 1."""
-
-    file: str
-    line: int
-    column: int
-    key: str
-    message: str
-    accepted: str | None = None
-    help: str | None = None
-
-
 class Failure(Exception):
-    """isrlab rejected the input, was interrupted, or could not read or write a file."""
+    """isrlab rejected the input, was interrupted, or could not read or write a file.
 
-    def __init__(self, message: str, exit_code: int, diagnostics: tuple[Diagnostic, ...] = ()):
+    For a mistake in a scenario, `error` has its `file`, `line`, `column`, `key`, `message`, `accepted`
+    and `help`. Lines and columns count from 1.
+    """
+
+    def __init__(self, message: str, exit_code: int, error: dict[str, Any]):
         super().__init__(message)
         self.exit_code = exit_code
-        self.diagnostics = diagnostics
+        self.error = error
 
 
 @dataclass(frozen=True)
@@ -71,6 +63,8 @@ class Result:
     data: dict[str, Any]
     """The JSON document that the command prints."""
     folder: Path
+    notes: list[str]
+    """The notes of the command, such as the profile that a release selects."""
 
     @property
     def verdict(self) -> str:
@@ -90,86 +84,70 @@ class Result:
     def tables(self) -> list[str]:
         return sorted(file.stem for file in self.folder.glob("*.csv"))
 
-    def table(self, name: str, into: str = "pandas") -> Any:
-        """Reads a table as a `pandas` or `polars` data frame, or as an `arrow` table."""
+    def table(self, name: str) -> Any:
+        """Reads a table as a pandas data frame. Its file is `folder / f"{name}.csv"`."""
+        import pandas
+
         file = self.folder / f"{name}.csv"
         if not file.exists():
             raise KeyError(f"there is no table {name!r}; there are {', '.join(self.tables)}")
-        if into == "pandas":
-            import pandas
-
-            return pandas.read_csv(file, low_memory=False)
-        if into == "polars":
-            import polars
-
-            # A column can have its first fraction, or its first value, in any row.
-            return polars.read_csv(file, infer_schema_length=None)
-        if into == "arrow":
-            from pyarrow import csv
-
-            return csv.read_csv(file)
-        raise ValueError(f"into is {into!r}; it can be 'pandas', 'polars' or 'arrow'")
+        return pandas.read_csv(file, low_memory=False)
 
     @property
-    def pictures(self) -> dict[str, str]:
-        """The SVG text of each figure, by name."""
-        return {file.stem: file.read_text("utf-8") for file in sorted(self.folder.glob("*.svg"))}
+    def figures(self) -> list[Path]:
+        """The SVG files."""
+        return sorted(self.folder.glob("*.svg"))
 
     def _repr_html_(self) -> str:
-        return f"<p><b>{html.escape(self.verdict)}</b></p>" + "".join(self.pictures.values())
+        figures = "".join(file.read_text("utf-8") for file in self.figures)
+        return f"<p><b>{html.escape(self.verdict)}</b></p>{figures}"
 
 
-def replay(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Result:
-    """Runs a scenario under one or more ISR rules or Kafka versions."""
-    return _run("replay", scenario, out, options)
+def replay(scenario: Scenario, **options: Any) -> Result:
+    """Runs a scenario under one or more profiles."""
+    return _run("replay", scenario, **options)
 
 
-def sweep(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Result:
+def sweep(scenario: Scenario, *, vary: Any = None, **options: Any) -> Result:
     """Runs a scenario with many combinations of settings and seeds.
 
     Pass the settings as in `vary={"replica.lag.time.max.ms": ["10s", "30s"]}`.
     `on="dask"` runs the sweep on a cluster.
     """
-    vary = options.pop("vary", None)
     if isinstance(vary, Mapping):
         vary = {
             key: values if isinstance(values, str) else ",".join(map(str, values))
             for key, values in vary.items()
         }
-    return _run("sweep", scenario, out, {**options, "vary": vary})
+    return _run("sweep", scenario, vary=vary, **options)
 
 
-def fuzz(scenario: Scenario | None = None, *, out: _Path | None = None, **options: Any) -> Result:
+def fuzz(scenario: Scenario | None = None, **options: Any) -> Result:
     """Searches for failures with random faults. Without a scenario the clusters are random too.
 
     Pass `seeds=10_000` or `budget="5m"`. `table("checks")` has the findings, and
     `data["search"]["examples"]` their files.
     """
-    return _run("fuzz", [] if scenario is None else scenario, out, options)
+    return _run("fuzz", [] if scenario is None else scenario, **options)
 
 
-def shrink(scenario: Scenario, *, out: _Path | None = None, **options: Any) -> Result:
+def shrink(scenario: Scenario, **options: Any) -> Result:
     """Makes a failing scenario small and plain.
 
     `data["story"]` explains the failure. `data["toml"]` is the new scenario, which `replay` accepts.
     """
-    return _run("shrink", scenario, out, options)
+    return _run("shrink", scenario, **options)
 
 
-def check(model: str, *, out: _Path | None = None, **options: Any) -> Result:
+def check(model: str, **options: Any) -> Result:
     """Checks every possible run of a small cluster. `isrlab check --help` lists the models."""
-    return _run("check", model, out, options)
+    return _run("check", model, **options)
 
 
-def logs(
-    files: _Path | Iterable[_Path],
-    *,
-    out: _Path | None = None,
-    **options: Any,
-) -> Result:
+def logs(files: _Path | Iterable[_Path], **options: Any) -> Result:
     """Reads the logs of real brokers, and reports ISR changes, elections and truncations."""
     files = [files] if isinstance(files, (str, os.PathLike)) else files
-    return _run("logs", [os.fspath(file) for file in files], out, options)
+    return _run("logs", [os.fspath(file) for file in files], **options)
 
 
 def _program() -> str:
@@ -238,56 +216,22 @@ def _show_progress(lines: Iterable[str]) -> Iterable[str]:
                 yield line
 
 
-def _run(subcommand: str, source: Any, out: Any, options: Mapping[str, Any]) -> Result:
-    temp_dir = Path(tempfile.mkdtemp(prefix="isrlab-"))
-    try:
-        result = _run_in(
-            temp_dir,
-            subcommand,
-            source,
-            Path(out) if out is not None else temp_dir / "out",
-            options,
-        )
-    except BaseException:
-        shutil.rmtree(temp_dir, ignore_errors=True)
-        raise
-    weakref.finalize(result, shutil.rmtree, temp_dir, ignore_errors=True)
-    return result
-
-
-def _run_in(
-    temp_dir: Path, subcommand: str, source: Any, folder: Path, options: Mapping[str, Any]
-) -> Result:
-    if isinstance(source, Mapping) or (isinstance(source, str) and "\n" in source):
-        text = tomli_w.dumps(source) if isinstance(source, Mapping) else source
-        source = temp_dir / "scenario.toml"
-        source.write_text(text, "utf-8")
-    sources = source if isinstance(source, list) else [os.fspath(source)]
-    program = _program()
-    command = [
-        program,
-        subcommand,
-        *sources,
-        "--format",
-        "json",
-        "--out",
-        os.fspath(folder),
-        *_arguments(options),
-    ]
-    process = _call(command)
-    if process.stdout.startswith("{"):
-        return Result(json.loads(process.stdout), folder)
-    diagnostics: tuple[Diagnostic, ...] = ()
-    if subcommand in ("fuzz", "replay", "shrink", "sweep") and sources and process.returncode == 2:
-        validation = subprocess.run(
-            [program, "validate", "--format", "json", *sources],
-            capture_output=True,
-            encoding="utf-8",
-        )
-        if validation.stdout.startswith("["):
-            diagnostics = tuple(
-                Diagnostic(**item)
-                for file in json.loads(validation.stdout)
-                for item in file["diagnostics"]
-            )
-    raise Failure(process.stderr.strip().removeprefix("error: "), process.returncode, diagnostics)
+def _run(subcommand: str, source: Any, out: _Path | None = None, **options: Any) -> Result:
+    with contextlib.ExitStack() as cleanup:
+        temporary = Path(tempfile.mkdtemp(prefix="isrlab-"))
+        cleanup.callback(shutil.rmtree, temporary, ignore_errors=True)
+        if isinstance(source, Mapping) or (isinstance(source, str) and "\n" in source):
+            text = tomli_w.dumps(source) if isinstance(source, Mapping) else source
+            source = temporary / "scenario.toml"
+            source.write_text(text, "utf-8")
+        sources = source if isinstance(source, list) else [os.fspath(source)]
+        folder = Path(out or temporary / "out")
+        arguments = _arguments({**options, "format": "json", "out": folder})
+        process = _call([_program(), subcommand, *sources, *arguments])
+        data = json.loads(process.stdout) if process.stdout.startswith("{") else {"error": {}}
+        if "error" in data:
+            message = process.stderr.strip().removeprefix("error: ")
+            raise Failure(message, process.returncode, data["error"])
+        result = Result(data, folder, re.findall(r"(?m)^note: (.*)", process.stderr))
+        weakref.finalize(result, cleanup.pop_all().close)
+        return result

@@ -25,8 +25,6 @@ class Package(unittest.TestCase):
         self.assertIn("Records waited for up to", result.verdict)
         changes = result.table("isr_changes")
         self.assertEqual(set(changes["change"]), {"shrink"})
-        self.assertEqual(result.table("isr_changes", "polars").height, len(changes))
-        self.assertEqual(result.table("isr_changes", "arrow").num_rows, len(changes))
         self.assertIn("<svg", result._repr_html_())
         with self.assertRaisesRegex(KeyError, "there are .*summary"):
             result.table("none")
@@ -48,9 +46,15 @@ class Package(unittest.TestCase):
     def test_a_diagnostic_has_file_line_and_key(self):
         with self.assertRaises(isrlab.Failure) as caught:
             isrlab.replay('title = "x"\ndurration = "3s"\n')
-        diagnostics = {diagnostic.key: diagnostic for diagnostic in caught.exception.diagnostics}
-        self.assertEqual((diagnostics["durration"].line, caught.exception.exit_code), (2, 2))
-        self.assertIn("duration", diagnostics["durration"].help)
+        error = caught.exception.error
+        self.assertEqual(error["key"], "durration")
+        self.assertEqual((error["line"], caught.exception.exit_code), (2, 2))
+        self.assertIn("duration", error["help"])
+
+    def test_a_release_selects_a_profile(self):
+        result = isrlab.replay(CLUSTER, profile="kafka-3.9.1")
+        self.assertEqual(set(result.table("summary")["profile"]), {"kafka-3.9"})
+        self.assertIn("selects the profile kafka-3.9", result.notes[0])
 
     def test_logs_are_read(self):
         result = isrlab.logs(

@@ -11,14 +11,17 @@ use isrlab_models::check::{Check, Request};
 use isrlab_models::parameter::{Argument, Parameter, ParameterKind, Values};
 use isrlab_models::{CHECKS, Definitions, isr};
 use isrlab_runner::RunError;
+use isrlab_scenarios::file::parse_size;
 use isrlab_scenarios::{InvariantFile, RuleFile};
+use isrlab_sim::engine::SimDuration;
 
-use crate::args::{Format, key_value};
+use crate::args::{OutputOptions, key_value};
+use crate::scenario::print_selected;
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  no guarantee is violated. Without a rule or bound: all results are as documented
-  1  a guarantee is violated. Without a rule or bound: a result is not as documented
+  0  no guarantee is violated. Without a profile or bound: all results are as documented
+  1  a guarantee is violated. Without a profile or bound: a result is not as documented
   2  invalid options
   3  incomplete: interrupted, a limit was reached, a file could not be written, or a required
      property was never tested; with --strict, anything was never tested
@@ -51,11 +54,11 @@ pub struct Common {
     #[arg(long, value_name = "N")]
     pub max_states: Option<u64>,
     /// Stop a search when isrlab uses more memory, such as 1.5GiB or 800MB; Linux only [default and maximum: half of what is free]
-    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(long, value_name = "SIZE", value_parser = |text: &str| text.parse().or_else(|_| parse_size(text).map(i64::unsigned_abs)))]
     pub max_memory: Option<u64>,
     /// Stop everything after this time, such as 90s or 5m
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    pub timeout: Option<Duration>,
+    #[arg(long, value_name = "DURATION")]
+    pub timeout: Option<SimDuration>,
     /// Exit with 1 on a loss that the settings allow, and with 3 if no search takes some action or tests some property
     #[arg(long, help_heading = "Exit code")]
     pub strict: bool,
@@ -74,22 +77,12 @@ pub struct Common {
     /// Also print each single result, and what each search covered
     #[arg(long, help_heading = "Output")]
     pub full: bool,
-    /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Text, help_heading = "Output")]
-    pub format: Format,
-    /// Hide progress
-    #[arg(long, short, help_heading = "Output")]
-    pub quiet: bool,
-    /// Write a JUnit report with a test case for each result
-    #[arg(long, value_name = "FILE", help_heading = "Output")]
-    pub junit: Option<PathBuf>,
-    /// Write every counterexample to this folder, as text, JSON and, where possible, as a scenario
-    #[arg(long, value_name = "DIR", help_heading = "Output")]
-    pub traces: Option<PathBuf>,
+    #[command(flatten, next_help_heading = "Output")]
+    pub output: OutputOptions,
     /// Write the first counterexample as a scenario for `isrlab play` and `isrlab replay`; only for isr and cluster
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub save: Option<PathBuf>,
-    /// Write results.csv, counterexamples and report.html to this folder
+    /// Write results.csv, report.html and every counterexample (as text, JSON and, where possible, a scenario) to this folder
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub out: Option<PathBuf>,
 }
@@ -119,59 +112,49 @@ pub struct ModelArgs<T> {
 }
 
 impl CheckArgs {
-    /// Returns the values, with the rules and invariants of the files that they name.
-    fn load_values(&self) -> Result<Values, RunError> {
-        let mut values = self.values.clone();
-        if self.check.name == isr::CHECK.name {
-            values.definitions = load_definitions(&values, &rules(self.check))
-                .map_err(|error| RunError::refused(error.to_string()))?;
-        }
-        Ok(values)
-    }
-
     pub fn request(&self) -> Result<Request, RunError> {
-        let Common {
-            threads,
-            max_states,
-            timeout,
-            max_memory,
-            ..
-        } = self.options;
+        let (options, values) = (&self.options, self.load_values());
         Ok(Request {
-            values: self.load_values()?,
-            threads: threads.map(usize::from),
+            values: values.map_err(|error| RunError::refused(error.to_string()))?,
+            threads: options.threads.map(usize::from),
             limits: Limits {
-                max_states,
-                timeout,
-                max_memory,
+                max_states: options.max_states,
+                timeout: options
+                    .timeout
+                    .map(|it| Duration::from_nanos(it.as_nanos())),
+                max_memory: options.max_memory,
                 interrupt: None,
             },
-            properties: self.options.properties.clone(),
-            required: self.options.require.clone(),
-            allowed: self.options.allow.clone(),
-            strict: self.options.strict,
+            properties: options.properties.clone(),
+            required: options.require.clone(),
+            allowed: options.allow.clone(),
+            strict: options.strict,
         })
+    }
+
+    /// Returns the values with the files that they name, and with a profile for each release.
+    fn load_values(&self) -> Result<Values, Box<dyn Error>> {
+        let mut values = self.values.clone();
+        if self.check.name == isr::CHECK.name {
+            values.definitions = load_definitions(&values)?;
+        }
+        values.resolve_profiles(print_selected)?;
+        Ok(values)
     }
 }
 
 /// Reads the files of `--rule` and `--invariants`, and applies `--set`.
-fn load_definitions(values: &Values, built_in: &[&str]) -> Result<Definitions, Box<dyn Error>> {
-    let own = (values.names("rule").into_iter()).filter(|name| !built_in.contains(name));
-    let rules: Result<Vec<_>, _> = own.map(RuleFile::load).collect();
+fn load_definitions(values: &Values) -> Result<Definitions, Box<dyn Error>> {
+    let rules: Result<Vec<_>, _> = values
+        .names("rule")
+        .into_iter()
+        .map(RuleFile::load)
+        .collect();
     let load = |path| InvariantFile::load(path, &[]);
     let invariants: Result<_, _> = values.names("invariants").into_iter().map(load).collect();
     let parse = |text| key_value(text).map_err(|error| format!("--set {text}: {error}"));
     let overrides: Result<Vec<_>, _> = values.names("set").into_iter().map(parse).collect();
     Ok(Definitions::new(&rules?, invariants?, &overrides?)?)
-}
-
-/// Returns the names of a check's built-in rules.
-pub fn rules(check: &Check) -> Vec<&'static str> {
-    if let ParameterKind::Names(names) = check.parameters[0].kind {
-        names()
-    } else {
-        Vec::new()
-    }
 }
 
 fn find_check(name: &str) -> Option<&'static Check> {
@@ -196,6 +179,12 @@ fn option(
                 .value_parser(clap::value_parser!(u32))
                 .help(format!("{about}{default}"))
         }
+        // clap would refuse the names of releases.
+        ParameterKind::Names(names) if *name == "profile" => arg
+            .value_name("NAME")
+            .help(format!("{about} [profiles: {}]", names().join(", ")))
+            .value_delimiter(',')
+            .action(ArgAction::Append),
         ParameterKind::Names(_) if any_text.is_some() => {
             arg.value_name(*any_text).action(ArgAction::Append)
         }
@@ -271,86 +260,5 @@ impl<T: Args> Subcommand for ModelArgs<T> {
 
     fn has_subcommand(name: &str) -> bool {
         find_check(name).is_some()
-    }
-}
-
-/// A size or duration that cannot be parsed. The field describes the accepted forms.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("accepted are {0}")]
-struct InvalidQuantity(&'static str);
-
-/// Parses a number with a unit, and multiplies it by the unit's factor in `units`.
-fn parse_with_unit(
-    text: &str,
-    units: &[(&str, u64)],
-    accepted: &'static str,
-) -> Result<u64, InvalidQuantity> {
-    let end = text
-        .find(|c: char| !c.is_ascii_digit() && c != '.')
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(end);
-    let refused = || InvalidQuantity(accepted);
-    let scale = units
-        .iter()
-        .find(|(name, _)| *name == unit.trim())
-        .ok_or_else(refused)?
-        .1;
-    let value = number.parse::<f64>().map_err(|_| refused())? * scale as f64;
-    if value.is_finite() && value < u64::MAX as f64 {
-        Ok(value as u64)
-    } else {
-        Err(refused())
-    }
-}
-
-fn parse_duration(text: &str) -> Result<Duration, InvalidQuantity> {
-    let units = [
-        ("ms", 1),
-        ("s", 1000),
-        ("m", 60_000),
-        ("h", 3_600_000),
-        ("d", 86_400_000),
-    ];
-    parse_with_unit(text, &units, "a number and ms, s, m, h or d, such as 90s")
-        .map(Duration::from_millis)
-}
-
-/// Parses a size such as `1.5GiB`, and returns it in bytes.
-fn parse_size(text: &str) -> Result<u64, InvalidQuantity> {
-    let units = [
-        ("", 1),
-        ("kB", 1000),
-        ("MB", 1_000_000),
-        ("GB", 1_000_000_000),
-        ("KiB", 1 << 10),
-        ("MiB", 1 << 20),
-        ("GiB", 1 << 30),
-    ];
-    parse_with_unit(
-        text,
-        &units,
-        "bytes, or a number and kB, MB, GB, KiB, MiB or GiB, such as 1.5GiB",
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sizes_and_durations_have_units() {
-        assert_eq!(parse_size("1.5GiB"), Ok(3 << 29));
-        assert_eq!(parse_size("4096"), Ok(4096));
-        assert_eq!(parse_duration("500ms"), Ok(Duration::from_millis(500)));
-        assert_eq!(parse_duration("2m"), Ok(Duration::from_secs(120)));
-        for text in ["", "5", "5 weeks", "-1s", "1.2.3s"] {
-            assert!(
-                parse_duration(text)
-                    .expect_err(text)
-                    .to_string()
-                    .contains("such as 90s")
-            );
-        }
-        assert!(parse_size("lots").is_err());
     }
 }

@@ -21,7 +21,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(10);
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the check. Then serves the model with its most important violation, until the process ends.
-pub fn serve(args: &ExploreArgs) -> Result<ExitCode, RunError> {
+pub fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let check = CheckArgs {
         check: args.check,
         values: args.values.clone(),
@@ -50,7 +50,7 @@ pub fn serve(args: &ExploreArgs) -> Result<ExitCode, RunError> {
         _ => format!("The search found no violation of {}", cell.property),
     };
     let note = format!(
-        "Exploring {title} at http://{address}/ (stop with Ctrl-C)\n{reason}; --property and --rule select another model."
+        "Exploring {title} at http://{address}/ (stop with Ctrl-C)\n{reason}; --property and --profile select another model."
     );
     // stateright binds its port itself, so only find a free one.
     let (server, _) = listen(0)?;

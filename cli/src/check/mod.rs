@@ -4,16 +4,15 @@
 
 mod args;
 mod explore;
-mod progress;
 
 use std::collections::BTreeSet;
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 pub use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
+pub use explore::explore;
 use isrlab_checker::Verdict;
-use isrlab_models::check::{Cell, CheckError, Request, Results};
+use isrlab_models::check::{Cell, CheckError, Progress, Request, Results};
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_reports::document::check::{
     CheckView, Detail, counterexample_text, document, page, results_csv,
@@ -21,23 +20,42 @@ use isrlab_reports::document::check::{
 use isrlab_reports::document::play_command;
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Manifest, REPORT_FILE};
 use isrlab_runner::{Check, CheckKind, CheckTotal, ExitCode, Outcome, RunError, Status, quoted};
-use progress::ProgressPrinter;
 use serde_json::json;
 
 use crate::annotate::unwritten;
-use crate::args::OutputOptions;
-use crate::{interrupt, output, paths};
+use crate::progress::Display;
+use crate::{interrupt, output};
 
-pub fn check(args: &CheckArgs) -> ExitCode {
-    let code = args.request().and_then(|mut request| {
-        request.limits.interrupt = Some(interrupt::catch());
-        Ok(run(args, &request)?.0)
-    });
-    code.unwrap_or_else(output::failure)
+pub fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
+    let mut request = args.request()?;
+    request.limits.interrupt = Some(interrupt::catch());
+    Ok(run(args, &request)?.0)
 }
 
-pub fn explore(args: &ExploreArgs) -> ExitCode {
-    explore::serve(args).unwrap_or_else(output::failure)
+/// Does the searches, and shows their progress and their final speed.
+fn search(args: &CheckArgs, request: &Request) -> Result<Results, CheckError> {
+    let is_shown = !args.options.output.quiet;
+    let (display, mut last) = (Display::new(is_shown, "{msg}"), None);
+    let results = args.check.run(request, &mut |progress| {
+        let Progress {
+            finished,
+            searches,
+            states,
+            elapsed,
+        } = progress;
+        let seconds = elapsed.as_secs_f64();
+        let line = last.insert(format!(
+            "{finished} of {searches} searches: {}{states} states, {seconds:.2} s, {:.0} states/s",
+            if finished == searches { "ended, " } else { "" },
+            states as f64 / seconds.max(1e-3)
+        ));
+        display.update(|_| line.clone());
+    });
+    drop(display);
+    if let Some(line) = last.filter(|_| is_shown) {
+        output::note(&line);
+    }
+    results
 }
 
 /// Runs a check, prints its results and writes its files.
@@ -54,12 +72,8 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
         )
     };
     let folder = common.out.as_deref().map(claim).transpose()?;
-    let mut printer = ProgressPrinter::new(common.quiet, std::io::stderr().is_terminal());
-    let results = args.check.run(request, &mut |progress| {
-        printer.print(&mut std::io::stderr(), progress)
-    });
     let mut checks = Vec::new();
-    let results = match results {
+    let results = match search(args, request) {
         Err(error @ CheckError::Contradiction(_)) => {
             let check = Check::new(
                 CheckKind::SelfCheck,
@@ -84,14 +98,11 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
         counterexample_command(args, &request.values, &results),
     );
 
-    let mut traces = Vec::new();
-    if let Some(folder) = &common.traces {
-        traces = counterexample_files(&results, true);
-        traces
-            .iter()
-            .try_for_each(|(name, _)| paths::check_folder(&folder.join(name)))?;
-    }
-    let saved = write_counterexamples(common, &results, traces);
+    let saved = common
+        .save
+        .as_deref()
+        .map(|file| save(&results, file))
+        .transpose();
     checks.extend(saved.as_ref().err().map(unwritten));
     let in_folder = folder.map_or(Ok(None), |folder| {
         write_folder(folder, &results, Outcome::of(&checks), &view)
@@ -101,16 +112,11 @@ fn run(args: &CheckArgs, request: &Request) -> Result<(ExitCode, Results), RunEr
 
     let mut document = document(&results, Outcome::of(&checks), &view);
     document.data["strict"] = json!(common.strict);
-    let options = OutputOptions {
-        junit: common.junit.clone(),
-        format: common.format,
-        quiet: false,
-    };
-    let code = options.report(document, checks);
+    let code = common.output.report(document, checks);
     if let (Some(folder), [_, Ok(_)]) = (&common.out, &written) {
         output::note(&format!("Wrote {}", folder.join(REPORT_FILE).display()));
     }
-    if !common.quiet {
+    if !common.output.quiet {
         let scenario = written.into_iter().find_map(|result| result.ok()?);
         note_how_to_play(common, &results, scenario.as_deref());
     }
@@ -125,14 +131,15 @@ fn write_folder(
     view: &CheckView,
 ) -> Result<Option<PathBuf>, RunError> {
     folder.write("results.csv", &results_csv(results))?;
-    let files = counterexample_files(results, false);
+    let files = counterexample_files(results);
     for (name, content) in &files {
         folder.write(name, content)?;
     }
     let page = page(document(results, outcome, view), &folder);
     folder.write(REPORT_FILE, page.as_bytes())?;
     folder.finish(outcome.exit_code())?;
-    Ok(first_scenario(folder.path(), &files))
+    let scenario = files.iter().find(|(name, _)| name.ends_with(".toml"));
+    Ok(scenario.map(|(name, _)| folder.path().join(name)))
 }
 
 /// Prints the command that opens the `saved` scenario, or else how to save the counterexample that was shown.
@@ -158,12 +165,12 @@ fn counterexample_command(args: &CheckArgs, values: &Values, results: &Results) 
     let cell = results
         .selected_cells()
         .find(|cell| cell.verdict == Verdict::Violated)?;
-    let rule = cell.rule.as_str();
+    let profile = cell.profile.as_str();
     let mut command = format!("isrlab check {}", results.check);
     let mut parameters = args.check.parameters;
     // The name of a rule is not that of its file, and `--set` may name each of the rules.
-    if !values.definitions.has_rules() && args::rules(args.check).contains(&rule) {
-        command += &format!(" --rule {rule}");
+    if !values.definitions.has_rules() && parameters[0].accepted().contains(&profile) {
+        command += &format!(" --{} {profile}", parameters[0].name);
         parameters = &parameters[1..];
     }
     for name in parameters.iter().map(|parameter| parameter.name) {
@@ -202,49 +209,28 @@ fn view(common: &Common, counterexample_command: Option<String>) -> CheckView {
     }
 }
 
-/// Writes the files of `--traces` and `--save`. Returns the path of the most important scenario among them.
-fn write_counterexamples(
-    common: &Common,
-    results: &Results,
-    traces: Vec<(String, Vec<u8>)>,
-) -> Result<Option<PathBuf>, RunError> {
-    let mut first = None;
-    if let Some(folder) = &common.traces {
-        std::fs::create_dir_all(folder)
-            .map_err(|source| RunError::io("create folder", folder, source))?;
-        first = first_scenario(folder, &traces);
-        for (name, content) in traces {
-            AtomicFile::write(&folder.join(name), &content)?;
-        }
-    }
-    if let Some(file) = &common.save {
-        let scenario = results
-            .selected_cells()
-            .find_map(|cell| results.scenario(cell).transpose());
-        let scenario = scenario
-            .ok_or_else(|| {
-                RunError::refused("--save: there is no counterexample to the selected properties")
-            })?
-            .map_err(|error| RunError::refused(format!("--save: {error}")))?;
-        AtomicFile::write(file, scenario.as_bytes())?;
-    }
-    Ok(common.save.clone().or(first))
+/// Writes the file of `--save`, and returns its path.
+fn save(results: &Results, file: &Path) -> Result<PathBuf, RunError> {
+    let scenario = results
+        .selected_cells()
+        .find_map(|cell| results.scenario(cell).transpose())
+        .ok_or_else(|| {
+            RunError::refused("--save: there is no counterexample to the selected properties")
+        })?
+        .map_err(|error| RunError::refused(format!("--save: {error}")))?;
+    AtomicFile::write(file, scenario.as_bytes())?;
+    Ok(file.to_owned())
 }
 
-fn first_scenario(folder: &Path, files: &[(String, Vec<u8>)]) -> Option<PathBuf> {
-    let (name, _) = files.iter().find(|(name, _)| name.ends_with(".toml"))?;
-    Some(folder.join(name))
-}
-
-/// Returns each counterexample as text and, if the simulator can replay it, as a scenario. `machine_readable` adds JSON.
-fn counterexample_files(results: &Results, machine_readable: bool) -> Vec<(String, Vec<u8>)> {
+/// Returns each counterexample as text, as JSON and, if the simulator can replay it, as a scenario.
+fn counterexample_files(results: &Results) -> Vec<(String, Vec<u8>)> {
     let (mut files, mut names) = (Vec::new(), BTreeSet::new());
     for cell in results.selected_cells() {
         let Some(trace) = results.trace(cell) else {
             continue;
         };
         let labels = [
-            Some(cell.rule.as_str()),
+            Some(cell.profile.as_str()),
             cell.condition.as_deref(),
             Some(cell.property),
         ];
@@ -257,10 +243,7 @@ fn counterexample_files(results: &Results, machine_readable: bool) -> Vec<(Strin
             .expect("some number is free");
         let formats = [
             ("txt", Some(counterexample_text(trace, Detail::States))),
-            (
-                "json",
-                machine_readable.then(|| format!("{:#}\n", json!(trace))),
-            ),
+            ("json", Some(format!("{:#}\n", json!(trace)))),
             ("toml", results.scenario(cell).ok().flatten()),
         ];
         for (extension, content) in formats {
@@ -281,14 +264,7 @@ fn command_line() -> String {
 }
 
 fn command_without_neutral_options(args: impl IntoIterator<Item = String>) -> String {
-    const WITH_VALUE: [&str; 6] = [
-        "--out",
-        "--threads",
-        "--junit",
-        "--traces",
-        "--save",
-        "--format",
-    ];
+    const WITH_VALUE: [&str; 5] = ["--out", "--threads", "--junit", "--save", "--format"];
     let mut words = vec!["isrlab".to_owned()];
     let mut args = args.into_iter();
     while let Some(arg) = args.next() {
@@ -312,8 +288,8 @@ mod tests {
 
     #[test]
     fn the_stored_command_omits_options_that_do_not_affect_results() {
-        let words = "check isr --rule pre-4485 --out a --threads=2 -q --strict --format json";
+        let words = "check isr --profile pre-4485 --out a --threads=2 -q --strict --format json";
         let command = command_without_neutral_options(words.split(' ').map(str::to_owned));
-        assert_eq!(command, "isrlab check isr --rule pre-4485 --strict");
+        assert_eq!(command, "isrlab check isr --profile pre-4485 --strict");
     }
 }

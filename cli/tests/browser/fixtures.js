@@ -26,6 +26,8 @@ const envPath = (name) =>
 const PROGRAM =
   envPath("ISRLAB") || fileURLToPath(new URL("../../../target/debug/isrlab", import.meta.url));
 
+const words = (text) => text.split(" ").filter(Boolean);
+
 export const test = base.extend({
   /** Runs isrlab in the test's own directory, checks the exit code and returns stdout. */
   isrlab: async ({}, use, testInfo) => {
@@ -47,9 +49,12 @@ export const test = base.extend({
     });
   },
 
+  /** More options of `isrlab play`, separated by spaces. */
+  playOptions: "",
+
   /** The URL of a running `isrlab play`. */
-  serverUrl: async ({}, use, testInfo) => {
-    const server = spawn(PROGRAM, ["play", "--port", "0"], {
+  serverUrl: async ({ playOptions }, use, testInfo) => {
+    const server = spawn(PROGRAM, ["play", "--port", "0", ...words(playOptions)], {
       cwd: testInfo.outputPath(),
       stdio: ["ignore", "pipe", "ignore"],
     });
@@ -61,13 +66,13 @@ export const test = base.extend({
   },
 
   /** The URL of an exported playground on a static web server. */
-  moduleUrl: async ({ isrlab }, use, testInfo) => {
+  moduleUrl: async ({ isrlab, playOptions }, use, testInfo) => {
     const module = envPath("ISRLAB_PLAY_MODULE");
     if (!module)
       throw new Error(
         "ISRLAB_PLAY_MODULE is not set; docs/guides/play.md explains how to build the module",
       );
-    isrlab(["play", "--export", "site", "--module", module]);
+    isrlab(["play", "--export", "site", "--module", module, ...words(playOptions)]);
     const files = {
       "/": ["index.html", "text/html"],
       "/worker.js": ["worker.js", "text/javascript"],

@@ -22,6 +22,7 @@ import {
   producers,
   seek,
   showTab,
+  testBothBackends,
 } from "./playground.js";
 
 /** Uses the main features in one session. Each step continues from the previous one. */
@@ -43,11 +44,11 @@ async function tour(page) {
     await expect(events).not.toContainText("Broker 2 is fenced");
   });
 
-  await test.step("versions run side by side", async () => {
-    for (const version of ["kafka-2.8", "kafka-2.6"]) {
+  await test.step("profiles run side by side", async () => {
+    for (const profile of ["kafka-2.8", "kafka-2.6"]) {
       await idle(page);
-      await page.locator("#versions select").last().selectOption(version);
-      await expect(page.locator("#difference")).toContainText(`${version}:`);
+      await page.locator("#profiles select").last().selectOption(profile);
+      await expect(page.locator("#difference")).toContainText(`${profile}:`);
     }
     await expect(page.locator("#drawings > div")).toHaveCount(3);
   });
@@ -101,7 +102,7 @@ async function tour(page) {
   });
 }
 
-/** Builds a request to run the scenario in the editor with two versions. */
+/** Builds a request to run the scenario in the editor with two profiles. */
 async function runRequest(page) {
   const text = await page.getByLabel("Scenario as TOML").inputValue();
   return JSON.stringify({
@@ -200,7 +201,7 @@ test("edits understand any TOML syntax and keep comments", async ({ serverUrl, o
   await expect(page.getByLabel("Scenario as TOML")).toHaveValue(/at = "11s" # Early.\nfor = '60s'/);
 });
 
-test("a rule in the scenario can be compared with its version", async ({ serverUrl, open }) => {
+test("a rule in the scenario can be compared with its profile", async ({ serverUrl, open }) => {
   const page = await open(serverUrl);
   const rule = "[[rule]]\nname = 'strict'\nleaves = 'lag >= 0'\n";
   await editScenario(page, { "[[topic]]": `${rule}[[topic]]` });
@@ -317,4 +318,17 @@ test.describe("time from click to picture", { tag: "@benchmark" }, () => {
   test("with the module", { tag: "@wasm" }, ({ moduleUrl, open }) =>
     benchmark(open, moduleUrl, "module"),
   );
+});
+
+test.describe(() => {
+  test.use({ playOptions: "--profile kafka-3.9.1 --set min.insync.replicas=3" });
+
+  testBothBackends("the options of the command survive an edit", async (open) => {
+    const page = await open();
+    await breakBroker(page, 1, "Kill");
+    await expectEvent(page, "Broker 1 is fenced");
+    await seek(page, 45);
+    await expect(producers(page)).toContainText("the ISR is smaller than min.insync.replicas");
+    await expect(page.locator("#command")).toContainText("mine.toml --profile kafka-3.9");
+  });
 });

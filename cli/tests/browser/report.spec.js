@@ -96,7 +96,7 @@ for (const [subject, args, selector] of [
 }
 
 test("a check links from its table to the counterexample", async ({ report, open }) => {
-  const url = report(["check", "replication", "--replicas", "2", "--rule", "truncate-to-hw"]);
+  const url = report(["check", "replication", "--replicas", "2", "--profile", "truncate-to-hw"]);
   let page;
   for (const view of VIEWS) {
     page = await open(url, view);
@@ -113,7 +113,7 @@ test("a check of the ISR model has each mark in the row of its property", async 
   report,
   open,
 }) => {
-  const url = report(["check", "isr", "--rule", "post-4485", "--followers", "1"]);
+  const url = report(["check", "isr", "--profile", "post-4485", "--followers", "1"]);
   for (const view of [DESKTOP_DARK, PHONE]) {
     const page = await open(url, view);
     await expectLayout(page, view);

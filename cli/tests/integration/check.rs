@@ -11,9 +11,9 @@ pub fn run(line: &str) -> (u8, String, String) {
     (got.code as u8, got.out, got.err)
 }
 
-const SMALL: &str = "replication --replicas 2 --log-size 2 --rule";
-const GENERATIONS: &str = "replication --replicas 2 --log-size 2 --rule truncate-to-hw --rule kip-101 --rule kip-279 \
-                           --rule kip-320-first-try --rule kip-320";
+const SMALL: &str = "replication --replicas 2 --log-size 2 --profile";
+const GENERATIONS: &str = "replication --replicas 2 --log-size 2 --profile truncate-to-hw --profile kip-101 --profile kip-279 \
+                           --profile kip-320-first-try --profile kip-320";
 
 #[test]
 fn the_summary_of_two_replicas() {
@@ -25,14 +25,14 @@ fn the_summary_of_two_replicas() {
 #[test]
 fn monotone_lag_can_be_required_alone() {
     let check = |rest| run(&format!("mirror-lag --allow all --require monotone {rest}")).0;
-    assert_eq!(check("--rule jira --condition no-fault"), 0);
-    assert_eq!(check("--rule jira --condition restart"), 1);
+    assert_eq!(check("--profile jira --condition no-fault"), 0);
+    assert_eq!(check("--profile jira --condition restart"), 1);
 }
 
 #[test]
 fn a_violated_guarantee_fails_everywhere() {
     let lab = Lab::new();
-    let line = "isrlab check replication --rule kip-101 --replicas 2 --log-size 2 --junit junit.xml --out out";
+    let line = "isrlab check replication --profile kip-101 --replicas 2 --log-size 2 --junit junit.xml --out out";
     lab.run_line(line)
         .code(1)
         .out_has("✗ kip-101 violates weak-isr and strong-isr.");
@@ -76,7 +76,7 @@ fn the_last_line_is_a_command_that_shows_the_counterexample() {
 
 #[test]
 fn a_violated_probe_does_not_fail() {
-    let (code, out, _) = run("timestamps --rule kafka-4.0 --condition append-time --records 2");
+    let (code, out, _) = run("timestamps --profile kafka-4.0 --condition append-time --records 2");
     assert_eq!(code, ExitCode::Held as u8, "{out}");
     assert!(out.contains('✗'), "{out}");
 }
@@ -88,8 +88,8 @@ fn no_result_depends_on_threads_or_the_clock() {
     for check in [
         GENERATIONS,
         timestamps,
-        "mirror-lag --records 1 --rule jira",
-        "share-lag --records 1 --rule kip-1226",
+        "mirror-lag --records 1 --profile jira",
+        "share-lag --records 1 --profile kip-1226",
         isr,
     ] {
         // The text is made from the JSON.
@@ -159,7 +159,7 @@ fn a_limit_makes_it_inconclusive_with_the_count_reached() {
 fn strict_is_inconclusive_about_what_was_not_exercised() {
     // With one replica nothing is ever fetched.
     let alone =
-        "replication --rule kip-320 --replicas 1 --log-size 1 --records 1 --max-leader-epoch 0";
+        "replication --profile kip-320 --replicas 1 --log-size 1 --records 1 --max-leader-epoch 0";
     let (code, out, _) = run(alone);
     assert_eq!(code, ExitCode::Held as u8);
     assert!(
@@ -174,7 +174,7 @@ fn strict_is_inconclusive_about_what_was_not_exercised() {
         run(&format!("{SMALL} kip-320 --strict")).0,
         ExitCode::Held as u8
     );
-    let idle = "timestamps --rule kafka-4.0 --condition append-time --records 1 --max-leader-epoch 0 --max-clock 1";
+    let idle = "timestamps --profile kafka-4.0 --condition append-time --records 1 --max-leader-epoch 0 --max-clock 1";
     assert_eq!(run(idle).0, ExitCode::Held as u8);
     assert_eq!(
         run(&format!("{idle} --strict")).0,
@@ -229,11 +229,11 @@ fn numbers_out_of_range_are_named_with_what_is_accepted() {
 fn every_check_prints_the_same_json() {
     let mut keys = Vec::new();
     for check in [
-        "replication --replicas 2 --rule kip-101",
-        "timestamps --records 1 --rule kafka-4.0",
-        "mirror-lag --records 1 --rule jira --condition no-fault",
-        "share-lag --records 1 --rule kip-1226 --condition no-fault",
-        "isr --followers 1 --lag 2 --gap 1 --start established --rule pre-4485",
+        "replication --replicas 2 --profile kip-101",
+        "timestamps --records 1 --profile kafka-4.0",
+        "mirror-lag --records 1 --profile jira --condition no-fault",
+        "share-lag --records 1 --profile kip-1226 --condition no-fault",
+        "isr --followers 1 --lag 2 --gap 1 --start established --profile pre-4485",
     ] {
         let (code, out, _) = run(&format!("{check} --format json"));
         let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");
@@ -257,7 +257,7 @@ fn every_check_prints_the_same_json() {
 fn json_has_the_results_and_the_reports() {
     let (_, out, _) = run(&format!("{SMALL} kip-101 --format json"));
     let value: serde_json::Value = serde_json::from_str(&out).expect("JSON");
-    assert_eq!(value["matrix"][0]["rule"], "kip-101");
+    assert_eq!(value["matrix"][0]["profile"], "kip-101");
     assert_eq!(value["matrix"][0]["verdict"], "violated");
     assert_eq!(value["matrix"][0]["counterexample_states"], 12);
     assert_eq!(value["matrix"][0]["comparison"], "as expected");
@@ -301,8 +301,8 @@ fn junit_has_a_case_for_each_result_and_fails_where_the_check_does() {
     assert_eq!(xml.matches("<error ").count(), 1);
     for check in [
         "timestamps --records 1",
-        "mirror-lag --records 1 --rule jira",
-        "isr --rule post-4485 --followers 1",
+        "mirror-lag --records 1 --profile jira",
+        "isr --profile post-4485 --followers 1",
     ] {
         let (_, xml) = write(check);
         assert!(
@@ -317,7 +317,7 @@ fn every_counterexample_is_written_in_each_format() {
     let folder = tempfile::tempdir().expect("a folder");
     let files = |line: &str| {
         let traces = folder.path().join("new/traces");
-        run(&format!("{line} --traces {}", traces.display()));
+        run(&format!("{line} --out {}", traces.display()));
         let files = std::fs::read_dir(&traces).expect("created");
         let mut names: Vec<_> = files
             .map(|entry| {
@@ -328,6 +328,7 @@ fn every_counterexample_is_written_in_each_format() {
                     .expect("UTF-8")
             })
             .collect();
+        names.retain(|name| name.contains('-'));
         names.sort();
         std::fs::remove_dir_all(traces).expect("removed");
         names
@@ -335,8 +336,7 @@ fn every_counterexample_is_written_in_each_format() {
     let expected = ["strong-isr", "weak-isr"]
         .map(|claim| ["json", "txt"].map(|ending| format!("kip-101-{claim}.{ending}")));
     assert_eq!(files(&format!("{SMALL} kip-101")), expected.concat());
-    let one =
-        "mirror-lag --records 2 --rule jira --condition source-recreated --property never-negative";
+    let one = "mirror-lag --records 2 --profile jira --condition source-recreated --property never-negative";
     let expected =
         ["json", "txt"].map(|ending| format!("jira-source-recreated-never-negative.{ending}"));
     assert_eq!(files(one), expected);
@@ -344,8 +344,8 @@ fn every_counterexample_is_written_in_each_format() {
 
 #[test]
 fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
-    for option in ["junit", "save", "traces"] {
-        let line = "isr --rule pre-4485 --followers 1 --lag 2 --gap 1 --allow all";
+    for option in ["junit", "save", "out"] {
+        let line = "isr --profile pre-4485 --followers 1 --lag 2 --gap 1 --allow all";
         let (code, _, error) = run(&format!("{line} --{option} /proc/nowhere/file"));
         assert_eq!(code, ExitCode::Inconclusive as u8, "{error}");
         assert!(error.contains("/proc/nowhere/file"), "{error}");
@@ -355,7 +355,7 @@ fn a_file_that_cannot_be_written_is_inconclusive_and_named() {
 
 #[test]
 fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
-    let line = "mirror-lag --records 2 --condition no-fault --rule jira --rule last-polled";
+    let line = "mirror-lag --records 2 --condition no-fault --profile jira --profile last-polled";
     let (_, _, progress) = run(line);
     assert!(progress.contains("2 of 2 searches: ended, "), "{progress}");
     assert_eq!(progress.matches("ended").count(), 1, "{progress}");
@@ -365,10 +365,10 @@ fn progress_goes_to_files_as_lines_and_not_to_the_quiet() {
 #[test]
 fn the_command_line_refuses_unknown_names_and_values() {
     for (wrong, accepted) in [
-        ("replication --rule kip-1", "kip-320-first-try"),
+        ("replication --profile kip-1", "kip-320-first-try"),
         ("share-lag --condition none", "fail-over"),
         ("timestamps --threads 0", "1..=256"),
-        ("timestamps --timeout 5", "such as 90s"),
+        ("timestamps --timeout 5", "unit"),
         ("timestamps --max-clock x", "invalid digit"),
         ("nothing", "unrecognized subcommand"),
     ] {
@@ -385,7 +385,7 @@ fn the_command_line_refuses_unknown_names_and_values() {
 fn a_search_that_runs_out_of_memory_does_not_stop_the_others() {
     for threads in [1, 2] {
         let (code, out, _) = run(&format!(
-            "mirror-lag --rule end-offsets-expiring --rule flushed --condition source-recreated \
+            "mirror-lag --profile end-offsets-expiring --profile flushed --condition source-recreated \
              --allow all --max-memory 55MB --threads {threads} --format json"
         ));
         assert_eq!(code, ExitCode::Inconclusive as u8);
@@ -399,7 +399,7 @@ fn a_search_that_runs_out_of_memory_does_not_stop_the_others() {
 #[cfg(target_os = "linux")]
 fn a_search_ends_before_it_exceeds_a_ulimit() {
     for limit in ["-v 500000", "-d 200000"] {
-        let check = "check replication --rule kip-320 --replicas 5 --threads 64";
+        let check = "check replication --profile kip-320 --replicas 5 --threads 64";
         let output = std::process::Command::new("sh")
             .args(["-c", &format!("ulimit {limit} && exec \"$0\" {check}")])
             .arg(env!("CARGO_BIN_EXE_isrlab"))
@@ -412,21 +412,21 @@ fn a_search_ends_before_it_exceeds_a_ulimit() {
 
 #[test]
 fn a_counterexample_reads_as_a_story() {
-    let (code, text, _) = run("share-lag --rule bug-19859 --condition deletion --show steps");
+    let (code, text, _) = run("share-lag --profile bug-19859 --condition deletion --show steps");
     assert_eq!(code, 1, "{text}");
     assert!(
         text.contains("the records below offset 2 are deleted"),
         "{text}"
     );
     let (code, text, _) =
-        run("mirror-lag --records 2 --rule jira --condition source-recreated --show ends");
+        run("mirror-lag --records 2 --profile jira --condition source-recreated --show ends");
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("The lag is -1"), "{text}");
 }
 
 #[test]
 fn a_counterexample_of_a_lag_is_shown_but_cannot_be_saved() {
-    let line = "mirror-lag --rule jira --condition restart --save run.toml --property";
+    let line = "mirror-lag --profile jira --condition restart --save run.toml --property";
     let (code, text, error) = run(&format!("{line} reaches-zero"));
     assert_eq!(code, 1, "{text}");
     assert!(
@@ -441,6 +441,38 @@ fn a_counterexample_of_a_lag_is_shown_but_cannot_be_saved() {
     let error = run(&format!("{line} never-negative")).2;
     assert!(
         error.contains("--save: there is no counterexample"),
+        "{error}"
+    );
+}
+
+#[test]
+fn a_release_selects_the_profile_of_each_model() {
+    for (model, release, profile) in [
+        ("cluster", "kafka-3.9.1-zk", "kafka-3.9-zk"),
+        ("isr", "kafka-2.0.0", "post-4485"),
+        ("isr", "kafka-2.0.1", "epoch-start"),
+        (
+            "isr --rule hybrid",
+            "kafka-0.10.1.1+hybrid",
+            "pre-4485+hybrid",
+        ),
+        ("replication", "kafka-1.1.1", "kip-101"),
+        ("timestamps", "kafka-3.9.1", "kafka-3.6"),
+        ("share-lag", "kafka-4.3.1", "kafka-4.2"),
+    ] {
+        let (_, out, notes) = run(&format!(
+            "{model} --profile {release} --max-states 10 --format json"
+        ));
+        assert!(
+            notes.contains(&format!("selects the profile {profile},")),
+            "{notes}"
+        );
+        let results: serde_json::Value = serde_json::from_str(&out).unwrap();
+        assert_eq!(results["matrix"][0]["profile"], profile);
+    }
+    let (code, _, error) = run("share-lag --profile kafka-3.9.1");
+    assert!(
+        code == 2 && error.contains("no profile of this model"),
         "{error}"
     );
 }

@@ -7,7 +7,7 @@ fn a_saved_scenario_shows_the_violation_and_not_with_the_fix() {
     for rule in ["removed-replica-elected", "cleared-elr", "stale-min-isr"] {
         let lab = Lab::new();
         lab.run_line(&format!(
-            "isrlab check cluster --rule {rule} --save run.toml"
+            "isrlab check cluster --search {rule} --save run.toml"
         ))
         .code(1);
         lab.run_line("isrlab replay run.toml").code(0);
@@ -23,7 +23,7 @@ fn a_saved_scenario_shows_the_violation_and_not_with_the_fix() {
 fn a_counterexample_that_no_timed_run_shows_is_not_saved() {
     let lab = Lab::new();
     // The follower catches up within the step in which it joins too early.
-    lab.run_line("isrlab check cluster --rule no-epoch-start-check --save run.toml")
+    lab.run_line("isrlab check cluster --search no-epoch-start-check --save run.toml")
         .err_has("does not show the violation");
     assert!(!lab.path("run.toml").exists());
 }
@@ -138,7 +138,7 @@ fn the_headline_names_switches_and_given_steps() {
         ),
         ("--steps fence-1", "elected (only the given steps),"),
         (
-            "--rule removed-replica-elected",
+            "--search removed-replica-elected",
             "(kafka-4.4 without removed-replica-elected),",
         ),
     ] {

@@ -33,7 +33,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
         ("equal-leo --strict", ""),
         ("equal-leo --reads 8 --strict --allow g1-strict", ""),
         ("pre-4485 --reads 1", "no-flapping rejoins-isr stays-in-isr"),
-        ("hybrid --writes 1", "leaves-isr"),
+        ("hybrid --rule hybrid --writes 1", "leaves-isr"),
         ("equal-leo --gap 3", "no-flapping rejoins-isr stays-in-isr"),
         ("proposed-4485 --allow rejoins-isr", ""),
         ("pre-4485 --allow rejoins-isr", "no-flapping stays-in-isr"),
@@ -44,7 +44,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
     ] {
         let expected = ((!expected.is_empty()).into(), expected.to_owned());
         assert_eq!(
-            failures(&lab, &format!("--rule {options}")),
+            failures(&lab, &format!("--profile {options}")),
             expected,
             "{options}"
         );
@@ -71,7 +71,7 @@ fn a_rule_fails_by_the_guarantees_that_it_violates() {
 
 #[test]
 fn a_new_leader_removes_a_follower_only_if_it_has_two() {
-    let results = results("isr --rule post-4485 --start election --behaviour diligent");
+    let results = results("isr --profile post-4485 --start election --behaviour diligent");
     let cells = results
         .matrix
         .iter()
@@ -98,7 +98,7 @@ fn an_untested_guarantee_is_not_green() {
     for options in ["--start election", "--behaviour any"] {
         for (gate, expected) in [("", 0), ("--strict", 3), ("--require stays-in-isr", 3)] {
             let (code, out, _) = run(&format!(
-                "isr --rule post-4485 --followers 1 {options} {gate}"
+                "isr --profile post-4485 --followers 1 {options} {gate}"
             ));
             assert!(
                 code == expected && out.contains("? not tested") && !out.contains("\n✓"),
@@ -106,7 +106,7 @@ fn an_untested_guarantee_is_not_green() {
             );
         }
     }
-    let (code, out, _) = run(&format!("{SMALL} --rule equal-leo --writes 0 --strict"));
+    let (code, out, _) = run(&format!("{SMALL} --profile equal-leo --writes 0 --strict"));
     assert!(code == 3 && out.contains("\"append\""), "{out}");
 }
 
@@ -122,14 +122,14 @@ fn counterexamples_are_stories() {
         "new-leader",
     ];
     let properties = names.map(|name| format!(" --property {name}")).concat();
-    let out = run(&format!("isr --rule pre-4485 --followers 1{properties}")).1;
+    let out = run(&format!("isr --profile pre-4485 --followers 1{properties}")).1;
     assert_data_eq!(out, file!["../golden/check-isr-stories.txt"].raw());
 }
 
 #[test]
 fn bounds_follow_the_lag_time() {
     let out = run(
-        "isr --rule equal-leo --followers 1 --set replica.lag.time.max.ms=30s --property g1-strict",
+        "isr --profile equal-leo --followers 1 --set replica.lag.time.max.ms=30s --property g1-strict",
     )
     .1;
     assert!(
@@ -152,8 +152,9 @@ const ESTABLISHED: &str = "--start established --behaviour returning";
 
 #[test]
 fn an_own_rule_mixes_with_a_built_in_one() {
-    let line =
-        format!("{PATIENT} {ESTABLISHED} --rule post-4485 --rule rejoin-wait --set rule.wait=20s");
+    let line = format!(
+        "{PATIENT} {ESTABLISHED} --profile post-4485 --profile rejoin-wait --rule rejoin-wait --set rule.wait=20s"
+    );
     (Lab::new().run_line(&line).code(0))
         .out_has("✓ 10 s     ✓ 22.5 s")
         .out_has("For rejoin-wait: Runs have any length, ticks of 2.5 s, only 1 follower");
@@ -193,7 +194,7 @@ fn the_model_refuses_what_it_cannot_represent() {
         ("--rule hybird", "hybrid"),
         ("--rule hybrid --set rule.record=5", "records"),
         ("--rule hybrid --set duration=5s", "no such setting"),
-        ("--rule equal-leo --lag 5", "choose an even --lag"),
+        ("--profile equal-leo --lag 5", "choose an even --lag"),
         ("--allow g3", "accepted are stays-in-isr"),
         ("--allow g1 --require g1", "contradicts"),
         ("--set min.insync.replicas=2", "needs your own --rule"),
@@ -256,4 +257,17 @@ fn a_limit_stops_a_huge_number_of_elections() {
             .out_has("Not finished: slack.")
             .out_has("A search gets smaller");
     }
+}
+
+#[test]
+fn a_rule_runs_on_top_of_the_profile() {
+    let lab = Lab::new();
+    lab.write("same.toml", "joins = 'base'");
+    let line = format!("{PATIENT} --rule same.toml --start established --behaviour diligent");
+    lab.run_line(&line).code(0);
+    lab.run_line(&format!("{line} --profile pre-4485 --save run.toml"))
+        .code(1);
+    lab.run_line("isrlab replay run.toml --no-files")
+        .code(0)
+        .out_has("pre-4485+same");
 }

@@ -6,7 +6,7 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use isrlab_checker::{Describe, Limits};
-use isrlab_models::replication::{Constants, Replication, Variant};
+use isrlab_models::replication::{Constants, Replication, ReplicationProfile};
 use serde_json::Value;
 
 use crate::common::Lab;
@@ -111,7 +111,7 @@ fn get(address: SocketAddr, path: &str) -> (String, String) {
 
 #[test]
 fn a_counterexample_can_be_followed_page_by_page() {
-    let server = serve("replication --rule kip-101 --replicas 2 --log-size 2");
+    let server = serve("replication --profile kip-101 --replicas 2 --log-size 2");
     let address = server.address;
     assert!(address.ip().is_loopback());
     let (status, page) = get(address, "/");
@@ -134,7 +134,7 @@ fn a_counterexample_can_be_followed_page_by_page() {
 
     let constants = Constants::new(2, 2, 2, 2);
     follow(
-        &Replication::new(Variant::Kip101, constants, false).expect("fits"),
+        &Replication::new(ReplicationProfile::Kip101, constants, false).expect("fits"),
         address,
     );
     let (status, _) = get(address, "/.states/77");
@@ -155,9 +155,9 @@ fn the_model_with_the_violation_is_opened_and_named() {
     let [rule, fresh] = ["rule.toml", "fresh.toml"].map(|it| lab.path(it).display().to_string());
     for (options, property) in [
         (&*format!("isr --rule {rule} --invariants {fresh}"), "fresh"),
-        ("cluster --rule last-replica", "committed-is-kept"),
-        ("isr --rule proposed-4485 --followers 1", "rejoins-isr"),
-        ("isr --rule post-4485 --followers 1 --require g2", "g2"),
+        ("cluster --search last-replica", "committed-is-kept"),
+        ("isr --profile proposed-4485 --followers 1", "rejoins-isr"),
+        ("isr --profile post-4485 --followers 1 --require g2", "g2"),
     ] {
         let server = serve(&format!("{options} --strict --timeout 1h"));
         let mut stream = TcpStream::connect(server.address).expect("it listens");
@@ -185,7 +185,7 @@ fn the_model_with_the_violation_is_opened_and_named() {
 /// Requests that stateright's own server aborts on, waits for, or takes into memory.
 #[test]
 fn no_request_ends_it() {
-    let server = serve("replication --rule kip-101 --replicas 2 --log-size 2");
+    let server = serve("replication --profile kip-101 --replicas 2 --log-size 2");
     let address = server.address;
     get(address, "/.status");
     let send = |request: &[u8]| {
@@ -243,7 +243,7 @@ fn errors_say_what_would_be_accepted() {
     let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = taken.local_addr().expect("bound").port();
     let text = refused(&format!(
-        "replication --rule kip-320 --replicas 2 --port {port}"
+        "replication --profile kip-320 --replicas 2 --port {port}"
     ));
     assert!(
         text.contains("cannot listen on 127.0.0.1:") && text.contains("--port"),
@@ -253,7 +253,7 @@ fn errors_say_what_would_be_accepted() {
     assert!(refused("isr --property g3").contains("g2-at-removal"));
     assert!(refused("kip-1").contains("unrecognized subcommand"));
     assert!(
-        serve("timestamps --rule kafka-4.0 --records 1")
+        serve("timestamps --profile kafka-4.0 --records 1")
             .title
             .contains("kafka-4.0")
     );

@@ -41,16 +41,11 @@ fn control_codes_in_the_name_of_a_scenario_are_escaped() {
 fn counterexamples_and_shrunk_scenarios_replace_links() {
     let lab = Lab::new();
     lab.write("precious", "mine");
-    let files = [
-        "lost.toml",
-        "pre-4485-stays-in-isr.txt",
-        "small.toml",
-        "small.story.md",
-    ];
+    let files = ["lost.toml", "small.toml", "small.story.md"];
     for file in files {
         symlink(lab.path("precious"), lab.path(file)).unwrap();
     }
-    lab.run_line("isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr --save lost.toml --traces .").code(1);
+    lab.run_line("isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr --save lost.toml").code(1);
     lab.run_line("isrlab shrink kip-966-last-replica --out small.toml")
         .code(0);
     assert_eq!(lab.read("precious"), "mine");

@@ -161,7 +161,8 @@ fn mistakes_are_refused_before_the_run() {
     for option in ["--invariants", "--rule"] {
         lab.run_line(&format!("isrlab replay s.toml {option} i.toml"))
             .code(2)
-            .err_has("there is already an invariant \"full\"");
+            .err_has("error: i.toml:")
+            .err_has("is \"full\", like that of another invariant");
     }
     lab.write(
         "i.toml",

@@ -15,7 +15,7 @@ fn list() {
     for scenario in scenarios {
         has_fields(
             scenario,
-            &["name", "title", "duration_ms", "compare", "expectations"],
+            &["name", "title", "duration_ms", "profiles", "expectations"],
         );
         assert!(scenario["expectations"].as_u64() > Some(0), "{scenario:#}");
     }
@@ -50,14 +50,12 @@ fn validate() {
     let [good, bad, gone] = json.as_array().unwrap().as_slice() else {
         panic!("{json:#}")
     };
-    has_fields(good, &["file", "sound", "diagnostics"]);
-    assert_eq!(good["sound"], true);
-    has_fields(bad, &["file", "sound", "diagnostics", "omitted"]);
-    let diagnostics = bad["diagnostics"].as_array().unwrap();
-    let first = diagnostics
-        .iter()
-        .find(|one| one["key"] == "brokres")
-        .unwrap_or_else(|| panic!("{bad:#}"));
+    has_fields(good, &["file", "valid", "error"]);
+    assert_eq!(good["valid"], true);
+    has_fields(bad, &["file", "valid", "error"]);
+    let first = &bad["error"];
+    let replay = lab.run_line("isrlab replay bad.toml --format json").code(2);
+    assert_eq!(&replay.json()["error"], first);
     has_fields(
         first,
         &[
@@ -70,7 +68,7 @@ fn validate() {
     );
     assert_eq!(first["help"], "did you mean \"brokers\"?");
     assert_eq!(
-        (&gone["sound"], &gone["diagnostics"][0]["line"]),
+        (&gone["valid"], &gone["error"]["line"]),
         (&false.into(), &serde_json::Value::Null)
     );
 }

@@ -107,33 +107,6 @@ fn settings_of_real_brokers_are_used() {
 }
 
 #[test]
-fn a_scenario_gives_its_settings_to_real_brokers() {
-    let lab = Lab::new();
-    let got = lab
-        .run(&["show", "follower-pause", "--as-properties"])
-        .code(0)
-        .err_is("");
-    let lines = "replica.fetch.wait.max.ms=500\nreplica.lag.time.max.ms=10000\nreplica.socket.receive.buffer.bytes=-1\n\
-                 socket.send.buffer.bytes=-1\nzookeeper.session.timeout.ms=30000\n";
-    lab.write("server.properties", got.out_is(lines).out);
-    let replay = ["replay", "follower-pause", "--no-files", "--format", "json"];
-    let metrics =
-        |more: &[&str]| lab.run(&[&replay[..], more].concat()).json()["cells"][0]["metrics"].take();
-    assert_eq!(
-        metrics(&[]),
-        metrics(&["--properties", "server.properties"])
-    );
-    let file = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../scenarios/recorded/kafka-3.9/elr-two-killed-1.toml"
-    );
-    lab.run(&["show", file, "--as-properties"])
-        .out_has("# eligible.leader.replicas.version is not a broker setting of Kafka\n");
-    lab.run(&["show", "gc-pause", "--as-properties"])
-        .out_is("# The scenario uses Kafka's defaults.\n");
-}
-
-#[test]
 fn every_command_checks_the_properties() {
     let lab = Lab::new();
     lab.write("one", "min.insync.replicas=many\n");

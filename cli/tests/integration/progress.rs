@@ -15,13 +15,13 @@ fn isrlab(arguments: &[&str]) -> (i32, String) {
 #[test]
 fn every_check_tells_progress_unless_it_is_to_be_quiet() {
     let checks: [&[&str]; 4] = [
-        &["check", "timestamps", "--rule", "proposed-3026"],
+        &["check", "timestamps", "--profile", "proposed-3026"],
         &[
             "check",
             "mirror-lag",
             "--records",
             "2",
-            "--rule",
+            "--profile",
             "jira",
             "--condition",
             "no-fault",
@@ -31,7 +31,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
             "share-lag",
             "--records",
             "1",
-            "--rule",
+            "--profile",
             "kip-1226",
             "--condition",
             "no-fault",
@@ -39,7 +39,7 @@ fn every_check_tells_progress_unless_it_is_to_be_quiet() {
         &[
             "check",
             "replication",
-            "--rule",
+            "--profile",
             "kip-101",
             "--replicas",
             "2",

@@ -39,7 +39,7 @@ fn the_readme_shows_what_the_main_command_prints() {
     );
     let xml = lab.read("isr.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
-    let line = "isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr";
+    let line = "isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr";
     let failure = lab.run_line(line).code(1).out;
     assert_shows(
         "README.md",

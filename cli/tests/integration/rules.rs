@@ -1,6 +1,6 @@
 //! `--rule` in the commands that simulate.
 
-use crate::common::Lab;
+use crate::common::{Lab, SMALL};
 
 #[test]
 fn a_rule_runs_beside_the_scenarios_profiles_or_on_top_of_the_given_ones() {
@@ -104,12 +104,12 @@ fn a_wrong_rule_option_says_what_is_accepted() {
         ("--rule hybird", "did you mean \"hybrid\"?"),
         (
             "--rule hybrid --rule hybrid",
-            "there is already a rule \"hybrid\"",
+            "rule.hybrid.name: is \"hybrid\", like that of another rule",
         ),
         ("--rule hybrid --set rule.n=1", "rule.hybrid.records"),
         (
             "--rule hybrid --set rule.max_time=5",
-            "error: hybrid: rule.hybrid.leaves: applies >",
+            "error: hybrid:3:44: rule.hybrid.leaves: applies >",
         ),
         (
             "--rule hybrid --set rule.base=pre-4485",
@@ -126,4 +126,22 @@ fn a_wrong_rule_option_says_what_is_accepted() {
             .code(2)
             .err_has(message);
     }
+}
+
+#[test]
+fn a_release_selects_its_profile_in_options_and_files() {
+    let lab = Lab::new();
+    let expect =
+        "[[expect]]\nthat = 'false'\nunder = 'kafka-3.9.0'\nholds = 'isr_shrinks > 100000'";
+    lab.write("s.toml", SMALL.replace("post-4485", "kafka-3.9.1") + expect);
+    for command in ["replay", "fuzz --seeds 1 --no-shrink"] {
+        lab.run_line(&format!("isrlab {command} s.toml"))
+            .code(1)
+            .err_has("kafka-3.9.1 selects the profile kafka-3.9,");
+    }
+    lab.run_line("isrlab replay s.toml --rule hybrid --profile kafka-3.8.1-zk+hybrid")
+        .out_has("kafka-3.8-zk+hybrid");
+    lab.run_line("isrlab replay s.toml --set compare=kafka-2.9.0")
+        .code(2)
+        .err_has("none covers");
 }

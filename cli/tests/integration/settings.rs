@@ -127,6 +127,42 @@ fn the_other_names_decide_who_gets_a_shared_setting() {
 }
 
 #[test]
+fn a_shared_setting_says_who_got_it() {
+    let lab = lab();
+    lab.write("broker", "node.id=1\nrequest.timeout.ms=9000");
+    lab.write("client", "acks=all\nrequest.timeout.ms=9000");
+    let run = |line| {
+        lab.run_line(&format!("isrlab {line} t.toml --force"))
+            .code(0)
+    };
+    for line in [
+        "replay --set request.timeout.ms=9s",
+        "sweep --vary request.timeout.ms=8s,9s",
+        "replay --properties broker",
+    ] {
+        run(line).err_has("request.timeout.ms was changed for the brokers; for a client, use producer.app.request.timeout.ms or consumer.reader.");
+    }
+    run("replay --properties client")
+        .err_has("was changed for the producers; for the brokers, use settings.request.timeout.ms");
+    let explicit =
+        run("replay --set settings.request.timeout.ms=9s --set producer.app.request.timeout.ms=9s");
+    assert!(
+        !explicit.err.contains("was changed"),
+        "{}",
+        explicit.shown()
+    );
+}
+
+#[test]
+fn a_value_out_of_range_has_its_file_and_line() {
+    let lab = lab();
+    lab.write("file", "node.id=1\nmin.insync.replicas=0");
+    replay(&lab, "file")
+        .code(2)
+        .err_has("file:2: settings.min.insync.replicas: is 0");
+}
+
+#[test]
 fn a_name_without_dots_counts_beside_other_settings() {
     let lab = lab();
     lab.write("file", "kafka:\n  lingerMs: 7\n  acks: 1\n");
@@ -407,5 +443,15 @@ fn a_scenario_names_a_reassignment_plan() {
         lab.run_line("isrlab validate s.toml")
             .code(2)
             .err_has(message);
+    }
+}
+
+#[test]
+fn fuzz_and_shrink_ignore_a_property_that_the_profile_lacks() {
+    let lab = Lab::new();
+    lab.write("server.properties", "log.message.timestamp.after.max.ms=5");
+    for command in ["fuzz --seeds 1 --no-files", "shrink"] {
+        let options = "acks-one-loses --profile kafka-3.3 --properties server.properties";
+        lab.run_line(&format!("isrlab {command} {options}")).code(0);
     }
 }

@@ -71,7 +71,7 @@ fn a_finding_of_fuzz_is_a_story() {
 fn a_counterexample_of_the_isr_model_is_a_story() {
     let lab = Lab::new();
     let got = lab.run_line(
-        "isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr --save run.toml",
+        "isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr --save run.toml",
     );
     assert_eq!(played(&got.err), "run.toml");
     assert_is_story(&lab.read("run.toml"), "pre-4485", "stays-in-isr");
@@ -80,7 +80,7 @@ fn a_counterexample_of_the_isr_model_is_a_story() {
 #[test]
 fn a_check_and_its_page_say_how_to_watch_a_counterexample() {
     let lab = Lab::new();
-    let check = "isrlab check isr --rule pre-4485 --followers 1 --property stays-in-isr";
+    let check = "isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr";
     lab.run_line(check)
         .err_has("add --save run.toml, and then: isrlab play run.toml");
     let got = lab.run_line(&format!("{check} --out c"));

@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub use expected::{Comparison, Expectation, compare, table};
 use isrlab_checker::{Checker, Describe, Limits, PropertyKind};
 use itertools::Itertools;
-pub use results::{Cell, Results, RuleResult, Sentence};
+pub use results::{Cell, ProfileResult, Results, Sentence};
 pub use search::Progress;
 pub(crate) use search::Search;
 
@@ -26,7 +26,7 @@ pub struct Check {
     pub name: &'static str,
     /// The help text.
     pub about: &'static str,
-    /// The first parameter selects the rules.
+    /// The first parameter selects the profiles.
     pub parameters: &'static [Parameter],
     /// Sets [`Results::summary`]. It may also reword the other texts.
     pub(crate) summarize: fn(&mut Results),
@@ -125,7 +125,7 @@ impl Request {
 pub enum CheckError {
     #[error(transparent)]
     Parameter(#[from] ParameterError),
-    #[error("--{option} {name}: the selected rules and conditions have no such property; accepted are {}", .accepted.join(", "))]
+    #[error("--{option} {name}: the selected profiles and conditions have no such property; accepted are {}", .accepted.join(", "))]
     UnknownProperty {
         option: &'static str,
         name: String,
@@ -176,9 +176,9 @@ impl Check {
 /// One model of a check, with the labels of its results.
 pub(crate) struct StateSpace {
     pub(crate) checker: Arc<Checker>,
-    /// The name of the version of the rules, such as `kip-320`.
-    pub(crate) rule: String,
-    /// The rule in a summary, with the user's changes to it.
+    /// Such as `kip-320`; in the survey of `check cluster`, the name of the search.
+    pub(crate) profile: String,
+    /// The profile in a summary, with the user's changes to it.
     pub(crate) subject: String,
     /// The value of the parameter `condition` that selects it.
     pub(crate) condition: Option<&'static str>,
@@ -189,12 +189,12 @@ pub(crate) struct StateSpace {
 }
 
 impl StateSpace {
-    pub(crate) fn new(rule: &str, model: impl Describe + Replay) -> Self {
+    pub(crate) fn new(profile: &str, model: impl Describe + Replay) -> Self {
         let (checker, replay) = (Arc::new(Checker::described(model.clone())), Arc::new(model));
         Self {
             checker,
-            rule: rule.to_owned(),
-            subject: rule.to_owned(),
+            profile: profile.to_owned(),
+            subject: profile.to_owned(),
             condition: None,
             when: String::new(),
             replay,
@@ -211,7 +211,7 @@ impl StateSpace {
     }
 }
 
-/// A named set of faults under which each rule of a model is searched.
+/// A named set of faults under which each profile of a model is searched.
 #[derive(Clone, Copy)]
 pub(crate) struct Condition<Constants> {
     pub name: &'static str,

@@ -1,6 +1,6 @@
 //! The results of a check, in one structure for all models.
 //!
-//! A *cell* is the result for one property of one model. A *rule* is a version of the protocol, and
+//! A *cell* is the result for one property of one model. A *profile* is a version of the protocol, and
 //! a *condition* is a named set of faults or other parameters. A *guarantee* is a property that
 //! must hold.
 
@@ -25,17 +25,17 @@ pub struct Results {
     pub check: &'static str,
     /// The help text of the check.
     pub about: &'static str,
-    /// Whether the user selected no rule or bound. Such a run is called a survey. It
+    /// Whether the user selected no profile or bound. Such a run is called a survey. It
     /// passes if its violations are the ones in `models/expected`. Any other run fails on each
     /// violated guarantee.
     pub survey: bool,
     /// The result in a few sentences, the most important first.
     pub summary: Vec<String>,
-    /// Each property as a sentence, with its result under each rule.
+    /// Each property as a sentence, with its result under each profile.
     pub sentences: Vec<Sentence>,
-    /// For some rules, where they come from in a word or two, such as "since 2.1".
+    /// For some profiles, where they come from in a word or two, such as "since 2.1".
     pub origins: BTreeMap<&'static str, &'static str>,
-    /// For some rules, their longer names in the summary.
+    /// For some profiles, their longer names in the summary.
     #[serde(skip)]
     pub subjects: BTreeMap<String, String>,
     /// The bounds of the search, in sentences.
@@ -57,7 +57,7 @@ pub struct Results {
 /// The result for one property of one model.
 #[derive(Serialize)]
 pub struct Cell {
-    pub rule: String,
+    pub profile: String,
     pub condition: Option<String>,
     /// [`Report::model`] of its search.
     pub model: String,
@@ -99,7 +99,7 @@ impl Cell {
         scenario: ToScenario,
     ) -> Self {
         Self {
-            rule: String::new(),
+            profile: String::new(),
             condition: None,
             model: String::new(),
             property: property.name,
@@ -128,7 +128,7 @@ impl Cell {
     }
 }
 
-/// A property as a sentence, with its result under each rule.
+/// A property as a sentence, with its result under each profile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Sentence {
     pub sentence: String,
@@ -136,13 +136,13 @@ pub struct Sentence {
     pub kind: PropertyKind,
     /// Whether it is an allowed loss, or a guarantee that [`Request::allowed`] excuses.
     pub allowed: bool,
-    pub results: Vec<RuleResult>,
+    pub results: Vec<ProfileResult>,
 }
 
-/// The worst result of one rule over all its searches under one condition.
+/// The worst result of one profile over all its searches under one condition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct RuleResult {
-    pub rule: String,
+pub struct ProfileResult {
+    pub profile: String,
     pub condition: Option<String>,
     /// Its index in [`Results::matrix`]; `None` if no model has the property.
     pub cell: Option<usize>,
@@ -152,11 +152,14 @@ pub struct RuleResult {
 }
 
 impl Sentence {
-    /// Whether it was not tested under any rule. A guarantee must be tested under each.
+    /// Whether it was not tested under any profile. A guarantee must be tested under each.
     pub(super) fn is_untested(&self) -> bool {
         let mut is_untested = self.results.iter().map(|result| {
-            let mut of_rule = self.results.iter().filter(|it| it.rule == result.rule);
-            of_rule.all(|it| it.verdict == Verdict::NotTested)
+            let mut of_profile = self
+                .results
+                .iter()
+                .filter(|it| it.profile == result.profile);
+            of_profile.all(|it| it.verdict == Verdict::NotTested)
         });
         match self.kind {
             PropertyKind::Guarantee if !self.allowed => is_untested.any(identity),
@@ -164,12 +167,12 @@ impl Sentence {
         }
     }
 
-    /// Returns the rules that have this verdict under some condition.
-    pub fn rules_with(&self, verdict: Verdict) -> Vec<&str> {
+    /// Returns the profiles that have this verdict under some condition.
+    pub fn profiles_with(&self, verdict: Verdict) -> Vec<&str> {
         self.results
             .iter()
             .filter(|result| result.verdict == verdict)
-            .map(|result| result.rule.as_str())
+            .map(|result| result.profile.as_str())
             .unique()
             .collect()
     }
@@ -184,14 +187,14 @@ impl Results {
             for property in &report.properties {
                 // A model may be searched a second time with a history in its states, to check one
                 // more property. Keep only the first result of each property.
-                if !seen.insert((&space.rule, report.bound.clone(), property.name)) {
+                if !seen.insert((&space.profile, report.bound.clone(), property.name)) {
                     continue;
                 }
                 let replay = Arc::clone(&space.replay);
                 let scenario: ToScenario =
                     Box::new(move |trace| trace.map(|trace| replay.scenario(trace)).transpose());
                 self.matrix.push(Cell {
-                    rule: space.rule.clone(),
+                    profile: space.profile.clone(),
                     condition: space.condition.map(str::to_owned),
                     model: report.model.clone(),
                     when: space.when.clone(),
@@ -205,7 +208,7 @@ impl Results {
                 });
             }
             self.subjects
-                .insert(space.rule.clone(), space.subject.clone());
+                .insert(space.profile.clone(), space.subject.clone());
             self.reports.push(report);
         }
         self.searched = self
@@ -244,7 +247,7 @@ impl Results {
     /// Returns the checks that decide the exit code. `story` renders the counterexample of a failure.
     pub fn checks(&self, strict: bool, story: impl Fn(&Trace) -> String) -> Vec<CheckTotal> {
         let results = self.matrix.iter().map(|cell| CheckTotal {
-            profile: cell.rule.clone(),
+            profile: cell.profile.clone(),
             settings: cell.model.clone(),
             ..CheckTotal::new(self.check_of(cell, &story), strict)
         });

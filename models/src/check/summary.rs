@@ -5,7 +5,7 @@ use std::borrow::Borrow;
 use isrlab_checker::{PropertyKind, Verdict};
 use itertools::Itertools;
 
-use super::results::{Cell, Results, RuleResult, Sentence};
+use super::results::{Cell, ProfileResult, Results, Sentence};
 use crate::text::capitalize;
 
 /// The circumstances of a model without faults.
@@ -40,16 +40,16 @@ pub(crate) fn violated_when<'a>(cells: impl IntoIterator<Item = &'a Cell>) -> Ve
 pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
     let result = |first: &Cell| {
         let cells = results.matrix.iter().enumerate().filter(|(_, cell)| {
-            (cell.property, &cell.rule, &cell.condition)
-                == (first.property, &first.rule, &first.condition)
+            (cell.property, &cell.profile, &cell.condition)
+                == (first.property, &first.profile, &first.condition)
         });
         let (index, worst) = cells
             .clone()
             .rev()
             .max_by_key(|(_, cell)| cell.verdict)
             .expect("`first` is one");
-        RuleResult {
-            rule: first.rule.clone(),
+        ProfileResult {
+            profile: first.profile.clone(),
             condition: first.condition.clone(),
             cell: Some(index),
             verdict: worst.verdict,
@@ -70,7 +70,7 @@ pub(super) fn sentences(results: &Results) -> Vec<Sentence> {
             kind: first.kind,
             allowed: false,
             results: cells
-                .unique_by(|cell| (&cell.rule, &cell.condition))
+                .unique_by(|cell| (&cell.profile, &cell.condition))
                 .map(result)
                 .collect(),
         }
@@ -90,47 +90,50 @@ pub(crate) fn enforced(results: &Results) -> impl Iterator<Item = &Sentence> {
         .filter(|it| it.kind == PropertyKind::Guarantee && !it.allowed)
 }
 
-/// Returns the rules under which an [`enforced`] guarantee has this verdict.
-pub(crate) fn rules_with(results: &Results, verdict: Verdict) -> Vec<&str> {
+/// Returns the profiles under which an [`enforced`] guarantee has this verdict.
+pub(crate) fn profiles_with(results: &Results, verdict: Verdict) -> Vec<&str> {
     enforced(results)
-        .flat_map(|it| it.rules_with(verdict))
+        .flat_map(|it| it.profiles_with(verdict))
         .unique()
         .collect()
 }
 
-/// Lists rules with the user's changes to them.
-fn subjects(results: &Results, rules: &[&str], conjunction: &str) -> String {
-    let names = rules
-        .iter()
-        .map(|&rule| results.subjects.get(rule).map_or(rule, String::as_str));
+/// Lists profiles with the user's changes to them.
+fn subjects(results: &Results, profiles: &[&str], conjunction: &str) -> String {
+    let names = profiles.iter().map(|&profile| {
+        results
+            .subjects
+            .get(profile)
+            .map_or(profile, String::as_str)
+    });
     listed(&names.collect_vec(), conjunction)
 }
 
-/// Says which rules keep all [`enforced`] guarantees, and which violations are allowed.
+/// Says which profiles keep all [`enforced`] guarantees, and which violations are allowed.
 pub(crate) fn passing(results: &Results) -> Option<String> {
     let others = [Verdict::Violated, Verdict::Inconclusive]
-        .map(|it| rules_with(results, it))
+        .map(|it| profiles_with(results, it))
         .concat();
-    let mut rules = rules_with(results, Verdict::Holds);
-    rules.retain(|rule| !others.contains(rule));
+    let mut profiles = profiles_with(results, Verdict::Holds);
+    profiles.retain(|profile| !others.contains(profile));
     let allowed = results
         .sentences
         .iter()
-        .filter(|it| it.allowed && !it.rules_with(Verdict::Violated).is_empty());
+        .filter(|it| it.allowed && !it.profiles_with(Verdict::Violated).is_empty());
     let allowed = listed(&allowed.map(|it| it.property).collect_vec(), "and");
     let tested = if enforced(results).any(Sentence::is_untested) {
         "tested "
     } else {
         ""
     };
-    match (&*subjects(results, &rules, "or"), &*allowed) {
+    match (&*subjects(results, &profiles, "or"), &*allowed) {
         ("", "") => None,
         ("", _) => Some(format!("Violated, but allowed: {allowed}.")),
-        (rules, "") => Some(format!(
-            "No {tested}guarantee is violated under {rules}, within the bounds searched."
+        (profiles, "") => Some(format!(
+            "No {tested}guarantee is violated under {profiles}, within the bounds searched."
         )),
-        (rules, _) => Some(format!(
-            "Violated, but allowed: {allowed}. No other {tested}guarantee is violated under {rules}, within the bounds searched."
+        (profiles, _) => Some(format!(
+            "Violated, but allowed: {allowed}. No other {tested}guarantee is violated under {profiles}, within the bounds searched."
         )),
     }
 }
@@ -147,31 +150,31 @@ pub(super) fn lead_with_required(results: &mut Results) {
         .map(|cell| cell.property)
         .unique()
         .map(|property| {
-            let rules = failures()
+            let profiles = failures()
                 .filter(|cell| cell.property == property)
-                .map(|cell| &*cell.rule);
+                .map(|cell| &*cell.profile);
             format!(
                 "{property} must hold, but is violated under {}.",
-                listed(&rules.unique().collect_vec(), "and")
+                listed(&profiles.unique().collect_vec(), "and")
             )
         });
     results.summary.splice(..0, lines);
 }
 
-/// Adds to the summary which rules violate a guarantee, and which keep all of them.
+/// Adds to the summary which profiles violate a guarantee, and which keep all of them.
 pub(crate) fn guarantees(results: &mut Results) {
-    let violating = match &rules_with(results, Verdict::Violated)[..] {
+    let violating = match &profiles_with(results, Verdict::Violated)[..] {
         [] => None,
-        [rule] => {
+        [profile] => {
             let violated =
-                enforced(results).filter(|it| !it.rules_with(Verdict::Violated).is_empty());
+                enforced(results).filter(|it| !it.profiles_with(Verdict::Violated).is_empty());
             let names = violated.map(|it| it.property).collect_vec();
-            let rule = subjects(results, &[rule], "and");
-            Some(format!("{rule} violates {}.", listed(&names, "and")))
+            let profile = subjects(results, &[profile], "and");
+            Some(format!("{profile} violates {}.", listed(&names, "and")))
         }
-        rules => Some(format!(
+        profiles => Some(format!(
             "{} violate a guarantee.",
-            subjects(results, rules, "and")
+            subjects(results, profiles, "and")
         )),
     };
     results

@@ -152,7 +152,7 @@ impl Bounds {
         for defect in &defects {
             let what = match missing_feature(*defect) {
                 _ if fixed.contains(defect) => {
-                    "as both added and fixed; leave out --defect, --fixed or the --rule that has it"
+                    "as both added and fixed; leave out --defect, --fixed or the --search that has it"
                         .to_owned()
                 }
                 Some(feature) => format!("because it has no {feature}; use `fuzz` or `replay`"),

@@ -1,6 +1,6 @@
 //! Searches the simulator's own brokers and controller.
 //!
-//! This model has no rule for ISRs, elections or truncation. It is only the environment of the
+//! This model has no search for ISRs, elections or truncation. It is only the environment of the
 //! [nodes](isrlab_sim::protocol::node): a network, faults, and a clock that stands still.
 //!
 //! A *step* is a record, a fault, a timer or a late message. The messages that it causes arrive
@@ -32,7 +32,7 @@ use crate::check::{Check, Models, Results, StateSpace, summary};
 use crate::parameter::{Parameter, ParameterError, Values};
 use bounds::Bounds;
 use model::Cluster;
-use survey::{Rule, rules};
+use survey::{Search, searches};
 
 const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.enable, late heartbeats, request timeouts, \
     periodic checkpoints, partial log loss, client retries, several partitions, fetches of several records, \
@@ -46,16 +46,17 @@ pub static CHECK: Check = Check {
     about: "Data safety of the simulator's own brokers and controller, under faults and late messages",
     parameters: &[
         Parameter::names(
-            "rule",
-            || rules().map(|it| it.name).collect(),
-            "Take the version and bounds of this search of the survey; repeatable. Other options change them",
+            "search",
+            || searches().map(|it| it.name).collect(),
+            "Take the profile and bounds of this search of the survey; repeatable. Other options change them",
         ),
         Parameter::flag("all", "Add the large searches to the survey").keeps_survey(),
         Parameter::names(
             "profile",
             || Profile::all().map(|it| it.name).collect(),
-            "Version of Kafka; repeatable [default: the latest]",
-        ),
+            "Check this profile or release, such as kafka-3.9.1; repeatable [default: the latest]",
+        )
+        .covering(|profile| Some(profile.name)),
         Parameter::names(
             "defect",
             || Defect::NAMES.to_vec(),
@@ -115,22 +116,22 @@ pub static CHECK: Check = Check {
 };
 
 fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
-    if values.is_given("rule") && values.names("profile").len() > 1 {
-        let what = "one --rule under several profiles; give one --profile".to_owned();
+    if values.is_given("search") && values.names("profile").len() > 1 {
+        let what = "one --search under several profiles; give one --profile".to_owned();
         return Err(ParameterError::Unrepresentable(what));
     }
-    if values.is_survey() || values.is_given("rule") {
-        let rules = values.chosen_or(
-            "rule",
-            &rules().collect_vec(),
+    if values.is_survey() || values.is_given("search") {
+        let searches = values.chosen_or(
+            "search",
+            &searches().collect_vec(),
             |it| it.name,
             |it| !it.is_large,
         );
-        let space = |rule: Rule| {
-            let merged = rule.values(values);
-            state_space(rule.name, profiles(&merged).last(), &merged, values)
+        let space = |search: Search| {
+            let merged = search.values(values);
+            state_space(search.name, profiles(&merged).last(), &merged, values)
         };
-        return rules.into_iter().map(space).collect();
+        return searches.into_iter().map(space).collect();
     }
     let mut profiles = profiles(values).unique_by(|it| it.name).collect_vec();
     profiles.extend(profiles.is_empty().then(latest));
@@ -151,9 +152,9 @@ fn profiles(values: &Values) -> impl Iterator<Item = Profile> {
         .filter_map(|name| name.parse().ok())
 }
 
-/// `values` has the options of the rule, and then the user's. `given` has only the user's.
+/// `values` has the options of the search, and then the user's. `given` has only the user's.
 fn state_space(
-    rule: &str,
+    search: &str,
     profile: Option<Profile>,
     values: &Values,
     given: &Values,
@@ -163,15 +164,15 @@ fn state_space(
     if given.is_given("late") && bounds.budget.delays == Some(0) {
         return Err(ParameterError::LateWithoutDelays);
     }
-    let mut subject = if rule == bounds.profile.name {
+    let mut subject = if search == bounds.profile.name {
         bounds.version()
     } else if ["profile", "defect", "fixed"]
         .iter()
         .any(|it| given.is_given(it))
     {
-        format!("{rule} ({})", bounds.version())
+        format!("{search} ({})", bounds.version())
     } else {
-        rule.to_owned()
+        search.to_owned()
     };
     if values.is_given("steps") {
         subject += " (only the given steps)";
@@ -179,24 +180,24 @@ fn state_space(
     }
     Ok(StateSpace {
         subject,
-        ..StateSpace::new(rule, model)
+        ..StateSpace::new(search, model)
     })
 }
 
 fn summarize(results: &mut Results) {
     if results.survey {
-        let violating = summary::rules_with(results, Verdict::Violated);
+        let violating = summary::profiles_with(results, Verdict::Violated);
         let (bugs, controls): (Vec<_>, Vec<_>) = results
             .matrix
             .iter()
-            .map(|it| &*it.rule)
+            .map(|it| &*it.profile)
             .unique()
             .partition(|it| !it.ends_with("-fixed"));
-        let passes = |rule: &&&str| {
+        let passes = |search: &&&str| {
             results
                 .matrix
                 .iter()
-                .all(|it| it.rule != **rule || it.verdict <= Verdict::Holds)
+                .all(|it| it.profile != **search || it.verdict <= Verdict::Holds)
         };
         results.summary = vec![
             format!(
@@ -210,9 +211,9 @@ fn summarize(results: &mut Results) {
                 controls.len()
             ),
         ];
-        let cells = results.matrix.iter().unique_by(|it| &it.rule);
+        let cells = results.matrix.iter().unique_by(|it| &it.profile);
         results.searched = cells
-            .map(|it| format!("{}: {}.", it.rule, results.report(it).bound))
+            .map(|it| format!("{}: {}.", it.profile, results.report(it).bound))
             .collect();
     } else {
         summary::guarantees(results);

@@ -158,9 +158,9 @@ impl Handlers {
         };
         let settings = ReplicationSettings {
             unclean_leader_election: false,
-            leader_imbalance_check_interval: None,
+            auto_leader_rebalance: false,
             replica_fetch_max_bytes: 1,
-            ..ReplicationSettings::of_profile(&profile)
+            ..profile.defaults
         };
         Handlers {
             config: Config {

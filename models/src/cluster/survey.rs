@@ -1,29 +1,29 @@
 //! The searches of `isrlab check cluster` without options: known defects, each at bounds that show it.
 //!
-//! A rule whose name ends in `-fixed` is a control. It has the same bounds, and violates nothing.
+//! A search whose name ends in `-fixed` is a control. It has the same bounds, and violates nothing.
 
 use crate::parameter::Values;
 
 #[derive(Clone, Copy)]
-pub struct Rule {
+pub struct Search {
     pub name: &'static str,
-    version: &'static str,
+    profile: &'static str,
     bounds: &'static str,
     /// Only `--all` includes it.
     pub is_large: bool,
 }
 
-impl Rule {
+impl Search {
     /// Returns its options, followed by the user's.
     pub fn values(&self, given: &Values) -> Values {
         given
-            .after(self.version)
+            .after(self.profile)
             .after(self.bounds)
             .after("--profile kafka-4.4")
     }
 }
 
-/// Lists rules from rows of `name: bounds, version with the defect => version without it;`.
+/// Lists searches from rows of `name: bounds, profile with the defect => profile without it;`.
 macro_rules! pairs {
     ($($name:literal: $bounds:literal, $with:literal $(=> $without:literal)?;)*) => {
         &[$(($name, $with, $bounds), $((concat!($name, "-fixed"), $without, $bounds),)?)*]
@@ -64,13 +64,13 @@ const ALL_FIXED: (&str, &str, &str) = (
 
 const LARGE: [&str; 2] = ["stale-fetch-offset-fixed", "KAFKA-14139-fixed"];
 
-pub fn rules() -> impl Iterator<Item = Rule> {
+pub fn searches() -> impl Iterator<Item = Search> {
     PAIRS
         .iter()
         .chain([&ALL_FIXED])
-        .map(|&(name, version, bounds)| Rule {
+        .map(|&(name, profile, bounds)| Search {
             name,
-            version,
+            profile,
             bounds,
             is_large: LARGE.contains(&name),
         })

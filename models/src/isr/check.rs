@@ -20,7 +20,7 @@ use super::summary;
 use super::verify::{Mismatch, verify_within};
 use super::witness::Witness;
 use crate::check::{
-    Cell, Check, CheckError, Comparison, Models, Request, Results, RuleResult, Search, Sentence,
+    Cell, Check, CheckError, Comparison, Models, ProfileResult, Request, Results, Search, Sentence,
 };
 use crate::parameter::Parameter;
 use crate::text::capitalize;
@@ -31,10 +31,13 @@ const OWN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The documented results: a row for each cell of `check isr --all`.
 const EXPECTED: &str = include_str!("../../expected/isr.csv");
 
+const PROFILE: &str = "\
+Check only this profile, or that of a release such as kafka-3.9.1; repeatable \
+[default: pre-4485, proposed-4485, post-4485 and equal-leo; equal-leo with --invariants]";
+
 const RULE: &str = "\
-Check only this ISR rule; repeatable [default: pre-4485, proposed-4485, post-4485 and equal-leo; equal-leo with --invariants]
-Built in: max-messages, pre-4485, proposed-4485, post-4485, epoch-start, equal-leo
-Your own: a rule file, or another name from `isrlab list --rules`";
+Check your own ISR rule: a file, or a name from `isrlab list --rules`; repeatable. It runs on top of each --profile, \
+unless one of them names a rule";
 
 const INVARIANTS: &str = "\
 Also check the invariants in this file, as guarantees; repeatable. `faults` is the number of followers that may stop fetching";
@@ -49,19 +52,20 @@ Broker 3 may stop, or with --reads behaves like broker 2 [default: diligent and 
 
 pub static CHECK: Check = Check {
     name: "isr",
-    about: "The guarantees of each ISR rule, and the promises of KAFKA-4485",
+    about: "The guarantees of each ISR profile, and the promises of KAFKA-4485",
     parameters: &[
         Parameter::names(
-            "rule",
+            "profile",
             || IsrProfile::ALL.map(IsrProfile::name).to_vec(),
-            RULE,
+            PROFILE,
         )
-        .any_text("NAME|FILE"),
+        .covering(|profile| Some(profile.isr_profile.name())),
+        Parameter::names("rule", Vec::new, RULE).any_text("FILE"),
         Parameter::names("invariants", Vec::new, INVARIANTS).any_text("FILE"),
         Parameter::names("set", Vec::new, SET).any_text("KEY=VALUE"),
         Parameter::flag(
             "all",
-            "Add three probes and, without --rule, the other built-in rules",
+            "Add three probes and, without --profile or --rule, the other profiles",
         )
         .keeps_survey(),
         Parameter::names(
@@ -84,7 +88,7 @@ pub static CHECK: Check = Check {
         ),
         Parameter::optional(
             "period",
-            "Ticks between two ISR checks [default: as in the rule]",
+            "Ticks between two ISR checks [default: as in the profile]",
         ),
         Parameter::optional(
             "gap",
@@ -107,7 +111,7 @@ pub static CHECK: Check = Check {
         Parameter::number(
             "messages",
             4,
-            "replica.lag.max.messages for the rule max-messages; 4000 for your own expressions unless given",
+            "replica.lag.max.messages for the profile max-messages; 4000 for your own expressions unless given",
         ),
     ],
     models: Models::Derived(search_all),
@@ -206,7 +210,7 @@ fn search_all(search: &mut Search<'_>, results: &mut Results) -> Result<(), Chec
     results.sentences = measures.map(|&it| sentence(it, &findings)).collect();
     let built_in = settings.iter().filter(|it| it.own_rule().is_none());
     results.origins = built_in
-        .map(|it| (it.rule_name(), summary::origin(it.isr_profile)))
+        .map(|it| (it.profile_name(), summary::origin(it.isr_profile)))
         .collect();
     results.summary = summary::warnings(&settings, results, own_timeout);
     results.searched = summary::scope(&settings);
@@ -334,7 +338,7 @@ impl Finding {
         );
         let witness = self.witness.clone();
         Cell {
-            rule: setting.rule_name().to_owned(),
+            profile: setting.profile_name().to_owned(),
             model: setting.to_string(),
             value,
             unit,
@@ -367,9 +371,9 @@ impl Finding {
 /// Returns the worst result of each rule for a property. `findings` are in the order of [`Results::matrix`].
 fn sentence(measure: Measure, findings: &[Finding]) -> Sentence {
     let (info, is_own) = (measure.info(), matches!(measure, Measure::Own(..)));
-    let result = |rule: &str| {
+    let result = |profile: &str| {
         let of_rule = (findings.iter().enumerate())
-            .filter(|(_, it)| it.setting.rule_name() == rule && it.measure.info() == info);
+            .filter(|(_, it)| it.setting.profile_name() == profile && it.measure.info() == info);
         // Of equally bad results, the first has the simplest setting.
         let worst = (of_rule.clone().rev())
             .max_by_key(|(_, it)| (it.verdict, it.bound.as_ref().and_then(Bound::size)));
@@ -387,15 +391,15 @@ fn sentence(measure: Measure, findings: &[Finding]) -> Sentence {
             detail += "with 1 follower";
         }
         // An invariant in one rule's file does not apply to the others.
-        (worst.is_some() || !is_own).then(|| RuleResult {
-            rule: rule.to_owned(),
+        (worst.is_some() || !is_own).then(|| ProfileResult {
+            profile: profile.to_owned(),
             condition: None,
             cell: worst.map(|(index, _)| index),
             verdict,
             detail: detail.trim_start().to_owned(),
         })
     };
-    let rules = findings.iter().map(|it| it.setting.rule_name()).unique();
+    let profiles = findings.iter().map(|it| it.setting.profile_name()).unique();
     Sentence {
         sentence: if is_own {
             info.statement.to_owned()
@@ -405,6 +409,6 @@ fn sentence(measure: Measure, findings: &[Finding]) -> Sentence {
         property: info.name,
         kind: info.kind,
         allowed: false,
-        results: rules.filter_map(result).collect(),
+        results: profiles.filter_map(result).collect(),
     }
 }

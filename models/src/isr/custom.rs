@@ -75,6 +75,7 @@ impl OwnInvariant {
 /// invariants. Each invariant has its own, so that it enlarges no other search.
 #[derive(Debug)]
 pub struct Custom {
+    pub(super) profile_name: &'static str,
     /// `None` for a built-in rule.
     pub(super) rule: Option<(file::Rule, OwnRule)>,
     /// The only property of the setting; `None` for the properties of the rule.
@@ -113,7 +114,7 @@ impl Hash for Custom {
 }
 
 impl Custom {
-    /// Analyses `rule`, or else `base` alone, with at most one invariant. The result is
+    /// Analyses `base` with `rule` on top of it, and with at most one invariant. The result is
     /// never freed, because settings are `Copy` and the names of properties are static.
     pub(super) fn new(
         base: IsrProfile,
@@ -122,11 +123,16 @@ impl Custom {
         values: &Values,
     ) -> Result<&'static Custom, ParameterError> {
         let (definitions, own) = (&values.definitions, rule.map(|(_, own)| own));
-        let profile = own.map_or(Profile::of_isr(base), OwnRule::alone);
+        let profile = match own {
+            Some(own) if own.rule.base() == base => own.alone(),
+            Some(own) => own.on(&Profile::of_isr(base)),
+            None => Profile::of_isr(base),
+        };
         let (settings, defaults) = (&definitions.settings, profile.defaults);
         let limits = LagLimits {
-            time_max: (settings.replica_lag_time_max_ms)
-                .map_or(defaults.replica_lag_time_max_ms, |time| time.0 as i64),
+            time_max: definitions
+                .lag_time_ms()
+                .unwrap_or(defaults.replica_lag_time_max.as_millis() as i64),
             messages_max: match values.is_given("messages") {
                 true => values.number::<u32>("messages").into(),
                 false => defaults.replica_lag_max_messages,
@@ -163,6 +169,7 @@ impl Custom {
             largest(Compared::Age(age.name()), tick_ms).map_or(0, |ticks| ticks + 1)
         };
         Ok(Box::leak(Box::new(Custom {
+            profile_name: profile.name,
             rule: rule.cloned(),
             invariant: invariant.map(|it| OwnInvariant::new(it, limits.time_max, tick_ms)),
             invariant_tables: Vec::from_iter(definitions.invariants.iter().map(|it| it.0.clone())),
@@ -177,7 +184,7 @@ impl Custom {
                 timer_cap: cap(RuleQuantity::Timer),
             },
             limits,
-            min_isr: settings.min_insync_replicas.unwrap_or(min_isr),
+            min_isr: settings.get("min.insync.replicas").unwrap_or(min_isr),
             tick_ms,
             skipped_interval: shortest
                 .and_then(|(length, text)| (length <= tick_ms).then_some(text)),

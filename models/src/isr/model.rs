@@ -13,7 +13,7 @@ use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
 use super::step::{Action, for_each_action, initial_states, step};
 
-/// The stateright model of one ISR rule.
+/// The stateright model of one ISR profile.
 ///
 /// ```
 /// use isrlab_models::isr::{IsrModel, Measure, Setting};

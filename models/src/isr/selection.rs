@@ -17,9 +17,9 @@ use crate::parameter::{ParameterError, Values, in_range};
 /// If a value is out of range, or the model cannot represent one of the user's expressions.
 pub fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
     let mut settings = Vec::from_iter(
-        rules(values)?
+        defaults(values)?
             .into_iter()
-            .flat_map(|rule| settings_of(rule, values)),
+            .flat_map(|base| settings_of(base, values)),
     );
     if !values.is_given("reads") {
         let limited = settings
@@ -31,25 +31,47 @@ pub fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
     Ok(settings)
 }
 
-/// Returns the defaults of each rule to check: the built-in ones, and then the user's. The defaults
-/// for its invariants follow each rule.
-fn rules(values: &Values) -> Result<Vec<Setting>, ParameterError> {
-    let definitions = &values.definitions;
-    let isr_profiles = if values.is_given("rule") || values.is_given("all") {
-        values.chosen("rule", &IsrProfile::ALL, IsrProfile::name)
-    } else if definitions.has_rules() {
-        Vec::new()
+/// Returns the profiles to check, each with the index of the user's rule on top of it.
+///
+/// As in `replay`, the rules go on top of each `--profile`, unless one of them names a rule.
+fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, ParameterError> {
+    let (definitions, names) = (&values.definitions, values.names("profile"));
+    let mut built_in = if !names.is_empty() || values.is_given("all") {
+        values.chosen("profile", &IsrProfile::ALL, IsrProfile::name)
     } else if definitions.invariants.is_empty() {
         vec![Pre4485, Proposed4485, Post4485, EqualLeo]
     } else {
         vec![EqualLeo]
     };
-    let own = definitions
-        .rules
-        .iter()
-        .map(|rule| (rule.1.rule.base(), Some(rule)));
-    let mut defaults = Vec::new();
-    for (isr_profile, rule) in isr_profiles.into_iter().map(|it| (it, None)).chain(own) {
+    let names_a_rule = names.iter().any(|it| it.parse::<IsrProfile>().is_err());
+    let mut with_rules = Vec::new();
+    for (index, (table, own)) in definitions.rules.iter().enumerate() {
+        let rule = table.name();
+        let bases = IsrProfile::ALL.into_iter().filter(|&base| {
+            base == own.rule.base() && (names.is_empty() || names.contains(&rule))
+                || names.contains(&&*format!("{base}+{rule}"))
+                || !names_a_rule && names.contains(&base.name())
+        });
+        if bases.clone().next().is_none() {
+            return Err(ParameterError::UnusedRule(rule.to_owned()));
+        }
+        with_rules.extend(bases.map(|base| (base, Some(index))));
+    }
+    if definitions.has_rules() && !names_a_rule {
+        built_in.clear();
+    }
+    Ok(built_in
+        .into_iter()
+        .map(|it| (it, None))
+        .chain(with_rules)
+        .collect())
+}
+
+/// Returns the defaults of each profile to check, followed by those for its invariants.
+fn defaults(values: &Values) -> Result<Vec<Setting>, ParameterError> {
+    let (definitions, mut defaults) = (&values.definitions, Vec::new());
+    for (isr_profile, rule) in profiles(values)? {
+        let rule = rule.map(|index| &definitions.rules[index]);
         let shared = definitions.invariants.iter().map(|it| &it.1);
         let invariants = rule.iter().flat_map(|it| &it.1.invariants).chain(shared);
         let mut names = [&Measure::ALL.map(Measure::name)[..], &[ALL]].concat();
@@ -88,15 +110,12 @@ fn built_in(isr_profile: IsrProfile, values: &Values) -> Result<Setting, Paramet
             "an ISR check at half of --lag {lag}; choose an even --lag, or give --period"
         )));
     }
-    let given = values
-        .definitions
-        .settings
-        .replica_lag_time_max_ms
-        .map(|time| time.0 as i64);
+    let given = values.definitions.lag_time_ms();
     let lag_ms = given.unwrap_or(
         Profile::of_isr(isr_profile)
             .defaults
-            .replica_lag_time_max_ms,
+            .replica_lag_time_max
+            .as_millis() as i64,
     );
     let tick_ms = match (lag_ms % i64::from(lag), given) {
         (0, _) => lag_ms / i64::from(lag),

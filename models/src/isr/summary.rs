@@ -10,7 +10,7 @@ use itertools::Itertools;
 use super::measure::Measure;
 use super::setting::{Setting, Start};
 use crate::check::Results;
-use crate::check::summary::{enforced, listed, passing, rules_with};
+use crate::check::summary::{enforced, listed, passing, profiles_with};
 use crate::parameter::counted;
 
 /// Returns the Kafka versions with a rule, short enough for the title of a column.
@@ -31,10 +31,10 @@ pub(super) fn summarize(results: &mut Results) {
             .sentences
             .iter()
             .find(|it| it.property == measure.name());
-        sentence.map_or(Vec::new(), |it| it.rules_with(verdict))
+        sentence.map_or(Vec::new(), |it| it.profiles_with(verdict))
     };
     let mut lines = Vec::new();
-    let mut violating = rules_with(results, Verdict::Violated);
+    let mut violating = profiles_with(results, Verdict::Violated);
     if results.survey
         && rules(Measure::StaysInIsr, Verdict::Violated).contains(&Pre4485.name())
         && rules(Measure::StaysInIsr, Verdict::Holds).contains(&Post4485.name())
@@ -49,8 +49,8 @@ pub(super) fn summarize(results: &mut Results) {
         let [g1, g2, at_removal] =
             [Measure::G1, Measure::G2, Measure::G2AtRemoval].map(|measure| {
                 match rules(measure, Verdict::Holds) {
-                    holding if holding.is_empty() => "no rule".to_owned(),
-                    holding if holding.len() == results.origins.len() => "each rule".to_owned(),
+                    holding if holding.is_empty() => "none".to_owned(),
+                    holding if holding.len() == results.origins.len() => "each profile".to_owned(),
                     holding => listed(&holding, "and"),
                 }
             });
@@ -61,7 +61,8 @@ pub(super) fn summarize(results: &mut Results) {
 
 /// Says what can go wrong under a rule that violates a guarantee.
 fn failures(results: &Results, rule: &str) -> String {
-    let violated = enforced(results).filter(|it| it.rules_with(Verdict::Violated).contains(&rule));
+    let violated =
+        enforced(results).filter(|it| it.profiles_with(Verdict::Violated).contains(&rule));
     let phrases = violated.map(|sentence| {
         match Measure::ALL
             .iter()

@@ -10,21 +10,21 @@ pub(super) const POLL_PERIOD: u8 = 1;
 pub(super) const RESPONSE_TIME: u8 = 1;
 /// Maximum ticks from one sample to the next.
 pub(super) const SAMPLE_PERIOD: u8 = 2;
-/// Ticks after which [`MirrorRule::EndOffsetsExpiring`] forgets the LRO.
+/// Ticks after which [`MirrorProfile::EndOffsetsExpiring`] forgets the LRO.
 pub(super) const TIME_TO_LIVE: u8 = 2;
 /// Ages stop growing here, above the bound of the property `fresh`. That keeps the state space finite.
 pub(super) const AGE_MAX: u8 = 6;
 
 /// A way to calculate the lag. LRO is the last replicated source offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum MirrorRule {
-    /// A rule that never forgets the LRO.
+pub enum MirrorProfile {
+    /// A profile that never forgets the LRO.
     Plain(LagRule),
     /// `end-offsets` with a time to live of the LRO.
     EndOffsetsExpiring,
 }
 
-impl MirrorRule {
+impl MirrorProfile {
     pub const ALL: [Self; 6] = [
         Self::Plain(LagRule::Jira),
         Self::Plain(LagRule::JiraCorrected),
@@ -48,7 +48,7 @@ impl MirrorRule {
         }
     }
 
-    /// Returns where the rule comes from, and its formula.
+    /// Returns where the profile comes from, and its formula.
     pub(super) fn definition(self) -> (&'static str, &'static str) {
         match self {
             Self::Plain(LagRule::Jira) => ("KAFKA-14112", "LEO − LRO"),
@@ -73,7 +73,7 @@ impl MirrorRule {
         self.lag_rule().is_sampled()
     }
 
-    /// Whether the rule reads the offset that the task has flushed.
+    /// Whether the profile reads the offset that the task has flushed.
     pub(super) fn reads_flushes(self) -> bool {
         self.lag_rule() == LagRule::Flushed
     }

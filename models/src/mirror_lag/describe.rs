@@ -1,6 +1,6 @@
 //! Labels, variables and conclusions of counterexamples.
 //!
-//! The *task* is MirrorMaker's source task. The *rule* calculates the reported lag from the
+//! The *task* is MirrorMaker's source task. The *profile* calculates the reported lag from the
 //! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
 //! request for that end offset.
 
@@ -28,9 +28,9 @@ impl Describe for MirrorLag {
 
     fn has_kind(&self, kind: &str) -> bool {
         match kind {
-            "serve-sample" | "sample-returns" => self.rule.samples(),
+            "serve-sample" | "sample-returns" => self.profile.samples(),
             "gap" => self.constants.gaps > 0,
-            "flush" => self.constants.restarts > 0 || self.rule.reads_flushes(),
+            "flush" => self.constants.restarts > 0 || self.profile.reads_flushes(),
             "restart" => self.constants.restarts > 0,
             "recreate" => self.constants.recreations > 0,
             "tick" => self.has_ticks(),
@@ -39,7 +39,7 @@ impl Describe for MirrorLag {
     }
 
     fn title(&self) -> String {
-        format!("mirror-lag {}, {}", self.rule.name(), self.bound())
+        format!("mirror-lag {}, {}", self.profile.name(), self.bound())
     }
 
     fn bound(&self) -> String {
@@ -86,14 +86,14 @@ impl Describe for MirrorLag {
     fn start(&self, _: &MirrorState) -> String {
         format!(
             "The source and the target are empty. The lag is {}.",
-            self.rule.definition().1
+            self.profile.definition().1
         )
     }
 
     fn action_label(&self, from: &MirrorState, action: &MirrorAction) -> String {
         let to = self.next_state(from, *action).unwrap_or(*from);
         let (end, lag, lro) = (from.end, or_unknown(to.reported()), or_unknown(to.lro));
-        let lro_name = if self.rule.reads_flushes() {
+        let lro_name = if self.profile.reads_flushes() {
             "flushed offset"
         } else {
             "LRO"
@@ -111,7 +111,7 @@ impl Describe for MirrorLag {
                     offsets => format!("records {}", offsets.iter().join(", ")),
                 };
                 let leo = from.poll.unwrap_or_default().end;
-                let report = if self.rule.samples() { "" } else { &report };
+                let report = if self.profile.samples() { "" } else { &report };
                 format!("the task receives LEO {leo} and {records}{report}")
             }
             MirrorAction::Acknowledge { offset } => {
@@ -164,7 +164,7 @@ impl Describe for MirrorLag {
             Variable::new("task: flushed offset", or_unknown(state.stored)),
             Variable::new("poll in flight", response(state.poll)),
         ];
-        if self.rule.samples() {
+        if self.profile.samples() {
             variables.push(Variable::new("sample in flight", response(state.sample)));
         }
         variables.extend([

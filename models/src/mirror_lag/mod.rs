@@ -1,18 +1,18 @@
-//! Model of MirrorMaker 2's replication offset lag (KIP-971), for each rule that calculates it.
+//! Model of MirrorMaker 2's replication offset lag (KIP-971), for each profile that calculates it.
 //!
 //! It has one source partition and one source task. The task polls records, sends them to the producer, and gets a
-//! callback for each. The rule gets the source's end offset from each poll, or for `end-offsets` from a periodic
-//! sample. The condition `timed` counts ticks, to bound the age of an end offset. The task and the rules are
+//! callback for each. The profile gets the source's end offset from each poll, or for `end-offsets` from a periodic
+//! sample. The condition `timed` counts ticks, to bound the age of an end offset. The task and the profiles are
 //! those of [`isrlab_sim::protocol::mirror`].
 //!
 //! ```
-//! use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
+//! use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorProfile};
 //! use stateright::{Checker, Model};
 //!
-//! let model = MirrorLag::new(MirrorRule::ALL[0], MirrorConstants::no_fault(2))?;
+//! let model = MirrorLag::new(MirrorProfile::ALL[0], MirrorConstants::no_fault(2))?;
 //! let checker = model.checker().spawn_bfs().join();
 //! checker.assert_no_discovery("monotone");
-//! checker.assert_any_discovery("the rule reports a number");
+//! checker.assert_any_discovery("the profile reports a number");
 //! # Ok::<(), isrlab_models::parameter::ParameterError>(())
 //! ```
 
@@ -28,7 +28,7 @@ mod describe;
 mod model;
 mod state;
 
-pub use constants::{MirrorConstants, MirrorRule};
+pub use constants::{MirrorConstants, MirrorProfile};
 pub use model::{MirrorAction, MirrorLag};
 pub use state::MirrorState;
 
@@ -89,9 +89,9 @@ pub static CHECK: Check = Check {
     about: "MirrorMaker 2's replication offset lag (KAFKA-14112, KIP-971)",
     parameters: &[
         Parameter::names(
-            "rule",
-            || MirrorRule::ALL.map(MirrorRule::name).to_vec(),
-            "Check only this rule; repeatable. Released Kafka offers `flushed`, and the others \
+            "profile",
+            || MirrorProfile::ALL.map(MirrorProfile::name).to_vec(),
+            "Check only this profile; repeatable. Released Kafka offers `flushed`, and the others \
              are proposals [default: jira, jira-corrected, flushed]",
         ),
         Parameter::names(
@@ -114,17 +114,20 @@ pub static CHECK: Check = Check {
             |it| it.name,
             |it| !it.faults.timed,
         );
-        let rules = values.chosen_or("rule", &MirrorRule::ALL, MirrorRule::name, |rule| {
-            matches!(rule.name(), "jira" | "jira-corrected" | "flushed")
-        });
+        let profiles = values.chosen_or(
+            "profile",
+            &MirrorProfile::ALL,
+            MirrorProfile::name,
+            |profile| matches!(profile.name(), "jira" | "jira-corrected" | "flushed"),
+        );
         for condition in conditions {
             let constants = MirrorConstants {
                 records: values.number("records"),
                 ..condition.faults
             };
-            for &rule in &rules {
+            for &profile in &profiles {
                 models.push(
-                    StateSpace::new(rule.name(), MirrorLag::new(rule, constants)?)
+                    StateSpace::new(profile.name(), MirrorLag::new(profile, constants)?)
                         .under(condition.name, condition.when),
                 );
             }
@@ -137,24 +140,24 @@ pub static CHECK: Check = Check {
 fn summarize(results: &mut Results) {
     let mut summary = monotonicity(results);
     summary.extend(
-        MirrorRule::ALL
+        MirrorProfile::ALL
             .iter()
-            .find_map(|rule| recommendation(results, rule.name(), rule.definition().1)),
+            .find_map(|profile| recommendation(results, profile.name(), profile.definition().1)),
     );
     let wrong_ends = (cells(results, "reaches-zero").into_iter())
         .filter(|cell| cell.when == NO_FAULTS)
         .filter_map(|cell| {
             let state = &results.trace(cell)?.steps.last()?.state;
             let lag = state.iter().find(|it| it.name == describe::REPORTED_LAG)?;
-            Some((lag.value.to_string(), cell.rule.as_str()))
+            Some((lag.value.to_string(), cell.profile.as_str()))
         });
-    for (lag, rules) in wrong_ends.into_group_map().into_iter().sorted() {
-        let rules = listed(&rules, "and");
+    for (lag, profiles) in wrong_ends.into_group_map().into_iter().sorted() {
+        let profiles = listed(&profiles, "and");
         summary.push(format!(
-            "Under {rules} the lag can stay {lag} when nothing is left to copy."
+            "Under {profiles} the lag can stay {lag} when nothing is left to copy."
         ));
     }
-    let origins = MirrorRule::ALL.map(|rule| (rule.name(), rule.definition().0));
+    let origins = MirrorProfile::ALL.map(|profile| (profile.name(), profile.definition().0));
     publish(results, summary, &origins);
     let terms = "LRO: last replicated offset. Backlog: the records that the task has to copy, or to copy again.";
     results.searched.push(terms.to_owned());

@@ -1,13 +1,13 @@
 //! The state of the model. Sets of offsets are bit sets.
 //!
-//! The *task* is MirrorMaker's source task. The *rule* calculates the reported lag from the
+//! The *task* is MirrorMaker's source task. The *profile* calculates the reported lag from the
 //! source's end offset and the last replicated source offset (LRO). A *sample* is a periodic
 //! request for that end offset.
 
 use isrlab_sim::protocol::Offset;
 use isrlab_sim::protocol::mirror::{LagMeter, MeterState, Reading, SourceTask};
 
-use super::constants::{MirrorRule, TIME_TO_LIVE};
+use super::constants::{MirrorProfile, TIME_TO_LIVE};
 use crate::bit_set::{below, members};
 
 /// A response in flight from the source.
@@ -24,7 +24,7 @@ impl Response {
     }
 }
 
-/// Returns a reading that is `age` ticks old. The rule's clock is always 0, so its time is `-age`.
+/// Returns a reading that is `age` ticks old. The profile's clock is always 0, so its time is `-age`.
 fn reading(offset: u8, age: u8) -> Reading {
     Reading {
         offset: offset.into(),
@@ -32,7 +32,7 @@ fn reading(offset: u8, age: u8) -> Reading {
     }
 }
 
-/// The source, the target, the task and the rule, with the history that the properties need.
+/// The source, the target, the task and the profile, with the history that the properties need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MirrorState {
     /// The source's log end offset.
@@ -64,7 +64,7 @@ pub struct MirrorState {
     pub sample: Option<Response>,
     /// Ticks since the last sample was taken.
     pub since_sample: u8,
-    /// The rule's log end offset, if known. For `last-polled` it is the last polled offset.
+    /// The profile's log end offset, if known. For `last-polled` it is the last polled offset.
     pub leo: Option<u8>,
     /// Ticks since `leo` was read, up to `AGE_MAX`.
     pub leo_age: u8,
@@ -74,7 +74,7 @@ pub struct MirrorState {
     pub seen_in_quiet: bool,
     /// `leo` was read from the current source topic, not from a deleted one.
     pub seen_this_topic: bool,
-    /// The rule's last replicated offset.
+    /// The profile's last replicated offset.
     pub lro: Option<u8>,
     /// Ticks since `lro` was set, up to `AGE_MAX`. Always 0 if the LRO does not expire.
     pub lro_age: u8,
@@ -99,7 +99,7 @@ pub struct MirrorState {
 const REPORT_ZERO: i64 = 8;
 
 impl MirrorState {
-    /// Returns the lag that the rule reports, if it is known.
+    /// Returns the lag that the profile reports, if it is known.
     pub fn reported(&self) -> Option<i64> {
         (self.reported_code != 0).then(|| i64::from(self.reported_code) - REPORT_ZERO)
     }
@@ -147,10 +147,10 @@ impl MirrorState {
         }
     }
 
-    /// Restores the rule's lag meter, applies `update` to it, and stores the result.
+    /// Restores the profile's lag meter, applies `update` to it, and stores the result.
     pub(super) fn update_meter<T>(
         &mut self,
-        rule: MirrorRule,
+        profile: MirrorProfile,
         update: impl FnOnce(&mut LagMeter) -> T,
     ) -> T {
         let state = MeterState {
@@ -159,8 +159,8 @@ impl MirrorState {
             reported: self.reported(),
         };
         let mut meter = LagMeter::restored(
-            rule.lag_rule(),
-            rule.expires().then_some(TIME_TO_LIVE.into()),
+            profile.lag_rule(),
+            profile.expires().then_some(TIME_TO_LIVE.into()),
             state,
         );
         let result = update(&mut meter);
@@ -169,7 +169,7 @@ impl MirrorState {
         self.leo = state.leo.map(|leo| leo.offset as u8);
         self.leo_age = age(state.leo);
         self.lro = state.lro.map(|lro| lro.offset as u8);
-        self.lro_age = if rule.expires() { age(state.lro) } else { 0 };
+        self.lro_age = if profile.expires() { age(state.lro) } else { 0 };
         self.reported_code = state.reported.map_or(0, |lag| (lag + REPORT_ZERO) as u8);
         result
     }

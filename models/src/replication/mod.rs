@@ -19,16 +19,16 @@ mod constants;
 mod describe;
 mod layout;
 mod model;
+mod profile;
 mod properties;
 mod steps;
-mod variant;
 mod view;
 
 pub use action::Action;
 pub use constants::Constants;
 pub use model::{Replication, State};
+pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 pub use properties::{STRONG_ISR, WEAK_ISR};
-pub use variant::{Fencing, Rules, TruncateWhen, Variant};
 
 impl crate::Replay for Replication {}
 
@@ -37,10 +37,15 @@ pub static CHECK: Check = Check {
     about: "Data safety in five generations of log truncation, after Kafka's TLA+ specification",
     parameters: &[
         Parameter::names(
-            "rule",
-            || Variant::ALL.map(Variant::name).to_vec(),
-            "Check only this rule; repeatable",
-        ),
+            "profile",
+            || {
+                ReplicationProfile::ALL
+                    .map(ReplicationProfile::name)
+                    .to_vec()
+            },
+            "Check only this profile; repeatable",
+        )
+        .covering(ReplicationProfile::covering),
         Parameter::number("replicas", 3, "Number of replicas (1 to 8)"),
         Parameter::number("log-size", 1, "Maximum records in a log (1 to 8)"),
         Parameter::number("records", 2, "Maximum records written in total (0 to 14)"),
@@ -67,11 +72,15 @@ fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
         ..Constants::new(replicas, log_size, max_records, max_leader_epoch)
     };
     let mut models = Vec::new();
-    for variant in values.chosen("rule", &Variant::ALL, Variant::name) {
+    for profile in values.chosen(
+        "profile",
+        &ReplicationProfile::ALL,
+        ReplicationProfile::name,
+    ) {
         // Only committed-is-forever needs history. The other properties are also checked without it, like in TLC.
         for history in [false, true] {
-            let model = Replication::new(variant, constants, history)?;
-            models.push(StateSpace::new(variant.name(), model));
+            let model = Replication::new(profile, constants, history)?;
+            models.push(StateSpace::new(profile.name(), model));
         }
     }
     Ok(models)

@@ -9,7 +9,7 @@ use stateright::{Model, Property};
 use super::action::Action;
 use super::constants::Constants;
 use super::layout::Layout;
-use super::variant::{Rules, Variant};
+use super::profile::{ReplicationProfile, Rules};
 use super::view::View;
 use crate::parameter::ParameterError;
 
@@ -17,7 +17,7 @@ use crate::parameter::ParameterError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct State(pub(super) u128);
 
-/// The replication model of one variant within one bound.
+/// The replication model of one profile within one bound.
 #[derive(Clone, Debug)]
 pub struct Replication {
     pub(super) name: String,
@@ -33,15 +33,15 @@ impl Replication {
     /// # Errors
     /// If a constant is out of range, or a state does not fit into 127 bits.
     pub fn new(
-        variant: Variant,
+        profile: ReplicationProfile,
         constants: Constants,
         history: bool,
     ) -> Result<Self, ParameterError> {
         let rules = Rules {
             handles_out_of_range: constants.crashes > 0,
-            ..variant.rules()
+            ..profile.rules()
         };
-        Self::with_rules(variant.name(), rules, constants, history)
+        Self::with_rules(profile.name(), rules, constants, history)
     }
 
     /// Like [`Self::new`], for any combination of rules.
@@ -135,8 +135,8 @@ mod tests {
 
     #[test]
     fn logs_have_no_holes_and_each_record_has_one_offset() {
-        for variant in Variant::ALL {
-            let model = Replication::new(variant, Constants::new(2, 2, 2, 2), true).expect("fits");
+        for profile in ReplicationProfile::ALL {
+            let model = Replication::new(profile, Constants::new(2, 2, 2, 2), true).expect("fits");
             let states = reachable(&model);
             assert!(states.len() > 7000);
             for state in states {
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn errors_name_the_constant_and_the_accepted_range() {
-        let model = |constants| Replication::new(Variant::Kip320, constants, true);
+        let model = |constants| Replication::new(ReplicationProfile::Kip320, constants, true);
         let text = |constants| model(constants).expect_err("invalid").to_string();
         assert_eq!(
             text(Constants::new(0, 2, 2, 2)),

@@ -9,7 +9,7 @@ use isrlab_sim::protocol::truncation::{EpochLog, divergence, truncation_offset};
 
 use super::action::Action;
 use super::model::{Replication, State};
-use super::variant::TruncateWhen;
+use super::profile::TruncateWhen;
 use super::view::View;
 use crate::bit_set::indexes;
 
@@ -151,7 +151,7 @@ impl Replication {
         }
     }
 
-    /// Truncates the log of a new follower, if the variant does so. `None` if the request cannot be handled now.
+    /// Truncates the log of a new follower, if the profile does so. `None` if the request cannot be handled now.
     #[inline]
     fn truncate_on_request(
         &self,
@@ -175,7 +175,7 @@ impl Replication {
         self.truncate(word, view, usize::from(replica), leader)
     }
 
-    /// Truncates a follower's log by the variant's rule. `None` if the rule gives an offset beyond the end of the log,
+    /// Truncates a follower's log by the profile's rule. `None` if the rule gives an offset beyond the end of the log,
     /// which the specification does not allow.
     #[inline]
     fn truncate(

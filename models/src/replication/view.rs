@@ -9,7 +9,7 @@ use isrlab_sim::protocol::truncation::{EndOfEpoch, EpochLog};
 
 use super::constants::Constants;
 use super::layout::Layout;
-use super::variant::Fencing;
+use super::profile::Fencing;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReplicaView {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::share::{ShareDefects, ShareRules, ShareSettings};
 use strum::IntoStaticStr;
 
@@ -9,7 +10,7 @@ use crate::parameter::{ParameterError, counted, in_range};
 
 /// How the lag is calculated, and which defect the leader has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
-pub enum ShareRule {
+pub enum ShareProfile {
     /// KIP-1226: the group coordinator first reads the share coordinator's summary (start offset
     /// and delivery complete count), then the log end offset.
     #[strum(serialize = "kip-1226")]
@@ -37,7 +38,7 @@ pub enum ShareRule {
     Kafka44,
 }
 
-impl ShareRule {
+impl ShareProfile {
     pub const ALL: [Self; 8] = [
         Self::Kip1226,
         Self::Kafka42,
@@ -49,11 +50,20 @@ impl ShareRule {
         Self::KeepsExpiredLocks,
     ];
 
+    /// Returns the name of the one with the lag of a simulator's profile.
+    pub(super) fn covering(profile: Profile) -> Option<&'static str> {
+        match profile.share? {
+            ShareRules::Kafka42 | ShareRules::Kafka43 => Some(Self::Kafka42.name()),
+            ShareRules::Kafka44 => Some(Self::Kafka44.name()),
+            _ => None,
+        }
+    }
+
     pub fn name(self) -> &'static str {
         self.into()
     }
 
-    /// Returns where the rule comes from.
+    /// Returns where the profile comes from.
     pub(super) fn origin(self) -> &'static str {
         match self {
             Self::Kip1226 => "proposal",

@@ -9,7 +9,7 @@ use isrlab_checker::{Describe, PropertyInfo};
 use isrlab_sim::protocol::share::RecordState;
 use stateright::Model;
 
-use super::constants::{ShareConstants, ShareRule};
+use super::constants::{ShareConstants, ShareProfile};
 use super::model::properties::{PROPERTIES, lost_records};
 use super::model::{ShareAction, ShareLag};
 use super::state::{InFlightWrite, ShareLagState};
@@ -58,7 +58,7 @@ impl Describe for ShareLag {
     }
 
     fn title(&self) -> String {
-        format!("share-lag {}, {}", self.rule.name(), self.constants)
+        format!("share-lag {}, {}", self.profile.name(), self.constants)
     }
 
     fn bound(&self) -> String {
@@ -106,7 +106,7 @@ impl Describe for ShareLag {
         let (leader, summary) = (broker(to.leader_epoch), summary_text(&to));
         let write = from.writes[0].as_ref().map_or(String::new(), write_text);
         let mut readings = [summary.clone(), format!("end offset {}", from.log_end)];
-        if self.rule == ShareRule::EndFirst {
+        if self.profile == ShareProfile::EndFirst {
             readings.reverse();
         }
         let label = match *action {

@@ -4,7 +4,7 @@
 //! share coordinator's summary (start offset and delivery complete count) and then the end offset.
 //! A member acquires and acknowledges records, or lets their locks expire. Writes to
 //! the share coordinator can be late or lost, and so can their responses. Leaders fail, the log start moves, and the
-//! group's offset is reset. The rules are those of [`isrlab_sim::protocol::share`].
+//! group's offset is reset. The profiles are those of [`isrlab_sim::protocol::share`].
 
 use crate::check::summary::NO_FAULTS;
 use crate::check::{Check, Condition, Models, Results, StateSpace};
@@ -17,14 +17,14 @@ mod model;
 mod state;
 mod steps;
 
-pub use constants::{ShareConstants, ShareRule};
+pub use constants::{ShareConstants, ShareProfile};
 pub use model::{ShareAction, ShareLag};
 pub use state::ShareLagState;
 
 /// No faults. The 0 records are replaced by the `records` parameter.
 const NO_FAULT: ShareConstants = ShareConstants::no_fault(0);
 
-/// The sets of allowed faults. Each rule is checked once under each set.
+/// The sets of allowed faults. Each profile is checked once under each set.
 const CONDITIONS: [Condition<ShareConstants>; 6] = [
     Condition {
         name: "no-fault",
@@ -81,33 +81,37 @@ pub static CHECK: Check = Check {
     about: "The reported lag of a share partition (KIP-1226)",
     parameters: &[
         Parameter::names(
-            "rule",
-            || ShareRule::ALL.map(ShareRule::name).to_vec(),
-            "Check only this rule; repeatable. kip-1226 is the proposal, kafka-* are releases, \
+            "profile",
+            || ShareProfile::ALL.map(ShareProfile::name).to_vec(),
+            "Check only this profile; repeatable. kip-1226 is the proposal, kafka-* are releases, \
              bug-* add a fixed bug of Kafka, and broken-* are deliberately wrong \
              [default: kip-1226, kafka-4.4]",
-        ),
+        )
+        .covering(ShareProfile::covering),
         Parameter::names(
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this condition; repeatable",
         ),
-        Parameter::flag("all", "Check every rule").keeps_survey(),
+        Parameter::flag("all", "Check every profile").keeps_survey(),
         Parameter::number("records", 2, "Number of records produced (1 to 3)"),
     ],
     models: Models::Listed(|values| {
         let mut models = Vec::new();
-        let rules = values.chosen_or("rule", &ShareRule::ALL, ShareRule::name, |rule| {
-            matches!(rule, ShareRule::Kip1226 | ShareRule::Kafka44)
-        });
+        let profiles = values.chosen_or(
+            "profile",
+            &ShareProfile::ALL,
+            ShareProfile::name,
+            |profile| matches!(profile, ShareProfile::Kip1226 | ShareProfile::Kafka44),
+        );
         for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
             let constants = ShareConstants {
                 records: values.number("records"),
                 ..condition.faults
             };
-            for &rule in &rules {
+            for &profile in &profiles {
                 models.push(
-                    StateSpace::new(rule.name(), ShareLag::new(rule, constants)?)
+                    StateSpace::new(profile.name(), ShareLag::new(profile, constants)?)
                         .under(condition.name, condition.when),
                 );
             }
@@ -121,8 +125,12 @@ fn summarize(results: &mut Results) {
     let mut summary = monotonicity(results);
     let formula =
         "end offset − start offset − delivery complete count, with the end offset read last";
-    summary.extend(recommendation(results, ShareRule::Kip1226.name(), formula));
-    let origins = ShareRule::ALL.map(|rule| (rule.name(), rule.origin()));
+    summary.extend(recommendation(
+        results,
+        ShareProfile::Kip1226.name(),
+        formula,
+    ));
+    let origins = ShareProfile::ALL.map(|profile| (profile.name(), profile.origin()));
     publish(results, summary, &origins);
     let terms =
         "Backlog: the records that the group has not finished. Writes go to the share coordinator.";

@@ -6,7 +6,7 @@ use isrlab_sim::protocol::share::{
     UNKNOWN_COUNT,
 };
 
-use super::constants::ShareRule;
+use super::constants::ShareProfile;
 use super::state::{InFlightWrite, PersistedState, RecordSlot, ShareLagState, batch};
 use crate::bit_set::below;
 
@@ -28,7 +28,7 @@ fn write_id(offset: u8, awaited: bool) -> u64 {
 
 impl ShareLagState {
     /// Returns the leader's state as the protocol's type.
-    pub(super) fn partition(&self, rule: ShareRule) -> SharePartition {
+    pub(super) fn partition(&self, profile: ShareProfile) -> SharePartition {
         let records = (0..).zip(&self.records).filter_map(|(offset, slot)| {
             let state = slot.state?;
             let record = Record {
@@ -50,7 +50,13 @@ impl ShareLagState {
         let (leader_epoch, state_epoch) =
             (i32::from(self.leader_epoch), i32::from(self.state_epoch));
         let offsets = Offset::from(self.start_offset)..Offset::from(self.end_offset);
-        SharePartition::restored(rule.settings(), leader_epoch, state_epoch, offsets, records)
+        SharePartition::restored(
+            profile.settings(),
+            leader_epoch,
+            state_epoch,
+            offsets,
+            records,
+        )
     }
 
     /// Stores the leader's share partition, and tracks which records are finished.
@@ -76,12 +82,12 @@ impl ShareLagState {
     /// are in flight. `awaited` is as in [`InFlightWrite::awaited`].
     pub(super) fn update_partition(
         &self,
-        rule: ShareRule,
+        profile: ShareProfile,
         awaited: bool,
         update: impl FnOnce(&mut SharePartition) -> Option<StateWrite>,
     ) -> Option<ShareLagState> {
         let mut next = *self;
-        let mut partition = self.partition(rule);
+        let mut partition = self.partition(profile);
         let write = update(&mut partition);
         next.set_partition(&partition);
         if let Some(write) = write {
@@ -126,9 +132,9 @@ impl ShareLagState {
     }
 
     /// The leader reads the persisted state, after its election or after it was fenced.
-    pub(super) fn read_state(&mut self, rule: ShareRule) {
+    pub(super) fn read_state(&mut self, profile: ShareProfile) {
         let mut state = self.share_state();
-        let mut partition = SharePartition::new(rule.settings(), i32::from(self.leader_epoch));
+        let mut partition = SharePartition::new(profile.settings(), i32::from(self.leader_epoch));
         let log_start = Offset::from(self.log_start);
         let read = state
             .read(i32::from(self.leader_epoch))
@@ -157,7 +163,7 @@ impl ShareLagState {
     /// Ends the oldest write in flight. `None` if there is none.
     pub(super) fn end_write(
         &self,
-        rule: ShareRule,
+        profile: ShareProfile,
         outcome: WriteOutcome,
     ) -> Option<ShareLagState> {
         let write = self.writes[0]?;
@@ -170,15 +176,15 @@ impl ShareLagState {
         if outcome != WriteOutcome::RequestLost {
             let mut state = next.share_state();
             let mut request = to_protocol(&write);
-            if rule == ShareRule::NoFencing {
+            if profile == ShareProfile::NoFencing {
                 request.leader_epoch = self.persisted.leader_epoch.into();
                 request.state_epoch = self.persisted.state_epoch.into();
             }
-            succeeded &= state.write(&request, rule.settings().rules).is_ok();
+            succeeded &= state.write(&request, profile.settings().rules).is_ok();
             next.set_share_state(&state);
         }
         if write.leader_epoch == next.leader_epoch && write.state_epoch == next.state_epoch {
-            let mut partition = next.partition(rule);
+            let mut partition = next.partition(profile);
             partition.complete_write(write_id(write.offset, write.awaited), succeeded);
             next.done |= u8::from(succeeded && write.state.is_terminal()) << write.offset;
             next.set_partition(&partition);

@@ -7,7 +7,7 @@ use itertools::Itertools;
 use stateright::Model;
 
 use super::model::{TimestampAction, Timestamps, properties};
-use super::rule::TimestampCondition;
+use super::profile::TimestampCondition;
 use super::state::{Entry, TimestampState, WRAPPING};
 use crate::macros::action_kinds_from_variants;
 
@@ -56,7 +56,7 @@ impl Describe for Timestamps {
     }
 
     fn title(&self) -> String {
-        format!("timestamps {}, {}", self.rule.name, self.bound())
+        format!("timestamps {}, {}", self.profile.name, self.bound())
     }
 
     fn bound(&self) -> String {

@@ -14,12 +14,12 @@ use crate::parameter::Parameter;
 
 mod describe;
 mod model;
-mod rule;
+mod profile;
 mod state;
 
 pub use model::{TimestampAction, TimestampConstants, Timestamps};
-use rule::CONDITIONS;
-pub use rule::{TimestampCondition, TimestampRule};
+use profile::CONDITIONS;
+pub use profile::{TimestampCondition, TimestampProfile};
 pub use state::TimestampState;
 
 impl crate::Replay for Timestamps {}
@@ -29,17 +29,17 @@ pub static CHECK: Check = Check {
     about: "How leaders check and change record timestamps (KIP-32, KAFKA-3026)",
     parameters: &[
         Parameter::names(
-            "rule",
-            || TimestampRule::ALL.map(|rule| rule.name).to_vec(),
-            "Check only this rule; repeatable. proposed-3026 is the ticket, kafka-* are releases, \
+            "profile",
+            || TimestampProfile::ALL.map(|profile| profile.name).to_vec(),
+            "Check only this profile; repeatable. proposed-3026 is the ticket, kafka-* are releases, \
              and broken-* is deliberately wrong [default: proposed-3026, kafka-0.10, kafka-4.0]",
-        ),
+        ).covering(TimestampProfile::covering),
         Parameter::names(
             "condition",
             || CONDITIONS.map(|condition| condition.name).to_vec(),
             "Check only this condition; repeatable",
         ),
-        Parameter::flag("all", "Check every rule").keeps_survey(),
+        Parameter::flag("all", "Check every profile").keeps_survey(),
         Parameter::number("max-clock", 2, "Highest time of a clock, in ticks (1 to 4)"),
         Parameter::number("records", 2, "Maximum records in the log (1 to 4)"),
         Parameter::number(
@@ -52,18 +52,18 @@ pub static CHECK: Check = Check {
         let [clock, records, epoch] =
             ["max-clock", "records", "max-leader-epoch"].map(|name| values.number(name));
         let constants = TimestampConstants::new(clock, records, epoch);
-        let rules = values.chosen_or(
-            "rule",
-            &TimestampRule::ALL,
-            |rule| rule.name,
-            |rule| matches!(rule.name, "proposed-3026" | "kafka-0.10" | "kafka-4.0"),
+        let profiles = values.chosen_or(
+            "profile",
+            &TimestampProfile::ALL,
+            |profile| profile.name,
+            |profile| matches!(profile.name, "proposed-3026" | "kafka-0.10" | "kafka-4.0"),
         );
         let mut models = Vec::new();
         for condition in values.chosen("condition", &CONDITIONS, |condition| condition.name) {
-            for &rule in &rules {
-                let model = Timestamps::new(rule, condition.faults, constants)?;
+            for &profile in &profiles {
+                let model = Timestamps::new(profile, condition.faults, constants)?;
                 models
-                    .push(StateSpace::new(rule.name, model).under(condition.name, condition.when));
+                    .push(StateSpace::new(profile.name, model).under(condition.name, condition.when));
             }
         }
         Ok(models)
@@ -91,6 +91,6 @@ fn summarize(results: &mut Results) {
         violated(limits, "The limits can fail"),
     ];
     let summary = summary.into_iter().flatten().collect();
-    let origins = TimestampRule::ALL.map(|rule| (rule.name, rule.origin));
+    let origins = TimestampProfile::ALL.map(|profile| (profile.name, profile.origin));
     publish(results, summary, &origins);
 }

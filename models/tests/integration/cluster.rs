@@ -34,7 +34,7 @@ fn violated(results: &Results) -> Vec<&'static str> {
 #[test]
 fn small_defects_are_found_and_their_counterexamples_can_be_repeated() {
     for (rule, property) in SMALL {
-        let found = results(&format!("cluster --rule {rule} --property {property}"));
+        let found = results(&format!("cluster --search {rule} --property {property}"));
         assert!(
             found
                 .matrix
@@ -67,8 +67,8 @@ fn small_defects_are_found_and_their_counterexamples_can_be_repeated() {
 #[ignore = "a large search: .ci/full searches"]
 fn the_whole_survey_is_as_expected_and_only_the_controls_pass() {
     let results = results("cluster --all");
-    for cells in results.matrix.chunk_by(|a, b| a.rule == b.rule) {
-        let rule = &cells[0].rule;
+    for cells in results.matrix.chunk_by(|a, b| a.profile == b.profile) {
+        let rule = &cells[0].profile;
         assert!(
             cells
                 .iter()
@@ -135,7 +135,7 @@ fn a_result_says_what_was_not_searched() {
 
 #[test]
 fn divergence_is_found_with_two_records_and_not_claimed_with_one() {
-    let command = "cluster --rule truncate-to-hw --elections 2";
+    let command = "cluster --search truncate-to-hw --elections 2";
     assert!(violated(&results(&format!("{command} --records 2"))).contains(&"no-divergence"));
     assert!(
         results(command)
@@ -147,6 +147,6 @@ fn divergence_is_found_with_two_records_and_not_claimed_with_one() {
 
 #[test]
 fn a_number_of_delays_replaces_every_order_of_a_rule() {
-    let results = results("cluster --rule forgotten-proposal --delays 0");
+    let results = results("cluster --search forgotten-proposal --delays 0");
     assert!(results.reports[0].bound.ends_with("no delay"));
 }

@@ -1,8 +1,8 @@
 //! The pages in `docs` show the results of checks. Above each such block a comment says which:
 //!
 //! - `<!-- check replication: table 1 -->`
-//! - `<!-- check replication --rule kip-101: strong-isr -->`, the counterexample to a property
-//! - `<!-- check cluster --rule last-replica: diagram committed-is-kept -->`, the same as a sequence diagram
+//! - `<!-- check replication --profile kip-101: strong-isr -->`, the counterexample to a property
+//! - `<!-- check cluster --search last-replica: diagram committed-is-kept -->`, the same as a sequence diagram
 
 use isrlab_checker::trace::Trace;
 use isrlab_models::check::Results;
@@ -89,8 +89,8 @@ fn table(results: &Results, number: usize) -> String {
             .map(str::to_owned)
             .collect(),
     ];
-    for variant in cells().map(|cell| &cell.rule).unique().collect_vec() {
-        let cells = || cells().filter(|cell| cell.rule == *variant);
+    for variant in cells().map(|cell| &cell.profile).unique().collect_vec() {
+        let cells = || cells().filter(|cell| cell.profile == *variant);
         let mut column = vec![variant.clone()];
         column.extend(properties.iter().map(|name| {
             cells()

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use isrlab_checker::{Limits, Verdict, check};
 use isrlab_models::check::{Comparison, Expectation, compare, table};
-use isrlab_models::replication::{Constants, Replication, Variant};
+use isrlab_models::replication::{Constants, Replication, ReplicationProfile};
 
 use crate::command::results;
 
@@ -27,7 +27,7 @@ const LARGE: [(&str, usize); 5] = [
     ("replication", 20),
     ("replication --log-size 2", 20),
     (
-        "replication --log-size 1 --records 1 --max-leader-epoch 3 --rule kip-320-first-try --rule kip-320",
+        "replication --log-size 1 --records 1 --max-leader-epoch 3 --profile kip-320-first-try --profile kip-320",
         8,
     ),
     ("mirror-lag --all", 6 * (6 * 7 + 1)),
@@ -64,7 +64,12 @@ fn small_models_give_the_expected_results() {
 #[ignore = "a large search: .ci/full searches"]
 fn large_models_give_the_expected_results() {
     assert_as_expected(&LARGE);
-    let model = Replication::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false).expect("fits");
+    let model = Replication::new(
+        ReplicationProfile::Kip320,
+        Constants::new(3, 3, 3, 2),
+        false,
+    )
+    .expect("fits");
     let report = check(&model, &Limits::default(), &mut |_| ());
     let table = table();
     assert!(
@@ -91,10 +96,10 @@ fn the_tables_have_no_row_that_no_test_asks_for() {
 
 #[test]
 fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
-    let violated = |variant: Variant| -> BTreeSet<String> {
+    let violated = |profile: ReplicationProfile| -> BTreeSet<String> {
         let model = format!(
             "replication {}, 3 replicas, log size 2, 2 records, leader epochs 0 to 2",
-            variant.name()
+            profile.name()
         );
         let rows = table()
             .into_iter()
@@ -103,17 +108,18 @@ fn each_later_generation_is_refuted_by_no_more_than_the_one_before() {
             .map(|row| row.property)
             .collect()
     };
-    for pair in Variant::ALL.windows(2) {
+    for pair in ReplicationProfile::ALL.windows(2) {
         assert!(violated(pair[1]).is_subset(&violated(pair[0])), "{pair:?}");
     }
-    assert_eq!(violated(Variant::TruncateToHw).len(), 4);
-    assert_eq!(violated(Variant::Kip320).len(), 0);
+    assert_eq!(violated(ReplicationProfile::TruncateToHw).len(), 4);
+    assert_eq!(violated(ReplicationProfile::Kip320).len(), 0);
 }
 
 #[test]
 fn any_changed_result_is_a_change() {
-    let results =
-        results("replication --log-size 2 --replicas 2 --max-leader-epoch 1 --rule truncate-to-hw");
+    let results = results(
+        "replication --log-size 2 --replicas 2 --max-leader-epoch 1 --profile truncate-to-hw",
+    );
     let (report, property) = (&results.reports[0], &results.reports[0].properties[0]);
     let row = table()
         .into_iter()
@@ -146,7 +152,7 @@ fn any_changed_result_is_a_change() {
 
 #[test]
 fn an_unfinished_search_is_never_as_expected() {
-    let line = "replication --log-size 2 --replicas 2 --rule kip-320 --max-states 100";
+    let line = "replication --log-size 2 --replicas 2 --profile kip-320 --max-states 100";
     let results = results(line);
     assert!(
         results

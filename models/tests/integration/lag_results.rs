@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use isrlab_checker::Verdict;
 use isrlab_models::check::table;
-use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorRule};
-use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareRule};
+use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorProfile};
+use isrlab_models::share_lag::{ShareAction, ShareConstants, ShareLag, ShareProfile};
 use stateright::{Checker, Model, StateRecorder};
 
 use crate::command::results;
@@ -25,7 +25,7 @@ fn violated(model: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_bound_on_the_age_of_an_end_offset_is_exact() {
-    for rule in MirrorRule::ALL
+    for rule in MirrorProfile::ALL
         .into_iter()
         .filter(|rule| rule.name() != "last-polled")
     {
@@ -51,7 +51,7 @@ fn the_bound_on_the_age_of_an_end_offset_is_exact() {
 #[test]
 fn a_summary_says_only_what_was_checked() {
     for (line, said, unsaid) in [
-        ("mirror-lag --rule jira", "can stay 1", "Use "),
+        ("mirror-lag --profile jira", "can stay 1", "Use "),
         ("mirror-lag --condition restart", "That is right", "Use "),
         (
             "mirror-lag --condition any-order",
@@ -60,7 +60,7 @@ fn a_summary_says_only_what_was_checked() {
         ),
         ("mirror-lag --max-states 10", "", "is monotone"),
         (
-            "share-lag --rule broken-no-fencing --condition no-fault",
+            "share-lag --profile broken-no-fencing --condition no-fault",
             "is monotone",
             "Use ",
         ),
@@ -102,7 +102,7 @@ fn a_leader_reads_altered_state_again_while_failovers_remain() {
         alterations: 1,
         ..ShareConstants::no_fault(1)
     };
-    let model = ShareLag::new(ShareRule::Kip1226, constants).unwrap();
+    let model = ShareLag::new(ShareProfile::Kip1226, constants).unwrap();
     let altered = model.next_state(&model.init_states()[0], ShareAction::Alter { offset: 0 });
     let mut actions = Vec::new();
     model.actions(&altered.unwrap(), &mut actions);

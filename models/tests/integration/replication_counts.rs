@@ -4,7 +4,9 @@
 //! In the names of the bounds, R is the number of replicas, E the highest leader epoch, and L the log size.
 
 use isrlab_checker::{Limits, Report, check};
-use isrlab_models::replication::{Constants, Replication, STRONG_ISR, Variant, WEAK_ISR};
+use isrlab_models::replication::{
+    Constants, Replication, ReplicationProfile, STRONG_ISR, WEAK_ISR,
+};
 
 const R2_E1: Constants = Constants::new(2, 2, 2, 1);
 const R2_E2: Constants = Constants::new(2, 2, 2, 2);
@@ -12,14 +14,14 @@ const R2_L3: Constants = Constants::new(2, 3, 3, 2);
 const R3_E1: Constants = Constants::new(3, 2, 2, 1);
 const R3_E2: Constants = Constants::new(3, 2, 2, 2);
 
-fn run(variant: Variant, constants: Constants) -> Report {
-    let model = Replication::new(variant, constants, false).expect("fits");
+fn run(profile: ReplicationProfile, constants: Constants) -> Report {
+    let model = Replication::new(profile, constants, false).expect("fits");
     check(&model, &Limits::default(), &mut |_| ())
 }
 
 fn assert_spaces(constants: Constants, expected: [(u64, u32); 5]) {
-    let actual = Variant::ALL.map(|variant| {
-        let report = run(variant, constants);
+    let actual = ReplicationProfile::ALL.map(|profile| {
+        let report = run(profile, constants);
         assert!(report.is_complete());
         assert_eq!(
             report.unexercised(),
@@ -64,9 +66,13 @@ fn spaces_of_three_replicas_are_those_of_the_specification() {
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn large_spaces_are_those_of_the_specification() {
-    let report = run(Variant::Kip320, R3_E2);
+    let report = run(ReplicationProfile::Kip320, R3_E2);
     assert_eq!((report.distinct_states, report.depth), (737_794, Some(26)));
-    let model = Replication::new(Variant::Kip320, Constants::new(3, 3, 3, 2), false);
+    let model = Replication::new(
+        ReplicationProfile::Kip320,
+        Constants::new(3, 3, 3, 2),
+        false,
+    );
     let report = check(&model.expect("fits"), &Limits::default(), &mut |_| ());
     assert_eq!(
         (report.distinct_states, report.depth),
@@ -76,18 +82,18 @@ fn large_spaces_are_those_of_the_specification() {
 
 fn assert_counterexamples(
     constants: Constants,
-    variants: &[Variant],
+    profiles: &[ReplicationProfile],
     expected: &[[Option<usize>; 2]],
 ) {
-    for (variant, expected) in variants.iter().zip(expected) {
-        let report = run(*variant, constants);
+    for (profile, expected) in profiles.iter().zip(expected) {
+        let report = run(*profile, constants);
         let lengths = [WEAK_ISR, STRONG_ISR].map(|name| {
             report
                 .property(name)
                 .expect("a property")
                 .counterexample_states()
         });
-        assert_eq!(lengths, *expected, "{variant:?} {constants:?}");
+        assert_eq!(lengths, *expected, "{profile:?} {constants:?}");
     }
 }
 
@@ -100,7 +106,7 @@ fn shortest_counterexamples_of_two_replicas() {
         [None, None],
         [None, None],
     ];
-    assert_counterexamples(R2_E2, &Variant::ALL, &expected);
+    assert_counterexamples(R2_E2, &ReplicationProfile::ALL, &expected);
 }
 
 #[test]
@@ -113,5 +119,5 @@ fn shortest_counterexamples_of_three_replicas() {
         [Some(12), Some(13)],
         [None, None],
     ];
-    assert_counterexamples(R3_E2, &Variant::ALL, &expected);
+    assert_counterexamples(R3_E2, &ReplicationProfile::ALL, &expected);
 }

@@ -1,7 +1,9 @@
 //! Removes each rule from KIP-320, and adds each to KIP-279. Every rule is needed, and none is enough on its own.
 
 use isrlab_checker::{Limits, check};
-use isrlab_models::replication::{Constants, Fencing, Replication, Rules, TruncateWhen, Variant};
+use isrlab_models::replication::{
+    Constants, Fencing, Replication, ReplicationProfile, Rules, TruncateWhen,
+};
 use isrlab_sim::protocol::FollowerTruncation;
 
 /// Lengths of the shortest counterexamples, in the order of the properties: weak ISR, strong ISR, no
@@ -21,7 +23,7 @@ fn lengths(rules: Rules) -> [Option<usize>; 4] {
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn each_rule_of_kip_320_is_needed() {
-    let all = Variant::Kip320.rules();
+    let all = ReplicationProfile::Kip320.rules();
     assert_eq!(lengths(all), [None; 4]);
     let without = [
         (
@@ -89,7 +91,7 @@ fn each_rule_of_kip_320_is_needed() {
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn no_rule_of_kip_320_alone_fixes_kip_279() {
-    let before = Variant::Kip279.rules();
+    let before = ReplicationProfile::Kip279.rules();
     let with = [
         Rules {
             fetch: Fencing::LeaderEpoch,

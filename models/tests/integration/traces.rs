@@ -2,7 +2,7 @@
 
 use isrlab_checker::trace::{Change, Trace};
 use isrlab_checker::{Describe, Limits, check};
-use isrlab_models::replication::{Constants, Replication, Variant};
+use isrlab_models::replication::{Constants, Replication, ReplicationProfile};
 
 use crate::grid::Grid;
 
@@ -70,9 +70,9 @@ fn assert_is_a_path<M: Describe>(model: &M, trace: &Trace) {
 
 #[test]
 fn counterexamples_are_shortest_paths_of_the_model() {
-    for variant in Variant::ALL {
+    for profile in ReplicationProfile::ALL {
         let constants = Constants::new(2, 2, 2, 2);
-        let model = Replication::new(variant, constants, true).expect("fits");
+        let model = Replication::new(profile, constants, true).expect("fits");
         for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
@@ -82,8 +82,8 @@ fn counterexamples_are_shortest_paths_of_the_model() {
 #[test]
 #[ignore = "a large search: .ci/full searches"]
 fn counterexamples_of_three_replicas_are_paths_of_the_model() {
-    for variant in Variant::ALL {
-        let model = Replication::new(variant, Constants::new(3, 1, 2, 2), true).expect("fits");
+    for profile in ReplicationProfile::ALL {
+        let model = Replication::new(profile, Constants::new(3, 1, 2, 2), true).expect("fits");
         for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
@@ -92,7 +92,8 @@ fn counterexamples_of_three_replicas_are_paths_of_the_model() {
 
 #[test]
 fn every_state_names_the_same_variables() {
-    let model = Replication::new(Variant::Kip101, Constants::new(2, 2, 2, 2), true).expect("fits");
+    let model = Replication::new(ReplicationProfile::Kip101, Constants::new(2, 2, 2, 2), true)
+        .expect("fits");
     for trace in counterexamples(&model) {
         let names = |step: usize| {
             trace.steps[step]
@@ -130,7 +131,12 @@ fn json_holds_every_step_with_the_whole_state() {
 
 #[test]
 fn a_message_has_a_sender_and_a_receiver_among_the_participants() {
-    let model = Replication::new(Variant::Kip101, Constants::new(2, 2, 2, 2), false).expect("fits");
+    let model = Replication::new(
+        ReplicationProfile::Kip101,
+        Constants::new(2, 2, 2, 2),
+        false,
+    )
+    .expect("fits");
     let trace = counterexamples(&model).remove(0);
     assert_eq!(
         trace.participants,

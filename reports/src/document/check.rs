@@ -88,7 +88,7 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
 
 /// Returns `results.csv`, with one row for each property of each model.
 pub fn results_csv(check: &Results) -> Vec<u8> {
-    let header = "check,rule,condition,model,property,kind,verdict,fails,exact_bound,unit,\
+    let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
                   counterexample_steps,premise_states,distinct_states\r\n";
     let mut writer = csv::WriterBuilder::new()
         .has_headers(false)
@@ -98,7 +98,7 @@ pub fn results_csv(check: &Results) -> Vec<u8> {
         let report = check.report(it);
         let steps = it.counterexample_states.map(|states| states - 1);
         let row = (
-            (check.check, &it.rule, &it.condition, &it.model),
+            (check.check, &it.profile, &it.condition, &it.model),
             (it.property, it.kind, it.verdict, it.fails),
             (&it.value, it.unit, steps),
             check.property(it).premise_states,
@@ -194,11 +194,11 @@ fn overview(check: &Results, outcome: Outcome, view: &CheckView) -> Vec<Block> {
         counted(check.reports.len(), "model"),
     );
     if check.survey && outcome.exit_code() == ExitCode::Held {
-        extent += " With --rule, a violated guarantee exits with 1.";
+        extent += " With --profile, a violated guarantee exits 1.";
     }
     let shows_none = view.properties.is_empty() && view.counterexamples.is_none();
     let command = (view.counterexample_command.iter().filter(|_| shows_none))
-        .map(|command| Block::command("", &format!("{command}  # example")));
+        .map(|command| Block::command("", &format!("{command}  # why")));
     let notes = check.searched.iter().chain([&extent]).map(Block::note);
     [Block::Rendered(table.text(), table.render())]
         .into_iter()
@@ -254,7 +254,7 @@ fn counterexample_texts(check: &Results, view: &CheckView) -> Vec<Block> {
     view.properties.iter().map(first).collect()
 }
 
-/// Shows the counterexample of each rule to each property under each condition. The requested ones are open.
+/// Shows the counterexample of each profile to each property under each condition. The requested ones are open.
 fn counterexample_diagrams(check: &Results, view: &CheckView) -> Vec<Block> {
     let first_of = |name: &String| {
         check

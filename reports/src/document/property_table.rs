@@ -1,10 +1,10 @@
 //! The main table of `isrlab check`, with a row for each property.
 //!
-//! It has a column for each rule. If the check has conditions, or too many rules, it has a column for each condition
-//! instead. A row then has a line for each group of rules with the same results.
+//! It has a column for each profile. If the check has conditions, or too many profiles, it has a column for each condition
+//! instead. A row then has a line for each group of profiles with the same results.
 
 use isrlab_checker::{PropertyKind, Verdict};
-use isrlab_models::check::{Results, RuleResult, Sentence};
+use isrlab_models::check::{ProfileResult, Results, Sentence};
 use itertools::Itertools;
 use maud::{Markup, Render, html};
 use textwrap::Options;
@@ -18,17 +18,17 @@ use crate::group::grouped;
 const SENTENCE_WIDTH_MIN: usize = 24;
 /// Longer results are wrapped, if there are several columns of them.
 const RESULT_WIDTH: usize = 10;
-/// Longer lists of rules are wrapped, and so is a single column of results.
+/// Longer lists of profiles are wrapped, and so is a single column of results.
 const LIST_WIDTH: usize = 24;
-/// More rules without a violation are only counted.
+/// More profiles without a violation are only counted.
 const PASSING_RULES_MAX: usize = 12;
 const GAP: &str = "  ";
 
 pub struct PropertyTable {
     /// The lines of each title, without that of the sentences.
     titles: Vec<Vec<String>>,
-    /// Whether the first of these columns lists rules.
-    lists_rules: bool,
+    /// Whether the first of these columns lists profiles.
+    lists_profiles: bool,
     /// The properties of each kind, after their heading.
     groups: Vec<(&'static str, Vec<Row>)>,
 }
@@ -57,8 +57,9 @@ pub fn status(verdict: Verdict) -> Status {
 }
 
 impl Entry {
-    fn new(check: &Results, sentence: &Sentence, rule: &str, condition: Option<&str>) -> Self {
-        let is_wanted = |it: &&RuleResult| it.rule == rule && it.condition.as_deref() == condition;
+    fn new(check: &Results, sentence: &Sentence, profile: &str, condition: Option<&str>) -> Self {
+        let is_wanted =
+            |it: &&ProfileResult| it.profile == profile && it.condition.as_deref() == condition;
         let Some(result) = sentence.results.iter().find(is_wanted) else {
             return Entry::plain("–".to_owned());
         };
@@ -99,65 +100,75 @@ impl PropertyTable {
     pub fn new(check: &Results) -> Self {
         let sentences = &check.sentences;
         let results = || sentences.iter().flat_map(|it| &it.results);
-        let rules = results().map(|it| &it.rule).unique().collect_vec();
+        let profiles = results().map(|it| &it.profile).unique().collect_vec();
         let conditions = results()
             .map(|it| it.condition.as_deref())
             .unique()
             .collect_vec();
-        let width: usize = rules
+        let width: usize = profiles
             .iter()
             .map(|it| it.len().max(RESULT_WIDTH) + GAP.len())
             .sum();
-        let by_rule = conditions == [None] && SENTENCE_WIDTH_MIN + width <= WIDTH;
-        let lists_rules = !by_rule && rules.len() > 1;
-        let titles = if by_rule {
-            let title = |rule: &&String| {
-                let origin = check.origins.get(rule.as_str()).copied();
-                [rule.as_str()]
+        let by_profile = conditions == [None] && SENTENCE_WIDTH_MIN + width <= WIDTH;
+        let lists_profiles = !by_profile && profiles.len() > 1;
+        let titles = if by_profile {
+            let title = |profile: &&String| {
+                let origin = check.origins.get(profile.as_str()).copied();
+                [profile.as_str()]
                     .into_iter()
                     .chain(origin)
                     .map(str::to_owned)
                     .collect()
             };
-            rules.iter().map(title).collect()
+            profiles.iter().map(title).collect()
         } else {
             let names = conditions.iter().map(|it| it.unwrap_or("result"));
-            let names = lists_rules.then_some("rule").into_iter().chain(names);
+            let names = lists_profiles.then_some("profile").into_iter().chain(names);
             names
                 .map(|name| name.split_inclusive('-').map_into().collect())
                 .collect()
         };
         let row = |sentence: &Sentence| {
-            let entries = |rule: &str| {
+            let entries = |profile: &str| {
                 Vec::from_iter(
                     conditions
                         .iter()
-                        .map(|&it| Entry::new(check, sentence, rule, it)),
+                        .map(|&it| Entry::new(check, sentence, profile, it)),
                 )
             };
-            let lines = if lists_rules {
-                let own = sentence.results.iter().map(|it| &it.rule).unique();
-                let look = |rule| entries(rule).iter().map(|it| it.lines(WIDTH)).collect_vec();
+            let lines = if lists_profiles {
+                let own = sentence.results.iter().map(|it| &it.profile).unique();
+                let look = |profile| {
+                    entries(profile)
+                        .iter()
+                        .map(|it| it.lines(WIDTH))
+                        .collect_vec()
+                };
                 let line = |(_, alike): (_, Vec<&String>)| {
-                    let names = if alike == rules {
+                    let names = if alike == profiles {
                         "all".to_owned()
                     } else if alike.len() > PASSING_RULES_MAX
                         && entries(alike[0])
                             .iter()
                             .all(|it| it.status == Some(Status::Ok))
                     {
-                        format!("{} rules", alike.len())
+                        format!("{} profiles", alike.len())
                     } else {
                         alike.iter().join(", ")
                     };
                     [vec![Entry::plain(names)], entries(alike[0])].concat()
                 };
-                grouped(own.map(|rule| (look(rule), rule)))
+                grouped(own.map(|profile| (look(profile), profile)))
                     .into_iter()
                     .map(line)
                     .collect()
             } else {
-                vec![rules.iter().flat_map(|rule| entries(rule)).collect()]
+                vec![
+                    profiles
+                        .iter()
+                        .flat_map(|profile| entries(profile))
+                        .collect(),
+                ]
             };
             Row {
                 name: sentence.property.to_owned(),
@@ -192,7 +203,7 @@ impl PropertyTable {
             .collect();
         PropertyTable {
             titles,
-            lists_rules,
+            lists_profiles,
             groups,
         }
     }
@@ -231,7 +242,7 @@ impl PropertyTable {
     }
 
     fn width(&self, column: usize) -> usize {
-        let lists = usize::from(self.lists_rules);
+        let lists = usize::from(self.lists_profiles);
         let limit = if column < lists || self.titles.len() == lists + 1 {
             LIST_WIDTH
         } else {

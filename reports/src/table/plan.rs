@@ -10,7 +10,7 @@ use super::format::Column;
 /// Returns the leading columns of every table, which identify the run or the cell of a sweep.
 pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
     let cell = "The cell, counted from 0. The profile varies fastest, then the last varied key.";
-    let profile = "The Kafka version or ISR rule, such as `kafka-0.10.1` or `pre-4485`.";
+    let profile = "The profile, such as `kafka-0.10.1` or `pre-4485`.";
     (sweep.map(|_| ("cell", cell)).into_iter())
         .chain([("scenario", "The scenario."), ("profile", profile)])
         .chain(has_seed.then_some(("seed", "The seed of the run.")))

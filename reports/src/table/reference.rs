@@ -1,6 +1,7 @@
 //! The reference of all columns in `docs/`, generated from the tables.
 
 use isrlab_runner::SHARES;
+use isrlab_scenarios::markdown::{code, table};
 
 use super::events::kinds;
 use super::format::{Column, Table};
@@ -18,13 +19,12 @@ const INTRODUCTION: &str = "\
 - All times are virtual and start at 0 with the run. Columns ending in `_ms` are in milliseconds.
 - Offsets (`leo`, `hw`, `offset`) and their differences count records. Sizes are in bytes, and `_per_s` is per second.
 - Leaders, followers, replicas and the members of an ISR or ELR are broker ids.
-- Rows are sorted by ISR rule or version, then by seed, then by time.
+- Rows are sorted by profile, then by seed, then by time.
 - The files appear when the command ends. After an interrupt they have the finished runs.
 
 This page is generated from the source code.
 
 Every file begins with these columns. Only a sweep has `cell`, and after these a column for each varied key. `checks.csv` and `cells.csv` cover all seeds.
-
 ";
 
 /// Generates `docs/reference/csv.md`.
@@ -43,7 +43,7 @@ pub fn csv_reference() -> String {
     {
         // The fields of events are described below.
         columns.retain(|column| name != "events" || !column.1.is_empty());
-        page += &format!("\n## {name}.csv\n\n{doc}\n\n{}", markdown_table(&columns));
+        page += &format!("\n## {name}.csv\n\n{doc}\n{}", markdown_table(&columns));
     }
     page += "\nA share is the fraction of runs in which something happened:\n\n";
     page.extend(
@@ -65,6 +65,6 @@ pub fn csv_reference() -> String {
 fn markdown_table(columns: &[Column]) -> String {
     let rows = columns
         .iter()
-        .map(|(name, doc)| format!("| `{name}` | {doc} |\n"));
-    "| column | meaning |\n|---|---|\n".to_owned() + &rows.collect::<String>()
+        .map(|(name, doc)| [code(name), doc.to_string()]);
+    table(["column", "meaning"], rows)
 }

@@ -41,7 +41,7 @@ pub(crate) fn check(plan: &Plan, cell: usize) -> Result<(), RunError> {
     errors.next().map_or(Ok(()), |error| {
         Err(RunError::refused(format!(
             "random scenarios cannot be drawn under {}, because the settings contradict the random \
-             ones or the version\n  {}",
+             ones or the profile\n  {}",
             profile.name,
             describe(&error)
         )))

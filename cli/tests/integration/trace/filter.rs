@@ -31,10 +31,7 @@ fn an_unknown_name_lists_the_accepted_ones() {
         &["--broker", "two"],
         "invalid value 'two' for '--broker <ID>'",
     );
-    wrong(
-        &["--profile", "post"],
-        "no profile or ISR rule is called 'post'",
-    );
+    wrong(&["--profile", "post"], "no profile is called 'post'");
     wrong(
         &["--profile", "post-4485", "--profile", "kafka-2.5"],
         "cannot be used multiple times",

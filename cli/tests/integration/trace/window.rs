@@ -28,10 +28,10 @@ fn invalid_windows_are_refused() {
     );
     wrong(
         &["--from", "5"],
-        "invalid value '5' for '--from <T>': duration \"5\" has no unit",
+        "invalid value '5' for '--from <TIME>': duration \"5\" has no unit",
     );
-    wrong(&["--to", "-1s"], "invalid value '-1s' for '--to <T>'");
-    wrong(&["--to", "NaN"], "invalid value 'NaN' for '--to <T>'");
+    wrong(&["--to", "-1s"], "invalid value '-1s' for '--to <TIME>'");
+    wrong(&["--to", "NaN"], "invalid value 'NaN' for '--to <TIME>'");
 }
 
 #[test]

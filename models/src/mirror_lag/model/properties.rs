@@ -96,11 +96,11 @@ fn lag_of_this_topic(state: &MirrorState) -> Option<i64> {
 }
 
 /// Whether the producers have stopped, all records (at least one) are in the target, and two
-/// responses have arrived since. A rule that reads the flushed offset also needs the last flush.
+/// responses have arrived since. A profile that reads the flushed offset also needs the last flush.
 fn is_settled(model: &MirrorLag, state: &MirrorState) -> bool {
     state.quiet
         && state.is_done()
         && state.in_target != 0
         && state.responses_since_done == 2
-        && (!model.rule.reads_flushes() || state.stored == state.committable)
+        && (!model.profile.reads_flushes() || state.stored == state.committable)
 }

@@ -10,7 +10,7 @@ use isrlab_sim::protocol::share::RecordState;
 use super::ShareLag;
 use crate::bit_set::below;
 use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
-use crate::share_lag::constants::ShareRule;
+use crate::share_lag::constants::ShareProfile;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
 
 pub const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
@@ -99,8 +99,8 @@ pub const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
 
 /// Whether a lag can be reported, and all of its inputs are up to date.
 fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
-    let reading_is_current = match model.rule {
-        ShareRule::EndFirst => state.read.is_some_and(|read| read.offset == state.log_end),
+    let reading_is_current = match model.profile {
+        ShareProfile::EndFirst => state.read.is_some_and(|read| read.offset == state.log_end),
         _ => state.read_is_current,
     };
     model.lag_if_reported(state).is_some() && reading_is_current && state.writes[0].is_none()

@@ -7,7 +7,7 @@ use isrlab_sim::protocol::timestamp::{Compression, NO_TIMESTAMP, SentBatch, Sent
 use stateright::{Model, Property};
 use strum::{EnumDiscriminants, VariantNames};
 
-use super::rule::{TimestampCondition, TimestampRule};
+use super::profile::{TimestampCondition, TimestampProfile};
 use super::state::{Entry, RECORDS_MAX, TimestampState, WRAPPING};
 use crate::parameter::{ParameterError, counted, in_range};
 
@@ -65,10 +65,10 @@ pub enum TimestampAction {
 /// How often a clock may move back in one run, counted over both brokers.
 const STEPS_BACK_MAX: u8 = 1;
 
-/// The model of one rule within one bound.
+/// The model of one profile within one bound.
 #[derive(Clone)]
 pub struct Timestamps {
-    pub(super) rule: TimestampRule,
+    pub(super) profile: TimestampProfile,
     pub(super) condition: TimestampCondition,
     pub(super) constants: TimestampConstants,
 }
@@ -77,7 +77,7 @@ impl Timestamps {
     /// # Errors
     /// If a constant is out of range.
     pub fn new(
-        rule: TimestampRule,
+        profile: TimestampProfile,
         condition: TimestampCondition,
         constants: TimestampConstants,
     ) -> Result<Self, ParameterError> {
@@ -85,7 +85,7 @@ impl Timestamps {
         in_range("records", constants.max_records, 1..=RECORDS_MAX as u32)?;
         in_range("max-leader-epoch", constants.max_epoch, 0..=3)?;
         Ok(Self {
-            rule,
+            profile,
             condition,
             constants,
         })
@@ -147,7 +147,7 @@ impl Timestamps {
             Err(error) => {
                 let is_valid =
                     |index: usize| error.records.iter().all(|record| record.index != index);
-                if self.rule.keeps_good_records {
+                if self.profile.keeps_good_records {
                     let valid = records
                         .iter()
                         .enumerate()

@@ -121,7 +121,7 @@ pub fn of(model: &Timestamps) -> Vec<PropertyDef<Timestamps>> {
     } else {
         LOG_APPEND_TIME
     };
-    let wrapper = (!model.rule.keeps_good_records).then_some(WRAPPER);
+    let wrapper = (!model.profile.keeps_good_records).then_some(WRAPPER);
     of_type
         .into_iter()
         .chain([WHOLE_BATCH])
@@ -168,7 +168,7 @@ pub fn expected_header(model: &Timestamps, records: &[Entry], offset: usize) -> 
     if !model.is_create_time() {
         return entry.clock;
     }
-    if model.rule.rules == TimestampRules::Kafka3026 {
+    if model.profile.rules == TimestampRules::Kafka3026 {
         return NO_TIMESTAMP;
     }
     let first = offset - usize::from(entry.batch_index);

@@ -4,7 +4,7 @@
 //! [`JoinRule`] and [`HighWatermarkRule`]. To add an ISR profile, add a row to
 //! [`IsrProfile::rules`]. An [`IsrRule`] changes the decisions of an ISR profile from outside.
 //!
-//! Scenarios and reports call an ISR profile an "ISR rule". The "lag time" is
+//! The "lag time" is
 //! `replica.lag.time.max.ms`. In names, 4485 stands for KAFKA-4485.
 
 mod caught_up;
@@ -27,7 +27,7 @@ use super::types::TimeMs;
 
 named_enum! {
     /// An ISR profile for ISR membership, oldest first.
-    pub enum IsrProfile: "isr_profile" {
+    pub enum IsrProfile: "ISR profile" {
         /// Kafka up to 0.8.2: a follower leaves after the lag time without a fetch, or when it is
         /// more than `replica.lag.max.messages` behind.
         MaxMessages = "max-messages",

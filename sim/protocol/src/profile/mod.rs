@@ -8,7 +8,7 @@ mod versions;
 
 use std::str::FromStr;
 
-pub use client::{ClientProfile, ConsumerSettings, OffsetReset, UnknownClientVersion};
+pub use client::{ClientProfile, UnknownClientVersion};
 pub use defect::{Defect, Defects};
 
 use super::client::ProducerSettings;
@@ -16,9 +16,9 @@ use super::controller::ControllerRules;
 use super::controller::kraft::{RestartRule, ShrinkRule};
 use super::membership::{IsrProfile, IsrRule, IsrRules, NewLeaderReset};
 use super::quota::ThrottleRules;
+use super::settings::ReplicationSettings;
 use super::share::ShareRules;
 use super::timestamp::TimestampRules;
-use super::types::{Offset, TimeMs};
 
 /// Builds an array of versions. The first element is the initial value of `$entry`. Each row has a
 /// name, release notes, and the fields that differ from the row before.
@@ -74,55 +74,6 @@ pub enum FetchSizeRule {
     WholeBatches,
 }
 
-macro_rules! settings {
-    ($(#[$about:meta])* $name:ident { $($(#[$doc:meta])* $field:ident: $type:ty,)* }) => {
-        $(#[$about])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub struct $name {
-            $($(#[$doc])* pub $field: $type,)*
-        }
-
-        impl $name {
-            /// Returns each setting's Kafka key and its value as text.
-            pub fn by_name(&self) -> Vec<(String, String)> {
-                vec![$((stringify!($field).replace('_', "."), self.$field.to_string())),*]
-            }
-        }
-    };
-}
-
-settings! {
-    /// The broker settings that replication depends on. A field has Kafka's name with `_` for `.`.
-    ReplicationDefaults {
-        replica_lag_time_max_ms: TimeMs,
-        /// Only the ISR profile `max-messages` reads it.
-        replica_lag_max_messages: Offset,
-        replica_fetch_wait_max_ms: TimeMs,
-        replica_fetch_min_bytes: u64,
-        /// Limit per partition and response.
-        replica_fetch_max_bytes: u64,
-        /// Limit per response (KIP-74, 0.10.1).
-        replica_fetch_response_max_bytes: u64,
-        replica_fetch_backoff_ms: TimeMs,
-        /// Timeout of a fetcher's request. The fetcher then closes the connection.
-        request_timeout_ms: TimeMs,
-        replica_high_watermark_checkpoint_interval_ms: TimeMs,
-        /// Fetcher threads per source broker.
-        num_replica_fetchers: u32,
-        min_insync_replicas: u32,
-        unclean_leader_election_enable: bool,
-        auto_leader_rebalance_enable: bool,
-        leader_imbalance_check_interval_seconds: u32,
-        controlled_shutdown_enable: bool,
-        /// KRaft only.
-        broker_heartbeat_interval_ms: TimeMs,
-        /// KRaft only.
-        broker_session_timeout_ms: TimeMs,
-        /// ZooKeeper only.
-        zookeeper_session_timeout_ms: TimeMs,
-    }
-}
-
 /// The rules, defaults and defects of a Kafka version, or of a bare ISR profile (an [`IsrProfile`]
 /// without a version).
 ///
@@ -170,7 +121,7 @@ pub struct Profile {
     /// later). Clients from 3.7 on understand it.
     pub sends_leader_hints: bool,
     pub defects: Defects,
-    pub defaults: ReplicationDefaults,
+    pub defaults: ReplicationSettings,
     /// `None` before share groups (KIP-932, 4.0).
     pub share: Option<ShareRules>,
 }
@@ -236,7 +187,7 @@ impl Profile {
             .expect("a version of the table")
     }
 
-    /// Returns the versions, their ZooKeeper variants, and the bare ISR profiles, in that order.
+    /// Returns the versions, those with ZooKeeper instead of KRaft, and the bare ISR profiles, in that order.
     pub fn all() -> impl Iterator<Item = Profile> {
         let versions = Profile::VERSIONS
             .into_iter()
@@ -348,7 +299,7 @@ impl Profile {
 /// The parse error for an unknown profile name. For a version number, it suggests a profile.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "no profile or ISR rule is called '{}'{}; the names are {}",
+    "no profile is called '{}'{}; the names are {}",
     name.escape_debug(),
     version_hint(name).unwrap_or_default(),
     Profile::all().map(|profile| profile.name).collect::<Vec<_>>().join(", ")
@@ -357,12 +308,14 @@ pub struct UnknownProfile {
     name: String,
 }
 
+/// Accepts the name of a profile, or a release that one covers, such as `kafka-3.9.1` or `kafka-3.9.1-zk`.
 impl FromStr for Profile {
     type Err = UnknownProfile;
 
     fn from_str(name: &str) -> Result<Self, UnknownProfile> {
         Profile::all()
             .find(|profile| profile.name == name)
+            .or_else(|| covering(name).filter(|_| name.starts_with("kafka-")))
             .ok_or_else(|| UnknownProfile { name: name.into() })
     }
 }
@@ -376,24 +329,28 @@ fn version_number(name: &str) -> Option<Vec<u32>> {
     digits.split('.').map(|part| part.parse().ok()).collect()
 }
 
-/// Suggests the latest profile up to a version.
+/// Returns the last profile of a release's series that is not newer than the release.
+fn covering(release: &str) -> Option<Profile> {
+    let wanted = version_number(release.trim_end_matches("-zk"))?;
+    let profile = Profile::latest(Some(&wanted), release.ends_with("-zk").then_some(true));
+    // Before 1.0 a series had three numbers, as in 0.10.2.1.
+    let length = if wanted[0] == 0 { 3 } else { 2 };
+    let is_in_series =
+        version_number(profile.name.trim_end_matches("-zk"))?.starts_with(wanted.get(..length)?);
+    (is_in_series && wanted.len() <= length + 1).then_some(profile)
+}
+
+/// Says why a version number selects no profile.
 fn version_hint(name: &str) -> Option<String> {
-    let wanted = version_number(name)?;
-    let mut versions: Vec<(Vec<u32>, &str)> = Profile::all()
-        .filter_map(|profile| Some((version_number(profile.name)?, profile.name)))
-        .collect();
-    versions.sort();
-    match versions
-        .iter()
-        .rev()
-        .find(|(version, _)| *version <= wanted)
-    {
-        Some((version, near)) if *version == wanted => Some(format!(": did you mean {near}?")),
-        Some((_, near)) => Some(format!(
-            ": its rules are those of {near}, the last that changed any"
-        )),
-        None => Some(format!(": the oldest is {}", versions.first()?.1)),
-    }
+    let has_no_zookeeper =
+        version_number(name.trim_end_matches("-zk"))?[0] >= 4 && name.ends_with("-zk");
+    Some(
+        match covering(name).or_else(|| covering(&format!("{name}.0"))) {
+            Some(profile) => format!(": did you mean {}?", profile.name),
+            None if has_no_zookeeper => ": Kafka 4.0 removed ZooKeeper".to_owned(),
+            None => ", and none covers such a release".to_owned(),
+        },
+    )
 }
 
 #[cfg(test)]
@@ -425,15 +382,32 @@ mod tests {
     }
 
     #[test]
+    fn a_release_selects_the_profile_of_its_series() {
+        for (release, profile) in [
+            ("kafka-0.8.2.2", "kafka-0.8.2"),
+            ("kafka-0.10.2.1", "kafka-0.10.2"),
+            ("kafka-2.0.0", "kafka-2.0"),
+            ("kafka-2.0.1-zk", "kafka-2.0.1"),
+            ("kafka-2.8.2", "kafka-2.8"),
+            ("kafka-3.9.1", "kafka-3.9"),
+            ("kafka-3.9.1-zk", "kafka-3.9-zk"),
+        ] {
+            assert_eq!(release.parse::<Profile>().unwrap().name, profile);
+        }
+    }
+
+    #[test]
     fn a_version_without_a_profile_gets_a_suggestion() {
         for (name, hint) in [
             ("2.5", "did you mean kafka-2.5?"),
             ("v2.5", "did you mean kafka-2.5?"),
-            ("kafka-1.2", "its rules are those of kafka-1.1"),
-            ("kafka-0.10.2.1", "its rules are those of kafka-0.10.2,"),
-            ("2.0.1.7", "its rules are those of kafka-2.0.1,"),
-            ("kafka-10.0", "its rules are those of kafka-4."),
-            ("0.7", "the oldest is kafka-0.8.2"),
+            ("3.9.1-zk", "did you mean kafka-3.9-zk?"),
+            ("kafka-0.11", "did you mean kafka-0.11.0?"),
+            ("kafka-4.0.1-zk", "removed ZooKeeper"),
+            ("kafka-1.2.0", "none covers"),
+            ("kafka-2.0.1.7", "none covers"),
+            ("kafka-10.0", "none covers"),
+            ("kafka-0.8.1.1", "none covers"),
         ] {
             let message = name.parse::<Profile>().unwrap_err().to_string();
             assert!(message.contains(hint), "{message}");
@@ -451,8 +425,14 @@ mod tests {
     fn a_version_inherits_what_it_does_not_change() {
         let of = |name: &str| name.parse::<Profile>().unwrap();
         assert_eq!(of("kafka-2.0").isr_profile, IsrProfile::Post4485);
-        assert_eq!(of("kafka-2.4").defaults.replica_lag_time_max_ms, 10_000);
-        assert_eq!(of("kafka-3.7").defaults.replica_lag_time_max_ms, 30_000);
+        assert_eq!(
+            of("kafka-2.4").defaults.replica_lag_time_max.as_millis(),
+            10_000
+        );
+        assert_eq!(
+            of("kafka-3.7").defaults.replica_lag_time_max.as_millis(),
+            30_000
+        );
         assert!(!of("kafka-3.6").high_watermark_frozen_below_min_isr);
         assert!(of("kafka-4.0").high_watermark_frozen_below_min_isr);
     }

@@ -1,5 +1,6 @@
 //! The rules, and the conditions under which they are checked.
 
+use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
 };
@@ -9,7 +10,7 @@ use crate::check::Condition;
 
 /// A way to validate timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct TimestampRule {
+pub struct TimestampProfile {
     pub name: &'static str,
     pub(super) origin: &'static str,
     pub(super) rules: TimestampRules,
@@ -17,8 +18,8 @@ pub struct TimestampRule {
     pub(super) keeps_good_records: bool,
 }
 
-const fn release(name: &'static str, rules: TimestampRules) -> TimestampRule {
-    TimestampRule {
+const fn release(name: &'static str, rules: TimestampRules) -> TimestampProfile {
+    TimestampProfile {
         name,
         origin: "released",
         rules,
@@ -26,7 +27,7 @@ const fn release(name: &'static str, rules: TimestampRules) -> TimestampRule {
     }
 }
 
-impl TimestampRule {
+impl TimestampProfile {
     /// The other [`TimestampRules`] change nothing that the model stores.
     pub const ALL: [Self; 6] = [
         Self {
@@ -43,6 +44,13 @@ impl TimestampRule {
             ..release("broken-partial-batch", TimestampRules::V4_0)
         },
     ];
+
+    /// Returns the name of the one with the timestamp rules of a simulator's profile.
+    pub(super) fn covering(profile: Profile) -> Option<&'static str> {
+        let rules = profile.timestamp_rules?;
+        let covers = |it: &Self| !it.keeps_good_records && it.rules <= rules;
+        Some(Self::ALL.into_iter().rfind(covers)?.name)
+    }
 }
 
 /// A topic's timestamp type, and the fault of its brokers or producers.
@@ -92,9 +100,9 @@ impl Timestamps {
             },
             limits: TimestampLimits {
                 before_max: 1,
-                after_max: (self.rule.rules < TimestampRules::V3_6).into(),
+                after_max: (self.profile.rules < TimestampRules::V3_6).into(),
             },
-            ..TimestampPolicy::new(self.rule.rules)
+            ..TimestampPolicy::new(self.profile.rules)
         }
     }
 

@@ -1,6 +1,7 @@
 //! The generations, as sets of rules.
 
 use isrlab_sim::protocol::FollowerTruncation;
+use isrlab_sim::protocol::Profile;
 use strum::IntoStaticStr;
 
 /// The condition under which a leader trusts a follower's fetch offset.
@@ -47,7 +48,7 @@ pub struct Rules {
 
 /// A generation of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
-pub enum Variant {
+pub enum ReplicationProfile {
     /// Before 0.11: a follower truncates to its own high watermark.
     #[strum(serialize = "truncate-to-hw")]
     TruncateToHw,
@@ -65,7 +66,7 @@ pub enum Variant {
     Kip320,
 }
 
-impl Variant {
+impl ReplicationProfile {
     pub const ALL: [Self; 5] = [
         Self::TruncateToHw,
         Self::Kip101,
@@ -73,6 +74,19 @@ impl Variant {
         Self::Kip320FirstTry,
         Self::Kip320,
     ];
+
+    /// Returns the name of the one with the truncation of a simulator's profile.
+    pub(super) fn covering(profile: Profile) -> Option<&'static str> {
+        let covering = match profile.follower_truncation {
+            FollowerTruncation::ToHighWatermark => Self::TruncateToHw,
+            FollowerTruncation::EpochEnd => Self::Kip101,
+            FollowerTruncation::SharedEpochEnd => Self::Kip279,
+            FollowerTruncation::SharedEpochEndFenced => Self::Kip320,
+            // The specification ends before Kafka 2.7.
+            FollowerTruncation::InFetch => return None,
+        };
+        Some(covering.name())
+    }
 
     pub fn name(self) -> &'static str {
         self.into()
