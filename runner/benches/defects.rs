@@ -12,7 +12,6 @@ use isrlab_runner::fuzz::{
 use isrlab_runner::shrink::{findings, shrink};
 use isrlab_runner::{CheckKind, Finding, Plan, cores, parallel, run};
 use isrlab_scenarios::Scenario;
-use isrlab_scenarios::file::Named;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 use rustix::time::{ClockId, clock_gettime};
@@ -117,7 +116,7 @@ fn thread_cpu_time() -> Duration {
 /// The command keeps only the first scenario of each finding, and [`Target::explains`] needs all.
 fn search(target: Target, first: u64, uniform: bool, limit: Duration) -> Option<Hit> {
     let mut file = random_cluster().file().clone();
-    (file.compare, file.defects) = (vec![target.profile.name.into()], vec![Named(target.defect)]);
+    (file.compare, file.defects) = (vec![target.profile.name.into()], vec![target.defect]);
     let base = Scenario::from_values(file, "random").expect("the defect occurs in the version");
     let (generator, started) = (Generator::new(&base, &target.profile), thread_cpu_time());
     let (mut corpus, mut next) = (Corpus::default(), Corpus::default());

@@ -2,13 +2,14 @@
 //!
 //! - [`file::ScenarioFile`] is the format as serde types. Code that writes a scenario builds one.
 //! - [`Scenario`] is a checked file, from disk or from the [`library()`]. It applies `--set`, and gives
-//!   a [`ClusterSpec`](isrlab_sim::cluster::ClusterSpec) for each Kafka version or ISR rule.
+//!   a [`ClusterSpec`](isrlab_sim::cluster::ClusterSpec) for each profile.
+//! - A [`Layer`] is one of its files or overrides. [`LayerKind`] gives their order.
 //! - [`RuleFile`] is an ISR rule in a file of its own. [`Scenario::with_rule`] adds it.
 //! - [`LoadError`] names the file, line and key of a mistake, and the accepted values.
 //! - [`ExpectationObserver`] watches a run, and [`Scenario::evaluate`] then checks the `[[expect]]` tables.
 //! - [`schema()`] and [`reference()`] generate the JSON Schema and the reference page from the serde types.
 //!
-//! Loading has two stages. `document` parses the text into the serde types and records positions.
+//! Loading has two stages. `document` merges the layers into the serde types and records positions.
 //! `build` resolves names and defaults, and makes the specification. To add a key, add a field in
 //! `file` and use it in `build`.
 //!
@@ -16,19 +17,20 @@
 //! use isrlab_scenarios::Scenario;
 //!
 //! let scenario = Scenario::from_library("kafka-4485").unwrap();
-//! let halved = [("replica.lag.time.max.ms".to_owned(), "5s".to_owned())];
+//! let halved = [("replica.lag.time.max.ms", "5s")];
 //! let scenario = scenario.with_overrides(&halved).unwrap();
 //! for profile in scenario.profiles() {
 //!     let spec = scenario.cluster_spec(profile).unwrap();
 //!     assert_eq!(spec.replication.replica_lag_time_max.as_secs(), 5);
 //! }
 //!
-//! let wrong = [("replica.lag.tme.max.ms".to_owned(), "5s".to_owned())];
+//! let wrong = [("replica.lag.tme.max.ms", "5s")];
 //! let message = scenario.with_overrides(&wrong).unwrap_err().to_string();
 //! assert!(message.contains("did you mean \"replica.lag.time.max.ms\"?"));
 //! ```
 
 mod build;
+mod defaults;
 mod diagnostic;
 mod document;
 mod expect;
@@ -36,11 +38,14 @@ mod expression;
 pub mod file;
 mod file_kind;
 mod kafka;
+mod layer;
 mod library;
+pub mod markdown;
 pub mod printable;
 mod properties;
 mod read;
 mod reference;
+mod review;
 mod rule_file;
 mod scenario;
 mod schema;
@@ -52,10 +57,11 @@ mod versions;
 pub use build::InputFile;
 pub use build::rules::{OwnRule, ProfileError};
 pub use diagnostic::{Diagnostic, LoadError};
-pub use expect::{Expectation, ExpectationObserver, Verdict};
+pub use expect::{Expectation, ExpectationObserver, Status, Verdict};
 pub use file_kind::FileKind;
+pub use layer::{Layer, LayerKind};
 pub use library::{LibraryEntry, library, library_groups, rule_library};
-pub use properties::{Properties, UnusedSetting};
+pub use properties::UnusedSetting;
 pub use read::FILE_BYTES_MAX;
 pub use reference::{keys_of, reference};
 pub use rule_file::{InvariantFile, RuleFile};
@@ -63,7 +69,7 @@ pub use scenario::{Scenario, Selection};
 pub use schema::schema;
 pub use source::{Position, Snippet};
 pub use suggest::similar_metrics;
-pub use sweep::{Axis, AxisValue, RangeError, SweepSpec, VaryError};
+pub use sweep::{Axis, AxisValue, SweepSpec, VaryError};
 pub use versions::versions;
 
 /// In the `that` of an expectation, this precedes the violation that a model's counterexample shows.

@@ -5,6 +5,8 @@ use isrlab_sim::invariant::StateQuantity;
 use isrlab_sim::protocol::expression::Quantity;
 use isrlab_sim::protocol::membership::{Clause, RuleQuantity};
 
+use crate::expect::SampleQuantity;
+use crate::markdown::{self, code, code_list};
 use crate::schema::SchemaNode;
 
 const INTRODUCTION: &str = "\
@@ -32,13 +34,14 @@ FILE` checks a file, and `isrlab schema` prints a JSON Schema for editors.
 const EXPRESSIONS: &str = "
 ## Expressions
 
-Rules and invariants share one syntax, that of Rust or Java: `lag > 100 && since_caught_up > lag_time_max / 2`.
+Rules, invariants and expectations share one syntax, that of Rust or Java: `lag > 100 && since_caught_up > lag_time_max / 2`.
 
-- **Values** are `true`, `false`, whole numbers, and durations in whole milliseconds: `500ms`, `1.5s`, `2m`.
+- **Values** are `true`, `false`, whole numbers, and durations in whole milliseconds: `500ms`, `1.5s`, `2m`. Metrics also
+  take finer durations, and rates such as `0.5/s`.
 - **Operators** are `&&`, `||`, `!`, `==`, `!=`, `<`, `<=`, `>`, `>=`, `+`, `-`, `*`, `/`, `min(a, b)` and `max(a, b)`.
   A division rounds towards zero.
 - **Units** are checked before anything runs. Both sides of a comparison or sum need the same unit. A plain number fits
-  every unit but a duration. The difference of two offsets is a number of records. `*` and `/` take a plain number.
+  every unit but a duration or a rate. The difference of two offsets is a number of records. `*` and `/` take a plain number.
 ";
 
 /// Returns the reference of the format as Markdown: every table, key and metric.
@@ -57,42 +60,26 @@ fn append_table(page: &mut String, table: SchemaNode) {
     } else {
         title[..1].to_uppercase() + &title[1..]
     };
-    *page += &format!("\n## {heading}\n\n{}\n\n", table.text("description"));
-    *page += "| key | value | default | meaning |\n| --- | --- | --- | --- |\n";
-    for (name, key) in table.keys() {
+    *page += &format!("\n## {heading}\n\n{}\n", table.text("description"));
+    let keys = table.keys().map(|(name, key)| {
         let (meaning, default) = key.meaning_and_default();
-        row(
-            page,
-            &[
-                &code(name),
-                &key.accepts(),
-                default.unwrap_or("required"),
-                meaning,
-            ],
-        );
-    }
-    if table.kinds().next().is_some() {
-        *page +=
-            "\n| `kind` | required keys | optional keys | meaning |\n| --- | --- | --- | --- |\n";
-    }
-    for kind in table.kinds() {
-        let keys = |keyword| {
-            kind.strings(keyword)
-                .into_iter()
-                .map(code)
-                .collect::<Vec<_>>()
-                .join(", ")
-        };
-        row(
-            page,
-            &[
-                &code(kind.text("const")),
-                &keys("x-requires"),
-                &keys("x-allows"),
-                kind.text("description"),
-            ],
-        );
-    }
+        [
+            code(name),
+            key.accepts(),
+            default.unwrap_or("required").into(),
+            meaning.into(),
+        ]
+    });
+    *page += &markdown::table(["key", "value", "default", "meaning"], keys);
+    let kinds = table.kinds().map(|kind| {
+        let [name, required, optional] =
+            ["const", "x-requires", "x-allows"].map(|it| code_list(kind.strings(it)));
+        [name, required, optional, kind.text("description").into()]
+    });
+    *page += &markdown::table(
+        ["`kind`", "required keys", "optional keys", "meaning"],
+        kinds,
+    );
 }
 
 /// Returns the keys of a table such as `[settings]`, each with its meaning and default.
@@ -106,52 +93,49 @@ pub fn keys_of(title: &str) -> Vec<(&'static str, String)> {
 
 fn append_expressions(page: &mut String) {
     *page += EXPRESSIONS;
-    *page += "\nA rule sees one follower at a time, as the leader knows it. `check.period` can read only `lag_time_max`.\n\n\
-              | name | unit | meaning | only in |\n| --- | --- | --- | --- |\n";
+    *page += "\nA rule sees one follower at a time, as the leader knows it. `check.period` can read only `lag_time_max`.\n";
     let conditions = Clause::ALL
         .into_iter()
         .filter(|&it| it != Clause::CheckPeriod);
-    for quantity in RuleQuantity::ALL {
+    let rows = RuleQuantity::ALL.map(|quantity| {
         let (with, without): (Vec<_>, Vec<_>) = conditions.clone().partition(|it| it.has(quantity));
         let listed = with.iter().filter(|_| !without.is_empty());
-        let only_in = Vec::from_iter(listed.map(|clause| code(clause.name()))).join(", ");
         let (name, unit) = (code(quantity.name()), quantity.unit().to_string());
-        row(page, &[&name, &unit, quantity.description(), &only_in]);
-    }
-    *page += "\nAn invariant sees one partition at a time. In a scenario, `fault(\"NAME\")` is true while that fault is active.\n\n\
-              | name | unit | meaning |\n| --- | --- | --- |\n";
-    for quantity in StateQuantity::ALL {
-        let (name, unit) = (code(quantity.name()), quantity.unit().to_string());
-        row(page, &[&name, &unit, quantity.description()]);
-    }
+        [
+            name,
+            unit,
+            quantity.description().into(),
+            code_list(listed.map(|clause| clause.name())),
+        ]
+    });
+    *page += &markdown::table(["name", "unit", "meaning", "only in"], rows);
+    *page += "\nAn invariant sees one partition at a time. In a scenario, `fault(\"NAME\")` is true while that fault is active.\n";
+    let rows = StateQuantity::ALL.map(|it| {
+        [
+            code(it.name()),
+            it.unit().to_string(),
+            it.description().into(),
+        ]
+    });
+    *page += &markdown::table(["name", "unit", "meaning"], rows);
+    *page += "\nAn expectation reads the [metrics](#metrics). With `at` it reads one sample of the subject in `of` instead.\n";
+    let rows = SampleQuantity::ALL.map(|it| {
+        [
+            code(it.name()),
+            it.unit().to_string(),
+            it.description().into(),
+        ]
+    });
+    *page += &markdown::table(["name", "unit", "meaning"], rows);
 }
 
 fn append_metrics(page: &mut String) {
     page.push_str(
         "\n## Metrics\n\nThe numbers that an `[[expect]]` table can check; they are also columns of `summary.csv`. The \
-         premise is what must have happened in a run for the number to mean anything.\n\n\
-         | metric | unit | meaning | premise |\n| --- | --- | --- | --- |\n",
+         premise is what must have happened in a run for the number to mean anything.\n",
     );
-    for metric in METRICS {
-        row(
-            page,
-            &[
-                &code(metric.name),
-                metric.unit.name(),
-                metric.doc,
-                metric.premise.sentence,
-            ],
-        );
-    }
-}
-
-/// Appends a row of a Markdown table.
-pub(crate) fn row(page: &mut String, cells: &[&str]) {
-    let escaped: Vec<String> = cells.iter().map(|cell| cell.replace('|', "\\|")).collect();
-    *page += &format!("| {} |\n", escaped.join(" | "));
-}
-
-/// Formats a text as inline code in Markdown.
-pub(crate) fn code(text: &str) -> String {
-    format!("`{text}`")
+    let rows = METRICS
+        .iter()
+        .map(|it| [&code(it.name), it.unit.name(), it.doc, it.premise.sentence].map(str::to_owned));
+    *page += &markdown::table(["metric", "unit", "meaning", "premise"], rows);
 }

@@ -28,9 +28,10 @@ pub(crate) fn alternatives(key: &str) -> &'static [&'static str] {
 }
 
 /// The tables below the top level, in the order of the reference page.
-const TABLES: [&str; 16] = [
+const TABLES: [&str; 18] = [
     "Settings",
     "Broker",
+    "Machine",
     "Topic",
     "Producer",
     "Arrivals",
@@ -43,6 +44,7 @@ const TABLES: [&str; 16] = [
     "Rule",
     "Invariant",
     "Expect",
+    "ExpectedEvents",
     "Sweep",
     "Fuzz",
 ];
@@ -51,8 +53,24 @@ const TABLES: [&str; 16] = [
 static DERIVED: LazyLock<Schema> = LazyLock::new(|| {
     let mut schema = schema_for!(ScenarioFile);
     RecursiveTransform(adapt_to_toml).transform(&mut schema);
+    add_defaults(&mut schema);
     schema
 });
+
+/// Ends the description of each of the protocol's settings with its default.
+fn add_defaults(schema: &mut Schema) {
+    for (table, defaults) in crate::defaults::by_table() {
+        for (name, default) in defaults {
+            let path = format!("/$defs/{table}/properties/{name}/description");
+            // A table's own key, such as `rules`, can have the name of a field that the schema skips.
+            if let Some(Value::String(description)) = schema.pointer_mut(&path)
+                && !description.contains(" Default: ")
+            {
+                *description += &format!(" Default: {default}.");
+            }
+        }
+    }
+}
 
 /// Removes `null`, which TOML lacks, gives integers their default range, and unwraps descriptions.
 fn adapt_to_toml(schema: &mut Schema) {
@@ -348,12 +366,12 @@ impl SchemaNode {
 
 /// Returns the JSON Schema (draft 2020-12) of a scenario file that was parsed as TOML.
 ///
-/// It covers names, types and ranges, for quoted and unquoted keys with dots. Only the loader checks
+/// It covers names, types and ranges. Only the loader checks unquoted keys with dots, and
 /// how values depend on each other.
 pub fn schema() -> Value {
     let mut schema = DERIVED.clone();
     RecursiveTransform(add_short_forms).transform(&mut schema);
-    RecursiveTransform(add_unquoted_keys).transform(&mut schema);
+    RecursiveTransform(allow_unquoted_keys).transform(&mut schema);
     let mut schema = schema.to_value();
     for (name, table) in TABLES.into_iter().zip(SchemaNode::tables().skip(1)) {
         let rules: Vec<Value> = table
@@ -429,26 +447,17 @@ fn add_short_forms(schema: &mut Schema) {
     schema.retain(|keyword, _| !keyword.starts_with("x-"));
 }
 
-/// TOML reads an unquoted `a.b` as the key `b` of a table `a`. Adds these tables.
-fn add_unquoted_keys(schema: &mut Schema) {
+/// TOML reads an unquoted `a.b` as the key `b` of a table `a`. Allows these tables, with any content.
+fn allow_unquoted_keys(schema: &mut Schema) {
     let Some(Value::Object(properties)) = schema.get_mut("properties") else {
         return;
     };
-    let declared = properties.clone();
-    for (name, key) in &declared {
-        let Some((first, rest)) = name
-            .split_once('.')
-            .filter(|(first, _)| !declared.contains_key(*first))
-        else {
-            continue;
-        };
-        let table = properties.entry(first).or_insert(json!({
-            "description": format!("The keys that begin with `{first}.`, unquoted."),
-            "type": "object",
-            "additionalProperties": false,
-        }));
-        let mut key = key.clone();
-        key.as_object_mut().map(|key| key.remove("description"));
-        table["properties"][rest] = key;
+    for (first, _) in properties
+        .clone()
+        .keys()
+        .filter_map(|name| name.split_once('.'))
+    {
+        let table = json!({ "description": "Unquoted keys with dots.", "type": "object" });
+        properties.entry(first).or_insert(table);
     }
 }

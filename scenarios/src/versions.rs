@@ -4,7 +4,8 @@ use isrlab_sim::protocol::IsrProfile;
 use isrlab_sim::protocol::profile::{ClientProfile, Defect, Profile};
 use isrlab_sim::protocol::timestamp::{TimestampKey, TimestampPolicy, TimestampRules};
 
-use crate::reference::{code, row};
+use crate::defaults;
+use crate::markdown::{code, code_list, table};
 
 const INTRODUCTION: &str = "\
 <!-- Made from the table in sim/protocol/src/profile/versions.rs. Do not edit; see scenarios/tests/integration/documentation.rs. -->
@@ -20,25 +21,26 @@ In a scenario file, `compare = [\"kafka-3.9\", \"kafka-4.4\"]` does the same. A 
 release of its version. Versions up to 3.2 run with ZooKeeper, later ones with KRaft. 3.3 to
 3.9 also exist with ZooKeeper: `kafka-3.3-zk` to `kafka-3.9-zk`.
 
-## What changed
+A release such as `kafka-3.9.1` or `kafka-3.9.1-zk` selects the profile that covers it, and a note names that profile. Only 2.0.0
+(`kafka-2.0`) and 2.0.1 have a profile each. To add a defect that a later patch release fixed, use the key `defects`.
 
-| profile | ISR rule | changes since the version before |
-| --- | --- | --- |
+## What changed
 ";
 
 /// Returns the page about versions as Markdown: changes, default settings, defects, ISR rules and clients.
 pub fn versions() -> String {
     let mut page = INTRODUCTION.to_owned();
-    for profile in Profile::VERSIONS {
-        row(
-            &mut page,
-            &[
-                &code(profile.name),
-                &code(profile.isr_profile.name()),
-                profile.changes,
-            ],
-        );
-    }
+    let changes = Profile::VERSIONS.map(|it| {
+        [
+            code(it.name),
+            code(it.isr_profile.name()),
+            it.changes.into(),
+        ]
+    });
+    page += &table(
+        ["profile", "ISR profile", "changes since the version before"],
+        changes,
+    );
     append_defaults(&mut page);
     append_timestamps(&mut page);
     append_defects(&mut page);
@@ -49,28 +51,13 @@ pub fn versions() -> String {
 
 fn append_defaults(page: &mut String) {
     page.push_str(
-        "\n## Default settings\n\n`broker.` settings are for KRaft, `zookeeper.` settings for clusters with ZooKeeper.\n\n\
-         | setting | default |\n| --- | --- |\n",
+        "\n## Default settings\n\n`broker.` settings are for KRaft, `zookeeper.` settings for clusters with ZooKeeper.\n",
     );
-    let all = Profile::VERSIONS.map(|profile| (profile.name, profile.defaults.by_name()));
-    for (index, (name, first)) in all[0].1.iter().enumerate() {
-        let mut text = format_default(first);
-        for [(_, older), (version, newer)] in all.array_windows() {
-            let (before, after) = (&older[index].1, &newer[index].1);
-            if before != after {
-                text += &format!(", {} from {version} on", format_default(after));
-            }
-        }
-        row(page, &[&code(name), &text]);
-    }
-}
-
-fn format_default(value: &str) -> String {
-    if value == u64::MAX.to_string() {
-        "no limit".into()
-    } else {
-        code(value)
-    }
+    let rows = defaults::of_brokers().into_iter();
+    *page += &table(
+        ["setting", "default"],
+        rows.map(|(name, text)| [code(&name), text]),
+    );
 }
 
 /// Names the first and the last version for which `has` is true; `None` if there is none.
@@ -90,62 +77,62 @@ pub(crate) fn versions_with(has: impl Fn(&Profile) -> bool) -> Option<String> {
 fn append_timestamps(page: &mut String) {
     page.push_str(
         "\n## Timestamps\n\nThe brokers' settings have the prefix `log.`. A topic's `timestamp.rules` replaces the \
-         [rules](../findings/timestamps.md) of the profile. A bare ISR rule has those of 3.8.\n\n\
-         | rules | profiles | topic settings | default limit ahead |\n| --- | --- | --- | --- |\n",
+         [rules](../findings/timestamps.md) of the profile. A bare ISR profile has those of 3.8.\n",
     );
-    for rules in TimestampRules::ALL {
+    let rows = TimestampRules::ALL.map(|rules| {
         let profiles = versions_with(|profile| profile.timestamp_rules == Some(rules));
         let keys = TimestampKey::ALL.into_iter().filter(|&key| rules.has(key));
-        let keys: Vec<String> = keys.map(|key| code(key.name())).collect();
+        let keys = code_list(keys.map(TimestampKey::name));
         let ahead = match TimestampPolicy::new(rules).limits.after_max {
             i64::MAX => "no limit".to_owned(),
             millis => format!("{millis} ms"),
         };
-        let profiles = profiles.as_deref().unwrap_or("none");
-        row(
-            page,
-            &[&code(rules.name()), profiles, &keys.join(", "), &ahead],
-        );
-    }
+        [
+            code(rules.name()),
+            profiles.unwrap_or("none".into()),
+            keys,
+            ahead,
+        ]
+    });
+    *page += &table(
+        ["rules", "profiles", "topic settings", "default limit ahead"],
+        rows,
+    );
 }
 
 fn append_defects(page: &mut String) {
     page.push_str(
         "\n## Known defects\n\nA profile has the defects of its version. A scenario can change them: \
-         `defects = [\"KAFKA-13141\"]` adds one, and `fixed = [\"KAFKA-15021\"]` removes one.\n\n\
-         | defect | profiles | effect |\n| --- | --- | --- |\n",
+         `defects = [\"KAFKA-13141\"]` adds one, and `fixed = [\"KAFKA-15021\"]` removes one.\n",
     );
-    for defect in Defect::ALL {
-        let has_defect = |profile: &&Profile| profile.defects.contains(defect);
-        let profiles: Vec<&Profile> = Profile::VERSIONS.iter().filter(has_defect).collect();
-        let range = match (profiles.first(), profiles.last()) {
-            (Some(first), Some(last)) if first == last => code(first.name),
-            (Some(first), Some(last)) => format!("{} to {}", code(first.name), code(last.name)),
-            _ => "none".into(),
-        };
-        row(page, &[defect.name(), &range, defect.description()]);
-    }
+    let rows = Defect::ALL.map(|defect| {
+        let profiles = versions_with(|profile| profile.defects.contains(defect));
+        [
+            defect.name(),
+            profiles.as_deref().unwrap_or("none"),
+            defect.description(),
+        ]
+        .map(String::from)
+    });
+    *page += &table(["defect", "profiles", "effect"], rows);
 }
 
 fn append_isr_profiles(page: &mut String) {
     page.push_str(
-        "\n## ISR rules\n\nAn ISR rule decides when a follower leaves the ISR and when it returns. To compare only the \
-         rules, name them instead of versions: all of them then run with the default settings of 0.11.\n\n\
-         | ISR rule | Kafka versions |\n| --- | --- |\n",
+        "\n## ISR profiles\n\nAn ISR profile decides when a follower leaves the ISR and when it returns. To compare only the \
+         rules, name them instead of versions: all of them then run with the default settings of 0.11.\n",
     );
-    for isr_profile in IsrProfile::ALL {
-        row(page, &[&code(isr_profile.name()), isr_profile.versions()]);
-    }
+    let rows = IsrProfile::ALL.map(|it| [code(it.name()), it.versions().into()]);
+    *page += &table(["ISR profile", "Kafka versions"], rows);
 }
 
 fn append_clients(page: &mut String) {
     page.push_str(
         "\n## Clients\n\nProducers and consumers have their own version, apart from the brokers'. A version that is not \
-         listed behaves like the last one before it.\n\n| clients | changes |\n| --- | --- |\n",
+         listed behaves like the last one before it.\n",
     );
-    for client in ClientProfile::VERSIONS {
-        row(page, &[client.name, client.changes]);
-    }
+    let rows = ClientProfile::VERSIONS.map(|it| [it.name.into(), it.changes.into()]);
+    *page += &table(["clients", "changes"], rows);
     page.push_str(
         "\nA producer with `client.library = \"librdkafka\"` sends one partition in each request, and stays with a partition \
          for 10 ms. Its defaults are `acks` = `all`, no idempotence, `linger.ms` = 5, 1,000,000 requests in flight, batches \

@@ -61,7 +61,10 @@ impl<'a> Oracle<'a> {
             )));
         }
         let file = original.file();
-        let settings = file.settings.iter().map(|all| all.min_insync_replicas);
+        let settings = file
+            .settings
+            .iter()
+            .map(|all| all.get("min.insync.replicas"));
         let topics = file.topics.iter().map(|topic| topic.min_insync_replicas);
         let min_isr = settings.chain(topics).flatten().fold(2, u32::max);
         let mut oracle = Oracle {
@@ -215,7 +218,6 @@ pub fn measure(scenario: &Scenario, profile: &Profile) -> Result<(Vec<Check>, Si
         scenario.file(),
         scenario.cluster_spec(profile).map_err(refused)?,
     );
-    let settings = toml::Table::try_from(file.settings.clone().unwrap_or_default());
     let size = Size {
         faults: file.faults.len(),
         brokers: spec.brokers.len(),
@@ -224,7 +226,7 @@ pub fn measure(scenario: &Scenario, profile: &Profile) -> Result<(Vec<Check>, Si
             + file.consumers.len()
             + file.mirrors.len()
             + file.share_groups.len(),
-        settings: settings.expect("settings are a table").len(),
+        settings: file.settings.iter().flat_map(|all| all.names()).count(),
         records: summary.history.records.offered,
         duration_ms: scenario.duration().as_millis(),
     };

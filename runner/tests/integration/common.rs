@@ -170,15 +170,21 @@ fn busy<P: Strategy<Value = Profile>>(
                 *producer = Producer {
                     name: producer.name.clone(),
                     topic: producer.topic.clone(),
-                    acks: producer.acks,
+                    settings: load
+                        .settings
+                        .with("acks", producer.settings.get::<String>("acks")),
                     ..load
                 };
             }
             let drawn = file.settings.take().unwrap_or_default();
             let settings = file.settings.insert(fetch);
-            settings.min_insync_replicas = drawn.min_insync_replicas;
-            settings.num_replica_fetchers = drawn.num_replica_fetchers;
-            settings.unclean_leader_election_enable = drawn.unclean_leader_election_enable;
+            for name in [
+                "min.insync.replicas",
+                "num.replica.fetchers",
+                "unclean.leader.election.enable",
+            ] {
+                settings.set(name, drawn.get::<toml::Value>(name));
+            }
             for (name, link) in ["follower", "producer"].into_iter().zip(links) {
                 let drawn = file.links.entry(name.into()).or_insert(link.clone());
                 drawn.bandwidth = link.bandwidth;
@@ -206,10 +212,14 @@ fn load() -> impl Strategy<Value = Producer> {
             records_per_request: Some(records),
             record_bytes: Some(Bytes(bytes)),
             client_version: client_version("4.0"),
-            enable_idempotence: Some(false),
-            max_in_flight_requests_per_connection: Some(in_flight),
-            request_timeout_ms: Some(Millis(timeout_ms)),
-            delivery_timeout_ms: Some(Millis(4 * timeout_ms)),
+            settings: Settings::default()
+                .with("enable.idempotence", false)
+                .with("max.in.flight.requests.per.connection", in_flight)
+                .with("request.timeout.ms", <Duration>::from_millis(timeout_ms))
+                .with(
+                    "delivery.timeout.ms",
+                    <Duration>::from_millis(4 * timeout_ms),
+                ),
             ..Producer::default()
         },
     )
@@ -218,14 +228,17 @@ fn load() -> impl Strategy<Value = Producer> {
 /// Followers soon leave the ISR, and some fetches never wait.
 fn fetch_settings() -> impl Strategy<Value = Settings> {
     let min_bytes = prop_oneof![Just(0), Just(1), 1..5_000u64];
-    (200..3_000u64, 1..600u64, min_bytes).prop_map(|(lag_ms, wait_ms, min_bytes)| Settings {
-        replica_lag_time_max_ms: Some(Millis(lag_ms)),
-        replica_lag_max_messages: Some(100),
-        replica_fetch_wait_max_ms: Some(Millis(wait_ms.min(lag_ms))),
-        replica_fetch_min_bytes: Some(Bytes(min_bytes)),
-        replica_fetch_max_bytes: Some(Bytes(20_000)),
-        replica_fetch_response_max_bytes: Some(Bytes(30_000)),
-        ..Settings::default()
+    (200..3_000u64, 1..600u64, min_bytes).prop_map(|(lag_ms, wait_ms, min_bytes)| {
+        Settings::default()
+            .with("replica.lag.time.max.ms", <Duration>::from_millis(lag_ms))
+            .with("replica.lag.max.messages", 100)
+            .with(
+                "replica.fetch.wait.max.ms",
+                <Duration>::from_millis(wait_ms.min(lag_ms)),
+            )
+            .with("replica.fetch.min.bytes", min_bytes)
+            .with("replica.fetch.max.bytes", 20_000)
+            .with("replica.fetch.response.max.bytes", 30_000)
     })
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use isrlab_scenarios::file::{Bytes, FaultKind, Millis, Named};
+use isrlab_scenarios::file::FaultKind;
 use isrlab_sim::cluster::{Change, Event, Interest, LeaderChange, NoObserver, Observer};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::*;
@@ -222,14 +222,20 @@ fn clusters() -> impl Strategy<Value = Case> {
             for (producer, [batches, is_idempotent, is_small, retries]) in
                 file.producers.iter_mut().zip(flags)
             {
-                let is_idempotent = is_idempotent && producer.acks == Some(Named(Acks::All));
-                producer.enable_idempotence = Some(is_idempotent);
-                producer.retries = Some(if retries || is_idempotent {
-                    1_000_000
-                } else {
-                    0
-                });
-                (producer.record_bytes, producer.batch_size) = (None, Some(Bytes(300)));
+                let is_idempotent =
+                    is_idempotent && producer.settings.get("acks") == Some(Acks::All);
+                producer.settings.set("enable.idempotence", is_idempotent);
+                producer.settings.set(
+                    "retries",
+                    if retries || is_idempotent {
+                        1_000_000
+                    } else {
+                        0
+                    },
+                );
+                producer.record_bytes = None;
+                producer.settings.set("batch.size", 300);
+
                 producer
                     .partition
                     .take_if(|it| !batches && *it == isrlab_scenarios::file::Partitioner::Sticky);
@@ -238,8 +244,8 @@ fn clusters() -> impl Strategy<Value = Case> {
                     false => (None, Some(2)),
                 };
                 if is_small {
-                    producer.buffer_memory = Some(Bytes(600));
-                    producer.max_block_ms = Some(Millis(2_500));
+                    producer.settings.set("buffer.memory", 600);
+                    producer.settings.set("max.block.ms", "2500ms");
                 }
             }
             (file.topics[0].size, file.topics[0].record_bytes) = (None, None);
@@ -342,9 +348,9 @@ fn broken_rules_violate_guarantees() {
         };
         let is_found = (0..1_000).any(|seed| {
             let broken = Case::draw(&base, &profile, seed).edit(|file| {
-                file.defects = vec![Named(defect)];
+                file.defects = vec![defect];
                 for producer in &mut file.producers {
-                    producer.acks = Some(Named(Acks::All));
+                    producer.settings.set("acks", Acks::All);
                 }
                 let link = file.links.entry("follower".into()).or_default();
                 link.latency = Some(SimDuration::from_millis(50).into());

@@ -42,11 +42,13 @@ fn burst() -> impl Strategy<Value = Case> {
     busy_cluster_with_mild_faults().prop_map(|case| {
         case.edit(|file| {
             file.duration = Duration::from_millis(120_000);
-            file.settings.get_or_insert_default().min_insync_replicas = None;
+            file.settings
+                .get_or_insert_default()
+                .set("min.insync.replicas", None::<u32>);
             for producer in &mut file.producers {
                 stop_arrivals(producer, SimDuration::from_secs(9));
                 // A long queue behind one slow connection would not drain before the end.
-                producer.buffer_memory = Some(Bytes(40_000));
+                producer.settings.set("buffer.memory", 40_000);
                 producer.records_per_request = Some(1);
             }
             // Retention could overtake a consumer.
@@ -83,11 +85,13 @@ fn failures() -> impl Strategy<Value = Case> {
     cases(with_keys(&unsafe_base(&kinds), &keys), profiles()).prop_map(|case| {
         case.edit(|file| {
             // With this defect a follower that is ahead of its leader stops permanently.
-            file.fixed = vec![Named(Defect::Kafka3410)];
+            file.fixed = vec![Defect::Kafka3410];
             for producer in &mut file.producers {
-                producer.acks = Some(Named(Acks::All));
+                producer.settings.set("acks", Acks::All);
                 // Small requests can pile up for longer than the rest of the run.
-                (producer.batch_size, producer.buffer_memory) = (None, None);
+                producer.settings.set("batch.size", None::<u64>);
+                producer.settings.set("buffer.memory", None::<u64>);
+
                 producer.records_per_request = None;
                 stop_arrivals(producer, file.duration.0);
             }

@@ -11,7 +11,7 @@ use isrlab_sim::protocol::client::{ProducerSettings, Stickiness};
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::{Acks, Profile};
 
-use super::{Blueprint, Recordings, claim_name, clock, mirror, or_millis, set, storage};
+use super::{Blueprint, Recordings, claim_name, clock, mirror, or_millis, set, settings, storage};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{
@@ -171,19 +171,11 @@ fn producer(
             until: None,
         },
     };
-    set(
-        &mut spec.timestamps.unit,
-        table.timestamp_unit.map(|named| named.0),
-    );
+    set(&mut spec.timestamps.unit, table.timestamp_unit);
     set(&mut spec.timestamps.spacing, table.record_spacing);
-    set(
-        &mut spec.timestamps.compression,
-        table.compression_type.map(|named| named.0),
-    );
     spec.host = ClientHost {
         rack: blueprint.rack(table.client_rack.as_deref(), at.entry("client.rack"))?,
         bandwidth: table.network_bandwidth.map(Into::into),
-        socket_buffer: table.send_buffer_bytes.map(Into::into),
     };
     spec.timestamps.clock = clock(table.clock_offset, table.clock_drift_ppm);
     if let Some(mut records) = table.records_per_request {
@@ -307,7 +299,7 @@ pub(super) fn producers_under(
             Some(ClientLibrary::Librdkafka) => ClientProfile::librdkafka(clones[0].record_bytes),
             Some(ClientLibrary::Java) | None => client_profile(table.client_version, profile),
         };
-        let settings = check(producer_settings(table, client.producer), at)?;
+        let settings = check(producer_settings(table, client.producer, at)?, at)?;
         let has_choice = blueprint.topics[clones[0].topic].partitions.len() > 1;
         let stickiness = match table.partition {
             Some(Partitioner::Sticky) => client.stickiness.or(Some(Stickiness::Batch)),
@@ -334,37 +326,29 @@ fn client_profile(version: Option<ClientVersion>, brokers: &Profile) -> ClientPr
     version.map_or(ClientProfile::of_brokers(brokers), |version| version.0)
 }
 
-fn producer_settings(table: &Producer, mut settings: ProducerSettings) -> ProducerSettings {
+fn producer_settings(
+    table: &Producer,
+    mut defaults: ProducerSettings,
+    at: &Location,
+) -> Result<ProducerSettings, Problem> {
+    let idempotence = table.settings.get("enable.idempotence");
     // librdkafka lowers its default for an idempotent producer.
-    if table.enable_idempotence == Some(true) {
-        settings.max_in_flight = settings.max_in_flight.min(5);
+    if idempotence == Some(true) {
+        defaults.max_in_flight = defaults.max_in_flight.min(5);
     }
-    set(&mut settings.acks, table.acks.map(|named| named.0));
-    set(&mut settings.linger, table.linger_ms);
-    set(&mut settings.batch_size, table.batch_size);
-    set(&mut settings.max_request_size, table.max_request_size);
-    set(
-        &mut settings.max_in_flight,
-        table.max_in_flight_requests_per_connection,
-    );
-    set(&mut settings.request_timeout, table.request_timeout_ms);
-    set(&mut settings.retries, table.retries);
-    set(&mut settings.retry_backoff, table.retry_backoff_ms);
-    set(&mut settings.retry_backoff_max, table.retry_backoff_max_ms);
-    set(&mut settings.buffer_memory, table.buffer_memory);
-    set(&mut settings.max_block, table.max_block_ms);
-    set(&mut settings.metadata_max_age, table.metadata_max_age_ms);
+    let mut settings = settings::apply(&table.settings, defaults, at)?;
     settings.arrival_is_request = table.records_per_request.is_some();
-    // Adjust the defaults of idempotence and the delivery timeout to fit the other settings.
-    // Explicit values override them.
-    settings.enable_idempotence &=
-        settings.acks == Acks::All && settings.max_in_flight <= 5 && settings.retries > 0;
-    settings.delivery_timeout = settings
-        .delivery_timeout
-        .max(settings.linger + settings.request_timeout);
-    set(&mut settings.enable_idempotence, table.enable_idempotence);
-    set(&mut settings.delivery_timeout, table.delivery_timeout_ms);
-    settings
+    // These two defaults give way to the other settings.
+    if idempotence.is_none() {
+        settings.enable_idempotence &=
+            settings.acks == Acks::All && settings.max_in_flight <= 5 && settings.retries > 0;
+    }
+    if !at.has("delivery.timeout.ms") {
+        settings.delivery_timeout = settings
+            .delivery_timeout
+            .max(settings.linger + settings.request_timeout);
+    }
+    Ok(settings)
 }
 
 /// Returns the time that a consumer of a topic needs for one record.
@@ -404,27 +388,7 @@ pub(super) fn consumers(
         .zip("consumer", &blueprint.file.consumers)
         .map(|(table, at)| {
             let mut client = client_profile(table.client_version, profile);
-            set(
-                &mut client.consumer.auto_offset_reset,
-                table.auto_offset_reset.map(|named| named.0),
-            );
-            set(&mut client.consumer.fetch_min_bytes, table.fetch_min_bytes);
-            set(&mut client.consumer.fetch_max_wait, table.fetch_max_wait_ms);
-            set(&mut client.consumer.fetch_max_bytes, table.fetch_max_bytes);
-            set(
-                &mut client.consumer.max_partition_fetch_bytes,
-                table.max_partition_fetch_bytes,
-            );
-            set(
-                &mut client.consumer.request_timeout,
-                table.request_timeout_ms,
-            );
-            // Both kinds of client share these two settings, which are stored with the producer's.
-            set(&mut client.producer.retry_backoff, table.retry_backoff_ms);
-            set(
-                &mut client.producer.metadata_max_age,
-                table.metadata_max_age_ms,
-            );
+            client.consumer = settings::apply(&table.settings, client.consumer, at)?;
             let (topic, _) =
                 blueprint.topic_partition(table.topic.as_deref(), table.partition, at)?;
             Ok(ConsumerSpec {
@@ -437,7 +401,6 @@ pub(super) fn consumers(
                 host: ClientHost {
                     rack: blueprint.rack(table.client_rack.as_deref(), at.entry("client.rack"))?,
                     bandwidth: table.network_bandwidth.map(Into::into),
-                    socket_buffer: table.receive_buffer_bytes.map(Into::into),
                 },
             })
         });

@@ -35,7 +35,7 @@ pub(super) fn check(blueprint: &Blueprint, spec: &ClusterSpec) -> Result<(), Pro
         true => {
             file.settings
                 .as_ref()
-                .and_then(|settings| settings.min_insync_replicas)
+                .and_then(|settings| settings.get("min.insync.replicas"))
                 == Some(1)
         }
         false => spec.effective_min_isrs().any(|minimum| minimum < 2),

@@ -9,7 +9,7 @@ use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::ClientProfile;
 
-use super::{Blueprint, or_millis, rising_times, set};
+use super::{Blueprint, or_millis, set};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Duration, Mirror};
@@ -101,7 +101,6 @@ pub(super) fn build(
         flush_interval: or_millis(table.offset_flush_interval_ms, 60_000),
         sample_interval: or_millis(table.lag_refresh_interval, 15_000),
         lro_time_to_live: table.last_replicated_offset_ttl.map(Into::into),
-        restarts: rising_times(&table.restarts, at.entry("restarts"))?,
         source_recreated: table.source_recreated.map(Duration::time),
         gap_every: table.gap_every,
         record_bytes: table.record_bytes.map(Into::into),

@@ -99,7 +99,7 @@ pub(crate) fn rule(
         }
         *parsed = Some(expression);
     }
-    let base = table.base.map_or(IsrProfile::EqualLeo, |base| base.0);
+    let base = table.base.unwrap_or(IsrProfile::EqualLeo);
     Ok(OwnRule {
         rule: intern(
             &RULES,
@@ -240,8 +240,10 @@ pub(super) fn profiles(
                 "is \"{}\", which is not one of the accepted values",
                 excerpt(name)
             );
+            // A similar version number is another release, and not a correction.
+            let similar = did_you_mean(name, known).filter(|_| !name.starts_with("kafka-"));
             (at.element(index).problem(message).accepted(PROFILE_NAMES))
-                .help(did_you_mean(name, known).unwrap_or_else(|| error.to_string()))
+                .help(similar.unwrap_or_else(|| error.to_string()))
         })
     });
     profiles.collect()

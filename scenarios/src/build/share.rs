@@ -6,14 +6,23 @@
 
 use isrlab_sim::cluster::spec::{ClusterSpec, ShareGroupSpec};
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::profile::OffsetReset;
+use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
 
 use super::{Blueprint, set, settings};
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{Millis, ScenarioFile, Settings, ShareDefect, ShareGroup};
+use crate::file::{
+    GroupRules, GroupSettings, Millis, ScenarioFile, Settings, ShareDefect, ShareGroup,
+};
 use crate::versions::versions_with;
+
+/// The settings that have a range, without their prefix.
+const LIMITS: [&str; 3] = [
+    "delivery.count.limit",
+    "partition.max.record.locks",
+    "record.lock.duration.ms",
+];
 
 /// Sets the rules and settings of each share group in `spec`. `broker` is the table `[settings]`.
 pub(super) fn apply_settings(
@@ -22,8 +31,12 @@ pub(super) fn apply_settings(
     spec: &mut ClusterSpec,
 ) -> Result<(), Problem> {
     let (profile, broker_at) = (&spec.profile, blueprint.root.entry("settings"));
-    let broker_keys = settings::keys_under(blueprint, profile);
+    let broker_keys = Vec::from_iter(broker.names());
     if spec.lag.share_groups.is_empty() {
+        // Only checks the values.
+        if broker_keys.iter().any(|key| key.contains("share.")) {
+            apply(broker, &mut ShareGroupSpec::default(), broker_at)?;
+        }
         return check_keys(&broker_keys, broker_at, profile.share, profile);
     }
     let tables = blueprint
@@ -33,7 +46,9 @@ pub(super) fn apply_settings(
         let rules = rules_of(table, at, profile)?;
         check_keys(&at.keys(), at, Some(rules), profile)?;
         check_keys(&broker_keys, broker_at, Some(rules), profile)?;
-        configure(group, rules, table, broker);
+        set_defaults(group, rules, table);
+        apply(broker, group, broker_at)?;
+        apply(&table.settings, group, at)?;
         check_bounds(&group.settings, &table.name, broker, broker_at)?;
     }
     Ok(())
@@ -42,7 +57,7 @@ pub(super) fn apply_settings(
 /// Returns the rules that the table selects, or else those of the profile. Fails if neither has
 /// any.
 fn rules_of(table: &ShareGroup, at: &Location, profile: &Profile) -> Result<ShareRules, Problem> {
-    let selected = table.rules.and_then(|rules| rules.0);
+    let selected = (table.rules == Some(GroupRules::Draft2024)).then_some(ShareRules::Draft2024);
     selected.or(profile.share).ok_or_else(|| {
         let accepted = format!(
             "{}, or `rules = \"2024\"` in this table",
@@ -84,81 +99,56 @@ fn check_keys(
     }
 }
 
-/// Sets the group's settings: the defaults of `rules`, overridden by `broker` and then by `table`.
-fn configure(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup, broker: &Settings) {
-    let mut settings = rules.settings();
-    // The two tables have the same keys.
-    macro_rules! apply {
-        ($table:ident) => {
-            let limit = $table.group_delivery_count_limit;
-            set(
-                &mut settings.delivery_count_limit,
-                limit.or($table.delivery_count_limit),
-            );
-            let locks = $table.group_max_record_locks;
-            set(
-                &mut settings.max_record_locks,
-                locks.or($table.max_record_locks),
-            );
-            let duration = $table.group_record_lock_duration_ms;
-            let duration = duration.or($table.record_lock_duration_ms);
-            set(&mut settings.record_lock_duration_ms, duration.map(millis));
-            set(
-                &mut settings.acquire_mode,
-                $table.share_acquire_mode.map(|mode| mode.0),
-            );
-        };
-    }
-    apply!(broker);
-    apply!(table);
+fn set_defaults(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGroup) {
+    group.settings = rules.settings();
+    group.offset_reset = table.start.map(|_| OffsetReset::Latest);
     if let Some(defect) = table.defect {
-        settings.defects.start_offset_moves_back = defect == ShareDefect::StartOffsetMovesBack;
-        settings.defects.loses_acquired_at_failover = defect == ShareDefect::LosesAcquired;
+        let defects = &mut group.settings.defects;
+        defects.start_offset_moves_back = defect == ShareDefect::StartOffsetMovesBack;
+        defects.loses_acquired_at_failover = defect == ShareDefect::LosesAcquired;
     }
-    group.settings = settings;
-    let reset = table
-        .share_auto_offset_reset
-        .or(broker.share_auto_offset_reset);
-    group.offset_reset = reset
-        .map(|reset| reset.0)
-        .or(table.start.map(|_| OffsetReset::Latest));
 }
 
-fn millis(duration: Millis) -> i64 {
-    duration.0 as i64
+/// Applies the keys of one table: first `group.share.*`, and then `share.*`.
+fn apply(given: &Settings, group: &mut ShareGroupSpec, at: &Location) -> Result<(), Problem> {
+    if !given.names().any(|name| name.contains("share.")) {
+        return Ok(());
+    }
+    let settings = &mut group.settings;
+    *settings = settings::apply(given, *settings, at)?;
+    let own = settings::apply(given, GroupSettings::default(), at)?;
+    set(&mut settings.delivery_count_limit, own.delivery_count_limit);
+    set(&mut settings.max_record_locks, own.max_record_locks);
+    set(
+        &mut settings.record_lock_duration_ms,
+        own.record_lock_duration_ms,
+    );
+    set(&mut group.offset_reset, own.offset_reset);
+    Ok(())
+}
+
+/// Returns a count, or a duration in milliseconds.
+fn number(settings: &Settings, name: &str) -> Option<u64> {
+    settings.get::<Millis>(name).map(|number| number.0)
 }
 
 /// Returns a note for each setting that Kafka refuses, whatever its other settings are
 /// (`ShareGroupConfig`, 4.0 to 4.3).
 pub(crate) fn range_notes(file: &ScenarioFile) -> Vec<String> {
     let mut notes = Vec::new();
-    macro_rules! check {
-        ($table:ident) => {
-            let (limit, locks, duration) = (
-                [$table.delivery_count_limit, $table.group_delivery_count_limit],
-                [$table.max_record_locks, $table.group_max_record_locks],
-                [$table.record_lock_duration_ms, $table.group_record_lock_duration_ms],
-            );
-            for (index, prefix) in ["group.share", "share"].into_iter().enumerate() {
-                // A group's own delivery limit may be higher than the broker's.
-                let limit_max = [10, 25][index];
-                for (key, value, min, max) in [
-                    ("delivery.count.limit", limit[index].map(i64::from), 2, limit_max),
-                    ("partition.max.record.locks", locks[index].map(i64::from), 100, 10_000),
-                    ("record.lock.duration.ms", duration[index].map(millis), 1_000, 3_600_000),
-                ] {
-                    notes.extend(value.filter(|value| !(min..=max).contains(value)).map(|value| {
-                        format!("{prefix}.{key} is {value}; a real broker accepts only {min} to {max}")
-                    }));
-                }
+    let groups = file.share_groups.iter().map(|table| &table.settings);
+    for table in file.settings.iter().chain(groups) {
+        // A group's own delivery limit may be higher than the broker's.
+        for (prefix, limit_max) in [("group.share", 10), ("share", 25)] {
+            let ranges = [(2, limit_max), (100, 10_000), (1_000, 3_600_000)];
+            for (name, (min, max)) in LIMITS.into_iter().zip(ranges) {
+                let key = format!("{prefix}.{name}");
+                let value = number(table, &key).filter(|value| !(min..=max).contains(value));
+                notes.extend(value.map(|value| {
+                    format!("{key} is {value}; a real broker accepts only {min} to {max}")
+                }));
             }
-        };
-    }
-    if let Some(broker) = &file.settings {
-        check!(broker);
-    }
-    for table in &file.share_groups {
-        check!(table);
+        }
     }
     notes
 }
@@ -170,27 +160,11 @@ fn check_bounds(
     broker: &Settings,
     at: &Location,
 ) -> Result<(), Problem> {
-    let bounded = [
-        (
-            "delivery.count.limit",
-            i64::from(settings.delivery_count_limit),
-            broker.share_min_delivery_count_limit.map(i64::from),
-            broker.share_max_delivery_count_limit.map(i64::from),
-        ),
-        (
-            "partition.max.record.locks",
-            i64::from(settings.max_record_locks),
-            broker.share_min_record_locks.map(i64::from),
-            broker.share_max_record_locks.map(i64::from),
-        ),
-        (
-            "record.lock.duration.ms",
-            settings.record_lock_duration_ms,
-            broker.share_min_record_lock_duration_ms.map(millis),
-            broker.share_max_record_lock_duration_ms.map(millis),
-        ),
-    ];
-    for (setting, value, min, max) in bounded {
+    let settings = Settings::of(settings);
+    for setting in LIMITS {
+        let value = number(&settings, &format!("group.share.{setting}")).expect("it is a field");
+        let [min, max] =
+            ["min", "max"].map(|end| number(broker, &format!("group.share.{end}.{setting}")));
         let (key, bound, accepted) = match (min, max) {
             (Some(min), _) if value < min => ("min", min, "at most"),
             (_, Some(max)) if value > max => ("max", max, "at least"),

@@ -5,7 +5,7 @@ use isrlab_sim::engine::SimDuration;
 
 use super::{Blueprint, set};
 use crate::diagnostic::Problem;
-use crate::file::{Settings, Topic};
+use crate::file::{ClusterSettings, Topic};
 
 /// The size of the stored records of a topic without a producer.
 pub(super) const DEFAULT_RECORD_BYTES: u32 = 1_000;
@@ -16,13 +16,9 @@ const STORED_BYTES_MAX: u64 = 1_000_000_000_000_000_000;
 
 pub(super) fn apply(
     blueprint: &Blueprint,
-    settings: &Settings,
+    settings: &ClusterSettings,
     spec: &mut ClusterSpec,
 ) -> Result<(), Problem> {
-    set(
-        &mut spec.replication.log_retention_check_interval,
-        settings.log_retention_check_interval_ms,
-    );
     // The producers of mirrors come last.
     let producers = &spec.producers[..spec.producers.len() - spec.lag.mirrors.len()];
     let tables = blueprint.root.zip("topic", &blueprint.file.topics);
@@ -58,7 +54,7 @@ pub(super) fn apply(
 }
 
 /// Returns `None` if the topic has no limit. As in Kafka, the setting with the finest unit counts.
-fn retention(table: &Topic, settings: &Settings) -> Option<Retention> {
+fn retention(table: &Topic, settings: &ClusterSettings) -> Option<Retention> {
     let bytes = table.retention_bytes.or(settings.log_retention_bytes);
     let scaled = |value: Option<i32>, unit_ms: i64| value.map(|it| i64::from(it) * unit_ms);
     let millis = (table.retention_ms.or(settings.log_retention_ms))

@@ -7,10 +7,10 @@ use isrlab_sim::protocol::timestamp::{
     TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
 };
 
-use super::{Blueprint, settings};
+use super::Blueprint;
 use crate::diagnostic::Problem;
 use crate::document::Location;
-use crate::file::{Millis, Settings, Topic};
+use crate::file::{ClusterSettings, Millis, Settings, Topic};
 use crate::versions::versions_with;
 
 /// A broker setting has the name of the topic's setting with this prefix.
@@ -18,10 +18,12 @@ const BROKER_PREFIX: &str = "log.";
 
 /// Whether the file has a key about timestamps, a clock or a unit. Without any, no version rejects
 /// or changes a timestamp, so the run skips that work.
-pub(super) fn are_simulated(blueprint: &Blueprint) -> bool {
+fn are_simulated(blueprint: &Blueprint, settings: &Settings) -> bool {
     let file = &blueprint.file;
     let unset = TimestampConfig::default();
-    (file.settings.iter()).any(|table| broker_config(table) != unset)
+    settings
+        .names()
+        .any(|name| name.starts_with("log.message.timestamp."))
         || (file.topics.iter())
             .any(|table| table.timestamp_rules.is_some() || topic_config(table) != unset)
         || (blueprint.brokers.iter()).any(|broker| broker.clock != ClockSpec::default())
@@ -32,38 +34,28 @@ pub(super) fn are_simulated(blueprint: &Blueprint) -> bool {
         })
 }
 
-/// Returns the newest Kafka version that supports every timestamp key in the file. If no version
-/// does, returns the newest version.
-pub(super) fn default_profile(blueprint: &Blueprint) -> Profile {
-    let [.., newest] = Profile::VERSIONS;
-    let has_keys = |profile: &Profile| topics_under(blueprint, profile).is_ok();
-    Profile::VERSIONS
-        .into_iter()
-        .rfind(has_keys)
-        .unwrap_or(newest)
-}
-
 /// Returns the topics with their timestamp policies under a profile.
 pub(super) fn topics_under(
     blueprint: &Blueprint,
+    settings: &Settings,
+    cluster: &ClusterSettings,
     profile: &Profile,
 ) -> Result<Vec<TopicSpec>, Problem> {
     let mut topics = blueprint.topics.clone();
-    if !are_simulated(blueprint) {
+    if !are_simulated(blueprint, settings) {
         return Ok(topics);
     }
     let Blueprint { file, root, .. } = blueprint;
-    let brokers = broker_config(&settings::under(blueprint, profile));
-    let codec = file.settings.as_ref().and_then(|it| it.compression_type);
-    let keys = settings::keys_under(blueprint, profile);
+    let (brokers, codec) = (broker_config(cluster), cluster.compression_type);
+    let keys = settings.names().collect();
     check_keys(keys, root.entry("settings"), BROKER_PREFIX, profile, None)?;
     for (topic, (table, at)) in topics.iter_mut().zip(root.zip("topic", &file.topics)) {
-        let chosen = table.timestamp_rules.map(|named| named.0);
+        let chosen = table.timestamp_rules;
         check_keys(at.keys(), at, "", profile, chosen)?;
         topic.timestamps = chosen
             .or(profile.timestamp_rules)
             .map(|rules| TimestampPolicy {
-                compression: table.compression_type.or(codec).and_then(|named| named.0),
+                compression: table.compression_type.or(codec).and_then(|codec| codec.0),
                 ..TimestampPolicy::configured(rules, &brokers, &topic_config(table))
             });
     }
@@ -120,9 +112,9 @@ fn limit(value: Option<Millis<0, { i64::MAX }>>) -> Option<i64> {
     value.map(|millis| millis.0 as i64)
 }
 
-fn broker_config(table: &Settings) -> TimestampConfig {
+fn broker_config(table: &ClusterSettings) -> TimestampConfig {
     TimestampConfig {
-        timestamp_type: table.log_message_timestamp_type.map(|named| named.0),
+        timestamp_type: table.log_message_timestamp_type,
         difference_max: limit(table.log_message_timestamp_difference_max_ms),
         before_max: limit(table.log_message_timestamp_before_max_ms),
         after_max: limit(table.log_message_timestamp_after_max_ms),
@@ -131,7 +123,7 @@ fn broker_config(table: &Settings) -> TimestampConfig {
 
 fn topic_config(table: &Topic) -> TimestampConfig {
     TimestampConfig {
-        timestamp_type: table.message_timestamp_type.map(|named| named.0),
+        timestamp_type: table.message_timestamp_type,
         difference_max: limit(table.message_timestamp_difference_max_ms)
             .or(limit(table.max_message_time_difference_ms)),
         before_max: limit(table.message_timestamp_before_max_ms),

@@ -15,7 +15,7 @@ use crate::file::NAME_PATTERN;
 use crate::kafka;
 use crate::schema::{KIND, SchemaNode, alternatives};
 use crate::source::Span;
-use crate::suggest::{did_you_mean, excerpt, quoted_list, similar_metrics};
+use crate::suggest::{did_you_mean, excerpt, quoted_list};
 
 /// Returns the value in the form that serde expects, and its location.
 pub(super) fn check(
@@ -254,8 +254,7 @@ fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
     }
     let suggestion = did_you_mean(&name, choices.iter().copied());
     let help = match at.schema.text("x-type") {
-        "metric" => Some(similar_metrics(&name, choices.iter().copied())),
-        "criterion" => suggestion.or(Some(
+        "profile" => suggestion.or(Some(
             "--profile puts a rule on top of a Kafka version".to_owned(),
         )),
         _ => suggestion,

@@ -22,8 +22,6 @@ pub struct Delay(pub Distribution);
 struct DistributionTable {
     /// The shape of the distribution.
     kind: DistributionKind,
-    /// The constant duration. Default: none.
-    value: Option<Duration>,
     /// The shortest duration. Default: `"0s"`.
     min: Option<Duration>,
     /// The longest duration; not below `min`. Default: none.
@@ -42,12 +40,9 @@ struct DistributionTable {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum DistributionKind {
-    /// Always the same duration.
-    #[default]
-    #[schemars(extend("x-requires" = ["value"]))]
-    Constant,
     /// Every duration from `min` to `max` is equally likely.
     #[schemars(extend("x-requires" = ["max"], "x-allows" = ["min"]))]
+    #[default]
     Uniform,
     /// Short durations are the most likely, and there is no upper limit.
     #[schemars(extend("x-requires" = ["mean"]))]
@@ -120,7 +115,6 @@ impl<'de> Visitor<'de> for DelayVisitor {
                 .ok_or_else(|| Error::missing_field(key))
         };
         let distribution = match table.kind {
-            DistributionKind::Constant => Distribution::Constant(required("value", table.value)?),
             DistributionKind::Uniform => Distribution::Uniform {
                 min: table.min.unwrap_or_default().0,
                 max: required("max", table.max)?,
@@ -149,7 +143,7 @@ impl JsonSchema for Delay {
             "anyOf": [generator.subschema_for::<Duration>(), generator.subschema_for::<DistributionTable>()],
             "x-type": "duration",
             "x-accepts": "a duration such as \"2ms\", or a distribution such as { kind = \"log-normal\", \
-                          median = \"2ms\", sigma = 0.4 } (kinds constant, uniform, exponential, log-normal)",
+                          median = \"2ms\", sigma = 0.4 } (kinds uniform, exponential, log-normal)",
         })
     }
 }

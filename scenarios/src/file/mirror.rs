@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Bytes, Duration, Millis, NAME_PATTERN, NonZeroDuration, TABLES_MAX};
+use super::{Bytes, Duration, Millis, NAME_PATTERN, NonZeroDuration};
 
 /// A source task of MirrorMaker 2: it reads one partition and writes to another. Its replication
 /// offset lag is computed by five rules side by side. Its clients are named `NAME.consumer` and
@@ -68,11 +68,6 @@ pub struct Mirror {
     /// forever, like -1 in Kafka.
     #[serde(rename = "replication.record.lag.metric.last-replicated-offset-ttl")]
     pub last_replicated_offset_ttl: Option<NonZeroDuration>,
-    /// When the task restarts in an orderly way, like the fault `mirror-restart`; in rising order.
-    /// Default: never.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = TABLES_MAX))]
-    pub restarts: Vec<NonZeroDuration>,
     /// When the source topic is deleted and created again; its offsets start at 0. Default: never.
     #[serde(rename = "source.recreated")]
     pub source_recreated: Option<NonZeroDuration>,

@@ -4,6 +4,8 @@
 //! `schemars` attributes of these types become the JSON Schema, the reference page and the
 //! `accepted:` line of error messages. A field's comment ends with its default.
 //!
+//! Kafka's own settings are kept by name in [`Settings`], and declared where they take effect.
+//!
 //! Integers are 0 or more unless the field has a `range`. They are at most 2<sup>31</sup> - 1,
 //! like Kafka's INT settings; an `i64` is an offset, and at most 2<sup>53</sup>.
 //!
@@ -73,7 +75,7 @@ pub use write::*;
 
 const BROKERS_MAX: u32 = 1_000;
 
-/// Maximum length of an array of tables, and of the event lists of mirrors and share groups.
+/// Maximum length of an array of tables, and of the event lists of share groups.
 pub(crate) const TABLES_MAX: u32 = 10_000;
 
 /// The subject of the scenario, its length, and the versions that it compares.
@@ -95,16 +97,13 @@ pub struct ScenarioFile {
     /// Seed of all random draws. Default: `1`.
     #[schemars(range(max = i64::MAX))]
     pub seed: Option<u64>,
-    /// The profiles and ISR rules to run the scenario under, in this order. A profile such as
-    /// `kafka-2.5` has the rules and the defaults of a Kafka version. An ISR rule such as
-    /// `post-4485` runs with the defaults of Kafka 0.11. Default: "pre-4485", "post-4485" and
-    /// "equal-leo"; the newest version if a fault stops a broker or the controller, waits for an event
-    /// or a message, cancels a reassignment, requests an election or changes a setting, or if there is
-    /// a share group; with a key about timestamps or clocks, the newest version that has those keys.
+    /// The profiles to run the scenario under, in this order. A profile such as
+    /// `kafka-2.5` has the rules and the defaults of a Kafka version. An ISR profile such as
+    /// `post-4485` runs with the defaults of Kafka 0.11. Default: the latest Kafka version.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub compare: Vec<ProfileName>,
-    /// The runs that an `[[expect]]` table applies to if it has no `under` or no `cells`.
+    /// The runs that an `[[expect]]` table applies to if it has no `under` or no `scope`.
     /// `every-run`: every profile and every cell of a sweep, also with `--profile` and `--set`.
     /// `as-written`: only the profiles in this file's `compare`, and only while the cluster is the
     /// same as in this file; another `seed`, `sample.every` or `duration` is not a change. An
@@ -112,15 +111,15 @@ pub struct ScenarioFile {
     #[serde(rename = "expectations.scope")]
     pub expectations_scope: Option<ExpectationScope>,
     /// Known defects of Kafka to add to every compared profile; [versions.md](versions.md)
-    /// describes them. Default: those of each compared version.
+    /// describes them. Default: those of each compared profile.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
-    pub defects: Vec<Named<Defect>>,
+    pub defects: Vec<Defect>,
     /// Known defects to remove from every compared profile. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
-    pub fixed: Vec<Named<Defect>>,
-    /// How often the state is recorded. With more than 30 partitions and no `when` in an
+    pub fixed: Vec<Defect>,
+    /// How often the state is recorded. With more than 30 partitions and no `at` in an
     /// expectation, the default is longer: about 30,000 samples of all partitions together.
     /// Default: a thousandth of the duration, rounded up to 1, 2 or 5 times a power of ten.
     #[serde(rename = "sample.every")]
@@ -144,6 +143,7 @@ pub struct ScenarioFile {
     /// The network card and the disk of every broker. Default: no limits.
     pub machine: Option<Machine>,
     /// Broker settings, the same on all brokers. Default: the defaults of each compared profile.
+    #[schemars(with = "Option<BrokerKeys>")]
     pub settings: Option<Settings>,
     /// One table for each broker. Default: set by `brokers`.
     #[serde(rename = "broker", default, skip_serializing_if = "Vec::is_empty")]
@@ -196,6 +196,31 @@ pub struct ScenarioFile {
 }
 
 impl ScenarioFile {
+    /// Returns a sentence for each producer with clones and a rate in bytes. It gives their total rate.
+    pub fn clone_rates(&self) -> impl Iterator<Item = String> {
+        self.producers.iter().filter_map(|table| {
+            let count = table.count.filter(|&count| count > 1)?;
+            let Rate::Bytes(bytes) = table.rate.or_else(|| table.arrivals.as_ref()?.rate)? else {
+                return None;
+            };
+            let [each, total] = [1, count].map(|clones| bytes as f64 * clones as f64 / 1e6);
+            Some(format!(
+                "Each of the {count} clones of producer {} sends {each} MB/s, which is {total} MB/s in total.",
+                table.name
+            ))
+        })
+    }
+
+    /// Returns the background, in several lines; may be empty.
+    pub fn about(&self) -> &str {
+        self.about.as_deref().unwrap_or_default().trim()
+    }
+
+    /// Returns the lines that explain the results in a short report; may be empty.
+    pub fn summary(&self) -> &str {
+        self.summary.as_deref().unwrap_or_default().trim()
+    }
+
     /// Makes it compare only this profile, and removes the other rules.
     pub fn compare_only(&mut self, profile: &Profile) {
         self.compare = vec![profile.name.into()];

@@ -1,14 +1,13 @@
 //! The `[[producer]]` tables.
 
 use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
-use isrlab_sim::protocol::Acks;
-use isrlab_sim::protocol::timestamp::Compression;
+use isrlab_sim::protocol::client::ProducerSettings;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Bandwidth, Bytes, ClientVersion, Duration, Millis, NAME_PATTERN, Named, NonZeroDuration,
-    Partitioner, Rate, SignedDuration, SocketBuffer,
+    Bandwidth, Bytes, ClientVersion, Duration, NAME_PATTERN, NonZeroDuration, Partitioner, Rate,
+    Settings, SignedDuration,
 };
 
 /// Maximum number of producers, clones included.
@@ -16,8 +15,7 @@ pub(crate) const PRODUCERS_MAX: usize = 100_000;
 
 /// One producer, or `count` clones of it. It gathers records into batches as Kafka's producer does.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(title = "[[producer]]")]
+#[schemars(deny_unknown_fields, title = "[[producer]]")]
 pub struct Producer {
     /// Unique name of the producer. Clones are called `NAME-0`, `NAME-1`, ….
     #[schemars(pattern(NAME_PATTERN))]
@@ -53,80 +51,30 @@ pub struct Producer {
     pub record_bytes: Option<Bytes>,
     /// The version of the producer, which may differ from the brokers'. It decides all defaults
     /// below and how the producer behaves; [versions.md](versions.md) lists the changes. Default:
-    /// that of the brokers; `0.11` if an ISR rule is compared.
+    /// that of the brokers; `0.11` if an ISR profile is compared.
     #[serde(rename = "client.version")]
     pub client_version: Option<ClientVersion>,
     /// The implementation of the producer. librdkafka, on which the clients for Python, Go and .NET
     /// are built, has other defaults than those below. Default: `"java"`.
     #[serde(rename = "client.library")]
     pub client_library: Option<ClientLibrary>,
-    /// Which response it waits for. `0`: none; `1`: the leader has appended the records; `all` or
-    /// `-1`: the high watermark has passed them. Default: `1`; `all` from client 3.0 on.
-    pub acks: Option<Named<Acks>>,
-    /// Leaders append a batch only once, even if it is sent again, and keep the order of batches.
-    /// It needs `acks` = `all`. Default: `false`; `true` from client 3.0 on, if the other settings
-    /// allow it.
-    #[serde(rename = "enable.idempotence")]
-    pub enable_idempotence: Option<bool>,
-    /// How long a batch waits for more records. Default: 0 ms; 5 ms from client 4.0 on.
-    #[serde(rename = "linger.ms")]
-    pub linger_ms: Option<Millis<0>>,
-    /// Maximum size of a batch. A larger record gets a batch of its own. Default: `16384`.
-    #[serde(rename = "batch.size")]
-    pub batch_size: Option<Bytes<0>>,
-    /// Maximum size of a request with several batches. Default: `1048576`.
-    #[serde(rename = "max.request.size")]
-    pub max_request_size: Option<Bytes>,
-    /// Maximum number of requests without a response on one connection. Default: `5`.
-    #[serde(rename = "max.in.flight.requests.per.connection")]
-    #[schemars(range(min = 1))]
-    pub max_in_flight_requests_per_connection: Option<u32>,
-    /// If a response takes longer than this, the producer closes the connection, opens a new one,
-    /// and sends all requests of the old one again. Before client 2.1 a batch also fails if it
-    /// waits in the producer for this long. Default: 30 s.
-    #[serde(rename = "request.timeout.ms")]
-    pub request_timeout_ms: Option<Millis>,
-    /// How many times a batch is sent again. Default: 0; no limit from client 2.1 on.
-    pub retries: Option<u32>,
-    /// How long it waits before it sends a batch again; from client 3.7 on twice as long after each
-    /// further failure. 0 is not allowed here. Default: 100 ms.
-    #[serde(rename = "retry.backoff.ms")]
-    pub retry_backoff_ms: Option<Millis>,
-    /// Maximum retry backoff. Default: 1 s.
-    #[serde(rename = "retry.backoff.max.ms")]
-    pub retry_backoff_max_ms: Option<Millis>,
-    /// From client 2.1 on a record fails if it is not acknowledged within this time. At least
-    /// `linger.ms` + `request.timeout.ms`. Default: 2 minutes.
-    #[serde(rename = "delivery.timeout.ms")]
-    pub delivery_timeout_ms: Option<Millis>,
-    /// Memory for records that wait or are in flight, in bytes. Default: `33554432`.
-    #[serde(rename = "buffer.memory")]
-    pub buffer_memory: Option<Bytes<1, { i64::MAX }>>,
-    /// How long a record waits for free buffer memory before it fails. Default: 1 minute.
-    #[serde(rename = "max.block.ms")]
-    pub max_block_ms: Option<Millis<0, { i64::MAX }>>,
+    /// The keys of [`ProducerSettings`].
+    #[serde(flatten)]
+    #[schemars(with = "Option<ProducerSettings>")]
+    pub settings: Settings,
     /// The rack or availability zone in which it runs. Default: none, so `[link.rack]` does not apply.
     #[serde(rename = "client.rack")]
     pub client_rack: Option<String>,
     /// The capacity of its network card; each clone has its own. Default: no limit.
     #[serde(rename = "network.bandwidth")]
     pub network_bandwidth: Option<Bandwidth>,
-    /// The socket buffer of each connection. Default: 128 KiB.
-    #[serde(rename = "send.buffer.bytes")]
-    pub send_buffer_bytes: Option<SocketBuffer>,
-    /// How often it asks for the leaders, even if nothing fails. Default: 5 minutes.
-    #[serde(rename = "metadata.max.age.ms")]
-    pub metadata_max_age_ms: Option<Millis>,
     /// The unit of the timestamps that it writes; `none` writes -1. Default: `"ms"`.
     #[serde(rename = "timestamp.unit")]
-    pub timestamp_unit: Option<Named<TimestampUnit>>,
+    pub timestamp_unit: Option<TimestampUnit>,
     /// Time between the creation of two records of a request. The last one is created when the
     /// request is sent, and none before the start of the run. Default: `"0s"`.
     #[serde(rename = "record.spacing")]
     pub record_spacing: Option<Duration>,
-    /// The codec of its batches. Here it only affects how timestamps are stored. Default: `"none"`.
-    #[serde(rename = "compression.type")]
-    pub compression_type: Option<Named<Compression>>,
     /// How far its clock is ahead at the start of the run; negative if it is behind. Only
     /// timestamps use this clock. Default: `"0s"`.
     #[serde(rename = "clock.offset")]

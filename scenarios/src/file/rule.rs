@@ -7,7 +7,7 @@ use isrlab_sim::protocol::membership::Clause;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{NAME_PATTERN, Named, Parameter};
+use super::{NAME_PATTERN, Parameter};
 
 /// Your own ISR rule, as [expressions](#expressions); see the [guide](../guides/own-rule.md). A file
 /// for `--rule` has the same keys at its top level. `compare` and `--profile` take its name to run
@@ -25,7 +25,8 @@ pub struct Rule {
     /// The built-in rule below it when it runs alone. That rule decides where a key is absent, and
     /// resets the followers' state after an election. On top of a profile, the profile does both.
     /// Default: `"equal-leo"`.
-    pub base: Option<Named<IsrProfile>>,
+    #[schemars(extend("x-type" = "profile"))]
+    pub base: Option<IsrProfile>,
     /// At each fetch: the follower is caught up now. Default: `"base"`.
     #[serde(rename = "caught.up.now")]
     pub caught_up_now: Option<String>,

@@ -3,19 +3,16 @@
 //! A "write" is a `WriteShareGroupState` request from the share-partition leader to the share
 //! coordinator. The "summary" is the persisted start offset and delivery complete count.
 
-use isrlab_sim::protocol::profile::OffsetReset;
-use isrlab_sim::protocol::share::{AcquireMode, ShareRules};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Duration, Millis, NAME_PATTERN, Named, NonZeroDuration, TABLES_MAX};
+use super::{Duration, NAME_PATTERN, NonZeroDuration, Settings, ShareKeys, TABLES_MAX};
 
 /// A share group (KIP-932) on one partition, and the lag that the group coordinator reports
 /// (KIP-1226, from Kafka 4.2 on). The keys `group.share.*` and `share.*` override those in
 /// `[settings]`. A value outside of Kafka's range is simulated as given, with a note.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[schemars(title = "[[share-group]]")]
+#[schemars(deny_unknown_fields, title = "[[share-group]]")]
 pub struct ShareGroup {
     /// Unique name of the share group.
     #[schemars(pattern(NAME_PATTERN))]
@@ -26,7 +23,7 @@ pub struct ShareGroup {
     pub partition: Option<usize>,
     /// Which rules apply: those of the profile, or those of Kafka's development branch in October
     /// 2024 with the lag of KIP-1226. Not a setting of Kafka. Default: `"profile"`.
-    pub rules: Option<Named<Option<ShareRules>>>,
+    pub rules: Option<GroupRules>,
     /// When the members first fetch. The group is then new; see `share.auto.offset.reset`. Default:
     /// the group exists when the run begins, with start offset 0.
     pub start: Option<Duration>,
@@ -74,42 +71,10 @@ pub struct ShareGroup {
     #[serde(rename = "forget.every")]
     #[schemars(range(min = 1))]
     pub forget_every: Option<u32>,
-    /// A share group archives a record after this many deliveries. Kafka accepts 2 to 10. Default:
-    /// `5`.
-    #[serde(rename = "group.share.delivery.count.limit")]
-    #[schemars(range(min = 1, max = 1_000))]
-    pub delivery_count_limit: Option<u16>,
-    /// Maximum number of records in flight in a share partition. Kafka accepts 100 to 10,000.
-    /// Default: 200; 2,000 from Kafka 4.1 on.
-    #[serde(rename = "group.share.partition.max.record.locks")]
-    #[schemars(range(min = 1))]
-    pub max_record_locks: Option<u32>,
-    /// How long a member of a share group may hold a record. Kafka accepts 1 s to 1 h. Default: 30
-    /// s.
-    #[serde(rename = "group.share.record.lock.duration.ms")]
-    pub record_lock_duration_ms: Option<Millis>,
-    /// The delivery limit as a setting of the group, from Kafka 4.3 on. Default:
-    /// `group.share.delivery.count.limit`.
-    #[serde(rename = "share.delivery.count.limit")]
-    #[schemars(range(min = 1, max = 1_000))]
-    pub group_delivery_count_limit: Option<u16>,
-    /// The lock limit as a setting of the group, from Kafka 4.3 on. Default:
-    /// `group.share.partition.max.record.locks`.
-    #[serde(rename = "share.partition.max.record.locks")]
-    #[schemars(range(min = 1))]
-    pub group_max_record_locks: Option<u32>,
-    /// The lock duration as a setting of the group. Default: `group.share.record.lock.duration.ms`.
-    #[serde(rename = "share.record.lock.duration.ms")]
-    pub group_record_lock_duration_ms: Option<Millis>,
-    /// Makes a share group new, and selects where it starts. A new group has no start offset, and
-    /// so no lag, until its first write. Default: `"latest"` for a group with `start`; any other
-    /// group already has the start offset 0.
-    #[serde(rename = "share.auto.offset.reset")]
-    pub share_auto_offset_reset: Option<Named<OffsetReset>>,
-    /// Whether members of a share group get whole batches (`batch_optimized`) or at most
-    /// `max.poll.records` (`record_limit`), from Kafka 4.2 on. Default: `"batch_optimized"`.
-    #[serde(rename = "share.acquire.mode")]
-    pub share_acquire_mode: Option<Named<AcquireMode>>,
+    /// The keys `group.share.*` and `share.*`.
+    #[serde(flatten)]
+    #[schemars(with = "ShareKeys")]
+    pub settings: Settings,
     /// One-way latency between the leader and the share coordinator. Default: `"0s"`.
     #[serde(rename = "write.latency")]
     pub write_latency: Option<Duration>,
@@ -160,6 +125,15 @@ pub struct ShareGroup {
     /// (4.0): acquired records are lost when another leader takes over. Default: those of the
     /// profile; none under the rules `2024`.
     pub defect: Option<ShareDefect>,
+}
+
+/// Selects the rules of a share group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum GroupRules {
+    Profile,
+    #[serde(rename = "2024")]
+    Draft2024,
 }
 
 /// A bug in Kafka's share-partition leader.

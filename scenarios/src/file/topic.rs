@@ -4,11 +4,11 @@
 //! epoch in which the same broker was the leader.
 
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
-use isrlab_sim::protocol::timestamp::{Compression, TimestampRules, TimestampType};
+use isrlab_sim::protocol::timestamp::{TimestampRules, TimestampType};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Bytes, Duration, Millis, NAME_PATTERN, Named};
+use super::{Bytes, Duration, Millis, NAME_PATTERN, TopicCompression};
 
 /// Maximum number of partitions in all topics together.
 pub(crate) const PARTITIONS_MAX: usize = 100_000;
@@ -108,12 +108,12 @@ pub struct Topic {
     /// Whose clock gives a record its time: the producer's, or the leader's, which overwrites it.
     /// Default: the brokers' setting.
     #[serde(rename = "message.timestamp.type")]
-    pub message_timestamp_type: Option<Named<TimestampType>>,
+    pub message_timestamp_type: Option<TimestampType>,
     /// Replaces the timestamp rules, with their keys and defaults: the text of KAFKA-3026, the
     /// Kafka version that introduced them, or Kafka's trunk of 2024. Not a setting of Kafka.
-    /// Default: those of the compared version.
+    /// Default: those of the compared profile.
     #[serde(rename = "timestamp.rules")]
-    pub timestamp_rules: Option<Named<TimestampRules>>,
+    pub timestamp_rules: Option<TimestampRules>,
     /// How far a CreateTime may be from the leader's clock, in both directions (Kafka 0.10 to 3.9).
     /// From 3.6 on it applies only to a direction that has no limit from the topic or the brokers.
     /// Default: the brokers' setting.
@@ -133,7 +133,7 @@ pub struct Topic {
     /// The codec with which batches are stored. If it is not the producer's, the leader rebuilds
     /// them. Here it only affects how timestamps are stored. Default: the brokers' setting.
     #[serde(rename = "compression.type")]
-    pub compression_type: Option<Named<Option<Compression>>>,
+    pub compression_type: Option<TopicCompression>,
 }
 
 /// The state of a topic at time 0.

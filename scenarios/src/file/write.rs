@@ -1,9 +1,7 @@
 //! Writes a scenario as TOML, laid out like the files of the library.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::Serialize;
 use toml_edit::{DocumentMut, Item, Table, Value};
 
 use super::ScenarioFile;
@@ -33,17 +31,6 @@ impl ScenarioFile {
         }
         TomlDocument(document)
     }
-}
-
-/// Returns `tables` as `[[key]]` sections.
-///
-/// # Panics
-/// If TOML cannot hold them. It can hold the tables of a scenario.
-pub fn array_of_tables(key: &str, tables: &[impl Serialize]) -> String {
-    let mut document = toml_edit::ser::to_document(&BTreeMap::from([(key, tables)]))
-        .expect("TOML can hold every value of a scenario");
-    lay_out(&mut document, true);
-    document.to_string()
 }
 
 /// Turns arrays of inline tables into `[[key]]` sections, and with `sections` inline tables into
@@ -129,7 +116,7 @@ mod tests {
             title: "T".into(),
             about: Some("One\ntwo\n".into()),
             duration: Duration::from_millis(1_500),
-            settings: Some(toml::from_str("'replica.lag.time.max.ms' = 5000").unwrap()),
+            settings: Some(Settings::default().with("replica.lag.time.max.ms", "5s")),
             topics: vec![Topic {
                 name: "t".into(),
                 replicas: vec![vec![1, 2], vec![2, 1]],

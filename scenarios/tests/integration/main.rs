@@ -27,6 +27,7 @@ mod proposed_fixes;
 mod replays;
 mod rules;
 mod schema;
+mod settings;
 mod share;
 mod share_faults;
 mod shutdown;

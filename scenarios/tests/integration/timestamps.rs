@@ -14,7 +14,7 @@ fn scenario(brokers: &[&str], topic: &[&str], producer: &str) -> Scenario {
         settings.iter().copied().map(line).collect()
     };
     let text = format!(
-        "title = 'T'\nduration = '1s'\nbrokers = 1\n[settings]\n{}[[topic]]\nname = 't'\nreplicas = [1]\n{}\
+        "title = 'T'\nduration = '1s'\nbrokers = 1\ncompare = 'kafka-3.9'\n[settings]\n{}[[topic]]\nname = 't'\nreplicas = [1]\n{}\
          [[producer]]\nname = 'p'\nrate = '1/s'\n{producer}",
         lines("log.", brokers),
         lines("", topic)
@@ -57,7 +57,6 @@ fn limits_combine_as_in_kafka() {
 #[test]
 fn a_missing_key_names_the_versions_that_have_it() {
     let old = scenario(&["difference.max.ms = 5"], &[], "");
-    assert_eq!(old.profiles()[0].name, "kafka-3.9");
     let new = scenario(&[], &["after.max.ms = 5"], "");
     let typed = scenario(&["type = 'LogAppendTime'"], &[], "");
     for (scenario, version, owners) in [
@@ -87,7 +86,7 @@ fn no_limit_is_written_as_it_was_read() {
         "max.block.ms = 9223372036854775807",
     );
     assert_eq!(
-        scenario.server_properties(),
+        scenario.file().server_properties(),
         "log.message.timestamp.after.max.ms=9223372036854775807\n"
     );
     let again = Scenario::parse(&scenario.file().to_toml(), "s.toml").unwrap();

@@ -33,11 +33,13 @@ pub mod quota;
 pub mod records;
 mod replica_set;
 mod serialize;
+pub mod settings;
 pub mod share;
 pub mod time;
 pub mod timestamp;
 pub mod truncation;
 mod types;
+pub mod value;
 
 pub use follower::FollowerLog;
 pub use follower_state::{FetchObservation, FollowerState, FollowerTimers};

@@ -1,6 +1,7 @@
-//! Macros that declare the crate's id types and named enums.
+//! Macros that declare the crate's id types, named enums and values.
 
 /// Declares an enum whose variants have a name, with `ALL`, `NAMES`, `name`, `Display` and `FromStr`.
+/// serde and the JSON Schema use the same names.
 ///
 /// The literal after the enum's name describes it in errors. A variant can have aliases after `|`.
 #[macro_export]
@@ -9,10 +10,12 @@ macro_rules! named_enum {
         $($(#[$doc:meta])* $variant:ident = $name:literal $(| $alias:literal)*,)*
     }) => {
         $(#[$meta])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Deserialize, serde::Serialize)]
         pub enum $enum {
-            $($(#[$doc])* $variant,)*
+            $($(#[$doc])* #[serde(rename = $name $(, alias = $alias)*)] $variant,)*
         }
+
+        $crate::inline_schema!([] $enum: { "type": "string", "enum": ([$($name $(, $alias)*),*].as_slice()) });
 
         impl $enum {
             const COUNT: usize = [$($name),*].len();
@@ -41,6 +44,62 @@ macro_rules! named_enum {
                     $($name $(| $alias)* => Ok($enum::$variant),)*
                     _ => Err($crate::UnknownName { kind: $kind, name: name.into(), expected: &Self::NAMES }),
                 }
+            }
+        }
+    };
+}
+
+/// Implements `Deserialize`, `Serialize` and `JsonSchema` for a type that is one number or string.
+///
+/// `read` has match arms over a [`Value`](crate::value::Value); any other value is an error.
+#[macro_export]
+macro_rules! scalar {
+    (
+        impl [$($generics:tt)*] $type:ty;
+        read { $($pattern:pat $(if $guard:expr)? => $read:expr,)+ }
+        write |$this:ident| $write:expr;
+        schema $schema:tt
+    ) => {
+        impl<'de, $($generics)*> serde::Deserialize<'de> for $type {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                let read = |value: Value| -> Result<Self, ValueError> {
+                    match value {
+                        $($pattern $(if $guard)? => $read,)+
+                        #[allow(unreachable_patterns)]
+                        _ => Err(ValueError::WrongType),
+                    }
+                };
+                read(Value::deserialize(deserializer)?).map_err(serde::de::Error::custom)
+            }
+        }
+
+        impl<$($generics)*> serde::Serialize for $type {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                let $this = self;
+                let value: Value = $write;
+                value.serialize(serializer)
+            }
+        }
+
+        $crate::inline_schema!([$($generics)*] $type: $schema);
+    };
+}
+
+/// Implements `JsonSchema` with a literal schema.
+#[macro_export]
+macro_rules! inline_schema {
+    ([$($generics:tt)*] $type:ty: $schema:tt) => {
+        impl<$($generics)*> schemars::JsonSchema for $type {
+            fn inline_schema() -> bool {
+                true
+            }
+
+            fn schema_name() -> std::borrow::Cow<'static, str> {
+                std::any::type_name::<Self>().into()
+            }
+
+            fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+                schemars::json_schema!($schema)
             }
         }
     };

@@ -9,7 +9,6 @@ use crate::controller::{BrokerId, PartitionIndex};
 use crate::node::{IsrAuthor, Removal};
 use crate::profile::Defect;
 use crate::property::Property;
-use crate::{Acks, ProduceError};
 
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -32,11 +31,8 @@ macro_rules! serialize_as {
 serialize_as! {
     BrokerId: |id| Tagged::BrokerIndex(id.0);
     PartitionIndex: |index| Tagged::PartitionIndex(index.0);
-    Acks: |acks| acks.name();
     ControllerError: |error| error.to_string();
-    Defect: |defect| defect.name();
     IsrAuthor: |author| author.name();
-    ProduceError: |error| error.name();
     Property: |property| property.name();
     Removal: |removal| match removal {
         Removal::Truncation(defect) => defect.map_or("follows-leader", Defect::name),

@@ -73,6 +73,11 @@ macro_rules! units {
 units!(SimTime);
 units!(SimDuration);
 
+/// Short for [`SimDuration::from_millis`] in tables of defaults.
+pub(crate) const fn millis(millis: u64) -> SimDuration {
+    SimDuration::from_millis(millis)
+}
+
 impl SimDuration {
     #[inline]
     pub const fn is_zero(self) -> bool {

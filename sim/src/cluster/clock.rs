@@ -33,38 +33,21 @@ impl ClockSpec {
     }
 }
 
-/// The unit in which a producer writes timestamps. Kafka expects milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
-pub enum TimestampUnit {
-    /// The producer writes no timestamp (−1).
-    None,
-    Seconds,
-    #[default]
-    Milliseconds,
-    Microseconds,
-    Nanoseconds,
+crate::protocol::named_enum! {
+    /// The unit in which a producer writes timestamps. Kafka expects milliseconds.
+    #[derive(Default)]
+    pub enum TimestampUnit: "timestamp unit" {
+        /// The producer writes no timestamp (−1).
+        None = "none",
+        Seconds = "s",
+        #[default]
+        Milliseconds = "ms",
+        Microseconds = "us",
+        Nanoseconds = "ns",
+    }
 }
 
 impl TimestampUnit {
-    pub const ALL: [TimestampUnit; 5] = [
-        TimestampUnit::None,
-        TimestampUnit::Seconds,
-        TimestampUnit::Milliseconds,
-        TimestampUnit::Microseconds,
-        TimestampUnit::Nanoseconds,
-    ];
-
-    /// `none`, `s`, `ms`, `us` or `ns`.
-    pub fn name(self) -> &'static str {
-        match self {
-            TimestampUnit::None => "none",
-            TimestampUnit::Seconds => "s",
-            TimestampUnit::Milliseconds => "ms",
-            TimestampUnit::Microseconds => "us",
-            TimestampUnit::Nanoseconds => "ns",
-        }
-    }
-
     /// Converts a clock reading in nanoseconds to this unit. The result saturates.
     pub fn timestamp(self, reading_ns: i128) -> TimeMs {
         let unit_ns = match self {

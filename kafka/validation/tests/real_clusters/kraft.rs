@@ -97,12 +97,17 @@ fn scenario(recording: &Recording, json: &Value) -> ScenarioFile {
         about: Some(ABOUT.into()),
         duration: millis(number(&load["durationMs"])),
         compare: vec!["kafka-3.9".into()],
-        settings: Some(Settings {
-            min_insync_replicas: Some(number(&settings["min.insync.replicas"]) as u32),
-            eligible_leader_replicas_version: (settings["eligible.leader.replicas.enable"] == true)
-                .then_some(1),
-            ..Settings::default()
-        }),
+        settings: Some(
+            Settings::default()
+                .with(
+                    "min.insync.replicas",
+                    number(&settings["min.insync.replicas"]) as u32,
+                )
+                .with(
+                    "eligible.leader.replicas.version",
+                    (settings["eligible.leader.replicas.enable"] == true).then_some(1),
+                ),
+        ),
         brokers: BTreeSet::from_iter(replicas.concat())
             .into_iter()
             .map(broker)
@@ -114,8 +119,9 @@ fn scenario(recording: &Recording, json: &Value) -> ScenarioFile {
         }],
         producers: vec![Producer {
             name: "producer".into(),
-            acks: Some(Named(Acks::All)),
-            linger_ms: Some(Millis(1)),
+            settings: Settings::default()
+                .with("acks", Acks::All)
+                .with("linger.ms", "1ms"),
             partition: Some(isrlab_scenarios::file::Partitioner::RoundRobin),
             record_bytes: Some(Bytes(number(&load["recordBytes"]) as u64)),
             arrivals: Some(arrivals),

@@ -276,7 +276,7 @@ fn producers(json: &Value) -> Vec<Producer> {
         }
         Producer {
             name: format!("p{index}"),
-            acks: Some(Named(load["acks"].as_str().unwrap_or("1").parse().unwrap())),
+            settings: Settings::default().with("acks", load["acks"].as_str().unwrap_or("1")),
             records_per_request: Some(1),
             arrivals: Some(arrivals),
             ..Producer::default()

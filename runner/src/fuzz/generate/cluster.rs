@@ -6,7 +6,6 @@
 use isrlab_scenarios::file::*;
 use isrlab_sim::engine::{Distribution, SimDuration};
 use isrlab_sim::protocol::profile::ClientProfile;
-use isrlab_sim::protocol::share::ShareRules;
 use isrlab_sim::protocol::timestamp::{Compression, TimestampKey, TimestampType};
 use isrlab_sim::protocol::{Acks, Profile};
 
@@ -23,8 +22,8 @@ pub fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &
     if has_short_timeouts {
         shorten_timeouts(settings, profile, random);
     }
-    let has_slow_commits = settings.replica_fetch_min_bytes.is_some();
-    let min_isr = settings.min_insync_replicas.unwrap_or(1) as usize;
+    let has_slow_commits = settings.has("replica.fetch.min.bytes");
+    let min_isr = settings.get::<usize>("min.insync.replicas").unwrap_or(1);
     let replicas = random.pick(&[2, 3, 3, 3, 4]).clamp(min_isr.min(8), 8);
     let ids: Vec<i32> = (1..=(replicas + random.pick(&[0, 0, 1, 1, 2])) as i32).collect();
     let mut assignments = vec![ids[..replicas].to_vec()];
@@ -34,8 +33,8 @@ pub fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &
     if min_isr == 1 && random.one_in(12) {
         assignments.push(random.subset(&ids, 1));
     }
-    let has_fetch_limit = settings.replica_fetch_max_bytes.is_some()
-        || settings.replica_fetch_response_max_bytes.is_some();
+    let has_fetch_limit =
+        settings.has("replica.fetch.max.bytes") || settings.has("replica.fetch.response.max.bytes");
     file.broker_count = Some(ids.len() as i32);
     file.brokers = Vec::from_iter(random.one_in(6).then(|| busy_broker(random)));
     file.topics = vec![Topic {
@@ -52,7 +51,7 @@ pub fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &
         .map(|index| producer(index, has_short_timeouts, is_safe, has_slow_commits, random))
         .collect();
     // Small fetches could not keep up with large records.
-    if !has_fetch_limit && file.producers[0].batch_size.is_none() {
+    if !has_fetch_limit && !file.producers[0].settings.has("batch.size") {
         file.producers[0].record_bytes = random.maybe(8, &[Bytes(2_000)]);
     }
     file.consumers = Vec::from_iter(random.one_in(4).then(|| Consumer {
@@ -76,7 +75,7 @@ pub fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
         (topic.retention_ms, topic.segment_bytes) = (Some(Millis(20_000)), Some(Bytes(500)));
         topic.retention_bytes = random.maybe(2, &[Bytes(2_000)]);
         let settings = file.settings.get_or_insert_default();
-        (settings.log_retention_check_interval_ms).get_or_insert(Millis(3_000));
+        set(settings, "log.retention.check.interval.ms", "3s");
     }
     for consumer in &mut file.consumers {
         consumer.start = random.maybe(2, &[Duration::from_millis(5_000)]);
@@ -93,69 +92,73 @@ fn topic(name: &str, replicas: Vec<Vec<i32>>) -> Topic {
 
 fn draw_settings(settings: &mut Settings, profile: &Profile, is_safe: bool, random: &mut Random) {
     set(
-        &mut settings.min_insync_replicas,
+        settings,
+        "min.insync.replicas",
         random.pick(&[None, Some(2), Some(2)]),
     );
     let is_unclean = !is_safe && random.one_in(3);
-    let is_default = is_unclean == profile.defaults.unclean_leader_election_enable;
+    let is_default = is_unclean == profile.defaults.unclean_leader_election;
     set(
-        &mut settings.unclean_leader_election_enable,
+        settings,
+        "unclean.leader.election.enable",
         (!is_default).then_some(is_unclean),
     );
-    set(&mut settings.num_replica_fetchers, random.maybe(8, &[2]));
+    set(settings, "num.replica.fetchers", random.maybe(8, &[2]));
     set(
-        &mut settings.replica_fetch_max_bytes,
-        random.maybe(4, &[Bytes(1_000), Bytes(20_000)]),
+        settings,
+        "replica.fetch.max.bytes",
+        random.maybe(4, &[1_000, 20_000]),
     );
     set(
-        &mut settings.replica_fetch_response_max_bytes,
-        random.maybe(12, &[Bytes(5_000)]),
+        settings,
+        "replica.fetch.response.max.bytes",
+        random.maybe(12, &[5_000]),
     );
     // A fetch that can never reach its minimum always waits, and so cannot keep up.
-    let max_bytes = settings.replica_fetch_max_bytes;
-    let min_bytes = random.maybe(8, &[Bytes(300), Bytes(3_000)]);
+    let max_bytes = settings.get::<Bytes<0>>("replica.fetch.max.bytes");
+    let min_bytes = random.maybe(8, &[300, 3_000]);
     set(
-        &mut settings.replica_fetch_min_bytes,
-        min_bytes.filter(|min| max_bytes.is_none_or(|max| min.0 <= max.0)),
+        settings,
+        "replica.fetch.min.bytes",
+        min_bytes.filter(|&min| max_bytes.is_none_or(|max| min <= max.0)),
     );
     set(
-        &mut settings.replica_fetch_wait_max_ms,
-        random.maybe(16, &[Millis(250)]),
+        settings,
+        "replica.fetch.wait.max.ms",
+        random.maybe(16, &["250ms"]),
     );
     set(
-        &mut settings.leader_imbalance_check_interval_seconds,
+        settings,
+        "leader.imbalance.check.interval.seconds",
         random.maybe(6, &[5, 20]),
     );
     if profile.share.is_some() {
         set(
-            &mut settings.eligible_leader_replicas_version,
+            settings,
+            "eligible.leader.replicas.version",
             random.maybe(4, &[0, 1]),
         );
     }
 }
 
 fn shorten_timeouts(settings: &mut Settings, profile: &Profile, random: &mut Random) {
-    let lag_ms = random.pick(&[1_000, 2_000, 5_000, 10_000]);
-    set(&mut settings.replica_lag_time_max_ms, Some(Millis(lag_ms)));
-    let request_ms = random.pick(&[3_000, 5_000, 10_000]);
-    set(&mut settings.request_timeout_ms, Some(Millis(request_ms)));
+    let lag = random.pick(&["1s", "2s", "5s", "10s"]);
+    set(settings, "replica.lag.time.max.ms", lag);
+    let request = random.pick(&["3s", "5s", "10s"]);
+    set(settings, "request.timeout.ms", request);
     if profile.controller.has_zookeeper() {
-        set(
-            &mut settings.zookeeper_session_timeout_ms,
-            Some(Millis(6_000)),
-        );
+        set(settings, "zookeeper.session.timeout.ms", "6s");
     } else if random.one_in(2) {
-        set(&mut settings.broker_session_timeout_ms, Some(Millis(4_000)));
-        set(
-            &mut settings.broker_heartbeat_interval_ms,
-            Some(Millis(1_000)),
-        );
+        set(settings, "broker.session.timeout.ms", "4s");
+        set(settings, "broker.heartbeat.interval.ms", "1s");
     }
 }
 
 /// Sets a key unless the file has it.
-fn set<T>(key: &mut Option<T>, value: Option<T>) {
-    *key = key.take().or(value);
+fn set(settings: &mut Settings, name: &str, value: impl serde::Serialize) {
+    if !settings.has(name) {
+        settings.set(name, value);
+    }
 }
 
 fn delay(random: &mut Random) -> Delay {
@@ -230,25 +233,38 @@ fn producer(
         arrivals,
         // At these rates a sticky producer would leave most partitions idle.
         partition: Some(Partitioner::RoundRobin),
-        acks: Some(Named(acks)),
         client_version: client_version(random),
-        request_timeout_ms: has_short_timeouts.then(|| Millis(random.pick(&[2_000, 5_000]))),
+        settings: Settings::default().with("acks", acks).with(
+            "request.timeout.ms",
+            has_short_timeouts.then(|| random.pick(&["2s", "5s"])),
+        ),
         ..Producer::default()
     };
     match random.between(0, 9) {
-        0 => producer.linger_ms = Some(Millis(300)),
+        0 => producer.settings.set("linger.ms", "300ms"),
         // Small batches cannot keep up if each waits for a delayed fetch.
         1..=3 if has_slow_commits => {}
-        1 => (producer.records, producer.batch_size) = (Some(5), Some(Bytes(300))),
+        1 => {
+            producer.records = Some(5);
+            producer.settings.set("batch.size", 300);
+        }
         2 => producer.records_per_request = Some(3),
         3 => {
-            (producer.buffer_memory, producer.batch_size) = (Some(Bytes(1_000)), Some(Bytes(300)));
-            producer.max_block_ms = Some(Millis(3_000));
+            producer.settings.set("buffer.memory", 1_000);
+            producer.settings.set("batch.size", 300);
+
+            producer.settings.set("max.block.ms", "3s");
         }
-        4 => producer.max_in_flight_requests_per_connection = Some(1),
-        5 => (producer.enable_idempotence, producer.retries) = (Some(false), Some(2)),
+        4 => producer
+            .settings
+            .set("max.in.flight.requests.per.connection", 1),
+        5 => {
+            producer.settings.set("enable.idempotence", false);
+            producer.settings.set("retries", 2);
+        }
         6 if acks == Acks::All => {
-            (producer.enable_idempotence, producer.retries) = (Some(true), Some(1_000_000));
+            producer.settings.set("enable.idempotence", true);
+            producer.settings.set("retries", 1_000_000);
         }
         7 => producer.partition = Some(Partitioner::Sticky),
         _ => {}
@@ -274,13 +290,12 @@ pub fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
 }
 
 pub fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
-    let draft = Named(Some(ShareRules::Draft2024));
     file.sample_every
         .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
     file.share_groups.push(ShareGroup {
         name: "s".into(),
         topic: Some("a".into()),
-        rules: profile.share.is_none().then_some(draft),
+        rules: profile.share.is_none().then_some(GroupRules::Draft2024),
         members: random.maybe(2, &[2]),
         fetch_interval: Some(Duration::from_millis(random.pick(&[500, 2_000]))),
         process_time: Vec::from_iter(random.maybe(2, &[Duration::from_millis(700)])),
@@ -300,35 +315,37 @@ pub fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random: &mut R
     let limit_ms = random.pick(&[5_000, 20_000]);
     let (settings, limit) = (
         file.settings.get_or_insert_default(),
-        Some(Millis(limit_ms)),
+        <Duration>::from_millis(limit_ms),
     );
     if rules.has(TimestampKey::Before) {
-        set(&mut settings.log_message_timestamp_before_max_ms, limit);
-        set(&mut settings.log_message_timestamp_after_max_ms, limit);
+        set(settings, "log.message.timestamp.before.max.ms", limit);
+        set(settings, "log.message.timestamp.after.max.ms", limit);
     } else {
-        set(&mut settings.log_message_timestamp_difference_max_ms, limit);
+        set(settings, "log.message.timestamp.difference.max.ms", limit);
     }
     set(
-        &mut settings.log_message_timestamp_type,
-        random.maybe(6, &[Named(TimestampType::LogAppendTime)]),
+        settings,
+        "log.message.timestamp.type",
+        random.maybe(6, &[TimestampType::LogAppendTime]),
     );
     let offset_ms = random.pick(&[-1, -1, 1]) * limit_ms as i64 + random.pick(&[500, 1_500, 1_500]);
     file.producers.push(Producer {
         name: "skewed".into(),
         topic: Some("a".into()),
         partition: Some(Partitioner::Fixed(0)),
-        acks: Some(Named(Acks::All)),
         arrivals: Some(Arrivals {
             kind: Some(ArrivalKind::Poisson),
             rate: Some(Rate::Events(1.0)),
             ..Arrivals::default()
         }),
-        linger_ms: Some(Millis(1_000)),
         record_spacing: Some(Duration::from_millis(400)),
         clock_offset: Some(SignedDuration {
             nanos: offset_ms * 1_000_000,
         }),
-        compression_type: random.maybe(3, &[Named(Compression::Gzip)]),
+        settings: Settings::default()
+            .with("acks", Acks::All)
+            .with("linger.ms", "1s")
+            .with("compression.type", random.maybe(3, &[Compression::Gzip])),
         ..Producer::default()
     });
 }

@@ -17,7 +17,9 @@ mod timer;
 pub use batch::{ProducerBatch, RequestKind};
 pub use metadata::{Leader, VersionedLeaders};
 pub use producer::{Producer, ProducerEffects, StickyPartitioner, Timer};
-pub use settings::{ClientRules, ProducerSettings, ProducerSettingsError, Stickiness};
+pub use settings::{
+    ClientRules, ConsumerSettings, OffsetReset, ProducerSettings, ProducerSettingsError, Stickiness,
+};
 pub(crate) use timer::Deadline;
 
 /// Marks a missing batch, partition or broker in a `u32` field.

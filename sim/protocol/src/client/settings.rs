@@ -1,10 +1,16 @@
-//! The settings of a producer, and the differences between its versions.
+//! The settings of producers and consumers, declared like [those of brokers](crate::settings).
+//! Scenario files cannot set a field that the schema skips.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 use crate::Acks;
-use crate::time::SimDuration;
+use crate::time::{SimDuration, millis};
+use crate::timestamp::Compression;
+use crate::value::{As, Bytes, LONG_MAX, Millis, SocketBuffer};
 
 /// Differences between versions of Kafka's producer that are not a matter of settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct ClientRules {
     /// `delivery.timeout.ms` limits the whole lifetime of a batch, in flight or not (KIP-91, 2.1
     /// on). Before, a batch fails if it waits in the producer for `request.timeout.ms`.
@@ -40,32 +46,81 @@ pub enum Stickiness {
 
 /// A producer's settings, named after Kafka's keys. Sizes are in bytes. Fields that every
 /// record needs come first, to share a cache line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[repr(C)]
 pub struct ProducerSettings {
+    /// Maximum number of requests without a response on one connection.
+    #[serde(rename = "max.in.flight.requests.per.connection")]
+    #[schemars(range(min = 1))]
     pub max_in_flight: u32,
+    /// Which response it waits for. `0`: none; `1`: the leader has appended the records; `all` or
+    /// `-1`: the high watermark has passed them.
     pub acks: Acks,
+    /// Leaders append a batch only once, even if it is sent again, and keep the order of batches.
+    /// It needs `acks` = `all`. Without this key it is off if the other settings do not allow it.
+    #[serde(rename = "enable.idempotence")]
     pub enable_idempotence: bool,
     /// Each call of `Producer::append` (an arrival) is sent as one request, whatever its size.
     /// Kafka's producer has no such setting; scenarios enable it with `records.per.request`.
+    #[schemars(skip)]
     pub arrival_is_request: bool,
+    /// How long a batch waits for more records.
+    #[serde(rename = "linger.ms", with = "As::<Millis<0>>")]
     pub linger: SimDuration,
+    /// The behaviour of this version of the client.
+    #[schemars(skip)]
     pub rules: ClientRules,
-    /// `batch.size`; ignored if each arrival is a request.
+    /// Maximum size of a batch. A larger record gets a batch of its own.
+    #[serde(rename = "batch.size", with = "As::<Bytes<0>>")]
     pub batch_size: u32,
+    /// Maximum size of a request with several batches.
+    #[serde(rename = "max.request.size", with = "As::<Bytes>")]
     pub max_request_size: u32,
+    /// Memory for records that wait or are in flight, in bytes.
+    #[serde(rename = "buffer.memory", with = "As::<Bytes<1, LONG_MAX>>")]
     pub buffer_memory: u64,
+    /// How long a record waits for free buffer memory before it fails.
+    #[serde(rename = "max.block.ms", with = "As::<Millis<0, LONG_MAX>>")]
     pub max_block: SimDuration,
+    /// If a response takes longer than this, the producer closes the connection, opens a new one,
+    /// and sends all requests of the old one again. Before client 2.1 a batch also fails if it
+    /// waits in the producer for this long.
+    #[serde(rename = "request.timeout.ms", with = "As::<Millis>")]
     pub request_timeout: SimDuration,
+    /// From client 2.1 on a record fails if it is not acknowledged within this time. At least
+    /// `linger.ms` + `request.timeout.ms`.
+    #[serde(rename = "delivery.timeout.ms", with = "As::<Millis>")]
     pub delivery_timeout: SimDuration,
+    /// How many times a batch is sent again.
     pub retries: u32,
+    /// How long it waits before it sends a batch again; from client 3.7 on twice as long after each
+    /// further failure. 0 is not allowed here.
+    #[serde(rename = "retry.backoff.ms", with = "As::<Millis>")]
     pub retry_backoff: SimDuration,
+    /// Maximum retry backoff.
+    #[serde(rename = "retry.backoff.max.ms", with = "As::<Millis>")]
     pub retry_backoff_max: SimDuration,
+    /// How often it asks for the leaders, even if nothing fails.
+    #[serde(rename = "metadata.max.age.ms", with = "As::<Millis>")]
     pub metadata_max_age: SimDuration,
+    /// `reconnect.backoff.ms`: the pause after the first failed attempt to connect.
+    #[serde(with = "As::<Millis>")]
+    #[schemars(skip)]
     pub reconnect_backoff: SimDuration,
+    /// `reconnect.backoff.max.ms`: the pause doubles up to this.
+    #[serde(with = "As::<Millis>")]
+    #[schemars(skip)]
     pub reconnect_backoff_max: SimDuration,
-    /// `socket.connection.setup.timeout.ms`.
+    /// `socket.connection.setup.timeout.ms`. Before it existed, Linux gave up after 127 s.
+    #[serde(with = "As::<Millis>")]
+    #[schemars(skip)]
     pub connection_setup_timeout: SimDuration,
+    /// The socket buffer of each connection.
+    #[serde(rename = "send.buffer.bytes", with = "As::<SocketBuffer>")]
+    pub send_buffer: u64,
+    /// The codec of its batches. Here it only affects how timestamps are stored.
+    #[serde(rename = "compression.type")]
+    pub compression: Compression,
 }
 
 /// A combination of settings that Kafka's producer rejects.
@@ -89,6 +144,39 @@ pub enum ProducerSettingsError {
 }
 
 impl ProducerSettings {
+    /// The defaults of client 0.9. The table of client versions has later changes.
+    pub(crate) const OLDEST: Self = Self {
+        max_in_flight: 5,
+        acks: Acks::Leader,
+        enable_idempotence: false,
+        arrival_is_request: false,
+        linger: SimDuration::ZERO,
+        rules: ClientRules {
+            delivery_timeout: false,
+            exponential_backoff: false,
+            leader_discovery: false,
+            rebootstrap: false,
+            forgets_leader_epochs: false,
+            renumbers_stored_batches: false,
+            is_librdkafka: false,
+        },
+        batch_size: 16_384,
+        max_request_size: 1 << 20,
+        buffer_memory: 32 << 20,
+        max_block: millis(60_000),
+        request_timeout: millis(30_000),
+        delivery_timeout: millis(120_000),
+        retries: 0,
+        retry_backoff: millis(100),
+        retry_backoff_max: millis(1_000),
+        metadata_max_age: millis(300_000),
+        reconnect_backoff: millis(50),
+        reconnect_backoff_max: millis(50),
+        connection_setup_timeout: millis(127_000),
+        send_buffer: 128 << 10,
+        compression: Compression::None,
+    };
+
     /// Validates the settings (`ProducerConfig`).
     ///
     /// # Errors
@@ -146,6 +234,68 @@ impl ProducerSettings {
 /// Returns `first` × 2^(`attempts` − 1), capped at `max` but never below `first`.
 fn exponential(first: SimDuration, max: SimDuration, attempts: u32) -> SimDuration {
     (first * (1 << attempts.saturating_sub(1).min(32))).min(max.max(first))
+}
+
+named_enum! {
+    /// Where a consumer continues if its offset is out of range.
+    pub enum OffsetReset: "auto.offset.reset" {
+        Latest = "latest",
+        Earliest = "earliest",
+    }
+}
+
+/// A consumer's settings. Sizes are in bytes. It connects like the producer of its version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+pub struct ConsumerSettings {
+    /// Where it begins, and where it continues if its offset is not in the log. From client 2.3 on
+    /// it notices when a new leader lacks records that it has read, and continues where the logs
+    /// diverge.
+    #[serde(rename = "auto.offset.reset")]
+    pub auto_offset_reset: OffsetReset,
+    /// A fetch waits at the leader until there are this many bytes to read.
+    #[serde(rename = "fetch.min.bytes", with = "As::<Bytes>")]
+    pub fetch_min_bytes: u64,
+    /// Maximum time that a fetch waits at the leader.
+    #[serde(rename = "fetch.max.wait.ms", with = "As::<Millis>")]
+    pub fetch_max_wait: SimDuration,
+    /// Maximum size of a response.
+    #[serde(rename = "fetch.max.bytes", with = "As::<Bytes>")]
+    pub fetch_max_bytes: u64,
+    /// Maximum size of one partition in a response.
+    #[serde(rename = "max.partition.fetch.bytes", with = "As::<Bytes>")]
+    pub max_partition_fetch_bytes: u64,
+    /// If a response takes longer than this, the consumer closes the connection and asks another
+    /// broker for the leader.
+    #[serde(rename = "request.timeout.ms", with = "As::<Millis>")]
+    pub request_timeout: SimDuration,
+    /// How long it waits before it asks again after an error.
+    #[serde(rename = "retry.backoff.ms", with = "As::<Millis>")]
+    pub retry_backoff: SimDuration,
+    /// How often it asks for the leaders, even if nothing fails.
+    #[serde(rename = "metadata.max.age.ms", with = "As::<Millis>")]
+    pub metadata_max_age: SimDuration,
+    /// The socket buffer of each connection.
+    #[serde(rename = "receive.buffer.bytes", with = "As::<SocketBuffer>")]
+    pub receive_buffer: u64,
+    /// The consumer detects log truncation (KIP-320, 2.3 and later).
+    #[schemars(skip)]
+    pub checks_epochs: bool,
+}
+
+impl ConsumerSettings {
+    /// The defaults of client 0.9. The table of client versions has later changes.
+    pub(crate) const OLDEST: Self = Self {
+        auto_offset_reset: OffsetReset::Latest,
+        fetch_min_bytes: 1,
+        fetch_max_wait: millis(500),
+        fetch_max_bytes: u64::MAX,
+        max_partition_fetch_bytes: 1 << 20,
+        request_timeout: millis(40_000),
+        retry_backoff: millis(100),
+        metadata_max_age: millis(300_000),
+        receive_buffer: 64 << 10,
+        checks_epochs: false,
+    };
 }
 
 #[cfg(test)]

@@ -5,12 +5,9 @@
 use super::{ReplicaIndex, Retention};
 use crate::controller::BrokerId;
 use crate::profile::Defect;
-use crate::quota::{QuotaWindows, ThrottleSide};
+use crate::settings::ReplicationSettings;
 use crate::time::SimDuration;
-use crate::{FollowerTruncation, LeaderSettings, Offset, Profile, ReplicaSet, ReplicaSlot};
-
-/// The partitions of a fetch that take no time. A link's latency is taken to include their cost.
-const FREE_PARTITIONS: usize = 50;
+use crate::{FollowerTruncation, LeaderSettings, Profile, ReplicaSet, ReplicaSlot};
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -22,128 +19,12 @@ pub struct Config {
     pub partitions: Vec<PartitionConfig>,
 }
 
-/// The broker settings that replication depends on. Each field is named after its Kafka key.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct ReplicationSettings {
-    /// Whole milliseconds.
-    pub replica_lag_time_max: SimDuration,
-    /// Only the ISR profile `max-messages` reads it.
-    pub replica_lag_max_messages: Offset,
-    pub replica_fetch_wait_max: SimDuration,
-    /// With 0, the leader responds to every fetch immediately.
-    pub replica_fetch_min_bytes: u64,
-    /// Limit per partition and response. See [`FetchSizeRule`](crate::profile::FetchSizeRule).
-    pub replica_fetch_max_bytes: u64,
-    /// Limit per response.
-    pub replica_fetch_response_max_bytes: u64,
-    /// Wait of a fetcher after an error.
-    pub replica_fetch_backoff: SimDuration,
-    /// The broker's `request.timeout.ms`, which applies to its fetchers.
-    pub request_timeout: SimDuration,
-    /// The socket buffers in bytes: of the broker's server sockets, and of its fetchers.
-    pub socket_send_buffer: u64,
-    pub socket_receive_buffer: u64,
-    pub replica_socket_receive_buffer: u64,
-    /// Fetchers per source broker; at least 1.
-    pub num_replica_fetchers: u32,
-    /// `leader.replication.throttled.rate` at the start, in bytes per second; `None` for no limit.
-    pub leader_throttled_rate: Option<u64>,
-    /// `follower.replication.throttled.rate`, likewise.
-    pub follower_throttled_rate: Option<u64>,
-    pub quota_windows: QuotaWindows,
-    /// The time that each partition adds to a follower's fetch; see [`Self::fetch_cost`]. Kafka has
-    /// no such setting.
-    pub fetch_partition_time: SimDuration,
-    /// At least 1.
-    pub min_insync_replicas: u32,
-    /// Overrides the ISR profile's period of the ISR check. Kafka has no such setting.
-    pub isr_check_period: Option<SimDuration>,
-    /// `replica.high.watermark.checkpoint.interval.ms`.
-    pub high_watermark_checkpoint_interval: SimDuration,
-    pub log_retention_check_interval: SimDuration,
-    pub unclean_leader_election: bool,
-    /// `None` if `auto.leader.rebalance.enable` is false.
-    pub leader_imbalance_check_interval: Option<SimDuration>,
-    /// KRaft only.
-    pub broker_heartbeat_interval: SimDuration,
-    /// KRaft only; whole milliseconds.
-    pub broker_session_timeout: SimDuration,
-    /// Whole milliseconds.
-    pub zookeeper_session_timeout: SimDuration,
-}
-
 impl ReplicationSettings {
     /// Returns the session timeout of the profile's controller: that of ZooKeeper or of KRaft.
     pub fn session_timeout(&self, profile: &Profile) -> SimDuration {
         match profile.controller.has_zookeeper() {
             true => self.zookeeper_session_timeout,
             false => self.broker_session_timeout,
-        }
-    }
-
-    /// Returns the timeout of a fetcher's request. A fetch that only waits for data must not time out.
-    pub fn fetch_timeout(&self) -> SimDuration {
-        let (timeout, wait) = (self.request_timeout, self.replica_fetch_wait_max);
-        if timeout > wait {
-            timeout
-        } else {
-            timeout + wait
-        }
-    }
-
-    /// Returns the time that both brokers need for one fetch of a follower with this many
-    /// partitions. They visit all of them, even if the fetch is incremental.
-    pub fn fetch_cost(&self, partitions: usize) -> SimDuration {
-        self.fetch_partition_time * partitions.saturating_sub(FREE_PARTITIONS) as u64
-    }
-
-    /// Returns the rate with which the brokers start, in bytes per second; `None` for no limit.
-    pub fn throttled_rate(&self, side: ThrottleSide) -> Option<u64> {
-        match side {
-            ThrottleSide::Leader => self.leader_throttled_rate,
-            ThrottleSide::Follower => self.follower_throttled_rate,
-        }
-    }
-
-    /// Returns the defaults of a profile.
-    pub fn of_profile(profile: &Profile) -> Self {
-        let defaults = &profile.defaults;
-        let millis = |value: i64| SimDuration::from_millis(value as u64);
-        ReplicationSettings {
-            replica_lag_time_max: millis(defaults.replica_lag_time_max_ms),
-            replica_lag_max_messages: defaults.replica_lag_max_messages,
-            replica_fetch_wait_max: millis(defaults.replica_fetch_wait_max_ms),
-            replica_fetch_min_bytes: defaults.replica_fetch_min_bytes,
-            replica_fetch_max_bytes: defaults.replica_fetch_max_bytes,
-            replica_fetch_response_max_bytes: defaults.replica_fetch_response_max_bytes,
-            request_timeout: millis(defaults.request_timeout_ms),
-            replica_fetch_backoff: millis(defaults.replica_fetch_backoff_ms),
-            socket_send_buffer: 100 << 10,
-            socket_receive_buffer: 100 << 10,
-            replica_socket_receive_buffer: 64 << 10,
-            num_replica_fetchers: defaults.num_replica_fetchers,
-            leader_throttled_rate: None,
-            follower_throttled_rate: None,
-            quota_windows: QuotaWindows::default(),
-            // Measured with 1,000 partitions on Kafka 4.4.0 and 0.10.1.1.
-            fetch_partition_time: SimDuration::from_micros(if profile.has_fetch_sessions {
-                6
-            } else {
-                10
-            }),
-            min_insync_replicas: defaults.min_insync_replicas,
-            isr_check_period: None,
-            high_watermark_checkpoint_interval: millis(
-                defaults.replica_high_watermark_checkpoint_interval_ms,
-            ),
-            log_retention_check_interval: SimDuration::from_secs(300),
-            unclean_leader_election: defaults.unclean_leader_election_enable,
-            leader_imbalance_check_interval: defaults.auto_leader_rebalance_enable.then(|| {
-                SimDuration::from_secs(defaults.leader_imbalance_check_interval_seconds.into())
-            }),
-            broker_heartbeat_interval: millis(defaults.broker_heartbeat_interval_ms),
-            broker_session_timeout: millis(defaults.broker_session_timeout_ms),
-            zookeeper_session_timeout: millis(defaults.zookeeper_session_timeout_ms),
         }
     }
 }

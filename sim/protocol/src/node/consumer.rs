@@ -11,10 +11,10 @@ use super::{
     Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
     FetchResult, Generation, Message, Socket, Timer,
 };
-use crate::client::{Deadline, Leader};
+use crate::client::{Deadline, Leader, OffsetReset, ProducerSettings};
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::partition::FetchError;
-use crate::profile::{ClientProfile, OffsetReset};
+use crate::profile::ClientProfile;
 use crate::time::{SimDuration, SimTime};
 use crate::{Offset, TermId, UNKNOWN_OFFSET};
 
@@ -190,7 +190,7 @@ impl Consumer {
         for broker in consumer.brokers() {
             consumer.set_timer(broker, ConsumerTimer::Poll, cx.now, cx);
         }
-        consumer.refresh_at(cx.now + client.producer.metadata_max_age, cx);
+        consumer.refresh_at(cx.now + client.consumer.metadata_max_age, cx);
         consumer
     }
 
@@ -407,7 +407,14 @@ impl Consumer {
             connection.partitions,
             std::mem::take(&mut connection.forgotten),
         );
-        let client = FetchClient::Consumer(self.client.consumer);
+        let settings = &self.client.consumer;
+        let client = FetchClient::Consumer {
+            min_bytes: settings.fetch_min_bytes,
+            max_wait: settings.fetch_max_wait,
+            max_bytes: settings.fetch_max_bytes,
+            partition_max: settings.max_partition_fetch_bytes,
+            checks_epochs: settings.checks_epochs,
+        };
         self.send(
             broker,
             Body::Fetch(FetchRequest {
@@ -521,7 +528,7 @@ impl Consumer {
                 reset_offset(&self.client, result.log_start_offset..result.high_watermark)
             }
             FetchOutcome::Error(_) => {
-                position.retry_at = cx.now + self.client.producer.retry_backoff;
+                position.retry_at = cx.now + self.client.consumer.retry_backoff;
                 self.mark_changed(index);
                 return false;
             }
@@ -630,7 +637,11 @@ impl Consumer {
         } else {
             self.unchanged_responses + 1
         };
-        self.refresh_not_before = cx.now + self.client.producer.backoff(self.unchanged_responses);
+        let settings = ProducerSettings {
+            retry_backoff: self.client.consumer.retry_backoff,
+            ..self.client.producer
+        };
+        self.refresh_not_before = cx.now + settings.backoff(self.unchanged_responses);
         if is_new {
             self.metadata = version;
             for (index, partition) in (0..self.positions.len()).zip(self.first_partition..) {
@@ -653,7 +664,7 @@ impl Consumer {
         {
             self.refresh_metadata(cx);
         } else {
-            self.refresh_at(cx.now + self.client.producer.metadata_max_age, cx);
+            self.refresh_at(cx.now + self.client.consumer.metadata_max_age, cx);
         }
     }
 }

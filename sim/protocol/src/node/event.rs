@@ -211,8 +211,6 @@ impl IsrAuthor {
 
 named_enum! {
     /// A change in the life cycle of a broker.
-    #[derive(serde::Serialize)]
-    #[serde(rename_all = "kebab-case")]
     pub enum BrokerChangeKind: "broker change" {
         /// The process ended.
         Stopped = "stopped",

@@ -16,7 +16,7 @@ pub fn controller(
     config: &Config,
     replica_counts: impl IntoIterator<Item = usize>,
 ) -> (Controller, Vec<BrokerEpoch>) {
-    let balance_interval = config.settings.leader_imbalance_check_interval;
+    let balance_interval = config.settings.leader_imbalance_check_interval();
     let settings = ControllerSettings {
         session_timeout_ms: config.session_timeout().as_millis() as i64,
         leader_balance_interval_ms: balance_interval.map(|it| it.as_millis() as i64),

@@ -1,14 +1,13 @@
 //! The table of Kafka versions. Each entry holds its changes to the one before it.
 
 use super::Defect::*;
-use super::{
-    Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, Profile, ReplicationDefaults,
-    table,
-};
+use super::{Defects, FetchSizeRule, FollowerTruncation, HighWatermarkOnFetch, Profile, table};
 use crate::controller::{ControllerRules, kraft, zookeeper};
 use crate::membership::{IsrProfile, NewLeaderReset};
 use crate::quota::{LagWithoutRecords, ThrottleRules};
+use crate::settings::ReplicationSettings;
 use crate::share::ShareRules;
+use crate::time::{SimDuration, millis};
 use crate::timestamp::TimestampRules;
 
 /// The rules of the KRaft controller of a version.
@@ -56,27 +55,7 @@ const OLDEST: Profile = Profile {
         Kafka1211, Kafka2143, Kafka2729, Kafka3410, Kafka6361, Kafka7164, Kafka7395, Kafka7415,
         Kafka8733,
     ]),
-    defaults: ReplicationDefaults {
-        replica_lag_time_max_ms: 10_000,
-        replica_lag_max_messages: 4_000,
-        replica_fetch_wait_max_ms: 500,
-        replica_fetch_min_bytes: 1,
-        replica_fetch_max_bytes: 1_048_576,
-        // Responses had no limit before KIP-74.
-        replica_fetch_response_max_bytes: u64::MAX,
-        replica_fetch_backoff_ms: 1_000,
-        request_timeout_ms: 30_000,
-        replica_high_watermark_checkpoint_interval_ms: 5_000,
-        num_replica_fetchers: 1,
-        min_insync_replicas: 1,
-        unclean_leader_election_enable: true,
-        auto_leader_rebalance_enable: true,
-        leader_imbalance_check_interval_seconds: 300,
-        controlled_shutdown_enable: true,
-        broker_heartbeat_interval_ms: 2_000,
-        broker_session_timeout_ms: 9_000,
-        zookeeper_session_timeout_ms: 6_000,
-    },
+    defaults: ReplicationSettings::OLDEST,
 };
 
 impl Profile {
@@ -121,7 +100,7 @@ impl Profile {
                 defects = profile.defects.without(&[Kafka1211]);
                 fetch_size_rule = FetchSizeRule::WholeBatches;
                 timestamp_rules = Some(TimestampRules::V0_11);
-                defaults.unclean_leader_election_enable = false;
+                defaults.unclean_leader_election = false;
             }
             "kafka-1.0", "A leader recognises retries of an idempotent producer's last five batches (KAFKA-5494).", {
                 keeps_five_batches = true;
@@ -129,6 +108,8 @@ impl Profile {
             "kafka-1.1", "A ZooKeeper controller that was replaced during a pause does nothing more when it wakes \
                           (KAFKA-2729). Fetches carry only the partitions that have changed (KIP-227).", {
                 has_fetch_sessions = true;
+                // Measured with 1,000 partitions on Kafka 4.4.0.
+                defaults.fetch_partition_time = SimDuration::from_micros(6);
                 controller = zookeeper(1, 1);
                 defects = profile.defects.without(&[Kafka2729]);
             }
@@ -167,8 +148,8 @@ impl Profile {
             "kafka-2.5", "replica.lag.time.max.ms rises from 10 s to 30 s, the ZooKeeper session from 6 s to 18 s \
                           (KIP-537). An idempotent producer continues after a sequence error (KIP-360).", {
                 defects = profile.defects.with(&[Kafka14359, RenumberedDuplicates]);
-                defaults.replica_lag_time_max_ms = 30_000;
-                defaults.zookeeper_session_timeout_ms = 18_000;
+                defaults.replica_lag_time_max = millis(30_000);
+                defaults.zookeeper_session_timeout = millis(18_000);
                 timestamp_rules = Some(TimestampRules::V2_5);
                 throttle = throttle(LagWithoutRecords::Kept, false);
             }

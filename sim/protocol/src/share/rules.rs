@@ -2,10 +2,14 @@
 //!
 //! They follow the sources of 4.0.2, 4.1.2, 4.2.1 and 4.3.1, and the compiled classes of 4.4.0.
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
 use crate::TimeMs;
+use crate::value::{As, Millis};
 
 /// Defects of released Kafka versions; a partition has none unless they are switched on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default, Deserialize, Serialize)]
 pub struct ShareDefects {
     /// KAFKA-19859, fixed in 4.2: after the log start offset has passed acquired records, their
     /// release moves the start offset back, because the search begins at the oldest in-flight
@@ -20,17 +24,28 @@ pub struct ShareDefects {
 }
 
 /// The settings of a share partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize, JsonSchema)]
 pub struct ShareSettings {
+    /// The behaviour of this version.
+    #[schemars(skip)]
     pub rules: ShareRules,
-    /// `group.share.delivery.count.limit`; at least 1.
+    /// A share group archives a record after this many deliveries. Kafka accepts 2 to 10.
+    #[serde(rename = "group.share.delivery.count.limit")]
+    #[schemars(range(min = 1, max = 1_000))]
     pub delivery_count_limit: u16,
-    /// `group.share.partition.max.record.locks`: the maximum number of records in flight.
+    /// Maximum number of records in flight in a share partition. Kafka accepts 100 to 10,000.
+    #[serde(rename = "group.share.partition.max.record.locks")]
+    #[schemars(range(min = 1))]
     pub max_record_locks: u32,
-    /// `group.share.record.lock.duration.ms`.
+    /// How long a member of a share group may hold a record. Kafka accepts 1 s to 1 h.
+    #[serde(rename = "group.share.record.lock.duration.ms", with = "As::<Millis>")]
     pub record_lock_duration_ms: TimeMs,
-    /// `share.acquire.mode` of all members.
+    /// Whether members of a share group get whole batches (`batch_optimized`) or at most
+    /// `max.poll.records` (`record_limit`), from Kafka 4.2 on.
+    #[serde(rename = "share.acquire.mode")]
     pub acquire_mode: AcquireMode,
+    /// The defects that are switched on.
+    #[schemars(skip)]
     pub defects: ShareDefects,
 }
 

@@ -18,7 +18,8 @@ use crate::properties::timestamps::{create_time_within_limits, log_append_time_i
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::ProduceBatch;
 use crate::protocol::timestamp::{
-    NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, TimestampPolicy, TimestampType, validate,
+    Compression, NO_TIMESTAMP, SentBatch, SentRecord, StoredBatch, TimestampPolicy, TimestampType,
+    validate,
 };
 use crate::protocol::{Offset, ProduceError, TimeMs};
 
@@ -76,7 +77,7 @@ pub(crate) struct Timestamps {
     policies: Vec<Option<TimestampPolicy>>,
     /// Indexed by `BrokerId`.
     broker_clocks: Vec<ClockSpec>,
-    producers: Vec<ProducerTimestamps>,
+    producers: Vec<(ProducerTimestamps, Compression)>,
     partitions: Vec<PartitionTimestamps>,
     /// In the order of the specification.
     mirrors: Vec<MirrorTimestamps>,
@@ -107,7 +108,7 @@ impl Timestamps {
                 producers: spec
                     .producers
                     .iter()
-                    .map(|producer| producer.timestamps)
+                    .map(|producer| (producer.timestamps, producer.settings.compression))
                     .collect(),
                 partitions: (0..spec.topics.len())
                     .flat_map(|topic| {
@@ -165,7 +166,7 @@ impl Timestamps {
             unit,
             spacing,
             ..
-        } = self.producers[producer as usize];
+        } = self.producers[producer as usize].0;
         self.sent.clear();
         self.created.clear();
         for index in 0..records as usize {
@@ -220,8 +221,8 @@ impl Timestamps {
         };
         let clock = self.broker_clocks[broker].read_ms(now);
         self.write_records(request);
-        let producer = self.producers[producer as usize];
-        let batch = SentBatch::new(producer.compression, &self.sent);
+        let (_, compression) = self.producers[producer as usize];
+        let batch = SentBatch::new(compression, &self.sent);
         match validate(&policy, &batch, base, clock) {
             Ok(stored) => {
                 self.accepted = Some(Accepted {
@@ -367,7 +368,7 @@ impl Timestamps {
         at: SimTime,
         observer: &mut dyn Observer,
     ) {
-        let compression = self.producers[request.producer as usize].compression;
+        let (_, compression) = self.producers[request.producer as usize];
         observer.emit(
             at,
             Event::Timestamps(TimestampCheck {

@@ -102,10 +102,14 @@ impl Cluster {
                 .change_at(offset.max(1) as u32, partition, leader)
         });
 
-        let check_period = spec.replication.isr_check_period.unwrap_or_else(|| {
-            let lag_ms = spec.replication.replica_lag_time_max.as_millis() as i64;
-            SimDuration::from_millis(spec.profile.rules().check_period(lag_ms) as u64)
-        });
+        let check_period = spec
+            .replication
+            .isr_check_period
+            .map(SimDuration::from)
+            .unwrap_or_else(|| {
+                let lag_ms = spec.replication.replica_lag_time_max.as_millis() as i64;
+                SimDuration::from_millis(spec.profile.rules().check_period(lag_ms) as u64)
+            });
         let network = Network::new(spec, streams);
         let producers = (0..spec.producers.len())
             .map(|id| {

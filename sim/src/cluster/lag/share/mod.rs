@@ -19,9 +19,9 @@ use crate::cluster::spec::ShareGroupSpec;
 use crate::cluster::summary::ShareCounts;
 use crate::engine::SimTime;
 use crate::properties::{Property, Suspended};
+use crate::protocol::client::OffsetReset;
 use crate::protocol::controller::BrokerId;
 use crate::protocol::node::broker::Replica;
-use crate::protocol::profile::OffsetReset;
 use crate::protocol::records::Records;
 use crate::protocol::share::{
     AcquiredRange, MemberId, PersisterError, RecordState, ShareOffset, SharePartition, ShareState,

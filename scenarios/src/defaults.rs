@@ -1,0 +1,54 @@
+//! Describes the defaults of settings, from the tables of versions.
+
+use std::collections::BTreeMap;
+
+use isrlab_sim::protocol::Profile;
+use isrlab_sim::protocol::profile::ClientProfile;
+
+use crate::file::Settings;
+
+/// Kafka's names, each with a phrase such as "`200`; `2000` from kafka-4.1 on".
+pub(crate) type Defaults = BTreeMap<String, String>;
+
+pub(crate) fn of_brokers() -> Defaults {
+    describe("", &Profile::VERSIONS.map(|it| (it.name, it.defaults)))
+}
+
+/// Returns the defaults with the name of their table in the schema.
+pub(crate) fn by_table() -> [(&'static str, Defaults); 5] {
+    let share = Profile::VERSIONS.map(|it| (it.name, it.share.map(|rules| rules.settings())));
+    let producers = ClientProfile::VERSIONS.map(|it| (it.name, it.producer));
+    let consumers = ClientProfile::VERSIONS.map(|it| (it.name, it.consumer));
+    [
+        ("Settings", of_brokers()),
+        ("Settings", describe("", &share)),
+        ("ShareGroup", describe("", &share)),
+        ("Producer", describe("client ", &producers)),
+        ("Consumer", describe("client ", &consumers)),
+    ]
+}
+
+/// `versions` has names and settings, oldest first. `prefix` precedes each name.
+fn describe(
+    prefix: &str,
+    versions: &[(impl std::fmt::Display, impl serde::Serialize)],
+) -> Defaults {
+    let (mut defaults, mut before) = (Defaults::new(), toml::Table::new());
+    for (version, settings) in versions {
+        let Settings(values) = Settings::of(settings);
+        for (name, value) in values
+            .iter()
+            .filter(|&(name, value)| before.get(name) != Some(value))
+        {
+            let value = match value.as_integer() {
+                Some(-1) => "no limit".to_owned(),
+                _ => format!("`{}`", serde_json::json!(value)),
+            };
+            (defaults.entry(name.clone()))
+                .and_modify(|text| *text += &format!("; {value} from {prefix}{version} on"))
+                .or_insert(value);
+        }
+        before = values;
+    }
+    defaults
+}

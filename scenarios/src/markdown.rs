@@ -1,0 +1,33 @@
+//! Writes the tables of all reference pages.
+
+/// Returns a Markdown table with an empty line before it; nothing if it has no rows.
+pub fn table<const N: usize>(
+    header: [&str; N],
+    rows: impl IntoIterator<Item = [String; N]>,
+) -> String {
+    let line = |cells: [String; N]| {
+        format!(
+            "| {} |\n",
+            cells.map(|cell| cell.replace('|', "\\|")).join(" | ")
+        )
+    };
+    let body = String::from_iter(rows.into_iter().map(line));
+    if body.is_empty() {
+        return body;
+    }
+    format!(
+        "\n| {} |\n|{}\n{body}",
+        header.join(" | "),
+        " --- |".repeat(N)
+    )
+}
+
+/// Formats a text as inline code.
+pub fn code(text: &str) -> String {
+    format!("`{text}`")
+}
+
+/// Formats each name as inline code, with commas between them.
+pub(crate) fn code_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    Vec::from_iter(names.into_iter().map(code)).join(", ")
+}

@@ -1,0 +1,192 @@
+//! Finds the overrides that have no effect, or another one than the user may expect.
+//!
+//! Loading does none of this work, so the cells of a sweep do not pay for it.
+
+use std::collections::HashSet;
+
+use isrlab_sim::protocol::Profile;
+
+use crate::build::{has_effect, has_setting, range_notes};
+use crate::layer::{Layer, LayerKind};
+use crate::properties::{
+    CLIENTS, UnusedSetting, client_names, concerns_replication, profile_names,
+};
+use crate::scenario::Scenario;
+use crate::schema::SchemaNode;
+use crate::sweep::Axis;
+use crate::versions::versions_with;
+
+impl Scenario {
+    /// Returns warnings for a command that varies `axes` under the selected profiles, each a lower-case phrase.
+    ///
+    /// They name the overrides that change nothing, are ignored or hidden, replace another key, or
+    /// could mean either brokers or clients. They also account for the files of
+    /// [`Scenario::with_properties`], and name surprising values of the scenario itself.
+    pub fn notes(&self, axes: &[Axis]) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (index, cell) in self.sample_cells(axes).enumerate() {
+            if index == 0 {
+                notes.extend(cell.override_notes());
+            }
+            notes.extend(range_notes(cell.file()));
+            notes.extend(cell.load_notes);
+        }
+        notes.extend(self.useless_overrides().map(|layer| {
+            format!(
+                "{} changes nothing: the runs are the same without it",
+                layer.text
+            )
+        }));
+        notes.extend(self.file_notes());
+        let mut seen = HashSet::new();
+        notes.retain(|note| seen.insert(note.clone()));
+        notes
+    }
+
+    /// Returns the user's settings that could change the result and do not take effect, so that
+    /// `--strict` cannot pass. `axes` are those of a sweep. docs/guides/settings.md lists the cases.
+    pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
+        let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
+        for cell in self.sample_cells(axes) {
+            unused.extend_from_slice(&cell.hidden);
+            for (name, layer) in cell.applied_overrides() {
+                if (layer.kind != LayerKind::Property || concerns_replication(name))
+                    && cell.selected().iter().all(|it| ignores(it, name))
+                    && let Some(reason) = no_effect(name, cell.selected())
+                {
+                    unused.push(UnusedSetting::new(
+                        name,
+                        &layer.place,
+                        &format!("it {reason}"),
+                    ));
+                }
+            }
+        }
+        let mut seen = HashSet::new();
+        unused.retain(|it| seen.insert((it.name.clone(), it.place.clone())));
+        unused
+    }
+
+    /// Returns enough cells of a sweep to find all notes; without axes, the scenario itself.
+    fn sample_cells(&self, axes: &[Axis]) -> impl Iterator<Item = Scenario> {
+        // A value of the file can equal only one value of an axis, so two cells find what it hides.
+        // Kafka may refuse any value of a share group's setting.
+        let needed = |axis: &Axis| {
+            if axis.key().contains("share.") {
+                axis.values().len()
+            } else {
+                2
+            }
+        };
+        let cells = (0..axes.iter().map(needed).max().unwrap_or(0)).filter_map(|index| {
+            let point = axes
+                .iter()
+                .map(|axis| (axis, index.min(axis.values().len() - 1)));
+            self.at(&Vec::from_iter(point)).ok()
+        });
+        cells.chain(axes.is_empty().then(|| self.clone()))
+    }
+
+    /// Returns the overrides that no later layer has replaced, each with its key without `settings.`.
+    fn applied_overrides(&self) -> impl Iterator<Item = (&str, &Layer)> {
+        self.blueprint
+            .root
+            .override_spans()
+            .into_iter()
+            .filter_map(|span| {
+                let layer = self.input.sources.layer(span);
+                Some((layer.key()?.trim_start_matches("settings."), layer))
+            })
+    }
+
+    /// Returns the layers of `--set` without which the specifications are the same.
+    fn useless_overrides(&self) -> impl Iterator<Item = &Layer> {
+        let layers = self.layers().iter().enumerate();
+        layers
+            .filter(|(_, layer)| layer.kind == LayerKind::Set)
+            .filter_map(|(index, layer)| {
+                let mut others = self.layers().to_vec();
+                others.remove(index);
+                self.runs_like(others).then_some(layer)
+            })
+    }
+
+    fn override_notes(&self) -> Vec<String> {
+        let profiles = self.selected();
+        let applied = Vec::from_iter(self.applied_overrides());
+        let is_overridden = |layer: &Layer| {
+            !applied.iter().any(|(_, it)| *it == layer)
+                || self.hidden.iter().any(|it| layer.key() == Some(&it.name))
+        };
+        let is_ignored = |name: &str| profiles.iter().all(|it| ignores(it, name));
+        let mut notes = self
+            .input
+            .properties
+            .notes(profiles, is_overridden, is_ignored);
+        for (name, layer) in applied {
+            notes.extend(no_effect(name, profiles).map(|reason| format!("{name} {reason}")));
+            notes.extend(self.owner_note(layer));
+        }
+        notes
+    }
+
+    /// Says who got a setting that both brokers and clients have, unless the user has named the table.
+    fn owner_note(&self, layer: &Layer) -> Option<String> {
+        let key = layer.key()?;
+        let mut names = SchemaNode::section("settings").key_names().iter();
+        names.find_map(|&name| {
+            let clients = CLIENTS.into_iter().filter(|it| SchemaNode::section(it).key(name).is_some());
+            let of_clients = Vec::from_iter(clients.filter_map(|client| {
+                Some(format!("{client}.{}.{name}", client_names(self.file(), client).first()?))
+            }));
+            if key == name && !of_clients.is_empty() {
+                let others = of_clients.join(" or ");
+                return Some(format!("{name} was changed for the brokers; for a client, use {others} with --set or --vary"));
+            }
+            let (client, _) = key.split_once('.')?;
+            (layer.kind == LayerKind::Property && of_clients.iter().any(|it| it == key)).then(|| {
+                format!("{name} was changed for the {client}s; for the brokers, use settings.{name} with --set or --vary")
+            })
+        })
+    }
+
+    fn file_notes(&self) -> Vec<String> {
+        let (mut notes, file) = (Vec::new(), self.file());
+        let specs = self
+            .selected()
+            .iter()
+            .filter_map(|it| self.cluster_spec(it).ok());
+        if specs.flat_map(|spec| spec.producers).any(|it| it.scale > 1) {
+            notes.push("the load is coarse, so latencies and counts of lost and failed records are not exact; see load.scale".to_owned());
+        }
+        let has_period = file.settings.iter().any(|it| it.has("isr.check.period"));
+        for rule in file
+            .rules
+            .iter()
+            .filter(|it| has_period && it.check_period.is_some())
+        {
+            notes.push(format!(
+                "isr.check.period replaces check.period of the rule {}",
+                rule.name()
+            ));
+        }
+        notes
+    }
+}
+
+/// Whether `name` is a broker setting that the profile lacks or never reads.
+fn ignores(profile: &Profile, name: &str) -> bool {
+    SchemaNode::section("settings").key(name).is_some()
+        && !(has_setting(name, profile) && has_effect(name, profile))
+}
+
+/// Returns a clause about the profiles that ignore a setting; `None` if none does.
+fn no_effect(name: &str, profiles: &[Profile]) -> Option<String> {
+    let ignoring = profile_names(profiles, |it| ignores(it, name))?;
+    let owners = versions_with(|it| has_setting(name, it))
+        .filter(|_| !profiles.iter().all(|it| has_setting(name, it)));
+    Some(match owners {
+        Some(owners) => format!("has no effect under {ignoring}; it exists under {owners}"),
+        None => format!("has no effect under {ignoring}"),
+    })
+}

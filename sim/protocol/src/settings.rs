@@ -1,0 +1,222 @@
+//! The settings of brokers.
+//!
+//! A field declares a setting: its attributes give Kafka's name and the accepted values, and its
+//! comment is the text of the reference page. Scenario files accept every field. The settings of
+//! clients ([`crate::client`]) and share groups ([`crate::share`]) work in the same way.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::quota::{QuotaWindows, ThrottleSide};
+use crate::time::{SimDuration, millis};
+use crate::value::{
+    As, Bytes, Duration, MILLIS_MAX, Millis, NonZeroDuration, SocketBuffer, ThrottleRate,
+};
+
+/// The partitions of a fetch that take no time. A link's latency is taken to include their cost.
+const FREE_PARTITIONS: usize = 50;
+
+/// The broker settings that replication depends on. Sizes are in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+pub struct ReplicationSettings {
+    /// A follower leaves the ISR if it has not been caught up for longer than this. At least
+    /// `replica.fetch.wait.max.ms`.
+    #[serde(
+        rename = "replica.lag.time.max.ms",
+        with = "As::<Millis<1, MILLIS_MAX>>"
+    )]
+    pub replica_lag_time_max: SimDuration,
+    /// A follower leaves the ISR if it is more than this many records behind. Only the ISR profile
+    /// `max-messages` (Kafka 0.8.2 and earlier) uses it.
+    #[serde(rename = "replica.lag.max.messages")]
+    pub replica_lag_max_messages: i64,
+    /// Longest time that the leader holds back a follower's fetch while there is too little to
+    /// send. Kafka refuses to start if it is more than `replica.lag.time.max.ms`.
+    #[serde(rename = "replica.fetch.wait.max.ms", with = "As::<Millis<0>>")]
+    pub replica_fetch_wait_max: SimDuration,
+    /// The leader holds back a fetch until it has this many bytes to send, or until
+    /// `replica.fetch.wait.max.ms` has passed. With 0 it responds immediately. Each partition adds
+    /// at most `replica.fetch.max.bytes` to this.
+    #[serde(rename = "replica.fetch.min.bytes", with = "As::<Bytes<0>>")]
+    pub replica_fetch_min_bytes: u64,
+    /// Maximum size of one partition in a response. The first record (from Kafka 0.10.1 on) or the
+    /// first batch (from 0.11 on) is sent even if it is larger. Before 0.10.1 a larger record stops
+    /// replication permanently.
+    #[serde(rename = "replica.fetch.max.bytes", with = "As::<Bytes<0>>")]
+    pub replica_fetch_max_bytes: u64,
+    /// Maximum size of a response with all its partitions.
+    #[serde(rename = "replica.fetch.response.max.bytes", with = "As::<Bytes<0>>")]
+    pub replica_fetch_response_max_bytes: u64,
+    /// How long a fetcher waits after an error. It waits twice if its whole fetch failed.
+    #[serde(rename = "replica.fetch.backoff.ms", with = "As::<Millis>")]
+    pub replica_fetch_backoff: SimDuration,
+    /// How long a fetcher waits for a response. Then it closes its connection, and asks for the
+    /// same records again.
+    #[serde(rename = "request.timeout.ms", with = "As::<Millis>")]
+    pub request_timeout: SimDuration,
+    /// Number of fetchers from one broker to another. Each partition belongs to one of them.
+    #[serde(rename = "num.replica.fetchers")]
+    #[schemars(range(min = 1, max = 1024))]
+    pub num_replica_fetchers: u32,
+    /// The receive buffer of a fetcher. A connection carries 1.25 times the smaller of its two
+    /// buffers in each round trip.
+    #[serde(
+        rename = "replica.socket.receive.buffer.bytes",
+        with = "As::<SocketBuffer>"
+    )]
+    pub replica_socket_receive_buffer: u64,
+    /// The send buffer for responses to followers and consumers.
+    #[serde(rename = "socket.send.buffer.bytes", with = "As::<SocketBuffer>")]
+    pub socket_send_buffer: u64,
+    /// The receive buffer for requests of producers.
+    #[serde(rename = "socket.receive.buffer.bytes", with = "As::<SocketBuffer>")]
+    pub socket_receive_buffer: u64,
+    /// Bytes per second that each broker sends to followers of throttled replicas (from Kafka
+    /// 0.10.1 on). Followers in the ISR count, but are not held back. If no topic has
+    /// `leader.replication.throttled.replicas`, all replicas are throttled; Kafka then throttles
+    /// none.
+    #[serde(rename = "leader.replication.throttled.rate")]
+    pub leader_throttled_rate: ThrottleRate,
+    /// Bytes per second that each broker copies for its throttled replicas (from Kafka 0.10.1 on).
+    /// Replicas without lag count, but are not held back. If no topic has
+    /// `follower.replication.throttled.replicas`, all replicas are throttled; Kafka then throttles
+    /// none.
+    #[serde(rename = "follower.replication.throttled.rate")]
+    pub follower_throttled_rate: ThrottleRate,
+    /// Number of windows over which a throttle measures its rate. It forgets older bytes.
+    #[serde(rename = "replication.quota.window.num")]
+    #[schemars(range(min = 1, max = 10_000))]
+    pub quota_window_num: u32,
+    /// Length of each of these windows.
+    #[serde(rename = "replication.quota.window.size.seconds")]
+    #[schemars(range(min = 1))]
+    pub quota_window_size_seconds: u32,
+    /// How often a broker deletes the segments that are past their retention.
+    #[serde(
+        rename = "log.retention.check.interval.ms",
+        with = "As::<Millis<1, MILLIS_MAX>>"
+    )]
+    pub log_retention_check_interval: SimDuration,
+    /// The leader refuses produce requests with acks=all while the ISR is smaller than this.
+    #[serde(rename = "min.insync.replicas")]
+    #[schemars(range(min = 1))]
+    pub min_insync_replicas: u32,
+    /// How often a broker saves its high watermarks. After a crash it starts with the saved ones.
+    #[serde(
+        rename = "replica.high.watermark.checkpoint.interval.ms",
+        with = "As::<Millis<1, MILLIS_MAX>>"
+    )]
+    pub high_watermark_checkpoint_interval: SimDuration,
+    /// Whether a replica that may lack committed records can become leader if no other replica can.
+    #[serde(rename = "unclean.leader.election.enable")]
+    pub unclean_leader_election: bool,
+    /// Whether the controller moves leadership back to the preferred replica, the first one of each
+    /// partition.
+    #[serde(rename = "auto.leader.rebalance.enable")]
+    pub auto_leader_rebalance: bool,
+    /// How often the controller looks for partitions that are not led by their preferred replica.
+    #[serde(rename = "leader.imbalance.check.interval.seconds")]
+    #[schemars(range(min = 1))]
+    pub leader_imbalance_check_interval_seconds: u32,
+    /// How often a broker sends a heartbeat to the KRaft controller.
+    #[serde(
+        rename = "broker.heartbeat.interval.ms",
+        with = "As::<Millis<1, MILLIS_MAX>>"
+    )]
+    pub broker_heartbeat_interval: SimDuration,
+    /// The controller fences a broker, and moves leadership of its partitions, if it gets no
+    /// heartbeat for this long.
+    #[serde(
+        rename = "broker.session.timeout.ms",
+        with = "As::<Millis<1, MILLIS_MAX>>"
+    )]
+    pub broker_session_timeout: SimDuration,
+    /// ZooKeeper ends the session of a broker that is silent for this long, rounded up to the next
+    /// tick of 3 s. The controller then moves its leaderships. Brokers send a ping every third of
+    /// it.
+    #[serde(
+        rename = "zookeeper.session.timeout.ms",
+        with = "As::<Millis<1, MILLIS_MAX>>"
+    )]
+    pub zookeeper_session_timeout: SimDuration,
+    /// How often a broker looks for followers that are out of sync. Not a setting of Kafka.
+    /// Default: `replica.lag.time.max.ms`; half of it from KAFKA-4485 (Kafka 0.10.2) on.
+    #[serde(rename = "isr.check.period")]
+    pub isr_check_period: Option<NonZeroDuration>,
+    /// The time that each partition adds to each fetch of a follower, whether it has records or
+    /// not. The first 50 partitions of a fetcher add none. Not a setting of Kafka.
+    #[serde(rename = "fetch.partition.time", with = "As::<Duration>")]
+    pub fetch_partition_time: SimDuration,
+}
+
+impl ReplicationSettings {
+    /// The defaults of Kafka 0.8.2, or of the version that added the setting. The table of versions has later changes.
+    pub(crate) const OLDEST: Self = Self {
+        replica_lag_time_max: millis(10_000),
+        replica_lag_max_messages: 4_000,
+        replica_fetch_wait_max: millis(500),
+        replica_fetch_min_bytes: 1,
+        replica_fetch_max_bytes: 1 << 20,
+        replica_fetch_response_max_bytes: u64::MAX,
+        replica_fetch_backoff: millis(1_000),
+        request_timeout: millis(30_000),
+        num_replica_fetchers: 1,
+        replica_socket_receive_buffer: 64 << 10,
+        socket_send_buffer: 100 << 10,
+        socket_receive_buffer: 100 << 10,
+        leader_throttled_rate: ThrottleRate(None),
+        follower_throttled_rate: ThrottleRate(None),
+        quota_window_num: 11,
+        quota_window_size_seconds: 1,
+        log_retention_check_interval: millis(300_000),
+        min_insync_replicas: 1,
+        high_watermark_checkpoint_interval: millis(5_000),
+        unclean_leader_election: true,
+        auto_leader_rebalance: true,
+        leader_imbalance_check_interval_seconds: 300,
+        broker_heartbeat_interval: millis(2_000),
+        broker_session_timeout: millis(9_000),
+        zookeeper_session_timeout: millis(6_000),
+        isr_check_period: None,
+        // Measured with 1,000 partitions on Kafka 0.10.1.1.
+        fetch_partition_time: SimDuration::from_micros(10),
+    };
+
+    /// Returns the timeout of a fetcher's request. A fetch that only waits for data must not time out.
+    pub fn fetch_timeout(&self) -> SimDuration {
+        let (timeout, wait) = (self.request_timeout, self.replica_fetch_wait_max);
+        if timeout > wait {
+            timeout
+        } else {
+            timeout + wait
+        }
+    }
+
+    /// Returns the time that both brokers need for one fetch of a follower with this many
+    /// partitions. They visit all of them, even if the fetch is incremental.
+    pub fn fetch_cost(&self, partitions: usize) -> SimDuration {
+        self.fetch_partition_time * partitions.saturating_sub(FREE_PARTITIONS) as u64
+    }
+
+    /// Returns the rate with which the brokers start, in bytes per second; `None` for no limit.
+    pub fn throttled_rate(&self, side: ThrottleSide) -> Option<u64> {
+        match side {
+            ThrottleSide::Leader => self.leader_throttled_rate.0,
+            ThrottleSide::Follower => self.follower_throttled_rate.0,
+        }
+    }
+
+    /// Returns the windows over which both throttles measure their rates.
+    pub fn quota_windows(&self) -> QuotaWindows {
+        QuotaWindows {
+            count: self.quota_window_num,
+            size_seconds: self.quota_window_size_seconds,
+        }
+    }
+
+    /// Returns the time between two checks for preferred leaders; `None` if they are switched off.
+    pub fn leader_imbalance_check_interval(&self) -> Option<SimDuration> {
+        let interval = SimDuration::from_secs(self.leader_imbalance_check_interval_seconds.into());
+        self.auto_leader_rebalance.then_some(interval)
+    }
+}
