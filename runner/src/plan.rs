@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use isrlab_scenarios::{Axis, InputFile, LoadError, Scenario, Selection, similar_metrics};
+use isrlab_scenarios::{Axis, InputFile, Layer, LayerKind, LoadError, Scenario, similar_metrics};
 use isrlab_sim::cluster::{ClusterSpec, METRICS};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
@@ -58,11 +58,9 @@ pub struct Seeds {
 struct StoredPlan {
     version: String,
     kind: FolderKind,
-    origin: String,
-    scenario: String,
+    layers: Vec<Layer>,
     /// The name and the text of each recorded file.
     inputs: Vec<(String, String)>,
-    overrides: Vec<(String, String)>,
     profiles: Vec<String>,
     vary: Vec<String>,
     seeds: Seeds,
@@ -172,10 +170,9 @@ impl Plan {
 
     /// The overrides of the whole scenario, `KEY=VALUE`.
     pub fn overrides(&self) -> Vec<String> {
-        self.scenario
-            .overrides()
-            .iter()
-            .map(|(key, value)| format!("{key}={value}"))
+        let options = self.scenario.layers().iter().filter_map(Layer::option);
+        options
+            .filter_map(|(option, value)| (option == "--set").then_some(value))
             .collect()
     }
 
@@ -257,9 +254,9 @@ impl Plan {
         }
         // `--rule` would put the rule on top of profiles that have none.
         let has_rule = profiles.iter().any(|profile| profile.custom.is_some());
-        for (option, file) in self.scenario.additions() {
-            if has_rule || option != "--rule" {
-                words.extend([option.clone(), quoted(file)]);
+        for (option, file) in self.scenario.layers().iter().filter_map(Layer::option) {
+            if option != "--set" && (has_rule || option != "--rule") {
+                words.extend([option.to_owned(), quoted(&file)]);
             }
         }
         if self.kind == FolderKind::Fuzz && profiles.iter().copied().eq(Profile::all()) {
@@ -292,7 +289,8 @@ impl Plan {
             .scenario
             .expectations()
             .iter()
-            .filter_map(|it| Some(it.metric()?.name));
+            .flat_map(|it| it.metrics())
+            .map(|it| it.name);
         self.plots.iter().copied().chain(expected).collect()
     }
 
@@ -366,7 +364,15 @@ impl Plan {
                     "{key} is varied twice; use --vary once for each key"
                 ));
             }
-            if self.scenario.overrides().iter().any(|(set, _)| set == key) {
+            let bare = |key: &str| {
+                key.trim_start_matches("properties.")
+                    .trim_start_matches("settings.")
+                    .to_owned()
+            };
+            let is_set = |layer: &Layer| {
+                layer.kind() == LayerKind::Set && layer.key().map(bare) == Some(bare(key))
+            };
+            if self.scenario.layers().iter().any(is_set) {
                 return refuse(format!(
                     "{key} is varied and set; remove --vary, or --set (or --duration)"
                 ));
@@ -381,7 +387,7 @@ impl Plan {
         let runs = self.runs();
         if !(1..=RUNS_MAX).contains(&runs) {
             return refuse(format!(
-                "{} points × {} ISR rules or versions × {} seeds are {runs} runs; the maximum is {RUNS_MAX}",
+                "{} points × {} profiles × {} seeds are {runs} runs; the maximum is {RUNS_MAX}",
                 self.points(),
                 self.profiles.len(),
                 self.seeds.count
@@ -409,14 +415,12 @@ impl Plan {
         let stored = StoredPlan {
             version: VERSION.to_owned(),
             kind: self.kind,
-            origin: scenario.origin().to_owned(),
-            scenario: scenario.source_text().to_owned(),
+            layers: scenario.layers().to_vec(),
             inputs: scenario
                 .inputs()
                 .iter()
                 .map(|input| (input.name.clone(), input.text.to_string()))
                 .collect(),
-            overrides: scenario.overrides().to_vec(),
             profiles: self
                 .profiles
                 .iter()
@@ -449,19 +453,8 @@ impl Plan {
             name,
             text: text.into(),
         });
-        let scenario = Scenario::parse_with(&stored.scenario, &stored.origin, inputs.collect())
+        let scenario = Scenario::from_layers(&stored.layers, inputs.collect(), &stored.profiles)
             .map_err(invalid)?;
-        let profiles = stored
-            .profiles
-            .iter()
-            .map(|name| scenario.profile(name).map_err(invalid))
-            .collect::<Result<_, _>>()?;
-        let mut scenario = scenario.select(Selection::Given(profiles));
-        if !stored.overrides.is_empty() {
-            scenario = scenario
-                .with_overrides(&stored.overrides)
-                .map_err(invalid)?;
-        }
         let plan = Plan {
             kind: stored.kind,
             axes: stored
@@ -472,7 +465,7 @@ impl Plan {
             seeds: stored.seeds,
             strict: stored.strict,
             allow: stored.allow,
-            ..Plan::replay(scenario, &stored.origin)
+            ..Plan::replay(scenario, stored.layers[0].origin())
         };
         plan.check_options().map(|()| plan)
     }

@@ -133,7 +133,7 @@ impl Problem {
             mut diagnostic,
         } = self;
         let span = part.map_or(span, |(text, range)| sources.narrow(span, &text, range));
-        diagnostic.file = sources.name(span).to_owned();
+        diagnostic.file = sources.layer(span).origin().to_owned();
         diagnostic.position = sources.position(span);
         diagnostic.snippet = sources.snippet(span);
         LoadError(diagnostic)
@@ -146,7 +146,10 @@ mod tests {
 
     #[test]
     fn a_diagnostic_shows_its_line_and_a_caret() {
-        let sources = Sources::new("f.toml", "title = \"t\"\nduration = 5\n");
+        let sources = Sources(vec![crate::Layer::scenario(
+            "f.toml",
+            "title = \"t\"\nduration = 5\n",
+        )]);
         let problem = Problem::new((23..24).into(), "duration", "is an integer");
         let text = problem
             .accepted("a duration")

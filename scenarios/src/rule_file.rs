@@ -4,14 +4,14 @@ use std::path::Path;
 
 use isrlab_sim::cluster::spec::FaultSpec;
 use isrlab_sim::invariant::Invariant;
-use isrlab_sim::protocol::Profile;
 use serde::de::DeserializeOwned;
 
 use crate::build::rules::{self, OwnRule};
 use crate::diagnostic::{LoadError, Problem};
-use crate::document::{Document, Location, is_name};
+use crate::document::{Document, Location, rule_name};
 use crate::file::{self, Rule, ScenarioFile};
 use crate::file_kind::FileKind;
+use crate::layer::{Layer, LayerKind};
 use crate::library::rule_library;
 use crate::read::read_file;
 use crate::schema::SchemaNode;
@@ -21,8 +21,7 @@ use crate::suggest::did_you_mean;
 /// A checked file with the keys of a [`Rule`].
 #[derive(Clone, Debug)]
 pub struct RuleFile {
-    /// The path or built-in name that it was loaded from.
-    reference: String,
+    pub(crate) layer: Layer,
     table: Rule,
     own: OwnRule,
 }
@@ -60,33 +59,17 @@ impl RuleFile {
     /// # Errors
     /// If the text has a mistake.
     pub fn parse(text: &str, origin: &str) -> Result<RuleFile, LoadError> {
+        let layer = Layer::new(LayerKind::Rule, origin, text);
         read(
             text,
             origin,
             SchemaNode::section("rule"),
-            |mut file: Rule, root| {
-                let path = Path::new(origin)
-                    .file_name()
-                    .unwrap_or_default()
-                    .to_string_lossy();
-                let stem = Some(path.trim_end_matches(".toml").to_owned());
-                file.name = (file.name.or(stem))
-                    .map(|name| match name.parse::<Profile>() {
-                        Ok(_) => format!("custom-{name}"),
-                        Err(_) => name,
-                    })
-                    .filter(|name| is_name(name));
-                Ok(RuleFile {
-                    reference: origin.to_owned(),
-                    own: rules::rule(&file, &root, &[])?,
-                    table: file,
-                })
+            |mut table: Rule, root| {
+                table.name = rule_name(table.name.as_deref(), origin);
+                let own = rules::rule(&table, &root, &[])?;
+                Ok(RuleFile { layer, table, own })
             },
         )
-    }
-
-    pub fn reference(&self) -> &str {
-        &self.reference
     }
 
     /// Returns the values of the file.
@@ -103,6 +86,7 @@ impl RuleFile {
 /// The checked `[[invariant]]` tables of a scenario, or of a file that has nothing else.
 #[derive(Clone, Debug)]
 pub struct InvariantFile {
+    pub(crate) layer: Layer,
     pub tables: Vec<file::Invariant>,
     pub invariants: Vec<Invariant>,
 }
@@ -121,14 +105,19 @@ impl InvariantFile {
 
     fn read(path: &str, faults: &[FaultSpec]) -> Result<InvariantFile, LoadError> {
         const ACCEPTED: &str = "one or more [[invariant]] tables";
+        let text = read_file(Path::new(path), "a file with invariants", |_| None)?;
+        let layer = Layer::new(LayerKind::Invariants, path, &text);
         let check = |tables: Vec<file::Invariant>, root: Location| {
             if tables.is_empty() {
                 return root.refuse("invariant", "is missing", ACCEPTED);
             }
             let invariants = rules::invariants(&tables, &root, &Default::default(), faults)?;
-            Ok(InvariantFile { tables, invariants })
+            Ok(InvariantFile {
+                layer,
+                tables,
+                invariants,
+            })
         };
-        let text = read_file(Path::new(path), "a file with invariants", |_| None)?;
         if text
             .lines()
             .any(|line| line.trim_start().starts_with("title"))
@@ -155,9 +144,8 @@ fn read<File: DeserializeOwned, T>(
     schema: SchemaNode,
     check: impl FnOnce(File, Location) -> Result<T, Problem>,
 ) -> Result<T, LoadError> {
-    let text = text.strip_prefix('\u{FEFF}').unwrap_or(text);
-    let mut sources = Sources::new(origin, text);
-    Document::read(text, schema, &[], &mut sources)
+    let sources = Sources(vec![Layer::scenario(origin, text)]);
+    Document::read(&sources, schema)
         .and_then(|document| check(document.file, document.root))
         .map_err(|problem| problem.resolve(&sources))
 }

@@ -2,16 +2,9 @@
 
 use std::ops::Range;
 
-/// The name of an override in messages.
-const OVERRIDE_NAME: &str = "--set";
+use crate::layer::Layer;
 
-/// The name in messages of an override from a `server.properties` file.
-pub(crate) const PROPERTIES_NAME: &str = "--properties";
-
-/// The name in messages of an override that a sweep varies.
-const VARIED_NAME: &str = "--vary";
-
-/// Spans from this offset on are in the overrides; lower ones are in the file.
+/// Spans from this offset on are in the overrides; lower ones are in the files.
 const OVERRIDES_START: usize = usize::MAX / 2;
 
 /// Maximum number of characters in a snippet.
@@ -41,7 +34,7 @@ pub struct Snippet {
     pub width: usize,
 }
 
-/// A byte range of the [`Sources`]. Spans in the file sort before those in overrides.
+/// A byte range of the [`Sources`]. Spans sort in the order of their layers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Span {
     start: usize,
@@ -60,93 +53,36 @@ impl Span {
     }
 }
 
-/// The text of a scenario file and of its overrides.
+/// The layers of a scenario; at least one. Each has its own range of offsets, so a span identifies its layer.
 #[derive(Clone, Debug)]
-pub(crate) struct Sources {
-    file_name: String,
-    file: String,
-    /// One `KEY=VALUE` on each line.
-    overrides: String,
-    /// The keys that a sweep varies.
-    varied_keys: Vec<String>,
-    /// The offset at which each override starts, and its name in messages.
-    names: Vec<(usize, &'static str)>,
-    /// The offset of each part of `file` that comes from another file, and the name of that file.
-    appended: Vec<(usize, String)>,
-}
+pub(crate) struct Sources(pub Vec<Layer>);
 
 impl Sources {
-    pub fn new(file_name: &str, text: &str) -> Self {
-        Sources {
-            file_name: file_name.to_owned(),
-            file: text.to_owned(),
-            overrides: String::new(),
-            varied_keys: Vec::new(),
-            names: Vec::new(),
-            appended: Vec::new(),
-        }
+    /// Returns each layer with the offset at which its spans start.
+    pub fn iter(&self) -> impl Iterator<Item = (usize, &Layer)> {
+        self.0.iter().scan(0, |next: &mut usize, layer| {
+            let start = layer.key().map_or(*next, |_| OVERRIDES_START.max(*next));
+            *next = start + layer.text.len() + 1;
+            Some((start, layer))
+        })
     }
 
-    /// Attributes the last `length` bytes of the text to another file. Its lines are unknown.
-    pub fn mark_appended(&mut self, length: usize, name: &str) {
-        self.appended
-            .push((self.file.len() - length, name.to_owned()));
+    fn find(&self, span: Span) -> (usize, &Layer) {
+        let before = self.iter().take_while(|(start, _)| *start <= span.start);
+        before.last().expect("the first layer starts at 0")
     }
 
-    fn appended_name(&self, span: Span) -> Option<&str> {
-        let found = self
-            .appended
-            .iter()
-            .rfind(|(start, _)| *start <= span.start);
-        found.map(|(_, name)| name.as_str())
-    }
-
-    /// Attributes later overrides of `key` to `--vary`.
-    pub fn mark_varied(&mut self, key: &str) {
-        self.varied_keys.push(key.trim().to_owned());
-    }
-
-    /// Adds one `KEY=VALUE`, and returns the offset at which its spans start.
-    pub fn push_override(&mut self, key: &str, value: &str) -> usize {
-        let start = OVERRIDES_START + self.overrides.len();
-        self.overrides += &format!("{key}={value}\n");
-        let is_varied = self.varied_keys.iter().any(|varied| varied == key);
-        let name = if is_varied {
-            VARIED_NAME
-        } else {
-            OVERRIDE_NAME
-        };
-        self.names.push((start, name));
-        start
-    }
-
-    /// Attributes the last override to `--properties`.
-    pub fn mark_property(&mut self) {
-        if let Some((_, name)) = self.names.last_mut() {
-            *name = PROPERTIES_NAME;
-        }
-    }
-
-    /// Returns the name of the file, or of the option that an override came from.
-    pub fn name(&self, span: Span) -> &str {
-        let found = self.names.iter().rfind(|(start, _)| *start <= span.start);
-        let option = found.map(|(_, name)| *name);
-        option
-            .or(self.appended_name(span))
-            .unwrap_or(&self.file_name)
+    pub fn layer(&self, span: Span) -> &Layer {
+        self.find(span).1
     }
 
     /// Returns the text that contains a span, and the span's range in it.
     fn locate(&self, span: Span) -> (&str, Range<usize>) {
-        let (text, base) = if span.is_override() {
-            (&self.overrides, OVERRIDES_START)
-        } else {
-            (&self.file, 0)
-        };
+        let (start, layer) = self.find(span);
+        let index = |offset| layer.text().floor_char_boundary(offset - start);
         (
-            text,
-            text.floor_char_boundary(span.start - base)
-                ..text.floor_char_boundary(span.end.max(span.start) - base),
+            layer.text(),
+            index(span.start)..index(span.end.max(span.start)),
         )
     }
 
@@ -168,10 +104,10 @@ impl Sources {
         found.map_or(span, |(_, start)| (start..start + range.len()).into())
     }
 
-    /// Returns the line and column at which a span starts; `None` outside the scenario's own file.
+    /// Returns the line and column at which a span starts in its file; `None` in an override.
     pub fn position(&self, span: Span) -> Option<Position> {
-        (!span.is_override() && self.appended_name(span).is_none())
-            .then(|| position(self.file.as_bytes(), span.start))
+        let (text, range) = self.locate(span);
+        (!span.is_override()).then(|| position(text.as_bytes(), range.start))
     }
 
     /// Returns the line in which a span starts; `None` if it may hold a secret.
@@ -233,7 +169,7 @@ mod tests {
 
     #[test]
     fn snippets_mark_the_place_and_stay_in_their_line() {
-        let sources = Sources::new("f", "a = 1\r\n\tkey = [\n1]\n");
+        let sources = Sources(vec![Layer::scenario("f", "a = 1\r\n\tkey = [\n1]\n")]);
         let snippet = sources.snippet(Span::from(14..18)).unwrap();
         assert_eq!(
             snippet,
@@ -257,7 +193,7 @@ mod tests {
     #[test]
     fn long_lines_are_cut_around_the_place() {
         let text = format!("{}x{}", "é".repeat(5_000), "é".repeat(5_000));
-        let sources = Sources::new("f", &text);
+        let sources = Sources(vec![Layer::scenario("f", &text)]);
         let snippet = sources.snippet(Span::from(10_000..10_001)).unwrap();
         assert_eq!(snippet.text.chars().count(), SNIPPET_CHARS_MAX);
         assert_eq!(snippet.text.chars().nth(snippet.before), Some('x'));

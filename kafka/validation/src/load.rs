@@ -89,7 +89,7 @@ impl Load<'_> {
             "{}{}{batching}isrlab.record.bytes={}\nisrlab.clock.offset.ns={}\nisrlab.clock.drift.ppm={}\n\
              isrlab.warm.up.gap.ns={}\nisrlab.arrivals={arrivals}\n",
             self.client(&producer.name, producer.topic, numbers),
-            self.scenario.properties_of("producer", table),
+            self.scenario.file().properties_of("producer", table),
             producer.record_bytes,
             producer.timestamps.clock.offset_ns,
             producer.timestamps.clock.drift_ppm,
@@ -107,7 +107,9 @@ impl Load<'_> {
             "{}enable.auto.commit=false\n{}{}",
             self.client(&consumer.name, consumer.topic, numbers),
             start.unwrap_or_default(),
-            self.scenario.properties_of("consumer", &consumer.name)
+            self.scenario
+                .file()
+                .properties_of("consumer", &consumer.name)
         )
     }
 

@@ -48,11 +48,11 @@ pub fn figures(results: &Results, details: &Details) -> Vec<Figure> {
     // A varied value replaces that of a properties file.
     overrides.retain(|text| {
         let key = text.split('=').next().unwrap_or(text);
-        let prefixes = ["properties.", "producer.", "consumer."];
-        let name = prefixes
+        let name = key.trim_start_matches("properties.");
+        !plan
+            .axes
             .iter()
-            .fold(key, |key, it| key.trim_start_matches(it));
-        !plan.axes.iter().any(|axis| axis.key().ends_with(name))
+            .any(|axis| axis.key().trim_start_matches("settings.") == name)
     });
     if !overrides.is_empty() {
         seeds += &format!(", with {}", overrides.join(", "));

@@ -40,12 +40,7 @@ pub fn plan(changes: &[(&str, &str)]) -> Plan {
         )
     });
     let scenario = Scenario::parse(&(MOVE.to_owned() + &moves.collect::<String>()), "t").unwrap();
-    let changes = Vec::from_iter(
-        changes
-            .iter()
-            .map(|&(key, value)| (key.into(), value.into())),
-    );
-    Plan::replay(scenario.with_overrides(&changes).unwrap(), "t")
+    Plan::replay(scenario.with_overrides(changes).unwrap(), "t")
 }
 
 fn replay(changes: &[(&str, &str)]) -> Report {

@@ -1,25 +1,29 @@
 //! Reads the text of a scenario into a [`ScenarioFile`](crate::file::ScenarioFile), and records where each value is.
 //!
-//! The steps are: parse the TOML with spans, apply each `--set`, check keys and ranges against the
+//! The steps are: parse the TOML with spans, merge the layers, check keys and ranges against the
 //! derived schema, and deserialize.
 
 mod check;
 mod dotted;
+mod merge;
 mod overrides;
+mod precedence;
 
 use std::collections::BTreeMap;
 
 pub(crate) use check::is_name;
 use dotted::join_dotted_keys;
+pub(crate) use merge::rule_name;
 use serde::de::DeserializeOwned;
 use serde_path_to_error::Segment;
-use toml::de::DeValue;
+use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
 use crate::diagnostic::Problem;
-use crate::properties::{UnusedSetting, setting_key};
+use crate::layer::LayerKind;
+use crate::properties::UnusedSetting;
 use crate::schema::SchemaNode;
-use crate::source::{PROPERTIES_NAME, Sources, Span};
+use crate::source::{Sources, Span};
 use crate::suggest::excerpt;
 
 /// A file with its overrides applied. Its values have the right types and ranges.
@@ -49,25 +53,25 @@ pub(crate) struct Location {
 }
 
 impl<T: DeserializeOwned> Document<T> {
-    /// Reads `text`, the file in `sources`, and adds the overrides to `sources`. `schema` is that of `T`.
-    pub fn read(
-        text: &str,
-        schema: SchemaNode,
-        overrides: &[(String, String)],
-        sources: &mut Sources,
-    ) -> Result<Self, Problem> {
-        let mut masked = None;
-        let mut table = dotted::parse(text, &mut masked)?;
-        let mut notes = Vec::new();
-        for (key, value) in overrides {
-            let property = setting_key(key.trim());
-            let key = property.as_deref().unwrap_or(key.trim());
-            notes.extend(overrides::apply(&mut table, key, value, sources)?);
-            if property.is_some() {
-                sources.mark_property();
+    /// Merges and checks the layers. `schema` is that of `T`.
+    pub fn read(sources: &Sources, schema: SchemaNode) -> Result<Self, Problem> {
+        let mut masked = vec![None; sources.0.len()];
+        let (mut table, mut notes) = (DeTable::new(), Vec::new());
+        for ((start, layer), masked) in sources.iter().zip(&mut masked) {
+            match layer.key() {
+                Some(key) => {
+                    let value = &layer.text()[key.len() + 1..];
+                    notes.extend(overrides::apply(&mut table, key, value, start, sources)?);
+                }
+                None => merge::add_file(
+                    &mut table,
+                    dotted::parse(layer.text(), masked)?,
+                    layer,
+                    start,
+                ),
             }
         }
-        let hidden = overrides::resolve_precedence(&mut table, text, sources, &mut notes)?;
+        let hidden = precedence::resolve(&mut table, sources, &mut notes)?;
         let table = Spanned::new(0..0, DeValue::Table(table));
         let (value, root) = check::check(table, schema, String::new())?;
         root.note_bare_rates(&value, &mut notes);
@@ -84,7 +88,7 @@ impl<T: DeserializeOwned> Document<T> {
         })?;
         let settings = root.entry("settings").entries.iter();
         let properties = settings
-            .filter(|(_, at)| sources.name(at.span) == PROPERTIES_NAME)
+            .filter(|(_, at)| sources.layer(at.span).kind == LayerKind::Property)
             .map(|(key, _)| key.clone())
             .collect();
         Ok(Document {
@@ -118,6 +122,13 @@ impl Location {
             }
             _ => {}
         }
+    }
+
+    /// Returns the spans of the values within this one that come from overrides.
+    pub fn override_spans(&self) -> Vec<Span> {
+        let children = self.entries.values().chain(&self.elements);
+        let own = (self.entries.is_empty() && self.span.is_override()).then_some(self.span);
+        children.flat_map(Self::override_spans).chain(own).collect()
     }
 
     /// Whether the table has this key.

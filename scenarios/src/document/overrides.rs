@@ -5,13 +5,12 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
+use super::merge::shift;
 use super::{join_dotted_keys, label};
 use crate::diagnostic::Problem;
 use crate::file::{DEFAULT_LINKS, Rule};
-use crate::library::library;
-use crate::properties::UnusedSetting;
 use crate::schema::SchemaNode;
-use crate::source::{PROPERTIES_NAME, Sources, Span};
+use crate::source::{Sources, Span};
 use crate::suggest::{did_you_mean, excerpt};
 
 const ACCEPTED: &str = "a key of [settings]; a key of the top level such as duration; fuzz.KEY; machine.KEY; link.follower.KEY, \
@@ -32,14 +31,14 @@ fn alternatives(key: &str) -> &'static [&'static str] {
 }
 
 /// Replaces or adds one value, which is checked later with the rest. Returns notes about values in
-/// the file that the override removes.
+/// the file that the override removes. `start` is the offset of its layer.
 pub(super) fn apply<'a>(
     root: &mut DeTable<'a>,
     key: &str,
     value: &'a str,
-    sources: &mut Sources,
+    start: usize,
+    sources: &Sources,
 ) -> Result<Vec<String>, Problem> {
-    let start = sources.push_override(key, value);
     let key_span = start..start + key.len();
     let offset = key_span.end + 1 + value.len() - value.trim_start().len();
     let mut target = find_target(root, key, &key_span).map_err(|help| {
@@ -49,8 +48,6 @@ pub(super) fn apply<'a>(
     })?;
     target = target.innermost()?;
     let value = parse_value(value.trim(), offset, target.schema.key(target.key));
-    let assignment =
-        |name: &str, span: Span| format!("{name} = {}", excerpt(sources.text_of(span)));
     let mut notes = Vec::new();
     for other in alternatives(target.key) {
         let removed = target
@@ -59,8 +56,8 @@ pub(super) fn apply<'a>(
             .map(|value| Span::from(value.span()));
         if let Some(span) = removed.filter(|span| !span.is_override()) {
             notes.push(format!(
-                "{key} also replaces {}, which the scenario sets explicitly",
-                assignment(other, span)
+                "{key} also replaces {other} = {}, which the scenario sets explicitly",
+                excerpt(sources.text_of(span))
             ));
         }
     }
@@ -69,150 +66,6 @@ pub(super) fn apply<'a>(
         value,
     );
     Ok(notes)
-}
-
-/// The tables that hold defaults, each with the sections whose tables can have their own values.
-const DEFAULTS: [(&str, &[&str]); 5] = [
-    ("settings", &["settings", "broker", "topic", "share-group"]),
-    ("machine", &["machine", "broker"]),
-    ("link.follower", &["link"]),
-    ("link.producer", &["link", "mirror"]),
-    ("link.rack", &["link"]),
-];
-
-/// Whether the link `name` takes values from `defaults`.
-fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
-    let has = |key: &str| table.contains_key(key);
-    match defaults {
-        "link.follower" => name == "rack" || has("racks") || has("client.broker"),
-        "link.producer" => name == "rack" || has("racks") || has("client.producer"),
-        "link.rack" => has("racks"),
-        _ => true,
-    }
-}
-
-/// Returns the position of the override that sets a value or a part of it, such as `latency.median`.
-fn override_in(value: &Spanned<DeValue<'_>>) -> Option<Span> {
-    Some(Span::from(value.span()))
-        .filter(|span| span.is_override())
-        .or_else(|| value.get_ref().as_table()?.values().find_map(override_in))
-}
-
-/// Returns the key for both directions, if `key` is for one.
-fn two_way_key(key: &str) -> Option<&'static str> {
-    match key {
-        "request.latency" | "response.latency" => Some("latency"),
-        "network.inbound" | "network.outbound" => Some("network.bandwidth"),
-        _ => None,
-    }
-}
-
-/// Returns the keys that take precedence over a default, in its table or in a more specific one.
-fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
-    match key {
-        _ if section == "mirror" && key.ends_with("latency") => {
-            vec!["source.latency", "target.latency"]
-        }
-        "latency" => vec![key, "request.latency", "response.latency"],
-        "network.bandwidth" => vec![key, "network.inbound", "network.outbound"],
-        "log.retention.hours" => vec!["log.retention.minutes", "log.retention.ms", "retention.ms"],
-        "log.retention.minutes" => vec!["log.retention.ms", "retention.ms"],
-        _ => [
-            Some(key),
-            key.strip_prefix("log."),
-            key.strip_prefix("group."),
-        ]
-        .into_iter()
-        .flatten()
-        .collect(),
-    }
-}
-
-/// Handles the values that take precedence over an overridden key of [`DEFAULTS`], such as a topic's.
-///
-/// Those of a library scenario are removed, and so are those of `--properties` that hide a `--set`.
-/// Those of the user's scenario stay, and the hidden settings are returned. Only `text` decides
-/// whether the scenario is from the library, so a run can be repeated from a copy of its file.
-pub(super) fn resolve_precedence(
-    root: &mut DeTable<'_>,
-    text: &str,
-    sources: &Sources,
-    notes: &mut Vec<String>,
-) -> Result<Vec<UnusedSetting>, Problem> {
-    let mut overridden = Vec::new();
-    for (defaults, sections) in DEFAULTS {
-        let table = (defaults.split('.'))
-            .try_fold(&*root, |table, name| table.get(name)?.get_ref().as_table());
-        for (key, value) in table.into_iter().flatten() {
-            overridden.extend(
-                override_in(value)
-                    .map(|span| (defaults, sections, key.clone(), value.clone(), span)),
-            );
-        }
-    }
-    let is_from_library = || library().iter().any(|entry| text.starts_with(entry.text));
-    let is_property = |span| sources.name(span) == PROPERTIES_NAME;
-    let value_at = |span| sources.text_of(span).trim_matches(['"', '\'']);
-    let mut hidden = Vec::new();
-    for (defaults, sections, key, value, span) in overridden {
-        let setting = format!("{defaults}.{}", key.get_ref());
-        let setting = setting.trim_start_matches("settings.");
-        for &section in sections {
-            let tables = match section {
-                "settings" | "machine" => Vec::from_iter(
-                    root.get_mut(section)
-                        .and_then(as_table)
-                        .map(|table| (String::new(), table)),
-                ),
-                _ => named_tables(root, section),
-            };
-            for (name, table) in tables {
-                join_dotted_keys(table, SchemaNode::section(section), section)?;
-                if section == "link" && !inherits(&name, table, defaults) {
-                    continue;
-                }
-                let two_way = two_way_key(key.get_ref());
-                // A mirror has no key for one direction, so it must keep its value for both.
-                let is_replaceable = section != "mirror" || two_way.is_none();
-                for stronger in stronger_keys(section, key.get_ref())
-                    .into_iter()
-                    .chain(two_way)
-                {
-                    let is_two_way = Some(stronger) == two_way;
-                    let own = (table.get(stronger))
-                        .filter(|_| !(is_two_way && table.contains_key(&key)))
-                        .map(|own| override_in(own).unwrap_or(own.span().into()));
-                    let Some(own) = own.filter(|&own| value_at(own) != value_at(span)) else {
-                        continue;
-                    };
-                    if is_replaceable && !own.is_override() && is_from_library()
-                        || is_property(own) && !is_property(span)
-                    {
-                        if is_two_way {
-                            // The other direction keeps its value.
-                            table.insert(key.clone(), value.clone());
-                        } else {
-                            table.remove(stronger);
-                        }
-                        continue;
-                    }
-                    let path = format!("{section}.{name}");
-                    let reason = format!(
-                        "does not apply to {}, which has its own {stronger}",
-                        path.trim_end_matches('.')
-                    );
-                    notes.push(format!(
-                        "{setting} {reason} = {}",
-                        excerpt(sources.text_of(own))
-                    ));
-                    if !own.is_override() {
-                        hidden.push(UnusedSetting::new(setting, "", &format!("it {reason}")));
-                    }
-                }
-            }
-        }
-    }
-    Ok(hidden)
 }
 
 /// Whether a key takes a string that may look like another TOML value, such as the version `3.9`.
@@ -251,33 +104,6 @@ fn parse_value(text: &str, offset: usize, schema: Option<SchemaNode>) -> Spanned
         parsed.unwrap_or(Spanned::new(0..text.len(), DeValue::String(text.into()))),
         offset,
     )
-}
-
-/// Adds `offset` to all spans in a value.
-fn shift(value: Spanned<DeValue<'_>>, offset: usize) -> Spanned<DeValue<'_>> {
-    let shifted = |span: Range<usize>| span.start + offset..span.end + offset;
-    let span = shifted(value.span());
-    let value = match value.into_inner() {
-        DeValue::Array(array) => DeValue::Array(
-            array
-                .into_iter()
-                .map(|element| shift(element, offset))
-                .collect(),
-        ),
-        DeValue::Table(table) => DeValue::Table(
-            table
-                .into_iter()
-                .map(|(key, value)| {
-                    (
-                        Spanned::new(shifted(key.span()), key.into_inner()),
-                        shift(value, offset),
-                    )
-                })
-                .collect(),
-        ),
-        scalar => scalar,
-    };
-    Spanned::new(span, value)
 }
 
 /// The table that an override changes, and the key within it.
@@ -333,19 +159,12 @@ fn find_target<'t, 'a>(
             key,
         });
     }
-    if let Some(key) = key
-        .strip_prefix("settings.")
-        .or(settings.key(key).map(|_| key))
-    {
-        return Ok(Target {
-            table: table_or_insert(root, "settings", span).ok_or(None)?,
-            schema: settings,
-            key,
-        });
-    }
-    let (section, rest) = key.split_once('.').unwrap_or_default();
+    let (section, rest) = match settings.key(key) {
+        Some(_) => ("settings", key),
+        None => key.split_once('.').unwrap_or_default(),
+    };
     match section {
-        "fuzz" | "machine" => {
+        "settings" | "fuzz" | "machine" => {
             return Ok(Target {
                 table: table_or_insert(root, section, span).ok_or(None)?,
                 schema: SchemaNode::section(section),
@@ -474,7 +293,7 @@ fn suggest_full_path(root: &mut DeTable<'_>, key: &str) -> Option<String> {
 }
 
 /// Returns the tables of a top-level section with their names or ids.
-fn named_tables<'t, 'a>(
+pub(super) fn named_tables<'t, 'a>(
     root: &'t mut DeTable<'a>,
     section: &str,
 ) -> Vec<(String, &'t mut DeTable<'a>)> {
@@ -505,7 +324,7 @@ fn table_or_insert<'t, 'a>(
     )
 }
 
-fn as_table<'t, 'a>(value: &'t mut Spanned<DeValue<'a>>) -> Option<&'t mut DeTable<'a>> {
+pub(super) fn as_table<'t, 'a>(value: &'t mut Spanned<DeValue<'a>>) -> Option<&'t mut DeTable<'a>> {
     match value.get_mut() {
         DeValue::Table(table) => Some(table),
         _ => None,

@@ -3,6 +3,7 @@
 //! These files hold passwords. So no text of a file is kept or shown, except the name of a known
 //! setting, and the value of a simulated one if it is a number or an accepted word.
 
+mod export;
 mod java;
 mod yaml;
 
@@ -12,24 +13,18 @@ use std::path::Path;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 use java::Entry;
-use serde::Serialize;
 pub(crate) use yaml::looks_like_yaml;
 
-use crate::build::{has_effect, has_setting};
 use crate::diagnostic::LoadError;
 use crate::file::{ScenarioFile, Topic, parse_size};
 use crate::kafka::{is_not_simulated, is_setting, is_setting_of, setting_names};
+use crate::layer::{Layer, LayerKind};
 use crate::read::read_bytes;
 use crate::schema::SchemaNode;
 use crate::suggest::nearest;
-use crate::versions::versions_with;
-
-/// The override `properties.NAME` is like `settings.NAME`, but a profile that lacks the setting
-/// ignores it, as a broker does. Manifests and printed commands keep `--properties` in this form.
-const PROPERTY_PREFIX: &str = "properties.";
 
 const BROKER: &str = "broker";
-const CLIENTS: [&str; 2] = ["producer", "consumer"];
+pub(crate) const CLIENTS: [&str; 2] = ["producer", "consumer"];
 
 /// Number of unknown names that get a suggestion. Finding one takes a comparison with every setting.
 const SUGGESTIONS_MAX: usize = 256;
@@ -78,16 +73,6 @@ const OTHER_NAME: &str = "the file has it under a name that Kafka lacks";
 const AMBIGUOUS_HELP: &str = "the file fits both a broker and a client, and only the brokers got it; \
     add `node.id` to a broker's file, or the prefix `producer.` or `consumer.` to a client's settings";
 
-/// Returns the key that the override `properties.NAME` sets, and `None` for other overrides.
-pub(crate) fn setting_key(key: &str) -> Option<String> {
-    let name = key.strip_prefix(PROPERTY_PREFIX)?;
-    Some(match split_client(name) {
-        Some(_) => name.to_owned(),
-        None if name.starts_with("topic.") => name.to_owned(),
-        None => format!("settings.{name}"),
-    })
-}
-
 /// Splits a name such as `producer.acks`.
 fn split_client(name: &str) -> Option<(&str, &str)> {
     name.split_once('.')
@@ -121,32 +106,36 @@ impl UnusedSetting {
     }
 }
 
+/// A simulated setting in a file.
+#[derive(Clone, Debug)]
+struct Setting {
+    value: String,
+    /// One override for each table that gets the value.
+    layers: Vec<Layer>,
+}
+
 /// The settings of some files, grouped by whether isrlab uses them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Properties {
-    /// Names and values of the settings that are keys of `[settings]`.
-    pub used: Vec<(String, String)>,
-    /// The settings of the scenario's clients and topics, such as `producer.acks` or `topic.NAME.partitions`.
-    pub of_tables: Vec<(String, String)>,
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Properties {
+    /// By names such as `min.insync.replicas`, `producer.acks` or `topic.NAME.partitions`.
+    simulated: BTreeMap<String, Setting>,
     /// Settings of Kafka that are not simulated.
-    pub not_simulated: BTreeSet<String>,
+    not_simulated: BTreeSet<String>,
     /// Settings that their reader ignores, such as `acks` in a broker's file, and settings of a kind
     /// of client that the scenario lacks.
-    pub not_applicable: BTreeSet<String>,
+    not_applicable: BTreeSet<String>,
     /// `FILE:LINE` of each name that Kafka does not have. The name itself might be a secret.
-    pub unknown: Vec<String>,
+    unknown: Vec<String>,
     /// Whether the brokers use ZooKeeper instead of KRaft; `None` if the files do not say.
-    pub has_zookeeper: Option<bool>,
+    has_zookeeper: Option<bool>,
     /// The first two numbers of `inter.broker.protocol.version`.
-    pub protocol_version: Option<(u8, u8)>,
+    protocol_version: Option<(u8, u8)>,
     /// The settings that are unused under every profile, and that could change the result.
-    pub(crate) unused: Vec<UnusedSetting>,
+    unused: Vec<UnusedSetting>,
     /// Notes that hold under every profile.
     file_notes: Vec<String>,
     /// The file that decided `has_zookeeper`.
     controller_file: String,
-    /// `FILE:LINE` of each used setting.
-    places: BTreeMap<String, String>,
     /// Whether the producer's settings have a name that only librdkafka has.
     has_librdkafka: bool,
 }
@@ -157,120 +146,89 @@ impl Properties {
         SchemaNode::section("settings").key(name).is_some()
     }
 
-    /// Returns those of the used settings that at least one of the `profiles` has, except ambiguous ones.
-    pub fn used_under(&self, profiles: &[Profile]) -> Vec<(String, String)> {
-        let mut used = self.used.clone();
-        used.retain(|(name, _)| {
-            profiles
-                .iter()
-                .any(|it| has_setting(name, it) && has_effect(name, it))
-        });
-        for ambiguous in self.unused.iter().filter(|it| it.reason == AMBIGUOUS_HELP) {
-            used.retain(|(name, _)| *name != ambiguous.name);
+    /// Returns the notes that account for all settings of the files; none if there are no files.
+    pub fn notes(
+        &self,
+        profiles: &[Profile],
+        is_overridden: impl Fn(&Layer) -> bool,
+        is_ignored: impl Fn(&str) -> bool,
+    ) -> Vec<String> {
+        if self.simulated.is_empty() {
+            return Vec::new();
         }
-        used
-    }
-
-    pub(crate) fn place_of(&self, name: &str) -> String {
-        self.places.get(name).cloned().unwrap_or_default()
-    }
-
-    /// Returns a note about each of the used settings that one of the `profiles` lacks, about each
-    /// part of a file that is not read or is ambiguous, and a note if a profile has the other kind of controller.
-    pub fn notes(&self, profiles: &[Profile]) -> Vec<String> {
-        let note = |(name, _): &(String, String)| {
-            let lacking = profiles
+        let (overridden, mut used): (Vec<_>, Vec<_>) = self
+            .simulated
+            .keys()
+            .partition(|&name| self.simulated[name].layers.iter().any(&is_overridden));
+        let is_ambiguous = |name: &str| {
+            self.unused
                 .iter()
-                .filter(|profile| !has_setting(name, profile));
-            let lacking: Vec<&str> = lacking.map(|profile| profile.name).collect();
-            let owners = versions_with(|version| has_setting(name, version))?;
-            (!lacking.is_empty()).then(|| {
-                format!(
-                    "{name} has no effect under {}; it exists under {owners}",
-                    lacking.join(", ")
-                )
-            })
+                .any(|it| it.name == name && it.reason == AMBIGUOUS_HELP)
         };
-        let notes = self
-            .used
-            .iter()
-            .filter_map(note)
-            .chain(self.file_notes.clone());
-        notes.chain(self.controller_note(profiles)).collect()
+        used.retain(|name| !is_ignored(name) && !is_ambiguous(name));
+        let count = self.simulated.len()
+            + self.not_simulated.len()
+            + self.not_applicable.len()
+            + self.unknown.len();
+        let lists = [
+            list("not simulated", &self.not_simulated),
+            list("settings of topics or other clients", &self.not_applicable),
+            list("not settings of Kafka", &self.unknown),
+            list("overridden by the scenario, --set or --vary", overridden),
+        ];
+        lists
+            .into_iter()
+            .flatten()
+            .chain(self.file_notes.clone())
+            .chain(self.other_controller(profiles).map(|it| it.reason))
+            .chain([format!("{} of {count} settings are used", used.len())])
+            .map(|note| format!("--properties: {note}"))
+            .collect()
     }
 
-    /// Returns a profile with the brokers' kind of controller: that of their protocol version, or
-    /// else the newest. `None` if the files do not say which controller the brokers use.
-    pub fn profile(&self) -> Option<Profile> {
+    /// Returns the settings that could change the result, and that have no layer.
+    pub fn unused(&self, profiles: &[Profile]) -> impl Iterator<Item = UnusedSetting> {
+        let fits = |it: &Profile| Some(it.controller.has_zookeeper()) == self.has_zookeeper;
+        let controller = self
+            .other_controller(profiles)
+            .filter(|_| !profiles.iter().any(fits));
+        self.unused.iter().cloned().chain(controller)
+    }
+
+    /// Reports the brokers' kind of controller if one of the `profiles` has the other kind. It
+    /// suggests the profile of the brokers' protocol version, or else the newest.
+    fn other_controller(&self, profiles: &[Profile]) -> Option<UnusedSetting> {
+        let has_zookeeper = self.has_zookeeper?;
+        let (name, wanted, simulated) = match has_zookeeper {
+            true => ("zookeeper.connect", "ZooKeeper", "KRaft"),
+            false => ("process.roles", "KRaft", "ZooKeeper"),
+        };
+        let others = profile_names(profiles, |it| {
+            it.controller.has_zookeeper() != has_zookeeper
+        })?;
         let limit = self
             .protocol_version
             .map(|(major, minor)| vec![major.into(), minor.into(), u32::MAX]);
-        Some(Profile::latest(limit.as_deref(), Some(self.has_zookeeper?)))
-    }
-
-    /// Reports the brokers' kind of controller if none of the `profiles` has it.
-    pub(crate) fn unused_controller(&self, profiles: &[Profile]) -> Option<UnusedSetting> {
-        let reason = self.controller_note(profiles)?;
-        let differs = |it: &Profile| Some(it.controller.has_zookeeper()) != self.has_zookeeper;
-        let name = if self.has_zookeeper? {
-            "zookeeper.connect"
-        } else {
-            "process.roles"
-        };
-        let unused = UnusedSetting::new(name, &self.controller_file, &reason);
-        profiles.iter().all(differs).then_some(unused)
-    }
-
-    fn controller_note(&self, profiles: &[Profile]) -> Option<String> {
-        let fitting = self.profile()?;
-        let mode = |profile: &Profile| {
-            if profile.controller.has_zookeeper() {
-                "ZooKeeper"
-            } else {
-                "KRaft"
-            }
-        };
-        let others = profiles.iter().filter(|it| mode(it) != mode(&fitting));
-        let names: Vec<&str> = others.clone().map(|profile| profile.name).collect();
-        Some(format!(
-            "the settings are for {}, but {} is simulated under {}; use a profile such as --profile {}",
-            mode(&fitting),
-            mode(others.clone().next()?),
-            names.join(", "),
-            fitting.name
-        ))
-    }
-
-    /// Returns the overrides that apply the settings to a scenario.
-    pub(crate) fn overrides(&self, scenario: &ScenarioFile) -> Vec<(String, String)> {
-        let mut overrides = self.used.clone();
-        let library = (
-            "producer.client.library".to_owned(),
-            "librdkafka".to_owned(),
+        let reason = format!(
+            "the settings are for {wanted}, but {simulated} is simulated under {others}; use a profile such as --profile {}",
+            Profile::latest(limit.as_deref(), Some(has_zookeeper)).name
         );
-        for (name, value) in self
-            .of_tables
-            .iter()
-            .chain(self.has_librdkafka.then_some(&library))
-        {
-            let Some((client, name)) = split_client(name) else {
-                // A topic that already has this many replicas keeps their brokers.
-                let is_same = |topic: &Topic| {
-                    *name == format!("topic.{}.replication.factor", topic.name)
-                        && has_factor(topic, value)
-                };
-                if !scenario.topics.iter().any(is_same) {
-                    overrides.push((name.clone(), value.clone()));
-                }
-                continue;
-            };
-            let tables = client_names(scenario, client).into_iter();
-            overrides.extend(tables.map(|it| (format!("{client}.{it}.{name}"), value.clone())));
+        Some(UnusedSetting::new(name, &self.controller_file, &reason))
+    }
+
+    /// Returns the overrides that apply the settings to a scenario, first those of the brokers.
+    pub fn layers(&self, scenario: &ScenarioFile) -> Vec<Layer> {
+        let mut layers = Vec::from_iter(self.simulated.values().flat_map(|it| it.layers.clone()));
+        layers.sort_by_key(|layer| !layer.key().is_some_and(Properties::is_used));
+        if self.has_librdkafka {
+            layers.extend(layers_for(
+                "producer.client.library",
+                "librdkafka",
+                "",
+                scenario,
+            ));
         }
-        for (key, _) in &mut overrides {
-            key.insert_str(0, PROPERTY_PREFIX);
-        }
-        overrides
+        layers
     }
 
     /// Adds the settings of one more file. Fails if `scenario` uses none of them.
@@ -397,9 +355,7 @@ impl Properties {
                 let schema = SchemaNode::section(section).key(name);
                 if let Some(schema) = schema.filter(|_| name != "client.rack") {
                     let key = format!("{section}.{name}");
-                    let value = plain_value(&entry.value, schema)
-                        .ok_or_else(|| invalid_value(&place, &key, &entry.value, schema))?;
-                    self.insert(&key, value, &place)?;
+                    self.insert(&key, &entry.value, schema, &place, scenario)?;
                     used += 1;
                 }
             }
@@ -451,9 +407,7 @@ impl Properties {
                     }
                 } else if let Some(schema) = schema {
                     let key = format!("topic.{topic}.{name}");
-                    let value = plain_value(value, schema)
-                        .ok_or_else(|| invalid_value(&place, &key, value, schema))?;
-                    self.insert(&key, value, &place)?;
+                    self.insert(&key, value, schema, &place, scenario)?;
                     used += 1;
                 } else {
                     self.not_simulated.insert(name.clone());
@@ -503,24 +457,28 @@ impl Properties {
             .push(format!("{place}{}", hint.unwrap_or_default()));
     }
 
-    fn insert(&mut self, key: &str, value: String, place: &str) -> Result<(), LoadError> {
-        let (settings, name) = match key.strip_prefix("settings.") {
-            Some(name) => (&mut self.used, name),
-            None => (&mut self.of_tables, key),
-        };
-        self.places.insert(name.to_owned(), place.to_owned());
-        match settings.binary_search_by_key(&name, |(name, _)| name) {
-            Err(index) => settings.insert(index, (name.to_owned(), value)),
-            Ok(index) if settings[index].1 == value => {}
-            Ok(index) => {
-                let earlier = &settings[index].1;
-                let message =
-                    format!("{name} is {value}, and {earlier} in another file or section");
-                let help =
-                    "all brokers share their settings, and so do all clients; keep one value";
-                return Err(LoadError::in_file(place, message, Some(help.to_owned())));
-            }
+    fn insert(
+        &mut self,
+        key: &str,
+        value: &str,
+        schema: SchemaNode,
+        place: &str,
+        scenario: &ScenarioFile,
+    ) -> Result<(), LoadError> {
+        let value =
+            plain_value(value, schema).ok_or_else(|| invalid_value(place, key, value, schema))?;
+        let name = key.trim_start_matches("settings.");
+        if let Some(earlier) = self.simulated.get(name).filter(|it| it.value != value) {
+            let message = format!(
+                "{name} is {value}, and {} in another file or section",
+                earlier.value
+            );
+            let help = "all brokers share their settings, and so do all clients; keep one value";
+            return Err(LoadError::in_file(place, message, Some(help.to_owned())));
         }
+        let layers = layers_for(name, &value, place, scenario);
+        self.simulated
+            .insert(name.to_owned(), Setting { value, layers });
         Ok(())
     }
 
@@ -538,6 +496,46 @@ impl Properties {
         });
         self.protocol_version = version.or(self.protocol_version);
     }
+}
+
+/// Returns one override for each table of the scenario that gets a setting.
+fn layers_for(name: &str, value: &str, place: &str, scenario: &ScenarioFile) -> Vec<Layer> {
+    let layer = |key: &str| Layer {
+        place: place.to_owned(),
+        ..Layer::of_override(LayerKind::Property, key, value)
+    };
+    // A topic that already has this many replicas keeps their brokers.
+    let is_same = |topic: &Topic| {
+        name == format!("topic.{}.replication.factor", topic.name) && has_factor(topic, value)
+    };
+    match split_client(name) {
+        Some((client, name)) => client_names(scenario, client)
+            .iter()
+            .map(|it| layer(&format!("{client}.{it}.{name}")))
+            .collect(),
+        None if scenario.topics.iter().any(is_same) => vec![],
+        None => vec![layer(name)],
+    }
+}
+
+/// Lists the first names after a title; `None` if there are none.
+fn list<'a>(title: &str, names: impl IntoIterator<Item = &'a String>) -> Option<String> {
+    const NAMES_MAX: usize = 8;
+    let mut names = names.into_iter().map(String::as_str);
+    let shown = Vec::from_iter(names.by_ref().take(NAMES_MAX)).join(", ");
+    (!shown.is_empty()).then(|| match names.count() {
+        0 => format!("{title}: {shown}"),
+        more => format!("{title}: {shown} and {more} more"),
+    })
+}
+
+/// Lists the profiles that meet a condition; `None` if none does.
+pub(crate) fn profile_names(
+    profiles: &[Profile],
+    condition: impl Fn(&Profile) -> bool,
+) -> Option<String> {
+    let names = Vec::from_iter(profiles.iter().filter(|it| condition(it)).map(|it| it.name));
+    (!names.is_empty()).then(|| names.join(", "))
 }
 
 /// Whether a text, read as Java properties, has a setting of Kafka.
@@ -658,7 +656,7 @@ fn readers(names: &[&str]) -> Vec<&'static str> {
     }
 }
 
-fn client_names<'a>(scenario: &'a ScenarioFile, client: &str) -> Vec<&'a str> {
+pub(crate) fn client_names<'a>(scenario: &'a ScenarioFile, client: &str) -> Vec<&'a str> {
     match client {
         "producer" => Vec::from_iter(scenario.producers.iter().map(|it| it.name.as_str())),
         _ => Vec::from_iter(scenario.consumers.iter().map(|it| it.name.as_str())),
@@ -689,38 +687,4 @@ fn invalid_value(place: &str, key: &str, value: &str, schema: SchemaNode) -> Loa
     error.0.key = key.to_owned();
     error.0.accepted = Some(schema.accepts());
     error
-}
-
-/// A table of a scenario in Kafka's format.
-pub(crate) struct KafkaSettings {
-    /// One `name=value` on each line, sorted by name.
-    pub lines: String,
-    /// The keys of the table that are not settings of Kafka.
-    pub other_keys: Vec<String>,
-}
-
-/// Converts a table to Java properties, with durations in milliseconds.
-pub(crate) fn to_kafka_settings(table: Option<impl Serialize>) -> KafkaSettings {
-    let table = table
-        .and_then(|table| toml::Table::try_from(table).ok())
-        .unwrap_or_default();
-    let mut settings = KafkaSettings {
-        lines: String::new(),
-        other_keys: vec![],
-    };
-    for (name, value) in BTreeMap::from_iter(table) {
-        let text = match value {
-            toml::Value::String(text) => text
-                .parse()
-                .map_or(text, |time: SimDuration| time.as_millis().to_string()),
-            toml::Value::Integer(number) => number.to_string(),
-            other => (other.as_bool() == Some(true)).to_string(),
-        };
-        if is_setting(&name) {
-            settings.lines += &format!("{name}={text}\n");
-        } else {
-            settings.other_keys.push(name);
-        }
-    }
-    settings
 }

@@ -1,5 +1,6 @@
 //! One varied key with its values: `KEY=V1,V2,FIRST..LAST/COUNT`.
 
+use std::collections::HashSet;
 use std::str::FromStr;
 
 use super::quantity::Quantity;
@@ -21,7 +22,7 @@ pub struct Axis {
 pub struct AxisValue {
     text: String,
     column_text: String,
-    pub(super) quantity: Quantity,
+    quantity: Quantity,
 }
 
 impl AxisValue {
@@ -65,35 +66,12 @@ impl Axis {
     pub fn unit(&self) -> Option<&'static str> {
         self.unit
     }
-
-    /// Whether its column holds numbers.
-    pub(crate) fn is_numeric(&self) -> bool {
-        self.values
-            .iter()
-            .all(|value| value.quantity != Quantity::Text)
-    }
 }
 
 /// The reason why a text is not an [`Axis`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum VaryError {
-    #[error("\"{}\" has no `=`", excerpt(.0))]
-    NoEquals(String),
-    #[error("\"{}\" names no key", excerpt(.0))]
-    NoKey(String),
-    #[error("{key} has an empty value")]
-    EmptyValue { key: String },
-    #[error("{key} has more than {VALUES_MAX} values")]
-    TooManyValues { key: String },
-    #[error("{key} has the value {value} twice")]
-    Duplicate { key: String, value: String },
-    #[error("{key}: the range \"{}\" {reason}", excerpt(.range))]
-    Range {
-        key: String,
-        range: String,
-        reason: RangeError,
-    },
-}
+#[error("{0}")]
+pub struct VaryError(String);
 
 impl VaryError {
     /// The accepted syntax, as a phrase.
@@ -105,41 +83,13 @@ impl FromStr for Axis {
     type Err = VaryError;
 
     fn from_str(given: &str) -> Result<Self, VaryError> {
-        let (key, list) = given
-            .split_once('=')
-            .ok_or_else(|| VaryError::NoEquals(given.into()))?;
+        let refuse = |reason| VaryError(format!("\"{}\" {reason}", excerpt(given)));
+        let (key, list) = given.split_once('=').ok_or_else(|| refuse("has no `=`"))?;
         let key = key.trim();
         if key.is_empty() {
-            return Err(VaryError::NoKey(given.into()));
+            return Err(refuse("names no key"));
         }
-        let mut values: Vec<AxisValue> = Vec::new();
-        for item in split(list).into_iter().map(str::trim) {
-            if item.is_empty() {
-                return Err(VaryError::EmptyValue { key: key.into() });
-            }
-            let range_error = |reason| VaryError::Range {
-                key: key.into(),
-                range: item.into(),
-                reason,
-            };
-            for (text, quantity) in expand(key, item).map_err(range_error)? {
-                if values.len() == VALUES_MAX {
-                    return Err(VaryError::TooManyValues { key: key.into() });
-                }
-                let column_text = quantity.in_column().unwrap_or_else(|| text.clone());
-                if values.iter().any(|other| other.column_text == column_text) {
-                    return Err(VaryError::Duplicate {
-                        key: key.into(),
-                        value: text,
-                    });
-                }
-                values.push(AxisValue {
-                    text,
-                    column_text,
-                    quantity,
-                });
-            }
-        }
+        let mut values = parse_values(key, list).map_err(VaryError)?;
         let all = |fits: fn(&Quantity) -> bool| values.iter().all(|value| fits(&value.quantity));
         let is_whole = all(|quantity| matches!(quantity, Quantity::Whole(_)));
         let is_size = all(|quantity| matches!(quantity, Quantity::Bytes(_) | Quantity::Whole(_)));
@@ -171,6 +121,31 @@ impl FromStr for Axis {
             unit,
         })
     }
+}
+
+fn parse_values(key: &str, list: &str) -> Result<Vec<AxisValue>, String> {
+    let (mut values, mut seen) = (Vec::new(), HashSet::new());
+    for item in split(list).into_iter().map(str::trim) {
+        if item.is_empty() {
+            return Err(format!("{key} has an empty value"));
+        }
+        let range_error = |reason| format!("{key}: the range \"{}\" {reason}", excerpt(item));
+        for (text, quantity) in expand(key, item).map_err(range_error)? {
+            if values.len() == VALUES_MAX {
+                return Err(format!("{key} has more than {VALUES_MAX} values"));
+            }
+            let column_text = quantity.in_column().unwrap_or_else(|| text.clone());
+            if !seen.insert(column_text.clone()) {
+                return Err(format!("{key} has the value {text} twice"));
+            }
+            values.push(AxisValue {
+                text,
+                column_text,
+                quantity,
+            });
+        }
+    }
+    Ok(values)
 }
 
 /// Returns the value of one list item, or all values if the item is a range. Each comes as text for

@@ -1,7 +1,5 @@
 //! A value of an axis, parsed as a number with a unit.
 
-use std::cmp::Ordering;
-
 use isrlab_sim::cluster::MetricValue;
 use isrlab_sim::engine::SimDuration;
 
@@ -94,20 +92,6 @@ impl Quantity {
             Quantity::Text => "a text",
         }
     }
-
-    /// Compares two numbers. `None` if their units differ; a whole number may be a size.
-    pub fn compare(self, other: Quantity) -> Option<Ordering> {
-        use Quantity::{Bytes, Nanos, PerSecond, Real, Whole};
-        match (self, other) {
-            (Nanos(a), Nanos(b)) => Some(a.cmp(&b)),
-            (Bytes(a) | Whole(a), Bytes(b) | Whole(b)) => Some(a.cmp(&b)),
-            (PerSecond(a), PerSecond(b)) => a.partial_cmp(&b),
-            (Real(_) | Whole(_), Real(_) | Whole(_)) => {
-                self.number()?.partial_cmp(&other.number()?)
-            }
-            _ => None,
-        }
-    }
 }
 
 /// Formats a duration as its sign and its `length`.
@@ -149,15 +133,5 @@ mod tests {
         ] {
             assert_eq!(Quantity::of(key, text), wanted, "{key}={text}");
         }
-    }
-
-    #[test]
-    fn only_numbers_of_one_kind_compare() {
-        let of = |text| Quantity::of("k", text);
-        assert_eq!(of("1s").compare(of("999ms")), Some(Ordering::Greater));
-        assert_eq!(of("1KiB").compare(of("1024")), Some(Ordering::Equal));
-        assert_eq!(of("1.5").compare(of("2")), Some(Ordering::Less));
-        assert_eq!(of("1s").compare(of("1")), None);
-        assert_eq!(of("a").compare(of("a")), None);
     }
 }

@@ -7,7 +7,7 @@ pub(super) const VALUES_MAX: usize = 10_000;
 
 /// The reason why `FIRST..LAST/COUNT` is not a range.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RangeError {
+pub(super) enum RangeError {
     #[error("does not end in /COUNT, the number of its values")]
     NoCount,
     #[error("has something after its COUNT that is not /log")]
@@ -43,7 +43,11 @@ pub(super) fn values(
         last: last.kind(),
     };
     let (low, high) = first.number().zip(last.number()).ok_or_else(units)?;
-    if first.compare(last).ok_or_else(units)?.is_ge() {
+    let is_plain = matches!((first, last), (Real(_) | Whole(_), Real(_) | Whole(_)));
+    if !is_plain && first.kind() != last.kind() {
+        return Err(units());
+    }
+    if low >= high {
         return Err(RangeError::NotRising);
     }
     if logarithmic && low <= 0.0 {
@@ -69,15 +73,14 @@ pub(super) fn values(
             }
         };
         match (first, last) {
-            (Nanos(low), Nanos(high)) => Ok(Nanos(whole(low, high))),
-            (Bytes(low), Bytes(high)) => Ok(Bytes(whole(low.into(), high.into()) as i64)),
-            (Whole(low), Whole(high)) => Ok(Whole(whole(low.into(), high.into()) as i64)),
-            (PerSecond(_), PerSecond(_)) => Ok(PerSecond(real())),
-            (Real(_) | Whole(_), Real(_) | Whole(_)) => Ok(Real(real())),
-            _ => Err(units()),
+            (Nanos(low), Nanos(high)) => Nanos(whole(low, high)),
+            (Bytes(low), Bytes(high)) => Bytes(whole(low.into(), high.into()) as i64),
+            (Whole(low), Whole(high)) => Whole(whole(low.into(), high.into()) as i64),
+            (PerSecond(_), PerSecond(_)) => PerSecond(real()),
+            _ => Real(real()),
         }
     };
-    let mut values = (0..=steps).map(value_at).collect::<Result<Vec<_>, _>>()?;
+    let mut values = (0..=steps).map(value_at).collect::<Vec<_>>();
     // The ends are not rounded.
     (values[0], values[count - 1]) = (first, last);
     Ok(values)

@@ -192,7 +192,7 @@ fn a_recording_is_read_once() {
             .is_ok()
     );
     let inputs = scenario.inputs().to_vec();
-    let again = Scenario::parse_with(scenario.source_text(), "s.toml", inputs).unwrap();
+    let again = Scenario::from_layers(scenario.layers(), inputs, &[]).unwrap();
     let spec = |scenario: &Scenario| scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
     assert_eq!(spec(&scenario), spec(&again));
 }

@@ -6,7 +6,7 @@ use isrlab_scenarios::{Scenario, library};
 fn every_library_scenario_reads_and_makes_a_cluster() {
     for entry in library() {
         let scenario = Scenario::from_library(entry.name).unwrap_or_else(|error| panic!("{error}"));
-        assert!(!scenario.about().is_empty(), "{}", entry.name);
+        assert!(!scenario.file().about().is_empty(), "{}", entry.name);
         assert!(!scenario.expectations().is_empty(), "{}", entry.name);
         for profile in scenario.profiles() {
             let spec = scenario

@@ -93,7 +93,7 @@ fn a_rate_in_bytes_can_be_set_and_written() {
     let scenario = Scenario::parse(&text("rate = '1/s'", ""), "s.toml").unwrap();
     // A range of `--vary` writes the second form.
     for value in ["2MB/s", "2000000B"] {
-        let changed = scenario.with_overrides(&[("producer.p.rate".into(), value.into())]);
+        let changed = scenario.with_overrides(&[("producer.p.rate", value)]);
         let written = changed.unwrap().file().to_toml();
         assert_eq!(spec(&written), spec(&text("rate = '2000/s'", "")));
     }
@@ -294,10 +294,10 @@ fn a_coarse_load_keeps_the_time_to_recover_within_10_percent() {
 #[test]
 fn a_coarse_load_and_the_total_rate_of_clones_are_reported() {
     let scenario = |top| Scenario::parse(&wide(top, "count = 30, rate = '5MB/s'"), "s").unwrap();
-    let notes = |scenario: Scenario| scenario.notes(&[], scenario.profiles()).concat();
+    let notes = |scenario: Scenario| scenario.notes(&[]).concat();
     assert_eq!(notes(scenario("duration = '3h'")), "");
     assert!(notes(scenario("duration = '3h'\nload.scale = 'auto'")).contains("coarse"));
-    let rates = String::from_iter(scenario("duration = '3h'").clone_rates());
+    let rates = String::from_iter(scenario("duration = '3h'").file().clone_rates());
     assert!(
         rates.contains("5 MB/s, which is 150 MB/s in total"),
         "{rates}"

@@ -47,7 +47,7 @@ fn quoted_and_unquoted_names_are_valid() {
             "{setting}"
         );
     }
-    assert!(!problems(&format!("{rest}replica.lag.time.max.msec = 5\n")).is_empty());
+    assert!(!problems(&format!("{rest}'replica.lag.time.max.msec' = 5\n")).is_empty());
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn wrong_keys_and_values_are_not_valid() {
         ("brokers = 1", "brokers = 0"),
         ("brokers = 1", "broker = 1"),
         ("name = 't'", "name = ''"),
-        ("replication.factor = 1", "replication.factor = 9"),
+        ("replication.factor = 1", "'replication.factor' = 9"),
         ("replication.factor = 1", "replicas = []"),
         (
             "[[topic]]",

@@ -211,7 +211,7 @@ fn a_poll_takes_longer_for_each_record() {
 
 #[test]
 fn a_value_that_kafka_refuses_gets_a_note() {
-    let notes = |group: &str| parse("kafka-4.4", SINGLES, group).unwrap().notes(&[], &[]);
+    let notes = |group: &str| parse("kafka-4.4", SINGLES, group).unwrap().notes(&[]);
     assert_eq!(
         notes("[settings]\ngroup.share.delivery.count.limit = 11"),
         ["group.share.delivery.count.limit is 11; a real broker accepts only 2 to 10"]
@@ -288,7 +288,7 @@ fn the_most_specific_setting_wins() {
             "{profile} {group}"
         );
     }
-    let set = [("group.share.delivery.count.limit".into(), "3".into())];
+    let set = [("group.share.delivery.count.limit", "3")];
     let scenario = parse("kafka-4.4", SINGLES, "").unwrap();
     assert_eq!(
         settings(&scenario.with_overrides(&set).unwrap()).delivery_count_limit,

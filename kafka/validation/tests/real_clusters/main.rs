@@ -142,8 +142,8 @@ fn with_jitter_the_simulated_isr_flaps_as_often_as_the_real_one() {
         .find(|run| run.id() == "small-requests-0.10.1.1-2")
         .unwrap();
     let jitter = "{ kind = \"log-normal\", median = \"100ms\", sigma = 0.01 }";
-    let scenario = harness_scenario("small-requests")
-        .with_overrides(&[("link.follower.latency".into(), jitter.into())]);
+    let scenario =
+        harness_scenario("small-requests").with_overrides(&[("link.follower.latency", jitter)]);
     let run = Comparison::new(recording, &scenario.unwrap()).unwrap();
     assert!(run.differences.is_empty(), "{run}");
 }

@@ -147,7 +147,7 @@ fn the_stated_reasons_remove_the_differences() {
         ),
     ];
     for (name, key, value, label) in changes {
-        let changed = scenario(name).with_overrides(&[(key.into(), value.into())]);
+        let changed = scenario(name).with_overrides(&[(key, value)]);
         let run = OutcomeComparison::new(recording(name), &changed.unwrap()).unwrap();
         let aspect = run.aspects.iter().find(|one| one.name.starts_with(label));
         assert!(aspect.unwrap().agrees, "{run}");

@@ -83,9 +83,7 @@ fn unsupported_features_are_named() {
         let (scenario, version): (Scenario, Version) =
             (crate::harness_scenario(name), version.parse().unwrap());
         Plan::new(&scenario, &version).unwrap();
-        let changed = scenario
-            .with_overrides(&[(key.into(), value.into())])
-            .unwrap();
+        let changed = scenario.with_overrides(&[(key, value)]).unwrap();
         let problem = Plan::new(&changed, &version).err().expect(key).to_string();
         assert!(problem.contains(wanted), "{key}: {problem}");
     }
@@ -98,12 +96,7 @@ fn limits_that_cannot_be_applied_are_named() {
         "4.4.0".parse().unwrap(),
     );
     let plan = |settings: &[(&str, &str)]| {
-        let settings = Vec::from_iter(
-            settings
-                .iter()
-                .map(|&(key, value)| (key.into(), value.into())),
-        );
-        Plan::new(&scenario.with_overrides(&settings).unwrap(), &version)
+        Plan::new(&scenario.with_overrides(settings).unwrap(), &version)
     };
     let (racks, latency) = (("racks", r#"["a", "b"]"#), ("link.follower.latency", "5ms"));
     plan(&[racks, ("settings.socket.send.buffer.bytes", "1MiB")]).unwrap();

@@ -203,5 +203,5 @@ pub fn has_true_summary(results: &Results) -> bool {
         && plan.axes.is_empty()
         && plan.overrides().is_empty()
         && !plan.scenario.expectations().is_empty()
-        && !plan.scenario.summary().is_empty()
+        && !plan.scenario.file().summary().is_empty()
 }

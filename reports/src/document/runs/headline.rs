@@ -108,7 +108,13 @@ pub fn verdict(grid: &Grid<'_>) -> Verdict {
         }
         findings = grids::findings(grid);
     } else if checks::has_true_summary(results) {
-        findings = plan.scenario.summary().lines().map(String::from).collect();
+        findings = plan
+            .scenario
+            .file()
+            .summary()
+            .lines()
+            .map(String::from)
+            .collect();
     }
     let headline = match outcome {
         Outcome::Bug => {

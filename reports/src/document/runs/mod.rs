@@ -301,7 +301,7 @@ fn caveats(plan: &Plan) -> impl Iterator<Item = String> {
     });
     let rates = cells
         .iter()
-        .flat_map(|cell| cell.scenario.clone_rates())
+        .flat_map(|cell| cell.scenario.file().clone_rates())
         .unique()
         .collect_vec();
     rates.into_iter().chain(coarse).chain(clients::differences(
@@ -313,10 +313,21 @@ fn caveats(plan: &Plan) -> impl Iterator<Item = String> {
 }
 
 fn reproduce(plan: &Plan) -> impl Iterator<Item = Block> {
-    plan.scenario.about().split("\n\n").map(str::trim).map(Block::text).chain([
+    let files = plan
+        .scenario
+        .layers()
+        .iter()
+        .filter(|layer| layer.key().is_none());
+    let files = files.map(|layer| {
+        let label = layer
+            .option()
+            .map(|(option, file)| format!("{option} {file}:"));
+        Block::command(&label.unwrap_or_default(), layer.text())
+    });
+    plan.scenario.file().about().split("\n\n").map(str::trim).map(Block::text).chain([
         Block::command("All runs:", &plan.command()),
         Block::Note(format!("Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads.")),
-        Block::collapsed("Scenario file", [Block::command("", plan.scenario.source_text())]),
+        Block::collapsed("Scenario file", files),
     ])
 }
 

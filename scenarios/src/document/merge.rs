@@ -1,0 +1,96 @@
+//! Adds the tables of rule and invariant files to a parsed scenario.
+
+use std::ops::Range;
+use std::path::Path;
+
+use isrlab_sim::protocol::Profile;
+use toml::Spanned;
+use toml::de::{DeArray, DeTable, DeValue};
+
+use super::is_name;
+use crate::layer::{Layer, LayerKind};
+
+/// Adds the parsed `file` of a layer whose spans begin at `start`.
+pub(super) fn add_file<'a>(
+    root: &mut DeTable<'a>,
+    mut file: DeTable<'a>,
+    layer: &Layer,
+    start: usize,
+) {
+    match layer.kind {
+        LayerKind::Rule => {
+            let given = file.remove("name");
+            let span = given.as_ref().map_or(0..0, Spanned::span);
+            let given = given.as_ref().and_then(|name| name.get_ref().as_str());
+            if let Some(name) = rule_name(given, &layer.file) {
+                let name = Spanned::new(span, DeValue::String(name.into()));
+                file.insert(Spanned::new(0..0, "name".into()), name);
+            }
+            push(
+                root,
+                "rule",
+                shift(Spanned::new(0..0, DeValue::Table(file)), start),
+            );
+        }
+        LayerKind::Invariants => {
+            if let Some(DeValue::Array(tables)) = file.remove("invariant").map(Spanned::into_inner)
+            {
+                for table in tables {
+                    push(root, "invariant", shift(table, start));
+                }
+            }
+        }
+        _ => *root = file,
+    }
+}
+
+fn push<'a>(root: &mut DeTable<'a>, section: &'a str, table: Spanned<DeValue<'a>>) {
+    let key = Spanned::new(table.span(), section.into());
+    let empty = Spanned::new(table.span(), DeValue::Array(DeArray::new()));
+    if let DeValue::Array(tables) = root.entry(key).or_insert(empty).get_mut() {
+        tables.push(table);
+    }
+}
+
+/// Returns the name of the rule in `file`: the `given` one, or else that of the file. A name that a
+/// built-in profile has gets the prefix `custom-`.
+pub(crate) fn rule_name(given: Option<&str>, file: &str) -> Option<String> {
+    let stem = || {
+        Some(
+            Path::new(file)
+                .file_name()?
+                .to_str()?
+                .trim_end_matches(".toml"),
+        )
+    };
+    let name = given.or_else(stem)?;
+    let prefix = name.parse::<Profile>().map_or("", |_| "custom-");
+    Some(format!("{prefix}{name}")).filter(|name| is_name(name))
+}
+
+/// Adds `offset` to all spans in a value.
+pub(super) fn shift(value: Spanned<DeValue<'_>>, offset: usize) -> Spanned<DeValue<'_>> {
+    let shifted = |span: Range<usize>| span.start + offset..span.end + offset;
+    let span = shifted(value.span());
+    let value = match value.into_inner() {
+        DeValue::Array(array) => DeValue::Array(
+            array
+                .into_iter()
+                .map(|element| shift(element, offset))
+                .collect(),
+        ),
+        DeValue::Table(table) => DeValue::Table(
+            table
+                .into_iter()
+                .map(|(key, value)| {
+                    (
+                        Spanned::new(shifted(key.span()), key.into_inner()),
+                        shift(value, offset),
+                    )
+                })
+                .collect(),
+        ),
+        scalar => scalar,
+    };
+    Spanned::new(span, value)
+}

@@ -1,0 +1,195 @@
+//! Decides between an overridden default and a more specific value, such as a topic's.
+//!
+//! The specific values of a library scenario yield to any override, and those of `--properties` to
+//! `--set` and `--vary`. All others stay, and hide the override. Only the text decides whether a
+//! scenario is from the library, so a run can be repeated from a copy of its file.
+
+use toml::Spanned;
+use toml::de::{DeString, DeTable, DeValue};
+
+use super::join_dotted_keys;
+use super::overrides::{as_table, named_tables};
+use crate::diagnostic::Problem;
+use crate::layer::LayerKind;
+use crate::library::library;
+use crate::properties::UnusedSetting;
+use crate::schema::SchemaNode;
+use crate::source::{Sources, Span};
+use crate::suggest::excerpt;
+
+/// The tables that hold defaults, each with the sections whose tables can have their own values.
+const DEFAULTS: [(&str, &[&str]); 5] = [
+    ("settings", &["settings", "broker", "topic", "share-group"]),
+    ("machine", &["machine", "broker"]),
+    ("link.follower", &["link"]),
+    ("link.producer", &["link", "mirror"]),
+    ("link.rack", &["link"]),
+];
+
+/// Whether the link `name` takes values from `defaults`.
+fn inherits(name: &str, table: &DeTable<'_>, defaults: &str) -> bool {
+    let has = |key: &str| table.contains_key(key);
+    match defaults {
+        "link.follower" => name == "rack" || has("racks") || has("client.broker"),
+        "link.producer" => name == "rack" || has("racks") || has("client.producer"),
+        "link.rack" => has("racks"),
+        _ => true,
+    }
+}
+
+/// Returns the position of the override that sets a value or a part of it, such as `latency.median`.
+fn override_in(value: &Spanned<DeValue<'_>>) -> Option<Span> {
+    Some(Span::from(value.span()))
+        .filter(|span| span.is_override())
+        .or_else(|| value.get_ref().as_table()?.values().find_map(override_in))
+}
+
+/// Returns the key for both directions, if `key` is for one.
+fn two_way_key(key: &str) -> Option<&'static str> {
+    match key {
+        "request.latency" | "response.latency" => Some("latency"),
+        "network.inbound" | "network.outbound" => Some("network.bandwidth"),
+        _ => None,
+    }
+}
+
+/// Returns the keys that take precedence over a default, in its table or in a more specific one.
+fn stronger_keys<'k>(section: &str, key: &'k str) -> Vec<&'k str> {
+    match key {
+        _ if section == "mirror" && key.ends_with("latency") => {
+            vec!["source.latency", "target.latency"]
+        }
+        "latency" => vec![key, "request.latency", "response.latency"],
+        "network.bandwidth" => vec![key, "network.inbound", "network.outbound"],
+        "log.retention.hours" => vec!["log.retention.minutes", "log.retention.ms", "retention.ms"],
+        "log.retention.minutes" => vec!["log.retention.ms", "retention.ms"],
+        _ => [
+            Some(key),
+            key.strip_prefix("log."),
+            key.strip_prefix("group."),
+        ]
+        .into_iter()
+        .flatten()
+        .collect(),
+    }
+}
+
+/// A key of one of the [`DEFAULTS`] that an override has set.
+struct Overridden<'a> {
+    key: Spanned<DeString<'a>>,
+    value: Spanned<DeValue<'a>>,
+    span: Span,
+}
+
+impl<'a> Overridden<'a> {
+    fn all_in(root: &DeTable<'a>, defaults: &str) -> Vec<Self> {
+        let table = (defaults.split('.'))
+            .try_fold(root, |table, name| table.get(name)?.get_ref().as_table());
+        let overridden = table.into_iter().flatten().filter_map(|(key, value)| {
+            Some(Overridden {
+                span: override_in(value)?,
+                key: key.clone(),
+                value: value.clone(),
+            })
+        });
+        overridden.collect()
+    }
+
+    /// Removes the values of `table` that yield to this one, and returns the keys that hide it.
+    fn impose(
+        &self,
+        table: &mut DeTable<'a>,
+        section: &str,
+        sources: &Sources,
+    ) -> Vec<(&str, Span)> {
+        let value_at = |span| sources.text_of(span).trim_matches(['"', '\'']);
+        let two_way = two_way_key(self.key.get_ref());
+        let yields = |own| match sources.layer(own).kind {
+            // A mirror has no key for one direction, so it must keep its value for both.
+            LayerKind::File if section == "mirror" && two_way.is_some() => false,
+            LayerKind::File => library()
+                .iter()
+                .any(|it| it.text == sources.layer(own).text()),
+            LayerKind::Property => sources.layer(self.span).kind > LayerKind::Property,
+            _ => false,
+        };
+        let mut hiding = Vec::new();
+        for stronger in stronger_keys(section, self.key.get_ref())
+            .into_iter()
+            .chain(two_way)
+        {
+            let is_two_way = Some(stronger) == two_way;
+            let own = (table.get(stronger))
+                .filter(|_| !(is_two_way && table.contains_key(&self.key)))
+                .map(|own| override_in(own).unwrap_or(own.span().into()));
+            let Some(own) = own.filter(|&own| value_at(own) != value_at(self.span)) else {
+                continue;
+            };
+            if !yields(own) {
+                hiding.push((stronger, own));
+            } else if is_two_way {
+                // The other direction keeps its value.
+                table.insert(self.key.clone(), self.value.clone());
+            } else {
+                table.remove(stronger);
+            }
+        }
+        hiding
+    }
+}
+
+/// Adds a note for each hidden override, and returns those that the scenario's file hides.
+pub(super) fn resolve(
+    root: &mut DeTable<'_>,
+    sources: &Sources,
+    notes: &mut Vec<String>,
+) -> Result<Vec<UnusedSetting>, Problem> {
+    let mut hidden = Vec::new();
+    let overridden = DEFAULTS.map(|(defaults, _)| Overridden::all_in(root, defaults));
+    for ((defaults, sections), overridden) in DEFAULTS.into_iter().zip(overridden) {
+        for default in overridden {
+            let setting = format!("{defaults}.{}", default.key.get_ref());
+            let setting = setting.trim_start_matches("settings.");
+            for section in sections {
+                for (path, table) in heirs(root, section, defaults)? {
+                    for (key, own) in default.impose(table, section, sources) {
+                        let reason = format!("does not apply to {path}, which has its own {key}");
+                        notes.push(format!(
+                            "{setting} {reason} = {}",
+                            excerpt(sources.text_of(own))
+                        ));
+                        if !own.is_override() {
+                            let place = &sources.layer(default.span).place;
+                            hidden.push(UnusedSetting::new(
+                                setting,
+                                place,
+                                &format!("it {reason}"),
+                            ));
+                        }
+                    }
+                }
+            }
+        }
+    }
+    Ok(hidden)
+}
+
+/// Returns the tables of a section that take values from `defaults`, each with its path.
+fn heirs<'t, 'a>(
+    root: &'t mut DeTable<'a>,
+    section: &str,
+    defaults: &str,
+) -> Result<Vec<(String, &'t mut DeTable<'a>)>, Problem> {
+    if section == defaults {
+        let table = root.get_mut(section).and_then(as_table);
+        return Ok(Vec::from_iter(table.map(|it| (section.to_owned(), it))));
+    }
+    let mut heirs = Vec::new();
+    for (name, table) in named_tables(root, section) {
+        join_dotted_keys(table, SchemaNode::section(section), section)?;
+        if section != "link" || inherits(&name, table, defaults) {
+            heirs.push((format!("{section}.{name}"), table));
+        }
+    }
+    Ok(heirs)
+}

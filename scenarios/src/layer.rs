@@ -1,0 +1,100 @@
+//! The files and overrides that make up a scenario.
+
+use serde::{Deserialize, Serialize};
+
+/// `--set properties.KEY=VALUE` makes a [`LayerKind::Property`]. Printed commands have this form,
+/// so they need no file with secrets.
+const PROPERTY_PREFIX: &str = "properties.";
+
+/// The kinds of [`Layer`], in the order in which they apply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LayerKind {
+    /// The scenario's own file.
+    File,
+    /// A file that adds one `[[rule]]` table.
+    Rule,
+    /// A file that adds its `[[invariant]]` tables.
+    Invariants,
+    /// A setting of a real broker or client. Like a broker, a profile ignores a setting that it lacks.
+    Property,
+    /// A value of `--set`.
+    Set,
+    /// The value of a varied key in one cell of a sweep.
+    Vary,
+}
+
+/// One part of a scenario: a file, or an *override*, which replaces one value of the layers before it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Layer {
+    pub(crate) kind: LayerKind,
+    /// The path or built-in name of a file; empty for an override.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) file: String,
+    pub(crate) text: String,
+    /// `FILE:LINE` of a property, if it is known. Runs do not depend on it.
+    #[serde(skip)]
+    pub(crate) place: String,
+}
+
+impl Layer {
+    /// Returns the first layer of a scenario. `origin` is its name in messages.
+    pub fn scenario(origin: &str, text: &str) -> Self {
+        Layer::new(LayerKind::File, origin, text)
+    }
+
+    pub(crate) fn new(kind: LayerKind, file: &str, text: &str) -> Self {
+        Layer {
+            kind,
+            file: file.to_owned(),
+            text: text.to_owned(),
+            place: String::new(),
+        }
+    }
+
+    pub(crate) fn of_override(kind: LayerKind, key: &str, value: &str) -> Self {
+        let (kind, key) = match key.trim().strip_prefix(PROPERTY_PREFIX) {
+            Some(key) => (LayerKind::Property, key),
+            None => (kind, key.trim()),
+        };
+        Layer::new(kind, "", &format!("{key}={value}"))
+    }
+
+    /// Returns its kind, which decides its place among the layers.
+    pub fn kind(&self) -> LayerKind {
+        self.kind
+    }
+
+    /// Returns its name in messages: a file, or an option such as `--set`.
+    pub fn origin(&self) -> &str {
+        match self.kind {
+            LayerKind::File | LayerKind::Rule | LayerKind::Invariants => &self.file,
+            LayerKind::Property if self.place.is_empty() => "--properties",
+            LayerKind::Property => &self.place,
+            LayerKind::Set => "--set",
+            LayerKind::Vary => "--vary",
+        }
+    }
+
+    /// Returns the TOML of a file without a byte order mark, or `KEY=VALUE`.
+    pub fn text(&self) -> &str {
+        self.text.strip_prefix('\u{FEFF}').unwrap_or(&self.text)
+    }
+
+    /// Returns the key of an override; `None` for a file.
+    pub fn key(&self) -> Option<&str> {
+        let assignment = (self.kind >= LayerKind::Property).then(|| self.text())?;
+        Some(assignment.split_once('=')?.0)
+    }
+
+    /// Returns the option and argument that add it to a command; `None` for the scenario's own file.
+    pub fn option(&self) -> Option<(&'static str, String)> {
+        Some(match self.kind {
+            LayerKind::File => return None,
+            LayerKind::Rule => ("--rule", self.file.clone()),
+            LayerKind::Invariants => ("--invariants", self.file.clone()),
+            LayerKind::Property => ("--set", format!("{PROPERTY_PREFIX}{}", self.text)),
+            LayerKind::Set | LayerKind::Vary => ("--set", self.text.clone()),
+        })
+    }
+}
