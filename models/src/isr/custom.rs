@@ -75,6 +75,7 @@ impl OwnInvariant {
 /// invariants. Each invariant has its own, so that it enlarges no other search.
 #[derive(Debug)]
 pub struct Custom {
+    pub(super) profile_name: String,
     /// `None` for a built-in rule.
     pub(super) rule: Option<(file::Rule, OwnRule)>,
     /// The only property of the setting; `None` for the properties of the rule.
@@ -113,7 +114,7 @@ impl Hash for Custom {
 }
 
 impl Custom {
-    /// Analyses `rule`, or else `base` alone, with at most one invariant.
+    /// Analyses `base` with `rule` on top of it, and with at most one invariant.
     pub(super) fn new(
         base: IsrProfile,
         rule: Option<&(file::Rule, OwnRule)>,
@@ -121,10 +122,15 @@ impl Custom {
         values: &Values,
     ) -> Result<Custom, ParameterError> {
         let (definitions, own) = (&values.definitions, rule.map(|(_, own)| own));
-        let profile = own.map_or(Profile::of_isr(base), OwnRule::alone);
+        let profile = match own {
+            Some(own) if own.rule.base() == base => own.alone(),
+            Some(own) => own.on(&Profile::of_isr(base)),
+            None => Profile::of_isr(base),
+        };
         let (settings, defaults) = (&definitions.settings, profile.defaults);
-        let lag_ms = (settings.replica_lag_time_max_ms)
-            .map_or(defaults.replica_lag_time_max_ms, |time| time.0 as i64);
+        let lag_ms = definitions
+            .lag_time_ms()
+            .unwrap_or(defaults.replica_lag_time_max.as_millis() as i64);
         let limits = LagLimits {
             time_max: TimeMs(lag_ms),
             messages_max: match values.is_given("messages") {
@@ -163,6 +169,7 @@ impl Custom {
             largest(Compared::Age(age.name()), tick_ms).map_or(0, |ticks| ticks + 1)
         };
         Ok(Custom {
+            profile_name: profile.name().to_owned(),
             rule: rule.cloned(),
             invariant: invariant.map(|it| OwnInvariant::new(it, lag_ms, tick_ms)),
             invariant_tables: Vec::from_iter(definitions.invariants.iter().map(|it| it.0.clone())),
@@ -177,7 +184,7 @@ impl Custom {
                 timer_cap: cap(RuleQuantity::Timer),
             },
             limits,
-            min_isr: settings.min_insync_replicas.unwrap_or(min_isr),
+            min_isr: settings.get("min.insync.replicas").unwrap_or(min_isr),
             tick_ms,
             skipped_interval: shortest
                 .and_then(|(length, text)| (length <= tick_ms).then_some(text)),

@@ -107,10 +107,14 @@ impl Cluster {
                 .change_at(offset.max(1) as u32, partition, leader)
         });
 
-        let check_period = spec.replication.isr_check_period.unwrap_or_else(|| {
-            let lag_ms = TimeMs::from(spec.replication.replica_lag_time_max);
-            spec.profile.rules().check_period(lag_ms).to_duration()
-        });
+        let check_period = spec
+            .replication
+            .isr_check_period
+            .map(SimDuration::from)
+            .unwrap_or_else(|| {
+                let lag_ms = TimeMs::from(spec.replication.replica_lag_time_max);
+                spec.profile.rules().check_period(lag_ms).to_duration()
+            });
         let network = Network::new(spec, streams);
         let producers = (0..spec.producers.len())
             .map(|id| {
