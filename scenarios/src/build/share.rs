@@ -34,9 +34,7 @@ pub(super) fn apply_settings(
     let broker_keys = Vec::from_iter(broker.names());
     if spec.lag.share_groups.is_empty() {
         // Only checks the values.
-        if broker_keys.iter().any(|key| key.contains("share.")) {
-            apply(broker, &mut ShareGroupSpec::default(), broker_at)?;
-        }
+        apply(broker, &mut ShareGroupSpec::default(), broker_at)?;
         return check_keys(&broker_keys, broker_at, profile.share, profile);
     }
     let tables = blueprint
