@@ -169,9 +169,10 @@ impl Run<'_> {
             .filter(|_| wants_more.get())
         {
             let (name, at) = (failure.property.name(), failure.at);
+            let note = run.history.repetition_note(", ");
             return fail(
                 ExitCode::Bug,
-                format!("{name} is violated at {at}; this is a bug in isrlab"),
+                format!("{name} is violated at {at}{note}; this is a bug in isrlab"),
             );
         }
         if !is_empty {

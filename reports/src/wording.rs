@@ -125,9 +125,11 @@ pub fn evidence(check: &Check) -> String {
     let allowed = allowed_by
         .as_ref()
         .map_or(String::new(), |setting| format!("; allowed by {setting}"));
+    let separator = if check.evidence.is_empty() { "" } else { "; " };
     format!(
-        "{records}in {partition}{others}, {} {at}; cause{colon} {}{allowed}",
+        "{records}in {partition}{others}, {} {at}; cause{colon} {}{allowed}{separator}{}",
         time_label(check),
-        check.cause
+        check.cause,
+        check.evidence
     )
 }

@@ -117,7 +117,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
                 kind_of(found.property, found.allowed_by.is_some()),
                 found.property.name(),
                 status,
-                "",
+                findings.repetition_note(""),
             )
         };
         let same = checks

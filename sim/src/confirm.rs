@@ -83,6 +83,14 @@ fn with_fix(mut profile: Profile, cause: Cause) -> Option<Profile> {
     }
 }
 
+/// Returns the bugs that `original` has and `fixed` lacks.
+pub(crate) fn fixes(original: Profile, fixed: Profile) -> Vec<Cause> {
+    let defects = original.defects.iter();
+    let removed = defects.filter(|&it| !fixed.defects.contains(it));
+    let rule = (original.criterion != fixed.criterion).then_some(Cause::JoinedEarly);
+    removed.map(Cause::Defect).chain(rule).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -158,6 +166,18 @@ mod tests {
         });
         assert_eq!((result, calls), (Err("stopped"), 1));
         assert_eq!(findings.violations, violations(run));
+    }
+
+    #[test]
+    fn a_repetition_knows_all_its_fixes() {
+        let old: Profile = "kafka-1.0".parse().unwrap();
+        for (profile, causes) in [
+            (Profile::latest(None, None), &[FIRST, SECOND][..]),
+            (old, &[Cause::JoinedEarly]),
+        ] {
+            let fixed = causes.iter().copied().try_fold(profile, with_fix);
+            assert_eq!(fixes(profile, fixed.unwrap()), causes);
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use crate::cluster::{
     Cluster, ClusterSpec, NoObserver, Observer, RunEnd, RunOptions, RunSummary, SpecError, Tee,
 };
-use crate::confirm::confirm_causes;
+use crate::confirm::{confirm_causes, fixes};
 use crate::engine::SimTime;
 use crate::history::{CheckerConfig, HistoryChecker, Violation};
 
@@ -17,7 +17,7 @@ pub struct Simulation {
 
 /// isrlab contradicted itself, so the results of the run cannot be trusted.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
-#[error("this is a bug in isrlab: {violation}")]
+#[error("this is a bug in isrlab: {violation}{}", .summary.history.repetition_note(", "))]
 pub struct SelfCheckFailure {
     /// The first self-check that failed.
     pub violation: Violation,
@@ -85,7 +85,11 @@ impl Simulation {
                 return Ok(None);
             };
             let run = repetition.run_once(&RunOptions::default(), &mut NoObserver, keep_going);
-            match run.map_err(Abort::SelfCheck)? {
+            let abort = |mut failure: Box<SelfCheckFailure>| {
+                failure.summary.history.fixes = fixes(spec.profile, profile);
+                Abort::SelfCheck(failure)
+            };
+            match run.map_err(abort)? {
                 (RunEnd::Finished, summary) => Ok(Some(summary.history.violations)),
                 (RunEnd::Interrupted, _) => Err(Abort::Interrupted),
                 (RunEnd::Overloaded(_), _) => Ok(None),

@@ -96,3 +96,28 @@ fn a_suspended_property_is_not_tested_and_says_why() {
         );
     }
 }
+
+#[test]
+fn the_defects_of_a_share_group_do_not_suspend_the_guarantees_of_a_mirror() {
+    let lab = Lab::new();
+    let scenario = "
+        title = 't'
+        duration = '20s'
+        compare = 'kafka-4.0'
+        brokers = 2
+        topic = [{ name = 'a', replicas = [1] }, { name = 'b', replicas = [2] }]
+        producer = [{ name = 'p', topic = 'a', rate = '1/s' }]
+        mirror = [{ name = 'm', source = 'a', target = 'b' }]
+        share-group = [{ name = 'g', topic = 'a' }]
+    ";
+    lab.write("s.toml", scenario);
+    let json = lab.run_line("isrlab replay s.toml --format json").json();
+    for (name, status) in [
+        ("never-understated", "held"),
+        ("never-negative", "held"),
+        ("exact", "not-tested"),
+        ("no-record-lost", "not-tested"),
+    ] {
+        assert_eq!(total(&json, name)["check"]["status"], status, "{name}");
+    }
+}

@@ -79,6 +79,17 @@ fn a_failed_self_check_has_its_own_exit_code() {
 }
 
 #[test]
+fn a_self_check_that_fails_in_a_repetition_names_the_fix() {
+    use isrlab_sim::{history::Cause, protocol::profile::Defect};
+    let report = scripted(&plan(&["kafka-0.10.1"], 1), |_, _, _| {
+        let mut summary = violating(Property::HistoryIsConsistent);
+        summary.history.fixes = vec![Cause::Defect(Defect::Kafka1211)];
+        summary
+    });
+    assert_has(&report.document.text(), &["repetition", "KAFKA-1211"]);
+}
+
+#[test]
 fn a_run_without_events_is_no_success() {
     let report = scripted(&plan(&["pre-4485"], 1), |_, _, _| RunSummary::default());
     assert_eq!(report.exit_code(), ExitCode::NothingRan);

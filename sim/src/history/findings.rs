@@ -42,6 +42,9 @@ pub struct Findings {
     pub overview: Overview,
     /// Whether a leader appended any record of an idempotent producer.
     pub has_idempotence: bool,
+    /// The fixed bugs, if this run repeats another to confirm a cause. Callers only get such a run
+    /// if a self-check fails in it.
+    pub fixes: Vec<Cause>,
 }
 
 /// The outcomes of all records: `offered + stored = kept + lost + failed + pending`.
@@ -169,6 +172,15 @@ impl Findings {
         self.violations
             .iter()
             .find(|violation| violation.property.is_self_check())
+    }
+
+    /// Returns `separator` and a clause that names [`Self::fixes`]; nothing without fixes.
+    pub fn repetition_note(&self, separator: &str) -> String {
+        let names = Vec::from_iter(self.fixes.iter().map(|it| it.name()));
+        match &*names.join(" and ") {
+            "" => String::new(),
+            names => format!("{separator}in a repetition of the run with {names} fixed"),
+        }
     }
 
     /// The violations that no setting allows.

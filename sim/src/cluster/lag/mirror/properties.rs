@@ -11,7 +11,7 @@ impl Mirror {
         let (rule, lag) = (meter.rule(), meter.state().reported);
         if self.has_gone_back {
             use Property::*;
-            let reason = "not promised after replaced records or reordered callbacks";
+            let reason = "not promised for a mirror after replaced records or reordered callbacks";
             self.suspended.add(
                 &[
                     LagNeverUnderstated,

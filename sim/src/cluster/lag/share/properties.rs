@@ -23,11 +23,12 @@ const ACCURACY: &[Property] = &[
 ];
 
 impl ShareGroup {
-    /// Suspends the properties that the known bugs of this version can break.
+    /// Suspends the properties of records that the known bugs of this version can break.
+    ///
+    /// Those of the lag also cover mirrors, so they are only suspended once the group reports a lag.
     pub(super) fn suspend_for_defects(&mut self) {
         let (defects, reason) = (self.spec.settings.defects, "not promised by this version");
         if !self.keeps_offsets() {
-            self.suspend_lag(reason);
             self.suspended.add(&[Property::NoRecordSkipped], reason);
         }
         if defects.start_offset_moves_back {
@@ -101,16 +102,19 @@ impl ShareGroup {
         // A new leader can have a lower high watermark, and scenarios can set offsets above it.
         let is_end_behind = end < premises.end_max.max(premises.log_start_max);
         if !self.keeps_offsets() {
-            return;
+            return self.suspend_lag("not promised for a share group by this version");
         } else if premises.was_altered {
-            return self.suspend_lag("not promised after an altered offset");
+            return self.suspend_lag("not promised for a share group after an altered offset");
         } else if is_end_behind {
-            return self.suspend_lag("not promised while the high watermark is behind");
+            return self
+                .suspend_lag("not promised for a share group while the high watermark is behind");
         }
         self.results.push((Property::LagNeverNegative, lag >= 0));
         if self.counts.writes_failed > 0 {
-            self.suspended
-                .add(ACCURACY, "not promised after a failed write");
+            self.suspended.add(
+                ACCURACY,
+                "not promised for a share group after a failed write",
+            );
             return;
         }
         // The share coordinator stores a write before the leader gets the response.
