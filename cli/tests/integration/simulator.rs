@@ -48,6 +48,19 @@ fn a_longer_request_timeout_lets_a_slow_fetch_finish() {
         .out_has("✗ The expectation");
 }
 
+/// Otherwise the case would pass even if the copy never reached the check of its sequence number.
+#[test]
+fn the_late_copy_is_appended_without_idempotence() {
+    let lab = Lab::new();
+    let case = include_str!("../simulator/late-copy-of-old-epoch.toml")
+        .replace("idempotence = true", "idempotence = false")
+        .replace("equals = 12", "equals = 13");
+    lab.write("s.toml", case);
+    lab.run_line("isrlab replay s.toml --no-files")
+        .code(0)
+        .out_has("2 expectations and");
+}
+
 /// The leader is cut off, so many requests are on the way at the same time.
 #[test]
 fn requests_without_responses_are_counted_and_told_apart() {
