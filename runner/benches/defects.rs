@@ -1,4 +1,4 @@
-//! Measures how soon `isrlab fuzz` finds each defect, and updates the table in docs/findings/fuzzing.md:
+//! Measures how soon `isrlab fuzz` finds each defect, and prints a Markdown table:
 //! `cargo bench -p isrlab-runner --bench defects --profile release [-- DEFECT…]`.
 //!
 //! With names of defects it only prints their rows. All rows take up to one CPU hour.
@@ -17,9 +17,8 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 use rustix::time::{ClockId, clock_gettime};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/findings/fuzzing.md");
-const TABLE_START: &str = "<!-- The benchmark writes this table. -->\n";
-const TABLE_END: &str = "<!-- End of the table. -->\n";
+const HEADER: &str = "| defect | version | guided: runs | CPU s | uniform: runs | CPU s | first violation | faults, \
+    found → shrunk | brokers |\n| --- | --- | ---: | ---: | ---: | ---: | --- | ---: | ---: |";
 
 /// The first seeds of the three searches for each defect.
 const FIRST_SEEDS: [u64; 3] = [1, 10_000_001, 20_000_001];
@@ -178,7 +177,7 @@ fn median(target: Target, uniform: bool) -> Option<Hit> {
     hits.into_iter().nth(1)
 }
 
-fn row(target: Target) -> String {
+fn print_row(target: Target) {
     let (guided, uniform) = (median(target, false), median(target, true));
     let effort = |hit: &Option<Hit>, uniform| match hit {
         Some(hit) => format!("{} | {:.1}", hit.runs, hit.cpu_time.as_secs_f64()),
@@ -194,16 +193,14 @@ fn row(target: Target) -> String {
             before.faults, after.faults, after.brokers
         )
     });
-    let row = format!(
-        "| {} | {} | {} | {} | {} |\n",
+    println!(
+        "| {} | {} | {} | {} | {} |",
         target.defect,
         target.profile.name.trim_start_matches("kafka-"),
         effort(&guided, false),
         effort(&uniform, true),
         example.as_deref().unwrap_or("not found | – | –"),
     );
-    print!("{row}");
-    row
 }
 
 fn main() {
@@ -220,19 +217,10 @@ fn main() {
         .map(Target::of)
         .filter(|target| named.is_empty() || named.contains(&target.defect))
         .collect();
-    let rows = parallel(cores(), targets.len(), |index| {
-        Ok(Some(row(targets[index])))
-    });
-    let rows = rows.expect("no row fails").concat();
-    if named.is_empty() {
-        let page = std::fs::read_to_string(PAGE).expect("the page exists");
-        let (before, rest) = page
-            .split_once(TABLE_START)
-            .expect("the start of the table");
-        let (_, after) = rest.split_once(TABLE_END).expect("the end of the table");
-        let header = "| defect | version | guided: runs | CPU s | uniform: runs | CPU s | first violation | faults, \
-                      found → shrunk | brokers |\n| --- | --- | ---: | ---: | ---: | ---: | --- | ---: | ---: |\n";
-        let page = format!("{before}{TABLE_START}\n{header}{rows}\n{TABLE_END}{after}");
-        std::fs::write(PAGE, page).expect("the page is writable");
-    }
+    println!("{HEADER}");
+    parallel(cores(), targets.len(), |index| {
+        print_row(targets[index]);
+        Ok(Some(()))
+    })
+    .expect("no row fails");
 }
