@@ -47,7 +47,7 @@ pub struct Common {
     /// Number of searches that run in parallel; it does not affect results [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub threads: Option<u16>,
-    /// Stop each search after this many distinct states
+    /// Stop each search after this many distinct states [default: none; in `cluster`, 400,000 once a guarantee is violated]
     #[arg(long, value_name = "N")]
     pub max_states: Option<u64>,
     /// Stop a search when isrlab uses more memory, such as 1.5GiB or 800MB; Linux only [default and maximum: half of what is free]

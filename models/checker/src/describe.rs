@@ -39,6 +39,10 @@ pub trait Describe: Searchable + Clone {
     /// Whether the model overrides [`Describe::evaluate`]. A search then calls that instead of each condition.
     const EVALUATES_IN_ONE_PASS: bool = false;
 
+    /// A search without a limit on states or time stops after this many states, if a guarantee is violated by then.
+    /// It is for models that are often too large to complete.
+    const MAX_STATES_IF_VIOLATED: u64 = u64::MAX;
+
     /// Returns the model and its constants in one line. It is the key of expected results.
     fn title(&self) -> String;
 

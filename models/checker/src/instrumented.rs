@@ -42,6 +42,8 @@ pub(super) struct Instrumented<M: Describe> {
     pub model: M,
     pub evaluator: Evaluator<M>,
     pub max_states: u64,
+    /// The indexes of the properties for which [`Describe::MAX_STATES_IF_VIOLATED`] applies.
+    pub decisive: Vec<usize>,
     pub counters: Arc<Counters>,
 }
 
@@ -50,7 +52,11 @@ impl<M: Describe> Instrumented<M> {
     fn visit(&self, state: &M::State) -> bool {
         let counters = &*self.counters;
         let mut first_violations = 0;
-        if counters.states.load(Relaxed) >= self.max_states {
+        let states = counters.states.load(Relaxed);
+        let is_violated = |&index: &usize| counters.violated[index].load(Relaxed) > 0;
+        if states >= self.max_states
+            || (states >= M::MAX_STATES_IF_VIOLATED && self.decisive.iter().any(is_violated))
+        {
             counters.stop.store(true, Relaxed);
         }
         if !counters.stop.load(Relaxed) {

@@ -12,7 +12,7 @@ use super::instrumented::{Counters, Instrumented};
 use super::limits::{Limits, StopReason};
 use super::report::{Counts, Report};
 use super::trace::PathStep;
-use super::{Describe, counterexample};
+use super::{Describe, PropertyKind, counterexample};
 
 /// Interval between checks of the limits, and between progress reports.
 const TICK: Duration = Duration::from_millis(25);
@@ -35,10 +35,15 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
         );
     }
     let counters = Arc::new(Counters::default());
+    let properties = model.property_info();
+    let has_limit = limits.max_states.is_some() || limits.timeout.is_some();
     let instrumented = Instrumented {
         model: model.clone(),
         evaluator: Evaluator::new(model),
         max_states: limits.max_states.unwrap_or(u64::MAX),
+        decisive: (0..properties.len())
+            .filter(|&it| !has_limit && properties[it].kind == PropertyKind::Guarantee)
+            .collect(),
         counters: Arc::clone(&counters),
     };
     let mut checker = instrumented.checker().spawn_bfs();
@@ -64,7 +69,7 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
     };
     // stateright rebuilds a path by stepping through the model, which a stopped model refuses.
     counters.stop.store(false, Relaxed);
-    let (mut paths, properties) = (checker.discoveries(), model.property_info());
+    let mut paths = checker.discoveries();
     Report::new(model, &counts, |index| {
         let mut action = None;
         // stateright pairs a state with the action that leaves it.

@@ -29,6 +29,7 @@ impl Indexed for Cluster {
 
 impl Describe for Cluster {
     const EVALUATES_IN_ONE_PASS: bool = true;
+    const MAX_STATES_IF_VIOLATED: u64 = 400_000;
 
     fn title(&self) -> String {
         format!("cluster {}", self.bound())

@@ -1,7 +1,9 @@
 //! The stateright model: which steps a state allows, and which properties it violates.
 
+use std::cell::RefCell;
 use std::fmt;
 
+use ahash::HashMap;
 use isrlab_checker::PropertyResults;
 use isrlab_sim::protocol::ReplicaSet;
 use isrlab_sim::protocol::controller::BrokerId;
@@ -15,7 +17,7 @@ use super::bounds::{Bounds, Budget, Fault};
 use super::choices::Choices;
 use super::nodes::{Handlers, REPLICA, message};
 use super::properties::{Guarantee, Ledger};
-use super::shared::Shared;
+use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{Channel, Lane, Step, brokers_of};
 use super::world::{Envelope, Moment, Run, State};
 use crate::parameter::ParameterError;
@@ -23,6 +25,11 @@ use crate::parameter::ParameterError;
 /// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
 /// raises an epoch never repeats a state.
 const RECOVERY_ROUNDS_MAX: usize = 100;
+
+thread_local! {
+    /// The rounds of timers after which a state is healthy, by its [`Cluster::recovery_key`].
+    static RECOVERY_ROUNDS: RefCell<HashMap<u64, usize>> = RefCell::default();
+}
 
 /// A step, with its choices: which messages are delayed, and how each race ends.
 #[derive(Clone, Debug, PartialEq)]
@@ -245,36 +252,50 @@ impl Cluster {
     }
 
     /// Returns the last state if the partition stays unhealthy although no fault, record or delay follows.
-    /// Calls `visit` with each action on the way, and the state before it.
+    /// In that case, `visit` gets each action on the way, and the state before it.
     pub fn failed_recovery(
         &self,
         state: &State,
         visit: &mut dyn FnMut(&State, &Action),
     ) -> Option<State> {
-        let is_healthy = |state: &State| {
-            let it = state.nodes.partition();
-            // Without a budget, a message is only late in an endless exchange.
-            state.delayed().next().is_none()
-                && it.leader.is_some()
-                && it.isr.len() >= it.replicas.len()
-                && !it.is_reassigning()
-                && it.replicas.iter().all(|&id| state.nodes.is_up(id))
-        };
-        if is_healthy(state) {
+        if state.is_healthy() {
             return None;
         }
-        let (mut state, mut seen) = (
-            State {
-                budget: Budget::NOTHING,
-                ..state.clone()
-            },
-            Vec::new(),
-        );
-        while !is_healthy(&state) && !seen.contains(&state) && seen.len() < RECOVERY_ROUNDS_MAX {
-            seen.push(state.clone());
+        let (mut state, mut seen) = (state.clone(), Vec::new());
+        state.budget = Budget::NOTHING;
+        let rounds_left = loop {
+            if state.is_healthy() {
+                break 0;
+            }
+            let key = self.recovery_key(&state);
+            if let Some(rounds) = RECOVERY_ROUNDS.with_borrow(|it| it.get(&key).copied())
+                && seen.len() + rounds <= RECOVERY_ROUNDS_MAX
+            {
+                break rounds;
+            }
+            if seen.contains(&key) || seen.len() == RECOVERY_ROUNDS_MAX {
+                return Some(state);
+            }
+            seen.push(key);
             state = self.after_timers(state, visit);
-        }
-        (!is_healthy(&state)).then_some(state)
+        };
+        RECOVERY_ROUNDS.with_borrow_mut(|cache| {
+            if cache.len() >= CACHE_ENTRIES_MAX {
+                cache.clear();
+            }
+            cache.extend(seen.into_iter().rev().zip(rounds_left + 1..));
+        });
+        None
+    }
+
+    /// Returns the fingerprint of all that decides whether a state recovers.
+    fn recovery_key(&self, state: &State) -> u64 {
+        fingerprint((
+            self.handlers.key,
+            &state.nodes,
+            &state.in_flight,
+            state.halted,
+        ))
     }
 
     pub fn results(&self, state: &State) -> PropertyResults {

@@ -133,8 +133,8 @@ pub struct Outcome {
 #[derive(Clone)]
 pub struct Handlers {
     config: Config,
-    /// Distinguishes the configurations in the cache.
-    key: u64,
+    /// Distinguishes the configurations in the caches.
+    pub key: u64,
     /// Without normalisation the states never repeat. A test compares both.
     pub normalises: bool,
 }

@@ -108,3 +108,30 @@ fn a_defect_that_cannot_be_searched_is_refused() {
         assert!(Bounds::new(latest(), &Values::new(CHECK.parameters).after(options)).is_err());
     }
 }
+
+#[test]
+fn without_eligible_leader_replicas_a_fencing_breaks_the_recovery_quorum() {
+    let mut model = model("kafka-3.5".parse().unwrap(), "--fencings 1");
+    model.guarantees.push(properties::Guarantee::RecoveryQuorum);
+    let report = isrlab_checker::check(&model, &Default::default(), &mut |_| ());
+    assert_eq!(
+        report.property("recovery-quorum").unwrap().verdict,
+        Verdict::Violated
+    );
+}
+
+#[test]
+fn two_leaders_in_one_epoch_are_reported() {
+    let State {
+        mut nodes,
+        mut ledger,
+        ..
+    } = model(latest(), "--faults 0").initial_state();
+    nodes.brokers[1] = nodes.brokers[0].clone();
+    let mut violated = Vec::new();
+    ledger.check(&nodes, |it| violated.push(it));
+    assert_eq!(
+        violated,
+        [properties::Guarantee::Common(Property::OneLeaderPerEpoch)]
+    );
+}

@@ -46,6 +46,18 @@ impl State {
         self.in_flight.iter().filter(|it| it.is_delayed)
     }
 
+    /// Whether the partition has a leader, a full ISR and no reassignment, and no message is late.
+    ///
+    /// Without a budget, a message is only late in an endless exchange.
+    pub fn is_healthy(&self) -> bool {
+        let it = self.nodes.partition();
+        self.delayed().next().is_none()
+            && it.leader.is_some()
+            && it.isr.len() >= it.replicas.len()
+            && !it.is_reassigning()
+            && it.replicas.iter().all(|&id| self.nodes.is_up(id))
+    }
+
     /// Returns the index of the next message to deliver or delay.
     ///
     /// A metadata fetch stays in flight until there are new records. So the search can delay it

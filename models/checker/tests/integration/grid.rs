@@ -70,6 +70,8 @@ impl Model for Grid {
 }
 
 impl Describe for Grid {
+    const MAX_STATES_IF_VIOLATED: u64 = 5_000;
+
     fn property_info(&self) -> Vec<PropertyInfo> {
         let info = |(name, premise)| PropertyInfo::guarantee(name, "the walk stays near", premise);
         [("near", BEGUN), ("true", BEGUN), ("never-asked", OUTSIDE)]

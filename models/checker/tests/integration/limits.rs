@@ -62,3 +62,17 @@ fn progress_ends_at_the_total_count() {
     });
     assert_eq!(last, 10_000);
 }
+
+#[test]
+fn a_large_search_without_limits_stops_only_after_a_violation() {
+    let states = |near| {
+        let grid = Grid {
+            near,
+            ..Grid::new(100)
+        };
+        let report = check(&grid, &Limits::default(), &mut |_| ());
+        (report.distinct_states, report.stopped)
+    };
+    assert_eq!(states(3), (5_000, Some(StopReason::MaxStates)));
+    assert_eq!(states(u32::MAX), (10_000, None));
+}
