@@ -5,9 +5,9 @@
 //! and `group.share.*` in `[settings]`.
 
 use isrlab_sim::cluster::spec::{ClusterSpec, ShareGroupSpec};
+use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::client::OffsetReset;
 use isrlab_sim::protocol::share::{ShareRules, ShareSettings};
-use isrlab_sim::protocol::{Profile, TimeMs};
 
 use super::{Blueprint, set, settings};
 use crate::diagnostic::Problem;

@@ -8,6 +8,7 @@ use isrlab_sim::cluster::{
     RunSummary,
 };
 use isrlab_sim::engine::SimTime;
+use isrlab_sim::protocol::TimeMs;
 
 fn scenario(expect: &str) -> Scenario {
     let text = format!(
@@ -137,7 +138,7 @@ fn metrics_are_compared_and_shown_in_their_unit() {
     (
         summary.timestamps.batches_accepted,
         summary.timestamps.ahead_max_ms,
-    ) = (1, i64::MAX);
+    ) = (1, TimeMs::MAX);
     assert_statuses(
         &summary,
         &[
