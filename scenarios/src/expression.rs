@@ -75,6 +75,10 @@ impl<Q: Quantity> Parser<'_, Q> {
         let help = match part {
             "and" => Some("write &&"),
             "or" => Some("write ||"),
+            "," => Some("write a thousand as 1000 or 1_000"),
+            "<" | "<=" | ">" | ">=" => {
+                Some("a comparison has two sides; write a < b && b < c for a range")
+            }
             "=" => Some("== compares two values"),
             _ if self.text[..range.start].trim_end().ends_with("not") => {
                 Some("write !(…) for \"not\"")
@@ -203,15 +207,21 @@ impl<Q: Quantity> Parser<'_, Q> {
         let typed = found.and_then(|(_, value)| Some((value.clone(), value.unit()?)));
         typed.ok_or_else(|| {
             let names = || self.names.iter().map(|(known, _)| known.as_str());
+            let help = did_you_mean(name, names());
             let more = names()
                 .nth(NAMES_MAX)
                 .map(|_| "… (docs/reference/scenarios.md lists all)");
+            let shown = if help.is_some() && more.is_some() {
+                3
+            } else {
+                NAMES_MAX
+            };
             self.problem(
                 range_of(syntax),
                 format!("has the unknown name {}", excerpt(name)),
             )
-            .help(did_you_mean(name, names()))
-            .accepted(Vec::from_iter(names().take(NAMES_MAX).chain(more)).join(", "))
+            .help(help)
+            .accepted(Vec::from_iter(names().take(shown).chain(more)).join(", "))
         })
     }
 
@@ -246,10 +256,10 @@ impl<Q: Quantity> Parser<'_, Q> {
                 (Unit::Rate, Unit::Number) | (Unit::Number, Unit::Rate) => {
                     Some("a rate needs a unit, as in 500/s")
                 }
-                _ if operator == Operator::Divide => {
+                (_, divisor) if operator == Operator::Divide && divisor != Unit::Number => {
                     Some("a divisor is a plain number; write a * 100 <= b for a share")
                 }
-                (Unit::Offset, Unit::Records) | (Unit::Records, Unit::Offset) => {
+                (Unit::Offset, Unit::Records | Unit::Number) | (Unit::Records, Unit::Offset) => {
                     Some("the difference of two offsets is a number of records")
                 }
                 _ => None,

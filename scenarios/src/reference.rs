@@ -41,7 +41,8 @@ Rules, invariants and expectations share one syntax, that of Rust or Java: `lag 
 - **Operators** are `&&`, `||`, `!`, `==`, `!=`, `<`, `<=`, `>`, `>=`, `+`, `-`, `*`, `/`, `min(a, b)` and `max(a, b)`.
   A division rounds towards zero.
 - **Units** are checked before anything runs. Both sides of a comparison or sum need the same unit. A plain number fits
-  every unit but a duration or a rate. The difference of two offsets is a number of records. `*` and `/` take a plain number.
+  every unit but a duration or a rate, and 0 fits those too. The difference of two offsets is a number of records. `*` and `/` take a plain number.
+- **The length** is at most 1,000 characters, of which 120 may be operators and parentheses.
 ";
 
 /// Returns the reference of the format as Markdown: every table, key and metric.

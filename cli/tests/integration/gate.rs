@@ -95,12 +95,24 @@ fn a_limit_does_not_hold_because_the_run_or_the_producer_gave_up() {
         let expectation = format!("[[expect]]\nthat = 'x'\nholds = '{condition}'");
         lab.write("s.toml", format!("{cluster}\n{expectation}"));
         run_in(&lab, "replay s.toml --strict --no-files").code(0);
+        // The duration goes into the file, because a run that is cut short never passes.
+        let (options, duration) = options
+            .split_once("--duration ")
+            .unwrap_or((options, "120s"));
+        lab.write("s.toml", lab.read("s.toml").replacen("120s", duration, 1));
         run_in(
             &lab,
-            &format!("replay s.toml --strict --no-files {options}"),
+            format!("replay s.toml --strict --no-files {options}").trim(),
         )
         .code(code);
     }
+}
+
+#[test]
+fn a_cell_that_is_cut_short_does_not_pass() {
+    run("sweep gate.toml --vary duration=100s,120s")
+        .code(0)
+        .out_has("1 of 2 cells pass");
 }
 
 #[test]

@@ -195,6 +195,17 @@ expect = [{ that = "waits are short", holds = "produce_wait_ms_max <= 15s" }]
 "#;
 
 #[test]
+fn only_the_failed_clause_is_shrunk() {
+    let limit = "produce_wait_ms_max <= 15s";
+    let result = shrunk(&WAITS.replace(limit, &format!("records_delayed >= 1 && {limit}")));
+    assert!(!result.fails_without_faults);
+    assert_eq!(
+        result.scenario.file().expectations[0].holds.as_deref(),
+        Some(limit)
+    );
+}
+
+#[test]
 fn a_failed_expectation_keeps_its_question() {
     let result = shrunk(WAITS);
     let (file, text) = (result.scenario.file(), result.scenario.source_text());

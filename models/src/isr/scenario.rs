@@ -336,8 +336,11 @@ fn expect_state(setting: &Setting, step: usize, timed: &TimedEvent, when: u64) -
             broker_id(slot),
             if after.isr.contains(slot) { "" } else { "!" },
         );
-        holds +=
-            &format!("\n&& {not}in_isr({id}) && leo({id}) == {actual} && offset({id}) == {known}");
+        let offset = match known {
+            ..0 => format!("!has_offset({id})"),
+            _ => format!("offset({id}) == {known}"),
+        };
+        holds += &format!("\n&& {not}in_isr({id}) && leo({id}) == {actual} && {offset}");
     }
     Expect {
         that: format!("step {step}: {}", describe(setting, timed)),

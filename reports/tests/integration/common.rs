@@ -246,6 +246,7 @@ pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
         &Event::Sample(Sample {
             partition: 0,
             leader: 1,
+            is_led: true,
             leo: 2_000,
             high_watermark: 1_999,
             isr_size: 2,

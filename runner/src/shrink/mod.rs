@@ -214,11 +214,25 @@ fn prepare(
             && expectation.that() == finding.cause
             && expectation.applies_to(profile)
     });
-    let tables = applying.map(|expectation| Expect {
-        under: Vec::new(),
-        given: None,
-        scope: None,
-        ..file.expectations[expectation.index()].clone()
+    let checks = match finding.property == EXPECTATION {
+        true => oracle::measure(scenario, profile)?.0,
+        false => Vec::new(),
+    };
+    let tables = applying.map(|expectation| {
+        let table = file.expectations[expectation.index()].clone();
+        // Another operand of `&&` would be another failure.
+        let place = scenario.location_of(expectation);
+        let check = checks
+            .iter()
+            .find(|it| it.name == finding.cause && it.place == place);
+        let clause = check.and_then(|it| expectation.failed_clause(&it.evidence));
+        Expect {
+            under: Vec::new(),
+            given: None,
+            scope: None,
+            holds: clause.map(str::to_owned).or(table.holds),
+            ..table
+        }
     });
     file.expectations = tables.collect();
     let expects_violation = |table: &Expect| table.violates.is_some() && table.at.is_none();

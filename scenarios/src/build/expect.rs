@@ -67,6 +67,7 @@ pub(super) fn build(blueprint: &Blueprint, scope: Scope<'_>) -> Result<Vec<Expec
                 .as_ref()
                 .map(|text| builder.given(text))
                 .transpose()?,
+            of: table.of.clone(),
             check: match builder.check() {
                 Err(_) if !in_scope => Check::OutOfScope,
                 check => check?,
@@ -114,7 +115,16 @@ impl CheckBuilder<'_> {
                 RunQuantity::Fault(index),
             )
         });
-        condition(text, faults.chain(metric_names()), self.at.entry("given"))
+        let help = match words(text).find_map(Metric::find) {
+            Some(_) => {
+                Some("metrics belong in `holds`; write !(a) || b there for \"if a, then b\"")
+            }
+            None => (!text.contains("fault(\"")).then_some("write given = 'fault(\"NAME\")'"),
+        };
+        with_help(
+            condition(text, faults, self.at.entry("given")),
+            help.map(str::to_owned),
+        )
     }
 
     fn check(&self) -> Result<Check, Problem> {
@@ -184,13 +194,35 @@ impl CheckBuilder<'_> {
         Ok(Check::Violates(property, cause.transpose()?))
     }
 
+    fn holds<Q: Quantity>(
+        &self,
+        text: &str,
+        names: impl Iterator<Item = (String, Q)>,
+        help: Option<String>,
+    ) -> Result<Condition<Q>, Problem> {
+        let misplaced = text
+            .contains("fault(")
+            .then(|| "fault(…) belongs in `given`".to_owned());
+        with_help(
+            condition(text, names, self.at.entry("holds")),
+            misplaced.or(help),
+        )
+    }
+
     fn metrics(&self, text: &str) -> Result<Check, Problem> {
         let misplaced = words(text).find(|word| SampleQuantity::NAMES.contains(word));
         let help = misplaced.map(|name| format!("{name} needs a time in `at`"));
-        let condition = with_help(
-            condition(text, metric_names(), self.at.entry("holds")),
-            help,
-        )?;
+        let names = METRICS
+            .iter()
+            .map(|it| (it.name.to_owned(), RunQuantity::Metric(it)));
+        let condition = self.holds(text, names, help)?;
+        if let Some(name) = condition.contradiction() {
+            return self.at.refuse(
+                "holds",
+                format!("is false for every value of {name}"),
+                "a lower limit that is not above the upper one",
+            );
+        }
         let Some(topic) = &self.table.of else {
             return Ok(Check::Metrics(condition, None));
         };
@@ -224,7 +256,13 @@ impl CheckBuilder<'_> {
             .map(|it| (it.to_string(), it));
         let misplaced = words(text).find_map(Metric::find);
         let help = misplaced.map(|it| format!("{} is about the whole run; remove `at`", it.name));
-        let condition = with_help(condition(text, names, self.at.entry("holds")), help)?;
+        let mut ids = text
+            .split('(')
+            .filter_map(|it| it.split_once(')')?.0.parse().ok());
+        let absent =
+            ids.find(|id| matches!(&subject, Subject::Partition(_, all) if !all.contains(id)));
+        let absent = absent.map(|id: i32| format!("broker {id} has no replica of this partition"));
+        let condition = self.holds(text, names, help.or(absent))?;
         Ok(Check::Sample(SampleCheck {
             subject,
             at: self.sample_time(time)?,
@@ -310,7 +348,7 @@ impl CheckBuilder<'_> {
             return self.at.refuse(
                 "at",
                 message,
-                format!("a multiple of sample.every, {every}"),
+                format!("a multiple of sample.every, {every}; or set sample.every"),
             );
         }
         Ok(SimTime::ZERO + time.0)
@@ -361,12 +399,6 @@ impl CheckBuilder<'_> {
             series: series.collect::<Result<_, _>>()?,
         }))
     }
-}
-
-fn metric_names() -> impl Iterator<Item = (String, RunQuantity)> {
-    METRICS
-        .iter()
-        .map(|it| (it.name.to_owned(), RunQuantity::Metric(it)))
 }
 
 fn condition<Q: Quantity>(

@@ -106,7 +106,7 @@ impl Blueprint {
                 .transpose()?,
             sample_every: file
                 .sample_every
-                .map_or(round_up(file.duration.0 / 1_000), Into::into),
+                .map_or_else(|| default_sample_interval(&file, &root), Into::into),
             file,
             root,
             properties,
@@ -191,14 +191,14 @@ impl Blueprint {
         storage::apply(self, &cluster, &mut spec)?;
         throttle::apply(self, &settings, &mut spec)?;
         spec.check().map_err(|error| {
-            let path = error.key();
+            let path = error.key;
             let (section, name) = path.split_once('.').unwrap_or_default();
             let fault = self
                 .root
                 .zip("fault", &self.faults)
                 .find(|(fault, _)| section == "fault" && fault.name == name);
             let at = fault.map_or(self.root.entry(section).entry(name), |(_, at)| at);
-            Problem::new(at.span, &path, error.message()).accepted(error.accepted())
+            Problem::new(at.span, &path, error.message).accepted(error.accepted)
         })?;
         fuzz::check(self, &spec)?;
         scale::apply(self.file.load_scale, &mut spec);
@@ -356,7 +356,8 @@ impl Blueprint {
                 "0 to {}, the partitions of topic \"{name}\"",
                 partitions.len() - 1
             );
-            return at.refuse(key, format!("is {number}"), accepted);
+            let verb = if key == "of" { "names partition" } else { "is" };
+            return at.refuse(key, format!("{verb} {number}"), accepted);
         }
         Ok((topic, number))
     }
@@ -553,6 +554,19 @@ fn round_up(duration: SimDuration) -> SimDuration {
     steps
         .find(|step| *step >= duration.as_nanos())
         .map_or(SimDuration::MAX, SimDuration::from_nanos)
+}
+
+/// Returns about a thousandth of the duration. If an override sets that, the interval gets shorter
+/// until the times of expectations have samples.
+fn default_sample_interval(file: &ScenarioFile, root: &Location) -> SimDuration {
+    let interval = |samples| round_up(file.duration.0 / samples);
+    let fits = |every: &SimDuration| {
+        let mut times = file.expectations.iter().filter_map(|it| it.at);
+        !root.entry("duration").span.is_override()
+            || times.all(|at| at.0.as_nanos().is_multiple_of(every.as_nanos()))
+    };
+    let mut intervals = (1_000..=DEFAULT_SAMPLES).step_by(1_000).map(interval);
+    intervals.find(fits).unwrap_or(interval(1_000))
 }
 
 #[cfg(test)]

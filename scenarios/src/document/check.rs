@@ -198,7 +198,27 @@ fn unknown_key(name: &str, span: Span, table_path: &str, allowed: &[&str]) -> Pr
     }
     let owner = SchemaNode::tables().find(|table| table.key(name).is_some());
     let elsewhere = owner.map(|table| format!("it is a key of {}", table.text("title")));
-    problem("unknown key").help(did_you_mean(name, allowed.iter().copied()).or(elsewhere))
+    let replacement = replacement_in_expect(name).filter(|_| allowed.contains(&"holds"));
+    let help = replacement
+        .map(str::to_owned)
+        .or(did_you_mean(name, allowed.iter().copied()));
+    problem("unknown key").help(help.or(elsewhere))
+}
+
+/// Points from a removed key of `[[expect]]` to the current form.
+fn replacement_in_expect(key: &str) -> Option<&'static str> {
+    Some(match key.split('.').next()? {
+        "metric" | "equals" | "at" | "between" => "write holds = \"records_lost == 0\"",
+        "shrinks" | "expands" | "leaders" | "leader" | "broker" => {
+            "write events = [{ change = \"isr-shrink\", broker = 2, at = [\"20s\"] }]"
+        }
+        "topic" | "partition" | "mirror" | "rule" | "share-group" => "name the subject in `of`",
+        "given" => "write given = 'fault(\"NAME\")'",
+        "cells" => "an expectation applies to every cell; see `scope`",
+        "when" | "isr" | "high" | "log" | "known" | "reported" | "true" | "end" | "lag" | "leo"
+        | "lro" | "start" | "in" | "persisted" => "write at = \"20s\" and holds = \"hw == 5\"",
+        _ => return None,
+    })
 }
 
 fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
@@ -211,7 +231,15 @@ fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
             .into(),
         DeValue::Datetime(_) => return Err(at.invalid("is a date or time")),
         DeValue::Array(_) => return Err(at.invalid("is an array")),
-        DeValue::Table(_) => return Err(at.invalid("is a table")),
+        DeValue::Table(_) => {
+            // `given.fault` and `at.most` are removed keys.
+            let key = at
+                .path
+                .strip_prefix("expect.")
+                .and_then(|it| it.rsplit('.').next());
+            let help = key.and_then(replacement_in_expect).map(str::to_owned);
+            return Err(at.invalid("is a table").help(help));
+        }
     };
     let accepts = |json_type| at.schema.has_type(json_type);
     let is_choice = !at.schema.choices().is_empty();

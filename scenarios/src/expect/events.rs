@@ -1,10 +1,10 @@
 //! Compares the changes of a partition with the `events` of an expectation.
 
-use isrlab_sim::cluster::metric::Premise;
+use isrlab_sim::cluster::metric::{Metric, Premise};
 use isrlab_sim::cluster::{Change, IsrChangeKind};
 use isrlab_sim::engine::{SimDuration, SimTime};
 
-use super::{Run, Status};
+use super::{Run, Status, failure};
 use crate::file::PartitionChange::{Election, IsrExpand, IsrShrink};
 use crate::file::{Duration, ExpectedEvents, PartitionChange};
 
@@ -52,6 +52,13 @@ impl EventCheck {
         }
     }
 
+    pub(super) fn expects_a_change(&self) -> bool {
+        self.series.iter().any(|Series { expected, .. }| {
+            expected.at.as_ref().is_some_and(|it| !it.is_empty())
+                || expected.leaders.as_ref().is_some_and(|it| it.len() > 1)
+        })
+    }
+
     pub(super) fn premises(&self) -> Vec<Premise> {
         let expected = || self.series.iter().map(|it| &it.expected);
         let never_leaves = |broker| {
@@ -68,7 +75,8 @@ impl EventCheck {
         premises.collect()
     }
 
-    pub(super) fn evaluate(&self, run: Run<'_>) -> (Status, String) {
+    /// `is_as_written` says that it lists the changes up to the end of the file's run, and no later ones.
+    pub(super) fn evaluate(&self, run: Run<'_>, is_as_written: bool) -> (Status, String) {
         let all = || self.series.iter();
         let got = Vec::from_iter(all().map(Series::describe_observed)).join("; ");
         let unchanged = Run {
@@ -76,13 +84,20 @@ impl EventCheck {
             ..run
         };
         if all().all(|it| it.fits(self.within, unchanged)) {
-            return (Status::Held, got);
+            return match all().find_map(|it| it.counter()?.open_wait(run.summary)) {
+                Some(wait) if !is_as_written => {
+                    (Status::Undecided, format!("{got}, but {}", wait.reason))
+                }
+                _ => (Status::Held, got),
+            };
+        } else if all().all(|it| it.fits(self.within, run)) {
+            return run.undecided();
         }
         let mut wanted = Vec::from_iter(all().map(|it| describe(&it.expected))).join("; ");
         if !self.within.is_zero() {
             wanted += &format!(" (within {})", self.within);
         }
-        run.mismatch(all().all(|it| it.fits(self.within, run)), &got, &wanted)
+        failure(&got, &wanted)
     }
 }
 
@@ -94,6 +109,15 @@ impl Series {
             brokers: vec![first_leader],
             omitted: 0,
         }
+    }
+
+    /// Returns the metric that counts such changes in the whole cluster.
+    fn counter(&self) -> Option<&'static Metric> {
+        Metric::find(match self.expected.change {
+            IsrShrink => "isr_shrinks",
+            IsrExpand => "isr_expands",
+            Election => "leader_changes",
+        })
     }
 
     fn record(&mut self, now: SimTime, change: PartitionChange, broker: i32) {
@@ -133,7 +157,9 @@ impl Series {
         let leaders_fit = self.expected.leaders.as_ref().is_none_or(|expected| {
             *expected == self.brokers
                 || run.is_shorter() && expected.starts_with(&self.brokers)
-                || run.is_longer() && self.brokers.starts_with(expected)
+                || run.is_longer()
+                    && self.brokers.starts_with(expected)
+                    && self.times[expected.len() - 1].0 > run.written
         });
         times_fit && leaders_fit
     }
@@ -156,6 +182,7 @@ fn describe(events: &ExpectedEvents) -> String {
     let subject = match (events.broker, &events.leaders) {
         (Some(id), _) => format!("broker {id}"),
         (_, Some(ids)) => format!("leaders {ids:?}"),
+        _ if events.change == Election => "a new leader".to_owned(),
         _ => "replicas".to_owned(),
     };
     let verb = match events.change {

@@ -8,7 +8,7 @@ use isrlab_sim::cluster::metric::{self, Metric, MetricValue};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 
 use super::interval::{ENDLESS, Interval, scaled};
-use super::{Condition, Run, Status, never_happened};
+use super::{Condition, Run, Status, failure, never_happened};
 
 /// A name in `given`, or in `holds` without `at`.
 #[derive(Clone, Copy, Debug)]
@@ -57,12 +57,14 @@ impl Condition<RunQuantity> {
         summary: &RunSummary,
         read: impl Fn(&Metric, &RunSummary) -> Interval,
     ) -> Interval {
-        let faults = &summary.exercised.faults;
-        Interval::of(&self.expression, &|quantity| match quantity {
-            RunQuantity::Metric(metric) => read(metric, summary),
-            RunQuantity::Fault(index) => {
-                Interval::exactly(faults.get(index).is_some_and(|(_, count)| *count > 0))
-            }
+        truth(&self.expression, summary, read)
+    }
+
+    /// Returns a metric whose limits leave no value.
+    pub fn contradiction(&self) -> Option<&'static str> {
+        self.metrics().iter().map(|it| it.name).find(|name| {
+            let (low, high) = limits(&self.expression, name);
+            low > high
         })
     }
 
@@ -80,18 +82,20 @@ impl Condition<RunQuantity> {
         self.truth(&RunSummary::default(), read) == Interval::FALSE
     }
 
-    /// `is_as_written` says that its limits describe the run in the file, and no longer one.
-    pub(super) fn evaluate(&self, run: Run<'_>, is_as_written: bool) -> (Status, String) {
+    pub(super) fn evaluate(&self, run: Run<'_>) -> (Status, String) {
         let (summary, metrics) = (run.summary, self.metrics());
         let values = |shows_waits| {
             Vec::from_iter(metrics.iter().map(|it| describe(it, summary, shows_waits))).join(", ")
         };
         if self.truth(summary, measured) == Interval::FALSE {
-            let written = self.truth(summary, |metric, _| {
-                let (low, high) = limits(&self.expression, metric.name);
-                at_written_duration(metric, run, is_as_written || low == high)
-            });
-            run.mismatch(written != Interval::FALSE, &values(false), &self.text)
+            let read = |metric: &Metric, _: &_| {
+                at_written_duration(metric, run, limits(&self.expression, metric.name).0)
+            };
+            let fails = |part: &_| truth(part, summary, read) == Interval::FALSE;
+            match fails(&self.expression) {
+                true => failure(&values(false), self.failed_clause(fails)),
+                false => run.undecided(),
+            }
         } else if self.is_certain(summary) {
             (Status::Held, values(false))
         } else if self.truth(summary, measured) != Interval::TRUE {
@@ -106,11 +110,34 @@ impl Condition<RunQuantity> {
     }
 }
 
+fn truth(
+    condition: &Expression<RunQuantity>,
+    summary: &RunSummary,
+    read: impl Fn(&Metric, &RunSummary) -> Interval,
+) -> Interval {
+    let faults = &summary.exercised.faults;
+    Interval::of(condition, &|quantity| match quantity {
+        RunQuantity::Metric(metric) => read(metric, summary),
+        RunQuantity::Fault(index) => {
+            Interval::exactly(faults.get(index).is_some_and(|(_, count)| *count > 0))
+        }
+    })
+}
+
 /// The time of an event that never happened is endless.
 fn measured(metric: &Metric, summary: &RunSummary) -> Interval {
-    let never = || metric.time_so_far(summary).map(|_| ENDLESS);
-    let value = (metric.value)(summary).map(scaled).or_else(never);
-    value.map_or(Interval::UNKNOWN, Interval::exactly)
+    let is_late =
+        || metric.time_so_far(summary).is_some() || is_latency_of_failures(metric, summary);
+    match (metric.value)(summary) {
+        Some(value) => Interval::exactly(scaled(value)),
+        None if is_late() => Interval::exactly(ENDLESS),
+        None => Interval::UNKNOWN,
+    }
+}
+
+/// For a metric without a value: whether it awaits the acknowledgement of records that failed.
+fn is_latency_of_failures(metric: &Metric, summary: &RunSummary) -> bool {
+    metric.name.starts_with("produce_latency_") && summary.history.records.failed > 0
 }
 
 fn with_open_wait(metric: &Metric, summary: &RunSummary) -> Interval {
@@ -132,16 +159,18 @@ fn possible(metric: &Metric, summary: &RunSummary) -> Interval {
     }
 }
 
-/// Returns the values that the metric could have had without an override of the duration.
-fn at_written_duration(metric: &Metric, run: Run<'_>, excuses_growth: bool) -> Interval {
-    match (
-        (metric.value)(run.summary).map(scaled),
-        metric.is_monotonic(),
-    ) {
-        (None, _) if run.is_shorter() => with_open_wait(metric, run.summary),
-        (Some(value), true) if run.is_shorter() => Interval(value, ENDLESS),
+/// Returns the values that can excuse a failure after an override of the duration. A shorter run
+/// excuses only an event that has not come yet, and a total that is still below its `lower_limit`.
+fn at_written_duration(metric: &Metric, run: Run<'_>, lower_limit: f64) -> Interval {
+    match ((metric.value)(run.summary), metric.is_monotonic()) {
+        (None, _) if run.is_shorter() && metric.time_so_far(run.summary).is_some() => {
+            with_open_wait(metric, run.summary)
+        }
+        (Some(value), true) if run.is_shorter() && value.as_f64() < lower_limit => {
+            Interval(scaled(value), ENDLESS)
+        }
         // A limit of 0 means "never", so it also applies to a longer run.
-        (Some(value), true) if run.is_longer() && excuses_growth => Interval(value.min(1), value),
+        (Some(value), true) if run.is_longer() => Interval(scaled(value).min(1), scaled(value)),
         _ => measured(metric, run.summary),
     }
 }
@@ -191,7 +220,10 @@ fn describe(metric: &Metric, summary: &RunSummary, shows_wait: bool) -> String {
     match (value.map(with_unit), wait, so_far.map(with_unit)) {
         (Some(value), Some(wait), _) => format!("{name} = {value}, but {}", wait.reason),
         (Some(value), ..) => format!("{name} = {value}"),
-        (.., Some(so_far)) => format!("{name} is more than {so_far}: the run ended first"),
+        (.., Some(so_far)) => format!("{name} > {so_far} (the run ended first)"),
+        _ if is_latency_of_failures(metric, summary) => {
+            format!("no {name} (records failed, and none was acknowledged)")
+        }
         _ => format!("{name} has no value"),
     }
 }

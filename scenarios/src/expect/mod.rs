@@ -13,7 +13,7 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::expression::Expression;
+use isrlab_sim::protocol::expression::{Expression, Operator};
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
 pub(crate) use sample::{SampleCheck, SampleQuantity, Subject};
@@ -33,6 +33,8 @@ pub struct Expectation {
     /// False if it is about the cluster as written, and overrides have changed that.
     pub(crate) in_scope: bool,
     pub(crate) given: Option<Condition<RunQuantity>>,
+    /// The subject, if the file names one.
+    pub(crate) of: Option<String>,
     pub(crate) check: Check,
     pub(crate) span: Span,
 }
@@ -58,6 +60,25 @@ pub(crate) struct Condition<Q> {
     /// As the user wrote it, on one line.
     pub text: String,
     pub expression: Expression<Q>,
+}
+
+impl<Q> Condition<Q> {
+    /// Returns the text of the first operand of `&&` that fails. The whole condition must fail.
+    fn failed_clause(&self, fails: impl Fn(&Expression<Q>) -> bool) -> &str {
+        let is_balanced = |text: &str| text.matches('(').count() == text.matches(')').count();
+        let (mut text, mut expression) = (self.text.as_str(), &self.expression);
+        while let Expression::Binary(Operator::And, operands) = expression
+            && let Some((at, _)) = text
+                .rmatch_indices("&&")
+                .find(|it| is_balanced(&text[..it.0]))
+        {
+            (text, expression) = match fails(&operands[0]) {
+                true => (&text[..at], &operands[0]),
+                false => (&text[at + 2..], &operands[1]),
+            };
+        }
+        text.trim()
+    }
 }
 
 /// The result of a check.
@@ -92,7 +113,7 @@ pub struct Verdict {
 pub(crate) struct Run<'a> {
     pub summary: &'a RunSummary,
     pub observer: &'a ExpectationObserver,
-    /// The duration in the scenario file.
+    /// The duration that the expectation assumes.
     pub written: SimDuration,
     pub actual: SimDuration,
 }
@@ -106,18 +127,9 @@ impl Run<'_> {
         self.actual > self.written
     }
 
-    /// Returns a failure, unless the changed duration alone can explain it.
-    fn mismatch(self, is_explained: bool, got: &str, wanted: &str) -> (Status, String) {
-        let Run {
-            written, actual, ..
-        } = self;
-        match is_explained {
-            true => (
-                Status::NotTested,
-                format!("it assumes a run of {written}, not {actual}"),
-            ),
-            false => (Status::Violated, format!("got {got}, expected {wanted}")),
-        }
+    fn undecided(self) -> (Status, String) {
+        let reason = format!("it assumes a run of {}, not {}", self.written, self.actual);
+        (Status::Undecided, reason)
     }
 
     /// `found` has whether an observation is the wanted one, and its text. A shorter run may lack it.
@@ -129,10 +141,17 @@ impl Run<'_> {
     ) -> (Status, String) {
         match found {
             Some((true, got)) => (Status::Held, got),
-            Some((false, got)) => self.mismatch(false, &got, wanted),
-            None => self.mismatch(self.is_shorter(), missing, wanted),
+            Some((false, got)) => failure(&got, wanted),
+            None if self.is_shorter() => self.undecided(),
+            None => failure(missing, wanted),
         }
     }
+}
+
+const EXPECTED: &str = ", expected ";
+
+fn failure(got: &str, wanted: &str) -> (Status, String) {
+    (Status::Violated, format!("got {got}{EXPECTED}{wanted}"))
 }
 
 fn never_happened(premise: &str) -> (Status, String) {
@@ -168,10 +187,21 @@ impl Expectation {
         (low.is_finite() || high.is_finite()).then_some((low, high))
     }
 
-    /// Whether it needs the scenario's own faults: it is about the file as written, or names a fault.
+    /// Whether it needs the scenario's own faults: it is about the file as written, names a fault,
+    /// or describes the course of the run.
     pub fn needs_own_faults(&self) -> bool {
-        let mut given = self.given.iter().flat_map(|it| it.expression.quantities());
-        self.is_as_written || given.any(|it| matches!(it, RunQuantity::Fault(_)))
+        let describes_course = match &self.check {
+            Check::Metrics(..) => false,
+            Check::Events(check) => check.expects_a_change(),
+            _ => true,
+        };
+        self.is_as_written || self.given.is_some() || describes_course
+    }
+
+    /// Returns the operand of `&&` that the `evidence` of its failure names, if it is about metrics.
+    pub fn failed_clause<'a>(&self, evidence: &'a str) -> Option<&'a str> {
+        let (_, clause) = evidence.rsplit_once(EXPECTED)?;
+        matches!(self.check, Check::Metrics(..)).then_some(clause)
     }
 
     /// Explains why it applies to none of the runs under `profiles`, as a clause.
@@ -227,15 +257,24 @@ impl Expectation {
         }
     }
 
-    pub(crate) fn evaluate(&self, run: Run<'_>) -> Verdict {
+    pub(crate) fn evaluate(&self, mut run: Run<'_>) -> Verdict {
+        // An expectation about every run is also about a longer one.
+        if !self.is_as_written {
+            run.written = run.written.max(run.actual);
+        }
+        let needs_whole_run = matches!(self.check, Check::Metrics(..) | Check::Events(_));
         let (status, evidence) = match (self.compare(run), self.unmet_premise(run.summary)) {
             ((Status::Held, _), Some(premise)) => never_happened(premise),
+            ((Status::Held, _), _) if needs_whole_run && run.is_shorter() => run.undecided(),
             (result, _) => result,
         };
         Verdict {
             index: self.index,
             status,
-            evidence,
+            evidence: match &self.of {
+                Some(subject) => format!("{subject}: {evidence}"),
+                None => evidence,
+            },
         }
     }
 
@@ -261,14 +300,15 @@ impl Expectation {
             Check::Metrics(condition, topic) => {
                 let of_topic = topic.map(|topic| summary.for_topic(topic));
                 let summary = of_topic.as_ref().unwrap_or(summary);
-                condition.evaluate(Run { summary, ..run }, self.is_as_written)
+                condition.evaluate(Run { summary, ..run })
             }
             Check::Sample(SampleCheck { at, condition, .. }) => {
                 let found = observer.samples.get(&self.index).cloned();
-                run.compare(found, "no sample", &format!("{} at {at}", condition.text))
+                let wanted = format!("{} at {at}", condition.text);
+                found.unwrap_or_else(|| run.compare(None, "no sample", &wanted))
             }
             Check::Events(_) | Check::OutOfScope => match observer.events.get(&self.index) {
-                Some(check) => check.evaluate(run),
+                Some(check) => check.evaluate(run, self.is_as_written),
                 None => (Status::Violated, "the run was not observed".to_owned()),
             },
             Check::Violates(property, cause) => {

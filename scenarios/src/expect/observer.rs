@@ -6,7 +6,7 @@ use isrlab_sim::cluster::{Event, Observer};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::Profile;
 
-use super::{Check, EventCheck, Expectation, SampleCheck};
+use super::{Check, EventCheck, Expectation, SampleCheck, Status};
 
 /// Collects the data for a scenario's expectations during one run. Its memory does not grow with the
 /// run: it keeps the expected number of events and a few more.
@@ -15,7 +15,7 @@ pub struct ExpectationObserver {
     /// By the index of the expectation.
     pub(super) events: BTreeMap<usize, EventCheck>,
     /// The results of [`SampleCheck::evaluate`], by the index of the expectation.
-    pub(super) samples: BTreeMap<usize, (bool, String)>,
+    pub(super) samples: BTreeMap<usize, (Status, String)>,
     due: BTreeMap<SimTime, Vec<(usize, SampleCheck)>>,
 }
 

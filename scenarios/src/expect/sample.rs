@@ -7,16 +7,17 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::expression::{Quantity, Unit};
 
 use self::SampleQuantity::*;
-use super::Condition;
 use super::interval::Interval;
+use super::{Condition, Status, failure};
 
 isrlab_sim::protocol::quantities! {
     /// A name in `holds` with `at`.
     pub enum SampleQuantity {
-        HighWatermark, "hw", Offset, "Partition: the leader's high watermark.";
+        HighWatermark, "hw", Offset, "Partition: the leader's high watermark; unknown while no broker acts as the leader.";
         IsrSize, "isr_size", Count, "Partition: the number of replicas in the ISR.";
         InIsr, "in_isr", Condition, "Partition: `in_isr(2)` says that broker 2 is in the ISR.";
-        Offset, "offset", Offset, "Partition: `offset(2)` is `leo(2)` as the leader knows it; -1 before the first fetch.";
+        HasOffset, "has_offset", Condition, "Partition: `has_offset(2)` says that `offset(2)` is known.";
+        Offset, "offset", Offset, "Partition: `offset(2)` is `leo(2)` as the leader knows it; unknown without an acting leader, and before the first fetch.";
         Leo, "leo", Offset, "Partition: `leo(2)` is the log end offset of broker 2. Mirror: the end offset that its rule uses.";
         Lro, "lro", Offset, "Mirror: the last replicated offset of its rule.";
         LagThen, "lag_then", Records, "Mirror: the part of `true_lag` that was in the source when `leo` was read.";
@@ -68,7 +69,7 @@ impl Subject {
         let plain = SampleQuantity::ALL
             .into_iter()
             .filter(|it| range.contains(it));
-        let of_broker = |&id| [InIsr, Offset, Leo].map(|it| Sampled(it, Some(id)));
+        let of_broker = |&id| [InIsr, HasOffset, Offset, Leo].map(|it| Sampled(it, Some(id)));
         Vec::from_iter(
             plain
                 .map(|it| Sampled(it, None))
@@ -93,9 +94,9 @@ pub(crate) struct SampleCheck {
 }
 
 impl SampleCheck {
-    /// Returns whether the condition is known to be true, and the values that it read. Returns `None`
+    /// The condition holds only if it is known to be true. Returns `None`
     /// unless the event is a sample of the subject.
-    pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<(bool, String)> {
+    pub(super) fn evaluate(&self, event: &Event<'_>) -> Option<(Status, String)> {
         let read: &dyn Fn(Sampled) -> Option<i64> = match (event, &self.subject) {
             (Event::Sample(sample), Subject::Partition(index, _)) if sample.partition == *index => {
                 &move |it| of_partition(it, sample)
@@ -106,33 +107,40 @@ impl SampleCheck {
             _ => return None,
         };
         let expression = &self.condition.expression;
-        let mut values =
-            Vec::from_iter(
-                expression
-                    .quantities()
-                    .map(|it| match (read(it), it.unit()) {
-                        (None, _) => format!("{it} is unknown"),
-                        (Some(value), Unit::Condition) => format!("{it} = {}", value != 0),
-                        (Some(value), Unit::Time) => format!("{it} = {value} ms"),
-                        (Some(value), _) => format!("{it} = {value}"),
-                    }),
-            );
-        values.dedup();
-        let truth = Interval::of(expression, &|it| {
-            read(it).map_or(Interval::UNKNOWN, Interval::exactly)
-        });
-        Some((truth == Interval::TRUE, values.join(", ")))
+        let mut values = Vec::new();
+        for it in expression.quantities() {
+            let value = match (read(it), it.unit()) {
+                (None, _) => format!("{it} = unknown"),
+                (Some(value), Unit::Condition) => format!("{it} = {}", value != 0),
+                (Some(value), Unit::Time) => format!("{it} = {value} ms"),
+                (Some(value), _) => format!("{it} = {value}"),
+            };
+            if !values.contains(&value) {
+                values.push(value);
+            }
+        }
+        let range = |it| read(it).map_or(Interval::UNKNOWN, Interval::exactly);
+        let fails = |part: &_| Interval::of(part, &range) != Interval::TRUE;
+        if !fails(expression) {
+            return Some((Status::Held, values.join(", ")));
+        }
+        let wanted = format!("{} at {}", self.condition.failed_clause(fails), self.at);
+        Some(failure(&values.join(", "), &wanted))
     }
 }
 
 fn of_partition(Sampled(quantity, broker): Sampled, sample: &Sample<'_>) -> Option<i64> {
     let replica = sample.replicas.iter().find(|it| Some(it.broker) == broker);
     let assigned = replica.filter(|it| it.is_assigned);
+    let offset = assigned
+        .map(|it| it.known_leo)
+        .filter(|&it| it >= 0 && sample.is_led);
     match quantity {
-        HighWatermark => Some(sample.high_watermark),
+        HighWatermark => sample.is_led.then_some(sample.high_watermark),
         IsrSize => Some(sample.replicas.iter().filter(|it| it.in_isr).count() as i64),
         InIsr => Some(replica.is_some_and(|it| it.in_isr).into()),
-        Offset => Some(assigned?.known_leo),
+        HasOffset => Some(offset.is_some().into()),
+        Offset => offset,
         Leo => Some(assigned?.leo),
         _ => None,
     }

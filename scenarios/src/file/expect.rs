@@ -21,9 +21,8 @@ pub struct Expect {
     /// Whether it also applies to a cluster that `--set` or a sweep has changed. Default:
     /// `expectations.scope`.
     pub scope: Option<ExpectationScope>,
-    /// A [condition](#expressions) without which a pass counts as "not tested". It does not excuse a
-    /// failure. It reads the metrics of the cluster, and `fault("NAME")` is true if that fault
-    /// happened. Default: none.
+    /// The faults that must have happened, as in `fault("a") && fault("b")`. Otherwise a pass counts
+    /// as "not tested"; a failure still counts. Default: none.
     pub given: Option<String>,
     /// The subject. For metrics about timestamps it is a topic. With `events` or `at` it is a
     /// partition, such as `orders-0`. With `at` it can also be `share-group NAME` or

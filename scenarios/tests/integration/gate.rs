@@ -66,6 +66,7 @@ fn a_limit_on_an_open_wait_has_not_held() {
     ] {
         let verdict = run(&set(&load(name, ""), overrides)).1.remove(0);
         assert_eq!(verdict.status, expected, "{name} {overrides}: {verdict:?}");
+        assert!(!verdict.evidence.contains("assumes a run"), "{verdict:?}");
     }
 }
 

@@ -49,7 +49,7 @@ latency = "0s"
 [[expect]]
 that = "the leader knows nothing before the first fetch"
 at = "2ms"
-holds = "isr_size == 2 && in_isr(2) && in_isr(1) && hw == 2 && leo(1) == 5 && leo(2) == 3 && offset(1) == 5 && offset(2) == -1"
+holds = "isr_size == 2 && in_isr(2) && in_isr(1) && hw == 2 && leo(1) == 5 && leo(2) == 3 && offset(1) == 5 && !has_offset(2)"
 
 [[expect]]
 that = "then it knows the fetch offset, and the follower has the response"
@@ -92,9 +92,24 @@ fn the_state_is_as_expected_at_each_time() {
 fn a_different_state_is_reported() {
     let wrong = TEXT.replace("hw == 5", "hw == 6");
     let last = verdicts(&wrong).pop().unwrap();
-    let got = "got hw = 5, leo(1) = 8, leo(2) = 8, offset(1) = 8, offset(2) = 5, expected hw == 6 \
-               && leo(1) == 8 && leo(2) == 8 && offset(1) == 8 && offset(2) == 5 at 0.010 s";
+    let got = "got hw = 5, leo(1) = 8, leo(2) = 8, offset(1) = 8, offset(2) = 5, expected hw == 6 at 0.010 s";
     assert_eq!(last, (false, got.to_owned()));
+}
+
+#[test]
+fn an_unknown_offset_proves_nothing() {
+    assert!(!verdicts(&TEXT.replace("!has_offset(2)", "offset(2) < 9"))[0].0);
+    let killed = "title = 'T'\nduration = '5s'\nbrokers = 2\ncompare = 'kafka-3.9'\n\
+                  [[topic]]\nname = 't'\nreplicas = [1, 2]\n\
+                  [[fault]]\nname = 'f'\nkind = 'crash'\nbroker = 1\nat = '2s'\n\
+                  [[expect]]\nthat = 'x'\nholds = 'hw == 0 || offset(1) == 0 || hw > 0'\n";
+    let at = |time| verdicts(&format!("{killed}at = '{time}'")).remove(0);
+    assert_eq!(at("1s"), (true, "hw = 0, offset(1) = 0".to_owned()));
+    assert!(
+        at("3s")
+            .1
+            .starts_with("got hw = unknown, offset(1) = unknown")
+    );
 }
 
 #[test]
@@ -236,7 +251,7 @@ fn errors_name_their_key() {
             "offset(2)",
             "offset(3)",
             "expect.1.holds",
-            "unknown name offset(3)",
+            "unknown name has_offset(3)",
         ),
     ] {
         let changed = TEXT.replacen(from, to, 1);

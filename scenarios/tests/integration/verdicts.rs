@@ -20,6 +20,8 @@ fn scenario(expect: &str) -> Scenario {
     Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"))
 }
 
+const AS_WRITTEN: &str = "scope = 'as-written'";
+
 type Timed = (SimTime, Event<'static>);
 
 /// A change of the ISR of a partition, numbered through all topics.
@@ -99,7 +101,7 @@ fn times_are_of_one_replica_of_one_partition() {
     let exact = events("['20s', '40.001s']", "['20.03s']");
     assert_eq!(
         evaluate("60s", &exact, &changes, &checked()).evidence,
-        "broker 2 left at 20s, 40.001s; broker 2 joined at 20.03s"
+        "b-0: broker 2 left at 20s, 40.001s; broker 2 joined at 20.03s"
     );
     let of_all = |of, at| format!("of = '{of}'\nevents = [{{ change = 'isr-shrink', at = {at} }}]");
     for (expect, status) in [
@@ -253,8 +255,6 @@ fn a_premise_that_did_not_hold_is_named() {
         (0, given("fault(\"gc\")", 3), NotTested),
         (0, given("fault(\"gc\")", 0), Violated),
         (1, given("fault(\"gc\")", 3), Held),
-        (1, given("isr_flaps > 0", 3), NotTested),
-        (1, given("!(share_lag_last > 0)", 3), NotTested),
         // "Never rejoins" needs an attempt to rejoin, unless the replica never left.
         (0, events("", "[]"), NotTested),
         (0, events("[]", "[]"), Held),
@@ -307,8 +307,8 @@ fn expectations_apply_only_under_their_profiles() {
 #[test]
 fn another_duration_excuses_only_the_events_that_it_adds_or_cuts_off() {
     for (duration, seconds, expect, status) in [
-        ("30s", &[20][..], events("['20s']", ""), Held),
-        ("30s", &[20], events("['20s', '40s']", ""), NotTested),
+        ("30s", &[20][..], events("['20s']", ""), Undecided),
+        ("30s", &[20], events("['20s', '40s']", ""), Undecided),
         ("30s", &[20], events("['21s', '40s']", ""), Violated),
         ("30s", &[20], events("['20s', '30s', '40s']", ""), Violated),
         ("30s", &[20], events("[]", "['40s']"), Violated),
@@ -316,11 +316,23 @@ fn another_duration_excuses_only_the_events_that_it_adds_or_cuts_off() {
             "30s",
             &[20],
             events("['20s', '29.999s']", "") + "within = '5ms'",
-            NotTested,
+            Undecided,
         ),
-        ("90s", &[20, 70], events("['20s']", ""), NotTested),
-        ("90s", &[20, 50], events("['20s']", ""), Violated),
-        ("90s", &[70], events("[]", ""), Violated),
+        ("90s", &[20], events("['20s']", ""), Held),
+        ("90s", &[20, 70], events("['20s']", ""), Violated),
+        (
+            "90s",
+            &[20, 70],
+            events("['20s']", "") + AS_WRITTEN,
+            Undecided,
+        ),
+        (
+            "90s",
+            &[20, 50],
+            events("['20s']", "") + AS_WRITTEN,
+            Violated,
+        ),
+        ("90s", &[70], events("[]", "") + AS_WRITTEN, Violated),
     ] {
         let changes = Vec::from_iter(seconds.iter().map(|at| change(Shrink, at * 1_000, 2, &[2])));
         assert_eq!(
@@ -334,14 +346,18 @@ fn another_duration_excuses_only_the_events_that_it_adds_or_cuts_off() {
 #[test]
 fn a_bound_on_a_metric_assumes_the_written_duration() {
     for (seconds, condition, status) in [
-        (30, "isr_shrinks == 5", NotTested),
+        (30, "isr_shrinks == 5", Undecided),
         (30, "isr_shrinks <= 2", Violated),
         (30, "isr_shrinks == 5 && !(isr_shrinks > 2)", Violated),
-        (90, "isr_shrinks == 2", NotTested),
+        (30, "isr_flaps == 0", Undecided),
+        (30, "isr_flaps == isr_shrinks", Violated),
+        (30, "isr_shrinks * 100 <= events", Violated),
+        (90, "isr_shrinks == 3", Held),
+        (90, "isr_shrinks == 2", Violated),
         (90, "isr_shrinks <= 2", Violated),
         (90, "isr_shrinks >= 4", Violated),
         (90, "isr_shrinks == 0", Violated),
-        (30, "isr_shrink_first_ms == 40s", NotTested),
+        (30, "isr_shrink_first_ms == 40s", Undecided),
         (30, "isr_shrink_first_ms == 20s", Violated),
         (60, "isr_shrink_first_ms == 20s", Violated),
     ] {
@@ -357,4 +373,62 @@ fn a_bound_on_a_metric_assumes_the_written_duration() {
         );
         assert_eq!(verdict.status, status, "{seconds} s: {condition}");
     }
+}
+
+#[test]
+fn a_pending_change_leaves_its_events_undecided() {
+    let mut summary = checked();
+    summary.ends_before_change = true;
+    for (change, awaits_election, status) in [
+        ("isr-shrink", false, Undecided),
+        ("election", false, Held),
+        ("election", true, Undecided),
+    ] {
+        summary.ends_before_election = awaits_election;
+        let expect = format!("of = 'b-0'\nevents = [{{ change = '{change}', at = [] }}]");
+        assert_eq!(evaluate("60s", &expect, &[], &summary).status, status);
+    }
+}
+
+#[test]
+fn a_latency_limit_fails_if_every_record_does() {
+    let mut summary = checked();
+    summary.history.records.failed = 5;
+    for duration in ["30s", "60s"] {
+        let verdict = evaluate(
+            duration,
+            "holds = 'produce_latency_p99_ms <= 1s'",
+            &[],
+            &summary,
+        );
+        assert_eq!(verdict.status, Violated);
+    }
+}
+
+#[test]
+fn a_failure_names_the_clause() {
+    for clause in [
+        "isr_flaps > 0",
+        "(isr_flaps > 0 || events > 0 && isr_shrinks < 1)",
+    ] {
+        let verdict = holds(&format!("events > 0 && {clause} && events > 9"), &checked());
+        assert!(
+            verdict.evidence.ends_with(&format!("expected {clause}")),
+            "{verdict:?}"
+        );
+    }
+}
+
+#[test]
+fn times_need_the_faults_of_the_scenario() {
+    let needs = |expect: &str| scenario(expect).expectations()[0].needs_own_faults();
+    assert!(needs(&events("['20s']", "")) && needs("of = 'b-0'\nat = '1s'\nholds = 'hw > 0'"));
+    assert!(!needs(&events("[]", "")) && !needs("holds = 'isr_flaps == 0'"));
+}
+
+#[test]
+fn another_duration_keeps_the_sample_of_an_expectation() {
+    let written = scenario("of = 'b-0'\nat = '20.1s'\nholds = 'hw > 0'");
+    let longer = written.with_overrides(&[("duration", "300s")]).unwrap();
+    assert_eq!(longer.sample_every().to_string(), "100ms");
 }

@@ -416,6 +416,9 @@ pub struct Sample<'a> {
     pub partition: usize,
     /// The leader's `broker.id`; −1 if the partition has no leader.
     pub leader: i32,
+    /// Whether that broker acts as the leader. If not, the offsets are those of the last one that did.
+    #[serde(skip)]
+    pub is_led: bool,
     /// The leader's log end offset.
     pub leo: Offset,
     /// The leader's high watermark.

@@ -94,7 +94,7 @@ pub fn verdict(grid: &Grid<'_>) -> Verdict {
         let passing = results
             .cells
             .iter()
-            .filter(|cell| cell.outcome <= Outcome::Skipped)
+            .filter(|cell| cell.outcome <= Outcome::Tolerated)
             .count();
         if passing < plan.cells() || grids::checked_cells(results) == plan.cells() {
             clauses.insert(

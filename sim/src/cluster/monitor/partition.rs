@@ -586,12 +586,15 @@ impl Monitor {
                 }),
             );
             let leader = record.leader.map_or(-1, |slot| replicas[slot].broker);
+            let leads = |slot| view.replica(partition, slot).state().is_leading();
+            let is_led = record.leader.is_some_and(leads);
             let (partition, isr_size) = (partition.index(), record.isr.len());
             observer.emit(
                 at,
                 Event::Sample(Sample {
                     partition,
                     leader,
+                    is_led,
                     leo,
                     high_watermark,
                     isr_size,
