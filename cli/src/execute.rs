@@ -75,13 +75,7 @@ impl RunOptions {
         }
     }
 
-    /// With `shrinks`, the examples of a complete search are shrunk.
-    pub fn execute(
-        &self,
-        plan: &Plan,
-        remote: &Remote,
-        shrinks: bool,
-    ) -> Result<ExitCode, RunError> {
+    pub fn execute(&self, plan: &Plan, remote: &Remote) -> Result<ExitCode, RunError> {
         if remote.on.is_some() && plan.budget.is_some() {
             return Err(RunError::refused(
                 "--on needs --seeds, because a budget cannot be split between machines",
@@ -96,7 +90,9 @@ impl RunOptions {
         })?;
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
-            examples::save(&mut results, folder, shrinks, &|line| self.note(line))?;
+            examples::save(&mut results, folder, !plan.no_shrink, &|line| {
+                self.note(line)
+            })?;
             write_checks(folder, &results)?;
             figures = figure::figures(&results, &details);
             for (name, svg) in figures.iter().map(figure::Figure::svg_file) {

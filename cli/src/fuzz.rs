@@ -55,10 +55,11 @@ pub fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     let mut plan = Plan {
         kind: FolderKind::Fuzz,
         allow: args.allow.clone(),
+        no_shrink: args.no_shrink,
         ..args.run.plan(scenario, args.seeds.unwrap_or(1))
     };
     if args.seeds.is_none() {
         plan.set_budget(Duration::from_millis(args.budget.as_millis()));
     }
-    Ok(args.run.execute(&plan, &args.remote, !args.no_shrink)?)
+    Ok(args.run.execute(&plan, &args.remote)?)
 }

@@ -49,6 +49,16 @@ pub fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
         )?,
     };
     print_notes(&scenario, &[]);
+    if !scenario.expectations().is_empty()
+        && scenario
+            .layers()
+            .iter()
+            .any(|it| it.key() == Some("duration"))
+    {
+        crate::output::note(
+            "note: with another duration than in the file, the page has no expectations",
+        );
+    }
     let start = Start::of(&scenario, !input.profile.is_empty())?;
     Ok(match &args.export {
         Some(folder) => export(folder, args.module.as_deref(), &page(Backend::Wasm, &start)),

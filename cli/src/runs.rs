@@ -42,7 +42,7 @@ fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
 }
 
 pub fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
-    Ok(args.run.execute(&plan(args)?, &Remote::default(), false)?)
+    Ok(args.run.execute(&plan(args)?, &Remote::default())?)
 }
 
 pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
@@ -67,5 +67,5 @@ pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
             plan.axes.clone_from(&sweep.axes);
         }
     }
-    Ok(args.replay.run.execute(&plan, &args.remote, false)?)
+    Ok(args.replay.run.execute(&plan, &args.remote)?)
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
+use isrlab_runner::folder::Manifest;
 use isrlab_scenarios::{Axis, LoadError, OwnRule, RuleFile, Scenario, Selection, library};
 use isrlab_sim::protocol::Profile;
 
@@ -90,11 +91,26 @@ pub fn read(reference: &str, allow_outside_files: bool) -> Result<Scenario, Load
     let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
     if in_library || !(looks_like_path || Path::new(reference).exists()) {
         Scenario::from_library(reference)
+    } else if is_result(reference) {
+        let help = "`command` in manifest.json repeats the runs; plan.json has the text of their input files";
+        Err(LoadError::in_file(
+            reference,
+            "is a result, not a scenario file",
+            Some(help.into()),
+        ))
     } else if allow_outside_files {
         Scenario::from_path_with_outside_files(reference)
     } else {
         Scenario::from_path(reference)
     }
+}
+
+/// Whether a path is an output folder, or its plan or manifest.
+fn is_result(path: &str) -> bool {
+    let folder = path
+        .trim_end_matches("plan.json")
+        .trim_end_matches("manifest.json");
+    matches!(Manifest::find(Path::new(folder)), Ok(Some(_)))
 }
 
 /// Applies the changes, and checks them under the profiles that will run.

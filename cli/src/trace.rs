@@ -20,7 +20,7 @@ use crate::scenario::{ByDefault, ScenarioArgs, print_notes};
 const NAMES_MAX: usize = 12;
 
 #[derive(Debug, Args)]
-#[command(mut_arg("profile", |arg| arg.action(clap::ArgAction::Set).help("The profile of the run, such as kafka-3.9 or pre-4485 [default: the scenario's first]")))]
+#[command(mut_arg("profile", |arg| arg.action(clap::ArgAction::Set).help("The profile of the run, such as kafka-3.9 or pre-4485 [default: that of the first --rule, or else the scenario's first]")))]
 pub struct TraceArgs {
     #[command(flatten)]
     input: ScenarioArgs,

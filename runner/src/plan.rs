@@ -44,6 +44,8 @@ pub struct Plan {
     pub budget: Option<Duration>,
     /// The findings that do not fail a search: causes, properties, or `PROPERTY:CAUSE`.
     pub allow: Vec<String>,
+    /// `--no-shrink`: a search saves its examples only as they were found.
+    pub no_shrink: bool,
 }
 
 /// Consecutive seeds.
@@ -110,6 +112,7 @@ impl Plan {
             strict: false,
             budget: None,
             allow: Vec::new(),
+            no_shrink: false,
             scenario,
         }
     }
@@ -243,6 +246,7 @@ impl Plan {
         self.plots
             .iter()
             .for_each(|metric| option("--plot", metric));
+        words.extend(self.no_shrink.then(|| "--no-shrink".to_owned()));
         words.extend(self.strict.then(|| "--strict".to_owned()));
         words.join(" ")
     }
@@ -251,6 +255,9 @@ impl Plan {
         let mut words = vec!["isrlab".to_owned(), verb.to_owned()];
         if !self.reference.is_empty() {
             words.push(quoted(&self.reference));
+        }
+        if self.scenario.allows_outside_files() {
+            words.push("--allow-outside-files".to_owned());
         }
         // `--rule` would put the rule on top of profiles that have none.
         let has_rule = profiles.iter().any(|profile| profile.custom.is_some());
@@ -372,9 +379,10 @@ impl Plan {
             let is_set = |layer: &Layer| {
                 layer.kind() == LayerKind::Set && layer.key().map(bare) == Some(bare(key))
             };
-            if self.scenario.layers().iter().any(is_set) {
+            // With this prefix the values would apply before those of --set.
+            if key.starts_with("properties.") && self.scenario.layers().iter().any(is_set) {
                 return refuse(format!(
-                    "{key} is varied and set; remove --vary, or --set (or --duration)"
+                    "{key} is varied and set; remove `properties.`, or --set (or --duration)"
                 ));
             }
             if key == "seed" {

@@ -23,15 +23,18 @@ impl Scenario {
     /// could mean either brokers or clients. They also account for the files of
     /// [`Scenario::with_properties`], and name surprising values of the scenario itself.
     pub fn notes(&self, axes: &[Axis]) -> Vec<String> {
-        let mut notes = Vec::new();
+        let (mut notes, mut useless) = (Vec::new(), Vec::new());
         for (index, cell) in self.sample_cells(axes).enumerate() {
             if index == 0 {
                 notes.extend(cell.override_notes());
+                useless.extend(cell.useless_overrides().cloned());
+            } else {
+                useless.retain(|layer| cell.useless_overrides().any(|it| it == layer));
             }
             notes.extend(range_notes(cell.file()));
             notes.extend(cell.load_notes);
         }
-        notes.extend(self.useless_overrides().map(|layer| {
+        notes.extend(useless.iter().map(|layer| {
             format!(
                 "{} changes nothing: the runs are the same without it",
                 layer.text
@@ -123,22 +126,29 @@ impl Scenario {
             .input
             .properties
             .notes(profiles, is_overridden, is_ignored);
-        for (name, layer) in applied {
+        for &(name, layer) in &applied {
             notes.extend(no_effect(name, profiles).map(|reason| format!("{name} {reason}")));
-            notes.extend(self.owner_note(layer));
+            notes.extend(self.owner_note(layer, &applied));
         }
         notes
     }
 
-    /// Says who got a setting that both brokers and clients have, unless the user has named the table.
-    fn owner_note(&self, layer: &Layer) -> Option<String> {
-        let key = layer.key()?;
+    /// Says who got a setting that both brokers and clients have, unless the user has named the table or set both.
+    fn owner_note(&self, layer: &Layer, applied: &[(&str, &Layer)]) -> Option<String> {
+        // An ambiguous file has its own note.
+        let key = layer.key().filter(|key| {
+            layer.kind != LayerKind::Property || !self.input.properties.is_ambiguous(key)
+        })?;
+        let is_set = |key: &str| applied.iter().any(|it| it.0 == key);
         let mut names = SchemaNode::section("settings").key_names().iter();
         names.find_map(|&name| {
             let clients = CLIENTS.into_iter().filter(|it| SchemaNode::section(it).key(name).is_some());
             let of_clients = Vec::from_iter(clients.filter_map(|client| {
                 Some(format!("{client}.{}.{name}", client_names(self.file(), client).first()?))
             }));
+            if is_set(name) && of_clients.iter().any(|it| is_set(it)) {
+                return None;
+            }
             if key == name && !of_clients.is_empty() {
                 let others = of_clients.join(" or ");
                 return Some(format!("{name} was changed for the brokers; for a client, use {others} with --set or --vary"));

@@ -380,6 +380,11 @@ impl Scenario {
         &self.input.recordings.files
     }
 
+    /// Whether it was read by [`Scenario::from_path_with_outside_files`].
+    pub fn allows_outside_files(&self) -> bool {
+        self.input.recordings.allow_outside
+    }
+
     /// Returns the values of all layers, merged.
     pub fn file(&self) -> &ScenarioFile {
         &self.blueprint.file
@@ -571,6 +576,7 @@ impl Input {
         } = Document::read(&self.sources, SchemaNode::root()).map_err(resolve)?;
         let blueprint =
             Blueprint::new(file, root, properties, &mut self.recordings, scope).map_err(resolve)?;
+        settings::check_properties(&blueprint).map_err(resolve)?;
         let mut checked = None;
         for profile in self.selection.among(&blueprint.compare) {
             checked = Some(Arc::new((

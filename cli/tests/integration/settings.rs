@@ -144,13 +144,29 @@ fn a_shared_setting_says_who_got_it() {
     }
     run("replay --properties client")
         .err_has("was changed for the producers; for the brokers, use settings.request.timeout.ms");
-    let explicit =
-        run("replay --set settings.request.timeout.ms=9s --set producer.app.request.timeout.ms=9s");
-    assert!(
-        !explicit.err.contains("was changed"),
-        "{}",
-        explicit.shown()
-    );
+    lab.write("either", "request.timeout.ms=9000");
+    for line in [
+        "replay --set settings.request.timeout.ms=9s --set producer.app.request.timeout.ms=9s",
+        "replay --set settings.request.timeout.ms=9s",
+        "replay --properties broker --properties client",
+        "replay --properties either",
+    ] {
+        let got = run(line);
+        assert!(!got.err.contains("was changed"), "{}", got.shown());
+    }
+    run("replay --properties client --set producer.app.acks=1")
+        .err_has("--vary: producer.app.acks");
+}
+
+#[test]
+fn a_property_is_checked_even_if_the_profile_lacks_it() {
+    let key = "log.message.timestamp.before.max.ms";
+    lab()
+        .run_line(&format!(
+            "isrlab replay t.toml --profile kafka-2.5 --set properties.{key}=abc"
+        ))
+        .code(2)
+        .err_has(key);
 }
 
 #[test]

@@ -230,3 +230,23 @@ fault = [
     assert!(table.contains("another partition of its leader"), "{table}");
     assert!(!table.contains("during fault"), "{table}");
 }
+
+#[test]
+fn a_wait_for_a_resumed_follower_names_the_fault() {
+    let lab = Lab::new();
+    let text = r#"title = "t"
+duration = "40s"
+brokers = 3
+compare = "kafka-3.9"
+settings = { "request.timeout.ms" = "20s" }
+topic = [{ name = "pay", partitions = 3, "replication.factor" = 3 }]
+producer = [{ name = "app", rate = "20/s", partition = 2 }]
+fault = [{ name = "freeze", kind = "pause", broker = 1, at = "10s", for = "24990ms" }]
+"#;
+    lab.write("t.toml", text);
+    lab.run_line("isrlab replay t.toml --out o").code(0);
+    assert!(
+        lab.read("o/incidents.csv")
+            .contains("just after fault freeze")
+    );
+}

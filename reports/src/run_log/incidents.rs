@@ -384,7 +384,7 @@ fn episodes_of(name: &str, history: &PartitionHistory, mut impacts: Vec<Impact>)
 fn explain<'a>(
     episode: &mut Episode,
     summary: &RunSummary,
-    faults: impl Iterator<Item = (&'a FaultSpec, &'a [(u64, u64)], bool)>,
+    faults: impl Iterator<Item = (&'a FaultSpec, &'a [(u64, u64)], bool)> + Clone,
     blocked: &[Range<u64>],
 ) {
     let impact = &mut episode.impact;
@@ -412,6 +412,15 @@ fn explain<'a>(
             });
         // A fault elsewhere can fill a resource or a buffer that partitions share.
         let is_shared = full.is_some() || impact.reasons.iter().any(|it| it == BUFFER_FULL);
+        // A broker may need some time to fetch again, and the high watermark can wait for it.
+        let just_before = impact.time.start.saturating_sub(EPISODE_GAP_NS)..impact.time.start;
+        let fallback = (faults.clone())
+            .find(|(_, periods, is_direct)| {
+                *is_direct && periods.iter().any(|it| just_before.contains(&it.1))
+            })
+            .map_or("reason unknown".to_owned(), |it| {
+                format!("just after fault {}", it.0.name)
+            });
         let faults = faults
             .filter(|(_, periods, is_direct)| {
                 (*is_direct || is_shared) && periods.iter().any(overlaps)
@@ -427,8 +436,8 @@ fn explain<'a>(
             impact.reasons.clear();
         }
         impact.reasons.splice(0..0, full.into_iter().chain(faults));
-        impact.reasons.extend(
-            (has_long_wait && impact.reasons.is_empty()).then(|| "reason unknown".to_owned()),
-        );
+        impact
+            .reasons
+            .extend((has_long_wait && impact.reasons.is_empty()).then_some(fallback));
     }
 }

@@ -152,7 +152,6 @@ fn a_grid_that_cannot_be_run_is_refused() {
         (&[VARY[0], VARY[0]], 1, "varied twice"),
         (&["seed=1,2"], 1, "--seeds"),
         (&["compare=pre-4485,equal-leo"], 1, "--profile"),
-        (&["duration=1s,2s"], 1, "varied and set"),
         (&["properties.duration=1s,2s"], 1, "varied and set"),
         (&[], 0, "0 runs"),
     ] {
@@ -177,4 +176,16 @@ fn a_varied_key_does_not_repeat_a_column() {
     for file in ["summary.csv", "cells.csv", "checks.csv"] {
         assert_eq!(report.rows(file)[0]["duration_ms"], "200");
     }
+}
+
+#[test]
+fn a_varied_value_replaces_a_set_one() {
+    let mut plan = plan(TEXT, &["duration=200ms,300ms"], 1);
+    plan.scenario = plan.scenario.with_overrides(&[("duration", "7s")]).unwrap();
+    plan.check(control(&AtomicBool::new(false))).unwrap();
+    assert_eq!(plan.prepare(0).unwrap().spec.duration.as_millis(), 200);
+    assert_has(
+        &plan.scenario.notes(&plan.axes).concat(),
+        &["duration=7s changes nothing"],
+    );
 }

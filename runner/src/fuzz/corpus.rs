@@ -8,10 +8,11 @@
 //! fewer of them, so each rare one gets more mutations.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use isrlab_scenarios::LoadError;
 use isrlab_scenarios::file::ScenarioFile;
-use isrlab_sim::cluster::{AbstractState, Event, Interest, Observer};
+use isrlab_sim::cluster::{AbstractState, ClusterSpec, Event, Interest, Observer};
 use isrlab_sim::engine::{SimTime, Stream};
 use isrlab_sim::history::Evidence;
 use serde::{Deserialize, Serialize};
@@ -92,13 +93,21 @@ fn combinations(state: AbstractState) -> Vec<u32> {
     all
 }
 
+/// A scenario of a corpus.
+#[derive(Debug)]
+pub(super) struct Parent {
+    pub file: ScenarioFile,
+    /// Its cluster without faults. The first mutation loads it.
+    pub cluster: OnceLock<Result<ClusterSpec, LoadError>>,
+}
+
 /// For each combination of conditions, the scenario that reached it with the fewest faults.
 ///
 /// The number of combinations is finite, so memory does not grow with the number of runs.
 #[derive(Clone, Debug, Default)]
 pub struct Corpus {
     /// In the order in which the combinations were first reached.
-    entries: Vec<(Visit, Arc<ScenarioFile>)>,
+    entries: Vec<(Visit, Arc<Parent>)>,
     /// The index in `entries` by the bits of a combination.
     indexes: BTreeMap<u32, usize>,
 }
@@ -128,7 +137,10 @@ impl Corpus {
 
     /// Adds the [discoveries](Self::discoveries) of a run of `scenario`.
     pub fn add(&mut self, scenario: ScenarioFile, discoveries: &[Visit]) {
-        let scenario = Arc::new(scenario);
+        let scenario = Arc::new(Parent {
+            file: scenario,
+            cluster: OnceLock::new(),
+        });
         for &visit in discoveries {
             let entry = (visit, Arc::clone(&scenario));
             match self.indexes.get(&visit.state) {
@@ -153,7 +165,7 @@ impl Corpus {
     ///
     /// Half of the draws prefer the combinations that were reached last. Those are rare, and have had
     /// few mutations.
-    pub fn choose(&self, random: &mut Stream) -> Option<(&ScenarioFile, Visit)> {
+    pub(super) fn choose(&self, random: &mut Stream) -> Option<(&Parent, Visit)> {
         let count = self.entries.len() as u64;
         let halvings = random.below(2) * random.below(u64::from(count.checked_ilog2()?) + 1);
         let newest = (count >> halvings).max(NEWEST_MIN).min(count);

@@ -107,7 +107,7 @@ impl FaultBuilder<'_> {
             one_in: table.one_in.unwrap_or(100),
             pauses: table.how == Some(FailoverCause::Pause),
             crashes: table.crash.unwrap_or(false),
-            wait: table.wait.map_or(spec::Wait::FullIsr, |wait| wait.0),
+            wait: table.wait.unwrap_or_default(),
             follower: table.follower.unwrap_or(0),
             min_insync_replicas: table.min_insync_replicas.unwrap_or(1),
             rates: self.throttle_rates()?,

@@ -40,6 +40,17 @@ pub(crate) fn under(blueprint: &Blueprint, profile: &Profile) -> Settings {
     settings
 }
 
+/// Checks the values from `server.properties`, including those that [`under`] removes.
+pub(crate) fn check_properties(blueprint: &Blueprint) -> Result<(), Problem> {
+    let (Some(given), [_, ..]) = (&blueprint.file.settings, &blueprint.properties[..]) else {
+        return Ok(());
+    };
+    let at = blueprint.root.entry("settings");
+    apply(given, blueprint.compare[0].defaults, at)?;
+    apply(given, ClusterSettings::default(), at)?;
+    share::apply(given, &mut Default::default(), at)
+}
+
 /// Replaces the fields of `defaults` that `given` names, and ignores its other keys. `at` is their table.
 pub(super) fn apply<T: Serialize + DeserializeOwned>(
     given: &Settings,
@@ -49,9 +60,14 @@ pub(super) fn apply<T: Serialize + DeserializeOwned>(
     if given.0.is_empty() {
         return Ok(defaults);
     }
-    let Settings(mut all) = Settings::of(&defaults);
-    all.extend(given.0.clone());
-    serde_path_to_error::deserialize(toml::Value::Table(all)).map_err(|error| {
+    let merged = || {
+        let Settings(mut all) = Settings::of(&defaults);
+        all.extend(given.0.clone());
+        toml::Value::Table(all)
+    };
+    // Tracking the path is slow, and only an error needs it.
+    let result = T::deserialize(merged()).or_else(|_| serde_path_to_error::deserialize(merged()));
+    result.map_err(|error| {
         at.entry(&error.path().to_string())
             .invalid(error.inner().message())
     })

@@ -108,7 +108,11 @@ fn set_defaults(group: &mut ShareGroupSpec, rules: ShareRules, table: &ShareGrou
 }
 
 /// Applies the keys of one table: first `group.share.*`, and then `share.*`.
-fn apply(given: &Settings, group: &mut ShareGroupSpec, at: &Location) -> Result<(), Problem> {
+pub(super) fn apply(
+    given: &Settings,
+    group: &mut ShareGroupSpec,
+    at: &Location,
+) -> Result<(), Problem> {
     if !given.names().any(|name| name.contains("share.")) {
         return Ok(());
     }

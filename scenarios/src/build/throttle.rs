@@ -38,7 +38,9 @@ pub(super) fn apply(
     settings: &Settings,
     spec: &mut ClusterSpec,
 ) -> Result<(), Problem> {
-    check_keys(&blueprint.root, settings, &spec.profile)?;
+    if spec.profile.throttle.is_none() {
+        check_keys(&blueprint.root, settings, &spec.profile)?;
+    }
     for side in ThrottleSide::ALL {
         let key = format!("{side}.replication.throttled.replicas");
         let topics = &blueprint.file.topics;

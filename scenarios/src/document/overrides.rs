@@ -266,6 +266,9 @@ fn find_rule_target<'t, 'a>(
 
 /// Suggests up to three full paths for a key that lacks its table, such as `producer.p.acks` for `acks`.
 fn suggest_full_path(root: &mut DeTable<'_>, key: &str) -> Option<String> {
+    if find_rule_target(root, key).is_ok() {
+        return Some(format!("did you mean \"rule.{}\"?", excerpt(key)));
+    }
     let mut sections = vec!["producer", "consumer", "topic", "broker", "link", "fault"];
     sections.retain(|section| SchemaNode::section(section).key(key).is_some());
     let mut paths = Vec::new();

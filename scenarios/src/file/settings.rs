@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 use super::{Bytes, Millis, TopicCompression, parse_size};
+use crate::schema::SchemaNode;
 
 /// Settings by Kafka's names, with their values as a file has them. The loader checks both.
 ///
@@ -37,11 +38,17 @@ impl Settings {
 
     /// Whether the setting is given.
     pub fn has(&self, name: &str) -> bool {
-        self.0.contains_key(name)
+        self.get::<Value>(name).is_some()
     }
 
-    /// Returns a value; `None` if it is absent or not a `T`.
+    /// Returns a value; `None` if it is absent or not a `T`. A debug build asserts that scenarios have this key.
     pub fn get<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
+        debug_assert!(
+            ["settings", "producer", "consumer", "share-group"]
+                .iter()
+                .any(|it| SchemaNode::section(it).key(name).is_some()),
+            "{name}"
+        );
         self.0.get(name)?.clone().try_into().ok()
     }
 

@@ -1,7 +1,7 @@
 //! Values with their own syntax: rates, names and references. Those of settings are in
 //! [`isrlab_sim::protocol::value`].
 
-use isrlab_sim::cluster::spec;
+pub use isrlab_sim::cluster::spec::Wait;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::profile::ClientProfile;
 use isrlab_sim::protocol::timestamp::Compression;
@@ -231,27 +231,6 @@ scalar! {
         Self::All => "all".into(),
     };
     schema { "type": ["integer", "string"], "pattern": "^all$", "x-accepts": "the id of a broker, or \"all\"" }
-}
-
-/// The wait between two brokers of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Wait(pub spec::Wait);
-
-scalar! {
-    impl [] Wait;
-    read {
-        Value::String(text) if text == "full-isr" => Ok(Self(spec::Wait::FullIsr)),
-        Value::String(text) => parse_duration(&text).map(|wait| Self(spec::Wait::Fixed(wait))),
-    }
-    write |wait| match wait.0 {
-        spec::Wait::Fixed(wait) => wait.to_string().into(),
-        spec::Wait::FullIsr => "full-isr".into(),
-    };
-    schema {
-        "type": "string",
-        "pattern": format!("^full-isr$|{DURATION_PATTERN}"),
-        "x-accepts": "a duration such as \"30s\", or \"full-isr\"",
-    }
 }
 
 /// How a producer chooses partitions.

@@ -146,6 +146,13 @@ impl Properties {
         SchemaNode::section("settings").key(name).is_some()
     }
 
+    /// Whether a setting comes from a file that fits both a broker and a client.
+    pub fn is_ambiguous(&self, name: &str) -> bool {
+        self.unused
+            .iter()
+            .any(|it| it.name == name && it.reason == AMBIGUOUS_HELP)
+    }
+
     /// Returns the notes that account for all settings of the files; none if there are no files.
     pub fn notes(
         &self,
@@ -156,16 +163,13 @@ impl Properties {
         if self.simulated.is_empty() {
             return Vec::new();
         }
-        let (overridden, mut used): (Vec<_>, Vec<_>) = self
-            .simulated
-            .keys()
-            .partition(|&name| self.simulated[name].layers.iter().any(&is_overridden));
-        let is_ambiguous = |name: &str| {
-            self.unused
-                .iter()
-                .any(|it| it.name == name && it.reason == AMBIGUOUS_HELP)
-        };
-        used.retain(|name| !is_ignored(name) && !is_ambiguous(name));
+        let layers = self.simulated.values().flat_map(|it| &it.layers);
+        let overridden = layers.filter(|it| is_overridden(it)).filter_map(Layer::key);
+        let used = self.simulated.iter().filter(|(name, setting)| {
+            !(setting.layers.iter().any(&is_overridden)
+                || is_ignored(name)
+                || self.is_ambiguous(name))
+        });
         let count = self.simulated.len()
             + self.not_simulated.len()
             + self.not_applicable.len()
@@ -181,7 +185,7 @@ impl Properties {
             .flatten()
             .chain(self.file_notes.clone())
             .chain(self.other_controller(profiles).map(|it| it.reason))
-            .chain([format!("{} of {count} settings are used", used.len())])
+            .chain([format!("{} of {count} settings are used", used.count())])
             .map(|note| format!("--properties: {note}"))
             .collect()
     }
@@ -519,9 +523,12 @@ fn layers_for(name: &str, value: &str, place: &str, scenario: &ScenarioFile) -> 
 }
 
 /// Lists the first names after a title; `None` if there are none.
-fn list<'a>(title: &str, names: impl IntoIterator<Item = &'a String>) -> Option<String> {
+fn list<'a>(
+    title: &str,
+    names: impl IntoIterator<Item = &'a (impl AsRef<str> + ?Sized + 'a)>,
+) -> Option<String> {
     const NAMES_MAX: usize = 8;
-    let mut names = names.into_iter().map(String::as_str);
+    let mut names = names.into_iter().map(AsRef::as_ref);
     let shown = Vec::from_iter(names.by_ref().take(NAMES_MAX)).join(", ");
     (!shown.is_empty()).then(|| match names.count() {
         0 => format!("{title}: {shown}"),

@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::time::{SimDuration, SimTime};
@@ -25,13 +26,42 @@ pub const DURATION_PATTERN: &str = r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d)$";
 pub const SIZE_PATTERN: &str = r"[0-9]+(\.[0-9]+)?(B|[kMGT]B|[KMGT]iB|[kMG]bit)";
 
 /// A value as it is written.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub enum Value {
     /// A number without quotes.
     Integer(i64),
     /// A text in quotes.
     String(String),
+}
+
+// The derived code would format an error for each string, because it tries an integer first.
+impl<'de> Deserialize<'de> for Value {
+    fn deserialize<R: Deserializer<'de>>(reader: R) -> Result<Self, R::Error> {
+        reader.deserialize_any(ValueVisitor)
+    }
+}
+
+struct ValueVisitor;
+
+impl Visitor<'_> for ValueVisitor {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("an integer or a string")
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Value, E> {
+        Ok(number.into())
+    }
+
+    fn visit_u64<E: de::Error>(self, number: u64) -> Result<Value, E> {
+        number.try_into().map(Value::Integer).map_err(E::custom)
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Value, E> {
+        Ok(text.into())
+    }
 }
 
 /// Why a value is refused. The message continues a sentence that starts with the key.

@@ -311,3 +311,35 @@ fn each_kind_has_its_own_keywords_and_no_misspelt_ones() {
         assert!(!clause.contains('{'), "{kind:?}: {clause}");
     }
 }
+
+#[test]
+fn a_fault_without_a_field_that_it_needs_is_refused() {
+    use FaultKind::*;
+    let error = |kind, broker: Option<i32>, length| {
+        let mut spec = one_partition("kafka-4.4", 2, 3_000);
+        let broker = broker.map(Into::into);
+        spec.faults = vec![FaultSpec {
+            kind,
+            broker,
+            ..pause(1, 1_000, length)
+        }];
+        isrlab_sim::Simulation::new(&spec, 1)
+            .err()
+            .map(|it| it.message)
+    };
+    for (kind, broker, length, expected) in [
+        (Crash, None, 0, "`broker`"),
+        (Crash, Some(9), 0, "does not exist"),
+        (Pause, Some(1), 0, "`length`"),
+        (LinkLoss, None, 5, "`one_in`"),
+        (LagTimeout, Some(1), 0, "does not exist"),
+        (Hold, None, 5, "`message`"),
+        (MirrorCrash, None, 0, "`mirror`"),
+    ] {
+        assert!(
+            error(kind, broker, length).unwrap().contains(expected),
+            "{kind:?}"
+        );
+    }
+    assert_eq!(error(Crash, Some(1), 0), None);
+}

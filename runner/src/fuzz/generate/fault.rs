@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::file::*;
 use isrlab_sim::cluster::ClusterSpec;
-use isrlab_sim::cluster::spec::{self, FaultTrigger, MessageKind, REPLICAS_MAX};
+use isrlab_sim::cluster::spec::{FaultTrigger, MessageKind, REPLICAS_MAX};
 use isrlab_sim::engine::SimDuration;
 
 use super::Random;
@@ -119,7 +119,7 @@ impl Target<'_> {
             RollingRestart => {
                 let ids = random.subset(&replicas, replicas.len().min(2));
                 fault.brokers = ids.into_iter().map(ListedBroker::Id).collect();
-                let wait = Wait(spec::Wait::Fixed(self.length(random).0));
+                let wait = Wait::Fixed(self.length(random).0);
                 fault.wait = random.maybe(2, &[wait]);
             }
             BrokerReplacement => fault.crash = random.maybe(2, &[true]),

@@ -55,7 +55,6 @@ impl Generator {
                         base.profile(&named.0)
                             .is_ok_and(|it| it.name() == profile.name())
                     }))
-                && table.violates.is_none()
         });
         let limits = template.fuzz.take().unwrap_or_default();
         template.faults.clear();
@@ -120,7 +119,9 @@ impl Generator {
         let random = &mut Random(Streams::new(seed).stream("fuzz", "scenario"));
         let mut kinds = self.swarm(random);
         let parent = corpus.choose(&mut random.0).filter(|_| !random.one_in(5));
-        let mut file = parent.map_or(&self.template, |parent| parent.0).clone();
+        let mut file = parent
+            .map_or(&self.template, |parent| &parent.0.file)
+            .clone();
         let mut faults = std::mem::take(&mut file.faults);
         // The kinds that led to a rare state can often go further.
         if random.one_in(2) {
@@ -132,10 +133,16 @@ impl Generator {
                 self.draw_cluster(&mut file, &mut kinds, seed, random);
             }
         }
-        let spec = match self.has_random_cluster() {
-            true => (self.base.with_file(file.clone())?).cluster_spec(&self.profile)?,
-            false => self.base.cluster_spec(&self.profile)?,
+        let load = || {
+            self.base
+                .with_file(file.clone())?
+                .cluster_spec(&self.profile)
         };
+        let spec = match parent {
+            _ if !self.has_random_cluster() => self.base.cluster_spec(&self.profile),
+            Some((parent, _)) => parent.cluster.get_or_init(load).clone(),
+            None => load(),
+        }?;
         let target = Target {
             spec: &spec,
             focus: parent.map(|parent| parent.1),

@@ -18,7 +18,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{LinkEnd, Node, PartitionRef, ThrottleSide};
 use crate::engine::{SimDuration, SimTime};
-use crate::protocol::named_enum;
+use crate::protocol::value::{DURATION_PATTERN, Value, ValueError, parse_duration};
+use crate::protocol::{named_enum, scalar};
 
 /// The type of a fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
@@ -191,6 +192,15 @@ pub enum FaultKind {
 
 /// Its `oneOf` has the keywords of each variant, in the order of their declaration.
 static SCHEMA: LazyLock<Schema> = LazyLock::new(|| schema_for!(FaultKind));
+static REQUIRED: LazyLock<Vec<Vec<&str>>> = LazyLock::new(|| keys_by_kind("x-requires"));
+static OPTIONAL: LazyLock<Vec<Vec<&str>>> = LazyLock::new(|| keys_by_kind("x-allows"));
+
+fn keys_by_kind(keyword: &str) -> Vec<Vec<&'static str>> {
+    let keys = |&kind: &FaultKind| {
+        Vec::deserialize(&SCHEMA.as_value()["oneOf"][kind as usize][keyword]).unwrap_or_default()
+    };
+    FaultKind::all().iter().map(keys).collect()
+}
 
 impl FaultKind {
     /// Returns every kind, in the order of their declaration.
@@ -209,12 +219,12 @@ impl FaultKind {
 
     /// Whether a `[[fault]]` table of this kind must have `key`. The keys of all kinds, such as `at`, do not count.
     pub fn requires(self, key: &str) -> bool {
-        self.lists("x-requires", key)
+        REQUIRED[self as usize].contains(&key)
     }
 
     /// Like [`Self::requires`], but also true for its optional keys.
     pub fn accepts(self, key: &str) -> bool {
-        self.requires(key) || self.lists("x-allows", key)
+        self.requires(key) || OPTIONAL[self as usize].contains(&key)
     }
 
     /// Returns what happens, as a clause for stories. `{broker}` and `{partition}` stand for its targets.
@@ -229,11 +239,6 @@ impl FaultKind {
 
     fn text(self, keyword: &str) -> Option<&'static str> {
         SCHEMA.as_value()["oneOf"][self as usize][keyword].as_str()
-    }
-
-    fn lists(self, keyword: &str, key: &str) -> bool {
-        let keys = SCHEMA.as_value()["oneOf"][self as usize][keyword].as_array();
-        keys.is_some_and(|keys| keys.iter().any(|listed| listed == key))
     }
 
     /// Whether a broker loses records that it has written.
@@ -418,6 +423,23 @@ pub enum Wait {
     /// It accepts connections, and no partition is offline or under-replicated.
     #[default]
     FullIsr,
+}
+
+scalar! {
+    impl [] Wait;
+    read {
+        Value::String(text) if text == "full-isr" => Ok(Self::FullIsr),
+        Value::String(text) => parse_duration(&text).map(Self::Fixed),
+    }
+    write |wait| match wait {
+        Self::Fixed(wait) => wait.to_string().into(),
+        Self::FullIsr => "full-isr".into(),
+    };
+    schema {
+        "type": "string",
+        "pattern": format!("^full-isr$|{DURATION_PATTERN}"),
+        "x-accepts": "a duration such as \"30s\", or \"full-isr\"",
+    }
 }
 
 /// The event that starts a fault.
