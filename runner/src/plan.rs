@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use isrlab_scenarios::{Axis, InputFile, Layer, LayerKind, LoadError, Scenario, similar_metrics};
+use isrlab_scenarios::{
+    Axis, InputFile, Layer, LayerKind, LoadError, Scenario, VaryError, similar_metrics,
+};
 use isrlab_sim::cluster::{ClusterSpec, METRICS};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
@@ -115,6 +117,30 @@ impl Plan {
             no_shrink: false,
             scenario,
         }
+    }
+
+    /// Turns a replay into a sweep. The scenario's `[sweep]` has the defaults of `vary` and `seeds`.
+    ///
+    /// # Errors
+    /// If one of `vary` is not `KEY=VALUES`.
+    pub fn into_sweep(
+        mut self,
+        vary: &[impl AsRef<str>],
+        seeds: Option<u64>,
+    ) -> Result<Self, RunError> {
+        self.kind = FolderKind::Sweep;
+        for text in vary.iter().map(AsRef::as_ref) {
+            self.axes.push(text.parse().map_err(|error| {
+                let accepted = VaryError::ACCEPTED;
+                RunError::refused(format!("--vary {text}: {error}\n  accepted: {accepted}"))
+            })?);
+        }
+        let written = self.scenario.sweep();
+        self.seeds.count = seeds.or(written.map(|sweep| sweep.seeds)).unwrap_or(1);
+        if let Some(sweep) = written.filter(|_| vary.is_empty()) {
+            self.axes.clone_from(&sweep.axes);
+        }
+        Ok(self)
     }
 
     /// Makes a search start new seeds for this much wall time.
@@ -329,7 +355,7 @@ impl Plan {
     }
 
     /// Adds the cell to the reason why it cannot run.
-    pub(crate) fn in_cell(&self, cell: usize, error: RunError) -> RunError {
+    pub fn in_cell(&self, cell: usize, error: RunError) -> RunError {
         let RunError::Refused(reason) = error else {
             return error;
         };

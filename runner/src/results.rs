@@ -18,7 +18,7 @@ const FULL_CELLS_MAX: usize = 1_000;
 const INTERRUPTED: &str = "the runs were interrupted";
 
 const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other profiles, and those \
-                                 with `given`, `at`, `violates`, expected events or the scope as-written";
+                                 with `fault(…)`, `at`, `violates`, expected events or the scope as-written";
 
 /// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
 #[derive(Clone, Debug, Serialize)]

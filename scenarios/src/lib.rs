@@ -12,24 +12,9 @@
 //! Loading has two stages. `document` merges the layers into the serde types and records positions.
 //! `build` resolves names and defaults, and makes the specification. To add a key, add a field in
 //! `file` and use it in `build`.
-//!
-//! ```
-//! use isrlab_scenarios::Scenario;
-//!
-//! let scenario = Scenario::from_library("kafka-4485").unwrap();
-//! let halved = [("replica.lag.time.max.ms", "5s")];
-//! let scenario = scenario.with_overrides(&halved).unwrap();
-//! for profile in scenario.profiles() {
-//!     let spec = scenario.cluster_spec(profile).unwrap();
-//!     assert_eq!(spec.replication.replica_lag_time_max.as_secs(), 5);
-//! }
-//!
-//! let wrong = [("replica.lag.tme.max.ms", "5s")];
-//! let message = scenario.with_overrides(&wrong).unwrap_err().to_string();
-//! assert!(message.contains("did you mean \"replica.lag.time.max.ms\"?"));
-//! ```
 
 mod build;
+mod changes;
 mod defaults;
 mod diagnostic;
 mod document;
@@ -56,6 +41,7 @@ mod versions;
 
 pub use build::InputFile;
 pub use build::rules::{OwnRule, ProfileError};
+pub use changes::{ByDefault, Changes, KeyValueError, key_value};
 pub use diagnostic::{Diagnostic, LoadError};
 pub use expect::{Expectation, ExpectationObserver, Status, Verdict};
 pub use file_kind::FileKind;

@@ -95,6 +95,36 @@ pub(crate) struct Input {
 }
 
 impl Scenario {
+    /// Reads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
+    /// With `allow_outside_files`, its recorded files may be outside its folder.
+    ///
+    /// # Errors
+    /// As for [`Scenario::from_library`] and [`Scenario::from_path`].
+    pub fn load(reference: &str, allow_outside_files: bool) -> Result<Scenario, LoadError> {
+        let in_library = library().iter().any(|entry| entry.name == reference);
+        let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
+        if in_library || !(looks_like_path || Path::new(reference).exists()) {
+            Scenario::from_library(reference)
+        } else if is_result(reference) {
+            let help = "`command` in manifest.json repeats the runs; plan.json has the text of their input files";
+            Err(LoadError::in_file(
+                reference,
+                "is a result, not a scenario file",
+                Some(help.into()),
+            ))
+        } else {
+            Scenario::from_file(Path::new(reference), allow_outside_files)
+        }
+    }
+
+    /// Whether a path is an output folder, or its plan or manifest.
+    fn is_result(path: &str) -> bool {
+        let folder = path
+            .trim_end_matches("plan.json")
+            .trim_end_matches("manifest.json");
+        matches!(Manifest::find(Path::new(folder)), Ok(Some(_)))
+    }
+
     /// Reads a scenario of the library.
     ///
     /// # Errors
@@ -116,14 +146,6 @@ impl Scenario {
     /// If the file cannot be read, is too large, is not UTF-8, or has mistakes.
     pub fn from_path(path: impl AsRef<Path>) -> Result<Scenario, LoadError> {
         Scenario::from_file(path.as_ref(), false)
-    }
-
-    /// Like [`Scenario::from_path`], but recorded files may be anywhere.
-    ///
-    /// # Errors
-    /// As for [`Scenario::from_path`].
-    pub fn from_path_with_outside_files(path: impl AsRef<Path>) -> Result<Scenario, LoadError> {
-        Scenario::from_file(path.as_ref(), true)
     }
 
     fn from_file(path: &Path, allow_outside: bool) -> Result<Scenario, LoadError> {

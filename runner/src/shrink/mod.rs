@@ -228,7 +228,7 @@ fn prepare(
         let clause = check.and_then(|it| expectation.failed_clause(&it.evidence));
         Expect {
             under: Vec::new(),
-            given: None,
+            given: table.given.filter(|_| expectation.is_conditional()),
             scope: None,
             holds: clause.map(str::to_owned).or(table.holds),
             ..table

@@ -115,15 +115,10 @@ impl CheckBuilder<'_> {
                 RunQuantity::Fault(index),
             )
         });
-        let help = match words(text).find_map(Metric::find) {
-            Some(_) => {
-                Some("metrics belong in `holds`; write !(a) || b there for \"if a, then b\"")
-            }
-            None => (!text.contains("fault(\"")).then_some("write given = 'fault(\"NAME\")'"),
-        };
+        let is_plain = !text.contains("fault(\"") && !text.contains(['<', '>', '=']);
         with_help(
-            condition(text, faults, self.at.entry("given")),
-            help.map(str::to_owned),
+            condition(text, faults.chain(metric_names()), self.at.entry("given")),
+            is_plain.then(|| "write given = 'fault(\"NAME\")', or compare a metric".to_owned()),
         )
     }
 
@@ -212,10 +207,7 @@ impl CheckBuilder<'_> {
     fn metrics(&self, text: &str) -> Result<Check, Problem> {
         let misplaced = words(text).find(|word| SampleQuantity::NAMES.contains(word));
         let help = misplaced.map(|name| format!("{name} needs a time in `at`"));
-        let names = METRICS
-            .iter()
-            .map(|it| (it.name.to_owned(), RunQuantity::Metric(it)));
-        let condition = self.holds(text, names, help)?;
+        let condition = self.holds(text, metric_names(), help)?;
         if let Some(name) = condition.contradiction() {
             return self.at.refuse(
                 "holds",
@@ -399,6 +391,12 @@ impl CheckBuilder<'_> {
             series: series.collect::<Result<_, _>>()?,
         }))
     }
+}
+
+fn metric_names() -> impl Iterator<Item = (String, RunQuantity)> {
+    METRICS
+        .iter()
+        .map(|it| (it.name.to_owned(), RunQuantity::Metric(it)))
 }
 
 fn condition<Q: Quantity>(

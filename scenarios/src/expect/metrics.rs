@@ -73,6 +73,11 @@ impl Condition<RunQuantity> {
         self.truth(summary, possible) == Interval::TRUE
     }
 
+    /// Whether it is false for the measured values.
+    pub(super) fn is_false(&self, summary: &RunSummary) -> bool {
+        self.truth(summary, measured) == Interval::FALSE
+    }
+
     /// Whether it is false in every run that loses no record.
     pub(super) fn requires_loss(&self) -> bool {
         let read = |metric: &Metric, _: &_| match metric.name {
@@ -87,7 +92,7 @@ impl Condition<RunQuantity> {
         let values = |shows_waits| {
             Vec::from_iter(metrics.iter().map(|it| describe(it, summary, shows_waits))).join(", ")
         };
-        if self.truth(summary, measured) == Interval::FALSE {
+        if self.is_false(summary) {
             let read = |metric: &Metric, _: &_| {
                 at_written_duration(metric, run, limits(&self.expression, metric.name).0)
             };

@@ -195,7 +195,15 @@ impl Expectation {
             Check::Events(check) => check.expects_a_change(),
             _ => true,
         };
-        self.is_as_written || self.given.is_some() || describes_course
+        let mut given = self.given.iter().flat_map(|it| it.expression.quantities());
+        self.is_as_written || given.any(|it| it.metric().is_none()) || describes_course
+    }
+
+    /// Whether `given` reads a metric. Only then can it excuse a failure.
+    pub fn is_conditional(&self) -> bool {
+        self.given
+            .as_ref()
+            .is_some_and(|it| !it.metrics().is_empty())
     }
 
     /// Returns the operand of `&&` that the `evidence` of its failure names, if it is about metrics.
@@ -263,7 +271,13 @@ impl Expectation {
             run.written = run.written.max(run.actual);
         }
         let needs_whole_run = matches!(self.check, Check::Metrics(..) | Check::Events(_));
+        let is_excused = self.is_conditional()
+            && self
+                .given
+                .as_ref()
+                .is_some_and(|it| it.is_false(run.summary));
         let (status, evidence) = match (self.compare(run), self.unmet_premise(run.summary)) {
+            (_, Some(premise)) if is_excused => never_happened(premise),
             ((Status::Held, _), Some(premise)) => never_happened(premise),
             ((Status::Held, _), _) if needs_whole_run && run.is_shorter() => run.undecided(),
             (result, _) => result,

@@ -21,8 +21,8 @@ pub struct Expect {
     /// Whether it also applies to a cluster that `--set` or a sweep has changed. Default:
     /// `expectations.scope`.
     pub scope: Option<ExpectationScope>,
-    /// The faults that must have happened, as in `fault("a") && fault("b")`. Otherwise a pass counts
-    /// as "not tested"; a failure still counts. Default: none.
+    /// A condition on faults or metrics, such as `fault("a")` or `isr_shrinks > 0`. If it is false, the
+    /// result is "not tested". One that names only faults does not excuse a failure. Default: none.
     pub given: Option<String>,
     /// The subject. For metrics about timestamps it is a topic. With `events` or `at` it is a
     /// partition, such as `orders-0`. With `at` it can also be `share-group NAME` or

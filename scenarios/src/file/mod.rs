@@ -16,20 +16,6 @@
 //! - `x-requires` and `x-allows` list the keys that belong to one `kind` of a table. These tables
 //!   are flat structs, because serde loses the key of an error inside a tagged enum.
 //!
-//! ```
-//! use isrlab_scenarios::Scenario;
-//! use isrlab_scenarios::file::{Duration, ScenarioFile, Topic};
-//!
-//! let file = ScenarioFile {
-//!     title: "Three idle brokers".into(),
-//!     duration: Duration::from_millis(5_000),
-//!     broker_count: Some(3),
-//!     topics: vec![Topic { name: "orders".into(), replication_factor: Some(3), ..Topic::default() }],
-//!     ..ScenarioFile::default()
-//! };
-//! assert!(Scenario::parse(&file.to_toml(), "idle.toml").is_ok());
-//! ```
-//!
 //! A *profile* is the rules, defaults and defects of one Kafka version. A *sweep* runs a scenario
 //! with every combination of the values of some keys. Each varied key is an *axis*, and each
 //! combination is a *cell*.

@@ -643,7 +643,7 @@ fn a_wrong_expectation_names_its_line_key_and_remedy() {
         ("given", "'fault(\"cg\")'", "accepted: fault(\"gc\")"),
         ("given", "'gc'", "write given = 'fault("),
         ("given", "{ fault = 'gc' }", "write given = 'fault("),
-        ("given", "'isr_flaps > 0'", "metrics belong in `holds`"),
+        ("given", "'isr_flap > 0'", "isr_flaps"),
         ("holds", "'fault(\"gc\")'", "belongs in `given`"),
         ("holds", "'events >= 2 && events <= 1'", "false for every"),
         ("holds", "'events < 1,000'", "1_000"),

@@ -161,7 +161,7 @@ fn recordings_outside_the_folder_need_permission() {
             refused.contains("outside the scenario's folder"),
             "{refused}"
         );
-        let wrong = Scenario::from_path_with_outside_files(&file)
+        let wrong = Scenario::load(file.to_str().unwrap(), true)
             .unwrap_err()
             .to_string();
         assert!(
@@ -174,7 +174,7 @@ fn recordings_outside_the_folder_need_permission() {
         );
     }
     fs::write(&secret, "time_ms\n1\n").unwrap();
-    assert!(Scenario::from_path_with_outside_files(&file).is_ok());
+    assert!(Scenario::load(file.to_str().unwrap(), true).is_ok());
 }
 
 #[test]

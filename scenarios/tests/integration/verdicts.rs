@@ -255,6 +255,10 @@ fn a_premise_that_did_not_hold_is_named() {
         (0, given("fault(\"gc\")", 3), NotTested),
         (0, given("fault(\"gc\")", 0), Violated),
         (1, given("fault(\"gc\")", 3), Held),
+        (1, given("isr_flaps > 0", 3), NotTested),
+        (1, given("isr_flaps > 0", 0), NotTested),
+        (1, given("isr_shrinks > 0", 0), Violated),
+        (1, given("!(share_lag_last > 0)", 3), NotTested),
         // "Never rejoins" needs an attempt to rejoin, unless the replica never left.
         (0, events("", "[]"), NotTested),
         (0, events("[]", "[]"), Held),
