@@ -1,20 +1,19 @@
 //! Checks every order of appends, fetches and ISR checks on the simulator's own leader.
 
-use isrlab_checker::{Checker, Limits, Verdict};
-use isrlab_sim::protocol::{
-    Acks, IsrProfile, LeaderSettings, PartitionLeader, Profile, ReplicaSet,
+use isrlab::model::{Checker, Limits, Model, Property, Verdict};
+use isrlab::protocol::{
+    Acks, IsrProfile, LeaderSettings, PartitionLeader, Profile, ReplicaSet, TimeMs,
 };
-use stateright::{Model, Property};
 
 const RECORDS_MAX: i64 = 3;
-const TICKS_MAX: i64 = 4;
+const TIME_MAX: TimeMs = TimeMs(4);
 
 /// A leader in slot 0, and a follower in slot 1.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
     leader: PartitionLeader<2>,
     follower_leo: i64,
-    now: i64,
+    now: TimeMs,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -26,26 +25,26 @@ enum Action {
 }
 
 #[derive(Clone)]
-struct Partition(LeaderSettings);
+struct Partition(LeaderSettings<'static>);
 
 impl Model for Partition {
     type State = State;
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let mut leader = PartitionLeader::new(2, 0, 0);
-        leader.become_leader(&self.0, ReplicaSet::first(2), 0);
+        let mut leader = PartitionLeader::new(2, 0, TimeMs::ZERO);
+        leader.become_leader(&self.0, ReplicaSet::first(2), TimeMs::ZERO);
         vec![State {
             leader,
             follower_leo: 0,
-            now: 0,
+            now: TimeMs::ZERO,
         }]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         actions.extend([Action::Fetch, Action::CheckIsr]);
         actions.extend((state.leader.log_end_offset() < RECORDS_MAX).then_some(Action::Append));
-        actions.extend((state.now < TICKS_MAX).then_some(Action::Tick));
+        actions.extend((state.now < TIME_MAX).then_some(Action::Tick));
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
@@ -61,7 +60,7 @@ impl Model for Partition {
             Action::CheckIsr => {
                 next.leader.check_isr(settings, next.now);
             }
-            Action::Tick => next.now += 1,
+            Action::Tick => next.now += TimeMs(1),
         }
         Some(next)
     }
@@ -80,9 +79,9 @@ impl Model for Partition {
     }
 }
 
-fn main() -> Result<(), isrlab_checker::Error> {
+fn main() -> Result<(), isrlab::Error> {
     let mut settings = LeaderSettings::built_in(&Profile::of_isr(IsrProfile::EqualLeo));
-    settings.lag.time_max = 2;
+    settings.lag.time_max = TimeMs(2);
     let report = Checker::new(Partition(settings))?.run(&Limits::default(), &mut |_| ());
 
     println!("{} states", report.distinct_states);

@@ -1,9 +1,7 @@
 //! Prints each change of an ISR while a scenario runs.
 
-use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, RunOptions};
-use isrlab_sim::engine::SimTime;
+use isrlab::Scenario;
+use isrlab::event::{Change, Event, IsrChangeKind, Observer, SimTime};
 
 #[derive(Default)]
 struct IsrLog {
@@ -26,12 +24,10 @@ impl Observer for IsrLog {
     }
 }
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let scenario = Scenario::from_library("follower-pause")?;
-    let spec = scenario.cluster_spec(&"post-4485".parse()?)?;
+fn main() -> Result<(), isrlab::Error> {
+    let scenario = Scenario::load("follower-pause")?.profile("post-4485");
     let mut log = IsrLog::default();
-    Simulation::new(&spec, scenario.seed())?
-        .run(&RunOptions::default(), &mut log, &mut |_| true)?;
+    scenario.observe(&mut log)?;
     assert_eq!(log.kinds, [IsrChangeKind::Shrink, IsrChangeKind::Expand]);
     Ok(())
 }

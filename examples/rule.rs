@@ -1,11 +1,7 @@
 //! Implements an ISR rule in Rust, and runs it on top of Kafka 4.4.
 
-use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::metric::Metric;
-use isrlab_sim::cluster::{NoObserver, RunOptions};
-use isrlab_sim::protocol::Profile;
-use isrlab_sim::protocol::membership::{FollowerView, IsrRule};
+use isrlab::Scenario;
+use isrlab::rule::{FollowerView, IsrRule};
 
 /// A follower joins only if it lacks at most `records`. Kafka makes all other decisions.
 #[derive(Debug)]
@@ -23,25 +19,15 @@ impl IsrRule for JoinNearLogEnd {
     }
 }
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
+fn main() -> Result<(), isrlab::Error> {
     // In this scenario a slow follower keeps joining and leaving the ISR.
-    let scenario = Scenario::from_library("kafka-19996")?;
-    let kafka: Profile = "kafka-4.4".parse()?;
-    let mine = kafka.with_rule("kafka-4.4+mine", JoinNearLogEnd { records: 100 });
-    let metric = Metric::find("isr_flaps").ok_or("no such metric")?;
-
-    let mut flaps = Vec::new();
-    for profile in [kafka, mine] {
-        let mut simulation = Simulation::new(&scenario.cluster_spec(&profile)?, scenario.seed())?;
-        let (_, summary) =
-            simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true)?;
-        let value = (metric.value)(&summary).ok_or("the metric has no value")?;
-        println!("{}: {} = {}", profile.name(), metric.name, value.as_f64());
-        flaps.push(value.as_f64());
-    }
-    assert!(
-        flaps[0] > 0.0 && flaps[1] == 0.0,
-        "the rule ends the flapping"
-    );
+    let results = Scenario::load("kafka-19996")?
+        .profile("kafka-4.4")
+        .profile_with_rule("kafka-4.4", JoinNearLogEnd { records: 100 })
+        .replay()?;
+    let kafka = results.runs[0].count("isr_flaps")?;
+    let mine = results.runs[1].count("isr_flaps")?;
+    println!("{kafka} flaps in Kafka 4.4, {mine} with the rule");
+    assert!(kafka > 0 && mine == 0, "the rule ends the flapping");
     Ok(())
 }

@@ -36,28 +36,3 @@ pub struct OutputOptions {
     #[arg(long, short)]
     pub quiet: bool,
 }
-
-#[derive(Debug, PartialEq, thiserror::Error)]
-#[error("expected KEY=VALUE, such as replica.lag.time.max.ms=5s")]
-pub struct KeyValueError;
-
-pub(crate) fn key_value(text: &str) -> Result<(String, String), KeyValueError> {
-    match text.split_once('=') {
-        Some((key, value)) if !key.trim().is_empty() => {
-            Ok((key.trim().to_owned(), value.trim().to_owned()))
-        }
-        _ => Err(KeyValueError),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn key_value_needs_both() {
-        assert_eq!(key_value("a.b=c=d"), Ok(("a.b".into(), "c=d".into())));
-        assert_eq!(key_value("a ="), Ok(("a".into(), String::new())));
-        assert!(key_value("a").is_err() && key_value("=5").is_err());
-    }
-}

@@ -6,12 +6,13 @@ use clap::Args;
 use isrlab_runner::folder::FolderKind;
 use isrlab_runner::fuzz::random_cluster;
 use isrlab_runner::{ExitCode, Plan};
+use isrlab_scenarios::ByDefault;
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
 
 use crate::execute::{Remote, RunOptions};
 use crate::output::Error;
-use crate::scenario::{ByDefault, apply};
+use crate::scenario::apply;
 
 #[derive(Debug, Args)]
 #[command(

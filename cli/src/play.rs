@@ -9,11 +9,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use isrlab_playground::{Backend, DEFAULT_SCENARIO, Start, WORKER, page, percent_done, respond};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::{Control, ExitCode, Progress, RunError};
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{ByDefault, Scenario};
 
 use crate::http::{self, Request, StatusCode};
 use crate::output::{self, Error};
-use crate::scenario::{ByDefault, ScenarioArgs, apply, print_notes};
+use crate::scenario::{ScenarioArgs, apply, print_notes};
 
 const REQUEST_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The file name of the simulator's WebAssembly build.

@@ -1,13 +1,11 @@
 //! `isrlab replay` and `isrlab sweep`. A replay is a sweep that varies no key, and records the events of its runs.
 
 use clap::Args;
-use isrlab_runner::folder::FolderKind;
-use isrlab_runner::{ExitCode, Plan, RunError, plottable};
-use isrlab_scenarios::{Axis, VaryError};
+use isrlab_runner::{ExitCode, Plan, plottable};
+use isrlab_scenarios::ByDefault;
 
 use crate::execute::{Remote, RunOptions};
 use crate::output::Error;
-use crate::scenario::ByDefault;
 
 #[derive(Debug, Args)]
 pub struct ReplayArgs {
@@ -46,26 +44,7 @@ pub fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
 }
 
 pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
-    let axes = args.vary.iter().map(|text| {
-        let invalid = |error| {
-            RunError::refused(format!(
-                "--vary {text}: {error}\n  accepted: {}",
-                VaryError::ACCEPTED
-            ))
-        };
-        text.parse::<Axis>().map_err(invalid)
-    });
-    let mut plan = Plan {
-        kind: FolderKind::Sweep,
-        axes: axes.collect::<Result<_, _>>()?,
-        plots: args.plot.clone(),
-        ..plan(&args.replay)?
-    };
-    if let Some(sweep) = plan.scenario.sweep() {
-        plan.seeds.count = args.replay.seeds.unwrap_or(sweep.seeds);
-        if plan.axes.is_empty() {
-            plan.axes.clone_from(&sweep.axes);
-        }
-    }
+    let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
+    plan.plots.clone_from(&args.plot);
     Ok(args.replay.run.execute(&plan, &args.remote)?)
 }

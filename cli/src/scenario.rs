@@ -1,14 +1,12 @@
 //! Loads the scenario that the command line names.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::builder::NonEmptyStringValueParser;
 use isrlab_runner::folder::Manifest;
-use isrlab_scenarios::{Axis, LoadError, OwnRule, RuleFile, Scenario, Selection, library};
-use isrlab_sim::protocol::Profile;
+use isrlab_scenarios::{Axis, ByDefault, Changes, LoadError, Scenario, key_value};
 
-use crate::args::key_value;
 use crate::output;
 
 // The options of every command that runs a scenario. A doc comment would become the description of each.
@@ -47,17 +45,6 @@ pub struct ScenarioArgs {
     pub allow_outside_files: bool,
 }
 
-/// The profiles that a command runs if `--profile` names none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ByDefault {
-    /// Those of the scenario, and the rules of `--rule`.
-    Compared,
-    /// The rules of `--rule`, or else those of the scenario.
-    Rules,
-    /// The rules of `--rule`, or else the first of the scenario.
-    First,
-}
-
 impl ScenarioArgs {
     /// Returns the scenario's name or path as it was given; empty if there is none.
     pub fn reference(&self) -> &str {
@@ -67,7 +54,8 @@ impl ScenarioArgs {
     /// Loads the scenario, and applies all options but `--seed`. The caller calls [`print_notes`].
     pub fn load(&self, default: ByDefault) -> Result<Scenario, LoadError> {
         let reference = self.reference();
-        let scenario = apply(read(reference, self.allow_outside_files)?, self, default)?;
+        let written = read(reference, self.allow_outside_files)?;
+        let scenario = apply(written, self, default)?;
         let recorded = scenario.inputs().iter();
         crate::paths::add_inputs(
             recorded.map(|file| Path::new(reference).with_file_name(&file.name)),
@@ -85,62 +73,41 @@ impl ScenarioArgs {
     }
 }
 
-/// Reads a scenario from the library or from a file. A reference that exists or looks like a path is a file.
+/// Like [`Scenario::load`], with a better error for an output folder, or its plan or manifest.
 pub fn read(reference: &str, allow_outside_files: bool) -> Result<Scenario, LoadError> {
-    let in_library = library().iter().any(|entry| entry.name == reference);
-    let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
-    if in_library || !(looks_like_path || Path::new(reference).exists()) {
-        Scenario::from_library(reference)
-    } else if is_result(reference) {
+    Scenario::load(reference, allow_outside_files).map_err(|error| {
+        let folder = reference.trim_end_matches("plan.json").trim_end_matches("manifest.json");
+        let Ok(Some(_)) = Manifest::find(Path::new(folder)) else { return error; };
         let help = "`command` in manifest.json repeats the runs; plan.json has the text of their input files";
-        Err(LoadError::in_file(
-            reference,
-            "is a result, not a scenario file",
-            Some(help.into()),
-        ))
-    } else if allow_outside_files {
-        Scenario::from_path_with_outside_files(reference)
-    } else {
-        Scenario::from_path(reference)
-    }
-}
-
-/// Whether a path is an output folder, or its plan or manifest.
-fn is_result(path: &str) -> bool {
-    let folder = path
-        .trim_end_matches("plan.json")
-        .trim_end_matches("manifest.json");
-    matches!(Manifest::find(Path::new(folder)), Ok(Some(_)))
+        LoadError::in_file(reference, "is a result, not a scenario file", Some(help.into()))
+    })
 }
 
 /// Applies the changes, and checks them under the profiles that will run.
 pub fn apply(
-    mut scenario: Scenario,
-    changes: &ScenarioArgs,
+    scenario: Scenario,
+    args: &ScenarioArgs,
     default: ByDefault,
 ) -> Result<Scenario, LoadError> {
-    for reference in &changes.rule {
-        scenario = scenario.with_rule(&RuleFile::load(reference)?)?;
-    }
-    for path in &changes.invariants {
-        scenario = scenario.with_invariants(path)?;
-    }
-    let selection = select(&scenario, changes.rule.len(), &changes.profile, default)?;
-    scenario = scenario.select(selection);
-    if !changes.properties.is_empty() {
-        scenario = scenario.with_properties(&changes.properties)?;
-    }
-    let mut overrides = changes.set.clone();
+    let mut overrides = args.set.clone();
     overrides.extend(
-        changes
-            .duration
+        args.duration
             .clone()
             .map(|duration| ("duration".to_owned(), duration)),
     );
-    if !overrides.is_empty() {
-        scenario = scenario.with_overrides(&overrides)?;
+    let changes = Changes {
+        profiles: args.profile.clone(),
+        rules: args.rule.clone(),
+        rust_rules: Vec::new(),
+        invariants: args.invariants.clone(),
+        properties: args.properties.clone(),
+        overrides,
+    };
+    let (scenario, notes) = changes.apply(scenario, default)?;
+    for note in notes {
+        output::note(&format!("note: {note}"));
     }
-    print_releases(&scenario, &changes.profile);
+    print_releases(&scenario, &args.profile);
     Ok(scenario)
 }
 
@@ -163,41 +130,6 @@ pub fn print_selected(name: &str, profile: &str) {
             "note: {name} selects the profile {profile}, which models the latest release that it covers"
         ));
     }
-}
-
-/// Resolves the names of `--profile`. The last `added` rules of the scenario come from `--rule`.
-fn select(
-    scenario: &Scenario,
-    added: usize,
-    names: &[String],
-    default: ByDefault,
-) -> Result<Selection, LoadError> {
-    let rules = &scenario.rules()[scenario.rules().len() - added..];
-    let has_rule = |profile: &&Profile| rules.iter().any(|own| own.is_in(profile));
-    let resolve = |name: &String| {
-        let profile = scenario.profile(name);
-        profile.map_err(|error| LoadError::in_file("--profile", error.to_string(), None))
-    };
-    let mut profiles: Vec<Profile> = names.iter().map(resolve).collect::<Result<_, _>>()?;
-    if profiles.is_empty() && default != ByDefault::Compared {
-        profiles.extend(scenario.profiles().iter().filter(has_rule).cloned());
-    } else if !rules.is_empty() && profiles.iter().all(|profile| profile.custom.is_none()) {
-        let on_top = |profile| rules.iter().map(move |own| own.on(profile));
-        profiles = profiles.iter().flat_map(on_top).collect();
-    }
-    let is_unused = |own: &&OwnRule| !names.is_empty() && !profiles.iter().any(|it| own.is_in(it));
-    for own in rules.iter().filter(is_unused) {
-        let name = own.alone().name().to_owned();
-        output::note(&format!(
-            "note: the rule {name} does not run, because no --profile names it"
-        ));
-    }
-    let mut seen = HashSet::new();
-    profiles.retain(|profile| seen.insert(profile.name().to_owned()));
-    Ok(match default {
-        ByDefault::First if profiles.is_empty() => Selection::First,
-        _ => Selection::Given(profiles),
-    })
 }
 
 /// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are

@@ -8,14 +8,14 @@ use isrlab_reports::story::ShrunkFiles;
 use isrlab_reports::story::{Story, write_shrunk};
 use isrlab_runner::shrink::{Shrunk, checks, shrink_with};
 use isrlab_runner::{CheckKind, EXPECTATION, ExitCode, Finding, RunError, Status};
-use isrlab_scenarios::Scenario;
+use isrlab_scenarios::{ByDefault, Scenario};
 use isrlab_sim::cluster::{ClusterSpec, Observer, RunSummary};
 use isrlab_sim::protocol::Profile;
 
 use crate::args::Format;
 use crate::output::{self, Error};
 use crate::progress::with_progress;
-use crate::scenario::{ByDefault, ScenarioArgs, default_folder, print_notes};
+use crate::scenario::{ScenarioArgs, default_folder, print_notes};
 
 /// Shown below the help of `shrink`.
 pub const EXIT_CODES: &str = "\

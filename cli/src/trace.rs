@@ -9,12 +9,13 @@ use isrlab_reports::trace::{Diagram, Filter, Line, Tracer};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_runner::layout::Layout;
 use isrlab_runner::{ExitCode, RunError, simulate};
+use isrlab_scenarios::ByDefault;
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::engine::{SimDuration, SimTime};
 
 use crate::interrupt;
 use crate::output::{self, Error};
-use crate::scenario::{ByDefault, ScenarioArgs, print_notes};
+use crate::scenario::{ScenarioArgs, print_notes};
 
 /// The most accepted names that an error lists.
 const NAMES_MAX: usize = 12;

@@ -1,7 +1,7 @@
 //! The user's own ISR rules and invariants, as the input of a check.
 
 use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, Topic};
-use isrlab_scenarios::{InvariantFile, LoadError, OwnRule, RuleFile, Scenario};
+use isrlab_scenarios::{InvariantFile, KeyValueError, LoadError, OwnRule, RuleFile, Scenario};
 use isrlab_sim::invariant::Invariant;
 
 const LAG_TIME: &str = "replica.lag.time.max.ms";
@@ -23,6 +23,9 @@ pub struct Definitions {
 pub enum DefinitionsError {
     #[error(transparent)]
     Load(#[from] LoadError),
+    /// An override is not `KEY=VALUE`.
+    #[error("--set {0}: {1}")]
+    Override(String, KeyValueError),
     #[error(
         "--set {0}: the model has no such setting; accepted are rule.PARAMETER, rule.NAME.PARAMETER, {names}",
         names = SETTINGS.join(" and ")

@@ -2,10 +2,11 @@
 
 use std::ops::RangeInclusive;
 
+use isrlab_scenarios::{InvariantFile, RuleFile, key_value};
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 
-use crate::definitions::Definitions;
+use crate::definitions::{Definitions, DefinitionsError};
 
 /// Returns the name of the model's profile that covers one of the simulator, if there is one.
 type Covering = fn(Profile) -> Option<&'static str>;
@@ -20,8 +21,8 @@ pub struct Parameter {
     /// Whether it selects a profile or a bound. A run in which the user gives no such
     /// parameter is a [survey](crate::check::Results::survey).
     pub selects: bool,
-    /// If it accepts any text beside its names: the placeholder in the help, such as `FILE`. The
-    /// caller turns that text into [`Values::definitions`].
+    /// If it accepts any text beside its names: the placeholder in the help, such as `FILE`.
+    /// [`Values::load_definitions`] reads such files.
     pub any_text: Option<&'static str>,
     covering: Covering,
 }
@@ -135,8 +136,62 @@ impl Values {
         self.arguments.push((parameter.name, argument));
     }
 
+    /// Adds an argument from its text. A flag takes `true` or `false`.
+    ///
+    /// # Errors
+    /// If there is no such parameter, or it does not accept the text.
+    pub fn parse(&mut self, name: &str, text: &str) -> Result<(), ParameterError> {
+        let Some(parameter) = self.parameters.iter().find(|it| it.name == name) else {
+            return Err(ParameterError::NotAccepted {
+                given: name.to_owned(),
+                accepted: self.parameters.iter().map(|it| it.name).join(", "),
+            });
+        };
+        let refuse = |accepted: &str| ParameterError::NotAccepted {
+            given: format!("{name} {text}"),
+            accepted: accepted.to_owned(),
+        };
+        // `resolve_profiles` checks the names of profiles.
+        let takes_any = name == "profile" || parameter.any_text.is_some();
+        match parameter.kind {
+            ParameterKind::Number { .. } => {
+                let number = text.parse().map_err(|_| refuse("whole numbers from 0"))?;
+                self.push(parameter, Argument::Number(number));
+            }
+            ParameterKind::Names(names) if takes_any || names().contains(&text) => {
+                self.push(parameter, Argument::Name(text.to_owned()));
+            }
+            ParameterKind::Names(names) => return Err(refuse(&names().join(", "))),
+            ParameterKind::Flag => match text {
+                "true" => self.push(parameter, Argument::Flag),
+                "false" => self.arguments.retain(|it| it.0 != name),
+                _ => return Err(refuse("true, false")),
+            },
+        }
+        Ok(())
+    }
+
+    /// Reads the files of `--rule` and `--invariants`, and applies `--set`, if the check takes rules.
+    ///
+    /// # Errors
+    /// If a file cannot be read, or a file or an override has a mistake.
+    pub fn load_definitions(&mut self) -> Result<(), DefinitionsError> {
+        if self.parameters.iter().all(|it| it.name != "rule") {
+            return Ok(());
+        }
+        let given = |name| self.names(name).into_iter();
+        let rules: Vec<_> = given("rule").map(RuleFile::load).try_collect()?;
+        let load = |path| InvariantFile::load(path, &[]);
+        let invariants = given("invariants").map(load).try_collect()?;
+        let split =
+            |text| key_value(text).map_err(|it| DefinitionsError::Override(text.into(), it));
+        let overrides: Vec<_> = given("set").map(split).try_collect()?;
+        self.definitions = Definitions::new(&rules, invariants, &overrides)?;
+        Ok(())
+    }
+
     /// Replaces each release in `--profile`, such as `kafka-3.9.1`, with the model's profile that covers it.
-    /// `report` gets each name before and after. Set [`Values::definitions`] first.
+    /// `report` gets each name before and after. Call [`Values::load_definitions`] first.
     ///
     /// # Errors
     /// If the model has no such profile or rule.
@@ -293,6 +348,8 @@ impl Values {
 /// The reason why a model rejects its parameters. Messages write a parameter as `--name`, like the documentation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParameterError {
+    #[error("--{given} is invalid; accepted are {accepted}")]
+    NotAccepted { given: String, accepted: String },
     #[error("--{name} {value} is out of range; accepted are {min} to {max}")]
     OutOfRange {
         name: &'static str,

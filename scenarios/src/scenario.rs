@@ -105,24 +105,9 @@ impl Scenario {
         let looks_like_path = reference.contains(['/', '\\']) || reference.ends_with(".toml");
         if in_library || !(looks_like_path || Path::new(reference).exists()) {
             Scenario::from_library(reference)
-        } else if is_result(reference) {
-            let help = "`command` in manifest.json repeats the runs; plan.json has the text of their input files";
-            Err(LoadError::in_file(
-                reference,
-                "is a result, not a scenario file",
-                Some(help.into()),
-            ))
         } else {
             Scenario::from_file(Path::new(reference), allow_outside_files)
         }
-    }
-
-    /// Whether a path is an output folder, or its plan or manifest.
-    fn is_result(path: &str) -> bool {
-        let folder = path
-            .trim_end_matches("plan.json")
-            .trim_end_matches("manifest.json");
-        matches!(Manifest::find(Path::new(folder)), Ok(Some(_)))
     }
 
     /// Reads a scenario of the library.
@@ -402,7 +387,7 @@ impl Scenario {
         &self.input.recordings.files
     }
 
-    /// Whether it was read by [`Scenario::from_path_with_outside_files`].
+    /// Whether [`Scenario::load`] has allowed recorded files outside its folder.
     pub fn allows_outside_files(&self) -> bool {
         self.input.recordings.allow_outside
     }

@@ -7,15 +7,14 @@ use std::time::Duration;
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
 use isrlab_checker::Limits;
+use isrlab_models::CHECKS;
 use isrlab_models::check::{Check, Request};
 use isrlab_models::parameter::{Argument, Parameter, ParameterKind, Values};
-use isrlab_models::{CHECKS, Definitions, isr};
 use isrlab_runner::RunError;
 use isrlab_scenarios::file::parse_size;
-use isrlab_scenarios::{InvariantFile, RuleFile};
 use isrlab_sim::engine::SimDuration;
 
-use crate::args::{OutputOptions, key_value};
+use crate::args::OutputOptions;
 use crate::scenario::print_selected;
 
 const EXIT_CODES: &str = "\
@@ -135,26 +134,10 @@ impl CheckArgs {
     /// Returns the values with the files that they name, and with a profile for each release.
     fn load_values(&self) -> Result<Values, Box<dyn Error>> {
         let mut values = self.values.clone();
-        if self.check.name == isr::CHECK.name {
-            values.definitions = load_definitions(&values)?;
-        }
+        values.load_definitions()?;
         values.resolve_profiles(print_selected)?;
         Ok(values)
     }
-}
-
-/// Reads the files of `--rule` and `--invariants`, and applies `--set`.
-fn load_definitions(values: &Values) -> Result<Definitions, Box<dyn Error>> {
-    let rules: Result<Vec<_>, _> = values
-        .names("rule")
-        .into_iter()
-        .map(RuleFile::load)
-        .collect();
-    let load = |path| InvariantFile::load(path, &[]);
-    let invariants: Result<_, _> = values.names("invariants").into_iter().map(load).collect();
-    let parse = |text| key_value(text).map_err(|error| format!("--set {text}: {error}"));
-    let overrides: Result<Vec<_>, _> = values.names("set").into_iter().map(parse).collect();
-    Ok(Definitions::new(&rules?, invariants?, &overrides?)?)
 }
 
 fn find_check(name: &str) -> Option<&'static Check> {

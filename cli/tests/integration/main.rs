@@ -13,6 +13,7 @@ mod exit_bad_input;
 mod exit_held;
 mod exit_violated;
 mod explore;
+mod facade;
 mod folders;
 mod fuzz;
 mod gate;

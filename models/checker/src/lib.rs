@@ -3,28 +3,6 @@
 //! stateright counts a search that was cut short as passed, and its paths are not always the shortest. A [`Checker`]
 //! runs stateright's search and returns a [`Report`] that avoids both problems.
 //!
-//! ```
-//! use isrlab_checker::{Checker, Limits, Verdict};
-//! use stateright::{Model, Property};
-//!
-//! struct Counter;
-//!
-//! impl Model for Counter {
-//!     type State = u8;
-//!     type Action = u8;
-//!
-//!     fn init_states(&self) -> Vec<u8> { vec![0] }
-//!     fn actions(&self, _: &u8, actions: &mut Vec<u8>) { actions.extend([1, 3]) }
-//!     fn next_state(&self, sum: &u8, step: u8) -> Option<u8> { sum.checked_add(step) }
-//!     fn properties(&self) -> Vec<Property<Self>> { vec![Property::always("small", |_, sum| *sum < 9)] }
-//! }
-//!
-//! let report = Checker::new(Counter)?.run(&Limits::default(), &mut |_| ());
-//! assert_eq!((report.distinct_states, report.properties[0].verdict), (256, Verdict::Violated));
-//! assert_eq!(report.properties[0].counterexample_states(), Some(4));
-//! # Ok::<(), isrlab_checker::Error>(())
-//! ```
-//!
 //! The optional trait [`Describe`] improves the texts.
 //!
 //! This crate knows nothing about Kafka.

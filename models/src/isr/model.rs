@@ -14,17 +14,6 @@ use super::state::{State, UNKNOWN};
 use super::step::{Action, for_each_action, initial_states, step};
 
 /// The stateright model of one ISR profile.
-///
-/// ```
-/// use isrlab_models::isr::{IsrModel, Measure, Setting};
-/// use isrlab_sim::protocol::IsrProfile;
-/// use stateright::{Checker, Model};
-///
-/// let model = |rule| IsrModel::new(Setting::of(rule), Measure::StaysInIsr, 0);
-/// // The old rule removes a follower that keeps up. The rule of KAFKA-4485 does not.
-/// model(IsrProfile::Pre4485).checker().spawn_bfs().join().assert_any_discovery("stays-in-isr");
-/// model(IsrProfile::Post4485).checker().spawn_bfs().join().assert_properties();
-/// ```
 #[derive(Clone, Debug)]
 pub struct IsrModel {
     pub(super) setting: Setting,

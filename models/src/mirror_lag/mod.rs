@@ -4,17 +4,6 @@
 //! callback for each. The profile gets the source's end offset from each poll, or for `end-offsets` from a periodic
 //! sample. The condition `timed` counts ticks, to bound the age of an end offset. The task and the profiles are
 //! those of [`isrlab_sim::protocol::mirror`].
-//!
-//! ```
-//! use isrlab_models::mirror_lag::{MirrorConstants, MirrorLag, MirrorProfile};
-//! use stateright::{Checker, Model};
-//!
-//! let model = MirrorLag::new(MirrorProfile::ALL[0], MirrorConstants::no_fault(2))?;
-//! let checker = model.checker().spawn_bfs().join();
-//! checker.assert_no_discovery("monotone");
-//! checker.assert_any_discovery("the profile reports a number");
-//! # Ok::<(), isrlab_models::parameter::ParameterError>(())
-//! ```
 
 use itertools::Itertools;
 

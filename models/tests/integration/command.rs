@@ -2,7 +2,7 @@
 
 use isrlab_models::CHECKS;
 use isrlab_models::check::{Request, Results};
-use isrlab_models::parameter::{Argument, ParameterKind, Values};
+use isrlab_models::parameter::{ParameterKind, Values};
 
 /// Runs a check. `line` is its name, then its parameters and some options of the search.
 pub fn results(line: &str) -> Results {
@@ -24,21 +24,9 @@ pub fn results(line: &str) -> Results {
             .iter()
             .find(|parameter| parameter.name == name)
         {
-            let argument = match parameter.kind {
-                ParameterKind::Number { .. } => {
-                    Argument::Number(value().parse().expect("a number"))
-                }
-                ParameterKind::Names(names) => {
-                    let value = value();
-                    assert!(
-                        parameter.any_text.is_some() || names().contains(&value),
-                        "{line}: unknown name {value}"
-                    );
-                    Argument::Name(value.to_owned())
-                }
-                ParameterKind::Flag => Argument::Flag,
-            };
-            request.values.push(parameter, argument);
+            let is_flag = matches!(parameter.kind, ParameterKind::Flag);
+            let text = if is_flag { "true" } else { value() };
+            request.values.parse(name, text).expect(line);
             continue;
         }
         match name {
@@ -48,6 +36,7 @@ pub fn results(line: &str) -> Results {
             _ => panic!("{line}: unknown option {option}"),
         }
     }
+    request.values.resolve_profiles(|_, _| ()).expect(line);
     check
         .run(&request, &mut |_| ())
         .unwrap_or_else(|error| panic!("{line}: {error}"))

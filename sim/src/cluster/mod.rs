@@ -21,7 +21,7 @@ mod machine;
 pub mod metric;
 mod monitor;
 mod network;
-mod observer;
+pub mod observer;
 mod producer;
 mod properties;
 mod resource;

@@ -1,0 +1,116 @@
+//! Checks the built-in models.
+
+use isrlab_checker::{Limits, Report};
+use isrlab_models::check::Request;
+use isrlab_models::parameter::Values;
+use isrlab_models::{CHECKS, DefinitionsError};
+use isrlab_reports::document::check::{Detail, counterexample_text};
+use isrlab_runner::{CheckTotal, Outcome};
+
+use super::error::Error;
+
+/// A search of every run of a built-in model, like `isrlab check`.
+///
+/// Without a profile, rule or bound, it passes if all results are as documented. Otherwise each
+/// violated guarantee fails it.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct ModelCheck {
+    name: String,
+    parameters: Vec<(String, String)>,
+    request: Request,
+}
+
+/// The results of a [`ModelCheck`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ModelResults {
+    /// The worst outcome of the checks. A search that reached a limit does not pass.
+    pub outcome: Outcome,
+    /// Each property of each model. The evidence of a failure has its counterexample.
+    pub checks: Vec<CheckTotal>,
+    /// The result in a few sentences, the most important first.
+    pub summary: Vec<String>,
+    /// The bound, the number of states and the counterexamples of each search.
+    pub reports: Vec<Report>,
+}
+
+impl ModelCheck {
+    /// Selects a check of `isrlab check --help`, such as `isr` or `cluster`.
+    pub fn new(name: &str) -> Self {
+        ModelCheck {
+            name: name.into(),
+            parameters: Vec::new(),
+            request: Request::default(),
+        }
+    }
+
+    /// Adds a parameter of `isrlab check NAME --help`, such as `("profile", "pre-4485")`,
+    /// `("followers", 1)` or `("all", true)`.
+    ///
+    /// `isr` takes your own rule as `("rule", "mine.toml")`. It derives its model from the rule's
+    /// expressions, so it cannot take a rule in Rust.
+    pub fn parameter(mut self, name: &str, value: impl ToString) -> Self {
+        self.parameters.push((name.into(), value.to_string()));
+        self
+    }
+
+    /// Fails if this property is violated, even if it is a probe or the violation is documented.
+    pub fn require(mut self, property: &str) -> Self {
+        self.request.required.push(property.into());
+        self
+    }
+
+    /// Tolerates a violation of this guarantee. `all` stands for each one that is not required.
+    pub fn allow(mut self, property: &str) -> Self {
+        self.request.allowed.push(property.into());
+        self
+    }
+
+    /// Makes a loss that the settings allow fail, and an untested action or property incomplete.
+    pub fn strict(mut self) -> Self {
+        self.request.strict = true;
+        self
+    }
+
+    /// Limits the states of each search, and the time and memory of all.
+    pub fn limits(mut self, limits: Limits) -> Self {
+        self.request.limits = limits;
+        self
+    }
+
+    /// Does the searches on all cores.
+    ///
+    /// # Errors
+    /// If a name is unknown, a value or a file has a mistake, or two searches disagree.
+    pub fn run(&self) -> Result<ModelResults, Error> {
+        let name = &self.name;
+        let check = CHECKS.iter().find(|it| it.name == name).ok_or_else(|| {
+            let accepted = CHECKS.map(|it| it.name).join(", ");
+            Error::Invalid(format!("unknown check {name:?}; accepted are {accepted}"))
+        })?;
+        let mut values = Values::new(check.parameters);
+        for (name, value) in &self.parameters {
+            values.parse(name, value).map_err(Error::invalid)?;
+        }
+        values.load_definitions().map_err(|error| match error {
+            DefinitionsError::Load(error) => error.into(),
+            error => Error::invalid(error),
+        })?;
+        values.resolve_profiles(|_, _| ()).map_err(Error::invalid)?;
+        let request = Request {
+            values,
+            ..self.request.clone()
+        };
+        let results = check.run(&request, &mut |_| ())?;
+        let checks = results.checks(request.strict, |trace| {
+            counterexample_text(trace, Detail::Story)
+        });
+        Ok(ModelResults {
+            outcome: Outcome::of(&checks),
+            checks,
+            summary: results.summary,
+            reports: results.reports,
+        })
+    }
+}

@@ -1,0 +1,132 @@
+//! The metrics and checks of runs.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use isrlab_runner::{Check, CheckTotal, Outcome, Plan, RunRecord};
+use isrlab_scenarios::similar_metrics;
+use isrlab_sim::cluster::metric::{METRICS, MetricValue, Unit};
+
+use super::error::Error;
+
+/// The results of a replay or a sweep. All runs are kept in memory.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Results {
+    /// The worst outcome of the checks. It decides the command's exit code.
+    pub outcome: Outcome,
+    /// Each check over all seeds. Its `command` works only if the scenario and the rules are files or built in.
+    pub checks: Vec<CheckTotal>,
+    /// Seeds vary fastest, then profiles, and then the last varied key.
+    pub runs: Vec<Run>,
+    /// Warnings about changes that have no effect, or a surprising one.
+    pub notes: Vec<String>,
+}
+
+impl Results {
+    pub(crate) fn new(plan: &Plan, records: Vec<RunRecord>, mut notes: Vec<String>) -> Self {
+        let Ok(totals) =
+            isrlab_runner::Results::of::<Infallible>(plan, records.iter().cloned().map(Ok));
+        let run = |record: RunRecord| Run {
+            profile: totals.cells[record.cell].profile.clone(),
+            settings: totals.cells[record.cell].settings.clone(),
+            seed: record.seed,
+            metrics: (0..METRICS.len())
+                .map(|index| record.metric(index))
+                .collect(),
+            checks: record.checks,
+        };
+        notes.extend(plan.scenario.notes(&plan.axes));
+        Results {
+            outcome: totals.outcome(),
+            runs: records.into_iter().map(run).collect(),
+            checks: totals.checks,
+            notes,
+        }
+    }
+}
+
+/// One finished run. Its metrics are the columns of `summary.csv` in `docs/reference/csv.md`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Run {
+    /// Such as `kafka-4.4` or `kafka-4.4+hybrid`.
+    pub profile: String,
+    /// The value of each varied key; empty in a replay.
+    pub settings: BTreeMap<String, String>,
+    /// The same scenario and seed give the same run on every machine.
+    pub seed: u64,
+    /// Kafka's guarantees, and the scenario's expectations and invariants.
+    pub checks: Vec<Check>,
+    /// In the order of [`METRICS`].
+    metrics: Vec<Option<MetricValue>>,
+}
+
+impl Run {
+    /// Returns a metric of any unit; `None` if it has no value in this run.
+    ///
+    /// # Errors
+    /// If no metric has this name. The message suggests similar ones.
+    pub fn metric(&self, name: &str) -> Result<Option<MetricValue>, Error> {
+        Ok(self.metrics[index_of(name)?])
+    }
+
+    /// Returns a whole number, such as `isr_shrinks`.
+    ///
+    /// # Errors
+    /// If the metric is unknown, has another unit, or has [no value](Error::NoValue).
+    pub fn count(&self, name: &str) -> Result<i64, Error> {
+        match self.metric_in(Unit::Count, name)? {
+            Some(MetricValue::Count(count)) => Ok(count),
+            _ => Err(Error::NoValue(name.into())),
+        }
+    }
+
+    /// Returns a virtual time, such as `unavailable_ms_max`, exact to the nanosecond.
+    ///
+    /// # Errors
+    /// As for [`Run::count`], or if it is a negative difference of timestamps.
+    pub fn duration(&self, name: &str) -> Result<Duration, Error> {
+        let negative = |_| Error::Invalid(format!("{name} is negative; read it with Run::metric"));
+        match self.metric_in(Unit::Milliseconds, name)? {
+            Some(MetricValue::Nanos(nanos)) => Ok(Duration::from_nanos(nanos)),
+            Some(MetricValue::Millis(millis)) => millis
+                .try_into()
+                .map(Duration::from_millis)
+                .map_err(negative),
+            _ => Err(Error::NoValue(name.into())),
+        }
+    }
+
+    /// Returns a rate per second of virtual time, such as `records_acked_per_s`.
+    ///
+    /// # Errors
+    /// As for [`Run::count`].
+    pub fn rate(&self, name: &str) -> Result<f64, Error> {
+        match self.metric_in(Unit::PerSecond, name)? {
+            Some(MetricValue::PerSecond(rate)) => Ok(rate),
+            _ => Err(Error::NoValue(name.into())),
+        }
+    }
+
+    fn metric_in(&self, wanted: Unit, name: &str) -> Result<Option<MetricValue>, Error> {
+        let index = index_of(name)?;
+        let kind = match METRICS[index].unit {
+            unit if unit == wanted => return Ok(self.metrics[index]),
+            Unit::Count => "count",
+            Unit::Milliseconds => "duration",
+            Unit::PerSecond => "rate",
+        };
+        Err(Error::Invalid(format!(
+            "{name} is a {kind}; read it with Run::{kind}"
+        )))
+    }
+}
+
+fn index_of(name: &str) -> Result<usize, Error> {
+    let names = || METRICS.iter().map(|metric| metric.name);
+    names().position(|it| it == name).ok_or_else(|| {
+        let help = similar_metrics(name, names());
+        Error::Invalid(format!("unknown metric {name:?}; {help}"))
+    })
+}

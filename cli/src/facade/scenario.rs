@@ -1,0 +1,215 @@
+//! Turns a scenario and its options into a plan, and runs it in memory.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use isrlab_runner::{Control, Plan, cores, parallel, run, run_unobserved};
+use isrlab_scenarios::file::ScenarioFile;
+use isrlab_scenarios::{ByDefault, Changes};
+use isrlab_sim::cluster::Observer;
+use isrlab_sim::protocol::membership::IsrRule;
+
+use super::error::Error;
+use super::results::Results;
+
+/// A cluster with its faults and expectations, and the options of its runs.
+///
+/// The options are checked when it runs. They apply in this order: rules, properties,
+/// [`set`](Self::set), sweep.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Scenario {
+    written: isrlab_scenarios::Scenario,
+    reference: String,
+    changes: Changes,
+    seeds: Option<u64>,
+    threads: usize,
+    strict: bool,
+}
+
+impl Scenario {
+    /// Reads a built-in scenario (see `isrlab list`), or a scenario file.
+    ///
+    /// # Errors
+    /// If it cannot be read, or has a mistake.
+    pub fn load(name_or_path: &str) -> Result<Self, Error> {
+        let written = isrlab_scenarios::Scenario::load(name_or_path, false)?;
+        Ok(Self::new(written, name_or_path))
+    }
+
+    /// Reads the text of a scenario file. Messages call it `scenario.toml`.
+    ///
+    /// # Errors
+    /// If it has a mistake.
+    pub fn parse(toml: &str) -> Result<Self, Error> {
+        let name = "scenario.toml";
+        Ok(Self::new(
+            isrlab_scenarios::Scenario::parse(toml, name)?,
+            name,
+        ))
+    }
+
+    /// Builds a scenario from the types in [`file`](mod@crate::file).
+    ///
+    /// ```
+    /// use isrlab::file::{Duration, ScenarioFile, Topic};
+    ///
+    /// let scenario = isrlab::Scenario::build(&ScenarioFile {
+    ///     title: "Three idle brokers".into(),
+    ///     duration: Duration::from_millis(5_000),
+    ///     broker_count: Some(3),
+    ///     topics: vec![Topic { name: "orders".into(), replication_factor: Some(3), ..Topic::default() }],
+    ///     ..ScenarioFile::default()
+    /// })?;
+    /// assert_eq!(scenario.replay()?.runs[0].count("isr_shrinks")?, 0);
+    /// # Ok::<(), isrlab::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    /// If it has a mistake. Lines refer to [`ScenarioFile::to_toml`].
+    pub fn build(file: &ScenarioFile) -> Result<Self, Error> {
+        Self::parse(&file.to_toml())
+    }
+
+    fn new(written: isrlab_scenarios::Scenario, reference: &str) -> Self {
+        Scenario {
+            written,
+            reference: reference.into(),
+            changes: Changes::default(),
+            seeds: None,
+            threads: cores(),
+            strict: false,
+        }
+    }
+
+    /// Adds a profile, such as `kafka-3.9.1` or `pre-4485`. Added profiles replace the scenario's.
+    pub fn profile(mut self, name: &str) -> Self {
+        self.changes.profiles.push(name.into());
+        self
+    }
+
+    /// Adds the profile `base` with an ISR rule in Rust on top, after those of
+    /// [`profile`](Self::profile). Results call it `BASE+RULE`, and that name must be unique.
+    pub fn profile_with_rule(mut self, base: &str, rule: impl IsrRule) -> Self {
+        self.changes.rust_rules.push((base.into(), Arc::new(rule)));
+        self
+    }
+
+    /// Adds a rule file, or a rule of `isrlab list --rules`. It runs on top of each
+    /// [`profile`](Self::profile), unless one of them names a rule, as in `kafka-4.4+hybrid`.
+    pub fn rule(mut self, name_or_path: &str) -> Self {
+        self.changes.rules.push(name_or_path.into());
+        self
+    }
+
+    /// Adds the `[[invariant]]` tables of a file.
+    pub fn invariants(mut self, path: &str) -> Self {
+        self.changes.invariants.push(path.into());
+        self
+    }
+
+    /// Applies the settings of real brokers or clients, such as `server.properties`.
+    pub fn properties(mut self, path: impl Into<PathBuf>) -> Self {
+        self.changes.properties.push(path.into());
+        self
+    }
+
+    /// Replaces a value, as in `set("replica.lag.time.max.ms", "5s")` or `set("seed", 7)`.
+    pub fn set(mut self, key: &str, value: impl ToString) -> Self {
+        self.changes.overrides.push((key.into(), value.to_string()));
+        self
+    }
+
+    /// Sets the number of consecutive seeds; at least 1. The default is 1, or in a sweep the scenario's.
+    pub fn seeds(mut self, count: u64) -> Self {
+        self.seeds = Some(count);
+        self
+    }
+
+    /// Limits the parallel runs, which does not affect results. The default is all cores.
+    pub fn threads(mut self, count: usize) -> Self {
+        self.threads = count;
+        self
+    }
+
+    /// Makes a loss that the settings allow fail, and an untested expectation, fault or setting incomplete.
+    pub fn strict(mut self) -> Self {
+        self.strict = true;
+        self
+    }
+
+    /// Runs each profile with each seed, like `isrlab replay`.
+    ///
+    /// # Errors
+    /// If an option has a mistake, or a run overloads the simulator.
+    pub fn replay(&self) -> Result<Results, Error> {
+        let (plan, notes) = self.plan()?;
+        run_all(&plan, notes)
+    }
+
+    /// Runs all combinations of values, like `isrlab sweep`. Each of `vary` is a list such as
+    /// `replica.lag.time.max.ms=5s,10s`, or a range such as `link.follower.latency=1ms..50ms/8`.
+    /// Without any, it runs the scenario's `[sweep]`.
+    ///
+    /// # Errors
+    /// As for [`replay`](Self::replay). All combinations are checked before the first run.
+    pub fn sweep(&self, vary: &[&str]) -> Result<Results, Error> {
+        let (plan, notes) = self.plan()?;
+        run_all(&plan.into_sweep(vary, self.seeds)?, notes)
+    }
+
+    /// Replays one run, and passes its events to `observer`.
+    ///
+    /// # Errors
+    /// As for [`replay`](Self::replay), or if there are several profiles or seeds.
+    pub fn observe(&self, observer: &mut dyn Observer) -> Result<Results, Error> {
+        let (plan, notes) = self.plan()?;
+        if plan.runs() > 1 {
+            return Err(Error::Invalid(format!(
+                "an observer gets one run, but there are {}; choose one profile and one seed",
+                plan.runs()
+            )));
+        }
+        let run = run(
+            &plan.prepare(0)?,
+            plan.seeds.first,
+            true,
+            observer,
+            &mut |_| true,
+        )?;
+        Ok(Results::new(
+            &plan,
+            Vec::from_iter(run.map(|run| run.record)),
+            notes,
+        ))
+    }
+
+    /// Returns the plan of a replay, and the notes about its options.
+    fn plan(&self) -> Result<(Plan, Vec<String>), Error> {
+        if self.seeds == Some(0) {
+            return Err(Error::invalid("the number of seeds must be at least 1"));
+        }
+        let (scenario, notes) = self
+            .changes
+            .apply(self.written.clone(), ByDefault::Compared)?;
+        let mut plan = Plan::replay(scenario, &self.reference);
+        plan.seeds.count = self.seeds.unwrap_or(1);
+        plan.threads = self.threads;
+        plan.strict = self.strict;
+        Ok((plan, notes))
+    }
+}
+
+fn run_all(plan: &Plan, notes: Vec<String>) -> Result<Results, Error> {
+    plan.check(Control {
+        stop: &AtomicBool::new(false),
+        progress: &|_| (),
+    })?;
+    let records = parallel(plan.threads, plan.runs(), |number| {
+        let (cell, seed) = plan.run(number);
+        run_unobserved(&plan.prepare(cell)?, seed, &mut |_| true)
+            .map_err(|error| plan.in_cell(cell, error))
+    })?;
+    Ok(Results::new(plan, records, notes))
+}

@@ -1,0 +1,136 @@
+//! The library gives the results of the command, and clear errors.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use isrlab::event::NoObserver;
+use isrlab::rule::IsrRule;
+use isrlab::{Error, ModelCheck, Results, Scenario};
+use isrlab_sim::cluster::METRICS;
+use serde_json::json;
+
+use crate::common::Lab;
+
+fn pause() -> Scenario {
+    Scenario::load("follower-pause").unwrap()
+}
+
+#[track_caller]
+fn assert_refused<T>(result: Result<T, Error>, wanted: &str) {
+    let message = result.err().expect("an error").to_string();
+    assert!(message.contains(wanted), "{message}");
+}
+
+fn assert_same(results: &Results, command: &str) {
+    let lab = Lab::new();
+    let got = lab.run_line(&format!("{command} --format json --out out"));
+    let got = got.code(results.outcome.exit_code() as i32);
+    assert_eq!(got.json()["checks"], json!(results.checks));
+    let mut table = csv::Reader::from_path(lab.path("out/summary.csv")).unwrap();
+    let rows: Vec<BTreeMap<String, String>> = table.deserialize().map(Result::unwrap).collect();
+    assert_eq!(rows.len(), results.runs.len());
+    for (row, run) in rows.iter().zip(&results.runs) {
+        assert_eq!(row["profile"], run.profile);
+        assert_eq!(row["seed"], run.seed.to_string());
+        assert!(run.settings.keys().all(|key| row.contains_key(key)));
+        assert_eq!(
+            row["isr_shrinks"],
+            run.count("isr_shrinks").unwrap().to_string()
+        );
+        for name in METRICS
+            .iter()
+            .map(|it| it.name)
+            .filter(|it| row.contains_key(*it))
+        {
+            // The table pads decimals with zeros.
+            let value = run.metric(name).unwrap().map(|it| it.to_string());
+            let number = |text: &str| text.parse::<f64>().ok();
+            assert_eq!(
+                number(&row[name]),
+                value.as_deref().and_then(number),
+                "{name}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_replay_equals_the_command() {
+    let scenario = pause()
+        .set("rule.records", 5)
+        .profile("kafka-3.9.1")
+        .rule("hybrid")
+        .strict();
+    let results = scenario.replay().unwrap();
+    assert_same(
+        &results,
+        "replay follower-pause --rule hybrid --profile kafka-3.9.1 --set rule.records=5 --strict",
+    );
+    assert_eq!(scenario.observe(&mut NoObserver).unwrap(), results);
+}
+
+#[test]
+fn a_sweep_equals_the_command() {
+    let vary = "replica.lag.time.max.ms=10s,30s";
+    let results = pause().seeds(2).sweep(&[vary]).unwrap();
+    assert_same(
+        &results,
+        &format!("sweep follower-pause --seeds 2 --vary {vary}"),
+    );
+    assert_eq!(results.runs[8].settings["replica.lag.time.max.ms"], "30s");
+}
+
+#[test]
+fn a_model_check_equals_the_command() {
+    let check = ModelCheck::new("isr").parameter("rule", "hybrid");
+    let results = check.require("g2").allow("leaves-isr").run().unwrap();
+    let line = "check isr --rule hybrid --require g2 --allow leaves-isr --format json";
+    let got = Lab::new()
+        .run_line(line)
+        .code(results.outcome.exit_code() as i32);
+    assert_eq!(got.json()["checks"], json!(results.checks));
+}
+
+#[test]
+fn metrics_have_types() {
+    let runs = pause().replay().unwrap().runs;
+    let (old, new, first) = (&runs[0], &runs[2], "isr_shrink_first_ms");
+    assert_eq!(new.duration(first).unwrap(), Duration::from_secs(45));
+    assert_eq!(new.rate("records_acked_per_s").unwrap().round(), 100.0);
+    assert!(matches!(old.duration(first), Err(Error::NoValue(_))));
+    assert_refused(old.count(first), "read it with Run::duration");
+    assert_refused(old.count("isr_shrinsk"), "did you mean isr_shrinks");
+}
+
+#[test]
+fn mistakes_are_errors() {
+    assert_refused(Scenario::load("folower-pause"), "follower-pause");
+    assert_refused(pause().set("duraton", "1s").replay(), "duration");
+    assert_refused(pause().seeds(0).replay(), "at least 1");
+    assert_refused(pause().sweep(&["seed=1,2"]), "cannot be varied");
+    assert_refused(pause().observe(&mut NoObserver), "there are 4");
+    assert_refused(ModelCheck::new("irs").run(), "accepted are isr");
+    for (name, value, wanted) in [
+        ("folowers", "1", "followers"),
+        ("followers", "-1", "whole numbers"),
+        ("start", "elected", "established, election"),
+        ("all", "yes", "true, false"),
+        ("profile", "kafka", "no profile"),
+    ] {
+        assert_refused(ModelCheck::new("isr").parameter(name, value).run(), wanted);
+    }
+}
+
+#[test]
+fn a_rule_in_rust_is_not_replaced_by_one_with_its_name() {
+    #[derive(Debug)]
+    struct Hybrid;
+    impl IsrRule for Hybrid {
+        fn name(&self) -> &str {
+            "hybrid"
+        }
+    }
+    let add = |scenario: Scenario| scenario.profile_with_rule("kafka-4.4", Hybrid);
+    assert_refused(add(pause().rule("hybrid")).replay(), "another rule");
+    assert_refused(add(add(pause())).replay(), "another rule");
+}
