@@ -10,7 +10,7 @@ use crate::{output, paths};
 
 impl OutputOptions {
     /// Prints `document`, and reports `checks` to CI. Returns their exit code, or a worse one if that fails.
-    pub fn report(&self, mut document: Document, mut checks: Vec<CheckTotal>) -> ExitCode {
+    pub(crate) fn report(&self, mut document: Document, mut checks: Vec<CheckTotal>) -> ExitCode {
         if let Some(path) = &self.junit
             && let Err(error) = write_junit(path, &document.name, &checks)
         {
@@ -46,7 +46,7 @@ impl OutputOptions {
 }
 
 /// Prints a write error, and returns the check that makes the command incomplete.
-pub fn unwritten(error: &RunError) -> CheckTotal {
+pub(crate) fn unwritten(error: &RunError) -> CheckTotal {
     let (name, evidence) = ("all files are written", error.to_string());
     output::error(&evidence);
     CheckTotal::new(

@@ -7,7 +7,7 @@ use isrlab_reports::document::Document;
 
 /// The format of a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Format {
+pub(crate) enum Format {
     /// Human-readable text
     Text,
     /// One JSON document
@@ -15,7 +15,7 @@ pub enum Format {
 }
 
 impl Format {
-    pub fn render(self, document: &Document) -> String {
+    pub(crate) fn render(self, document: &Document) -> String {
         match self {
             Format::Text => document.text(),
             Format::Json => format!("{:#}\n", document.json()),
@@ -25,7 +25,7 @@ impl Format {
 
 // A doc comment here would become the description of each command.
 #[derive(Clone, Debug, Args)]
-pub struct OutputOptions {
+pub(crate) struct OutputOptions {
     /// Write a JUnit report with a test case for each check
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,

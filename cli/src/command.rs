@@ -40,7 +40,7 @@ Exit codes:
 /// Simulator and model checker for Kafka's replication.
 #[derive(Debug, Parser)]
 #[command(name = "isrlab", version, after_help = EXIT_CODES, max_term_width = 100)]
-pub struct Cli {
+pub(crate) struct Cli {
     #[command(subcommand)]
     pub command: Command,
 }
@@ -60,7 +60,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
 
 impl Cli {
     /// Parses the command line. clap cannot group subcommands, so a template lists them.
-    pub fn matches() -> ArgMatches {
+    pub(crate) fn matches() -> ArgMatches {
         let command = Self::command();
         let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
         let header = *command.get_styles().get_header();
@@ -88,7 +88,7 @@ impl Cli {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum Command {
+pub(crate) enum Command {
     /// Run a scenario under one or more profiles
     #[command(after_help = EXIT_CODES)]
     Replay(ReplayArgs),

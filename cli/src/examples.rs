@@ -14,13 +14,13 @@ use crate::interrupt;
 use crate::shrink::{story_of, unjudged};
 
 /// The end of the name of an example as it was drawn.
-pub const FOUND: &str = ".found.toml";
+pub(crate) const FOUND: &str = ".found.toml";
 
 /// Writes each example, and adds its files to `results`. An example that cannot be shrunk only gets a `note`.
 ///
 /// # Errors
 /// If a file cannot be written.
-pub fn save(
+pub(crate) fn save(
     results: &mut Results,
     folder: &mut Folder,
     shrinks: bool,

@@ -25,7 +25,7 @@ use crate::{examples, interrupt, output, paths};
 
 // A doc comment would become the description of each command.
 #[derive(Debug, Args)]
-pub struct RunOptions {
+pub(crate) struct RunOptions {
     #[command(flatten)]
     pub input: ScenarioArgs,
     /// Exit with 1 on a loss that the settings allow, and with 3 if a fault never happened, an
@@ -50,7 +50,7 @@ pub struct RunOptions {
 
 #[derive(Debug, Default, Args)]
 #[command(next_help_heading = "On a cluster")]
-pub struct Remote {
+pub(crate) struct Remote {
     /// Run on a cluster; the files are the same as on one machine
     #[arg(long, value_name = "ENGINE", value_parser = ["dask"])]
     on: Option<String>,
@@ -61,7 +61,7 @@ pub struct Remote {
 
 impl RunOptions {
     /// Returns the plan of a replay.
-    pub fn plan(&self, scenario: Scenario, seeds: u64) -> Plan {
+    pub(crate) fn plan(&self, scenario: Scenario, seeds: u64) -> Plan {
         Plan {
             seeds: Seeds {
                 first: self.input.seed.unwrap_or(scenario.seed()),
@@ -75,7 +75,7 @@ impl RunOptions {
         }
     }
 
-    pub fn execute(&self, plan: &Plan, remote: &Remote) -> Result<ExitCode, RunError> {
+    pub(crate) fn execute(&self, plan: &Plan, remote: &Remote) -> Result<ExitCode, RunError> {
         if remote.on.is_some() && plan.budget.is_some() {
             return Err(RunError::refused(
                 "--on needs --seeds, because a budget cannot be split between machines",
@@ -283,7 +283,7 @@ fn observe(
 }
 
 /// `isrlab worker` reads a plan and a part, one line each, and prints the continued part.
-pub fn worker() -> Result<ExitCode, RunError> {
+pub(crate) fn worker() -> Result<ExitCode, RunError> {
     let [plan, part] = [(); 2].map(|()| {
         std::io::stdin()
             .lines()

@@ -19,7 +19,7 @@ use crate::scenario::apply;
     mut_arg("scenario", |arg| arg.required(false).help("Keep the cluster of this built-in scenario or file, and draw only faults [default: draw clusters too, under the newest profile]")),
     mut_arg("duration", |arg| arg.help("Virtual time in which faults are scheduled; those that follow events or repeat can start later [default: the scenario's]")),
 )]
-pub struct FuzzArgs {
+pub(crate) struct FuzzArgs {
     /// Number of runs under each profile; the same number gives the same results
     #[arg(long, value_name = "N", conflicts_with = "budget", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
@@ -41,7 +41,7 @@ pub struct FuzzArgs {
     remote: Remote,
 }
 
-pub fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
+pub(crate) fn fuzz(args: &FuzzArgs) -> Result<ExitCode, Error> {
     let mut input = args.run.input.clone();
     if args.all_profiles {
         input.profile = Vec::from_iter(Profile::all().map(|profile| profile.name().to_owned()));

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::Method;
-pub use hyper::StatusCode;
+pub(crate) use hyper::StatusCode;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_TYPE, HOST};
 use hyper::server::conn::http1;
@@ -26,7 +26,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for sending the response.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub struct Request {
+pub(crate) struct Request {
     pub method: String,
     /// Without the query string.
     pub path: String,
@@ -35,10 +35,10 @@ pub struct Request {
     pub body: Bytes,
 }
 
-pub type Response = hyper::Response<Full<Bytes>>;
+pub(crate) type Response = hyper::Response<Full<Bytes>>;
 
 /// Builds a response. Panics if `content_type` is not a valid header value.
-pub fn response(status: StatusCode, content_type: &str, body: impl Into<Bytes>) -> Response {
+pub(crate) fn response(status: StatusCode, content_type: &str, body: impl Into<Bytes>) -> Response {
     let builder = hyper::Response::builder()
         .status(status)
         .header(CONTENT_TYPE, content_type);
@@ -54,7 +54,7 @@ pub fn response(status: StatusCode, content_type: &str, body: impl Into<Bytes>) 
 /// # Errors
 ///
 /// Fails if the event loop cannot be started.
-pub fn serve(
+pub(crate) fn serve(
     listener: TcpListener,
     body_bytes_max: usize,
     handler: impl Fn(Request) -> Response + Send + Sync + 'static,

@@ -17,11 +17,11 @@ static STOP: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| {
 });
 
 /// Catches SIGINT and SIGTERM, and returns the flag that they set.
-pub fn catch() -> Arc<AtomicBool> {
+pub(crate) fn catch() -> Arc<AtomicBool> {
     Arc::clone(&STOP)
 }
 
 /// Whether a signal has arrived. The first call starts to catch them.
-pub fn is_caught() -> bool {
+pub(crate) fn is_caught() -> bool {
     STOP.load(Ordering::Relaxed)
 }

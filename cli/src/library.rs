@@ -18,7 +18,7 @@ use crate::output::{self, Error};
 use crate::scenario::{print_releases, read};
 
 #[derive(Debug, Args)]
-pub struct ListArgs {
+pub(crate) struct ListArgs {
     /// List the profiles that --profile accepts
     #[arg(long)]
     profiles: bool,
@@ -31,7 +31,7 @@ pub struct ListArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct ShowArgs {
+pub(crate) struct ShowArgs {
     /// Name of a built-in scenario (see `isrlab list`) or ISR rule (`isrlab list --rules`), or a scenario file
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     scenario: String,
@@ -41,7 +41,7 @@ pub struct ShowArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct ValidateArgs {
+pub(crate) struct ValidateArgs {
     /// Scenario or rule files, or names of built-in ones
     #[arg(required = true)]
     files: Vec<PathBuf>,
@@ -61,7 +61,7 @@ fn print(format: Format, text: &str, data: &Value, code: ExitCode) -> ExitCode {
     }
 }
 
-pub fn list(args: &ListArgs) -> Result<ExitCode, Error> {
+pub(crate) fn list(args: &ListArgs) -> Result<ExitCode, Error> {
     let (text, entries) = if args.profiles {
         with_lines(Profile::all().map(describe_profile).collect())
     } else if args.rules {
@@ -136,7 +136,7 @@ fn describe_rule(entry: &LibraryEntry) -> Result<Value, LoadError> {
     Ok(json!({ "name": entry.name, "about": about, "text": entry.text }))
 }
 
-pub fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
+pub(crate) fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
     let data = match rule_library().iter().find(|it| it.name == args.scenario) {
         Some(entry) => describe_rule(entry)?,
         None => {
@@ -154,7 +154,7 @@ pub fn show(args: &ShowArgs) -> Result<ExitCode, Error> {
 }
 
 /// Loads each file and reports its error.
-pub fn validate(args: &ValidateArgs) -> ExitCode {
+pub(crate) fn validate(args: &ValidateArgs) -> ExitCode {
     let (mut code, mut text, mut entries) = (ExitCode::Held, String::new(), Vec::new());
     for file in &args.files {
         let name = file.display().to_string();
@@ -195,6 +195,6 @@ fn validate_file(name: &str, allow_outside_files: bool) -> Result<String, Error>
 }
 
 /// `isrlab schema`.
-pub fn print_schema() -> ExitCode {
+pub(crate) fn print_schema() -> ExitCode {
     output::result(&format!("{:#}\n", schema()), ExitCode::Held)
 }

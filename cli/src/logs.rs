@@ -12,7 +12,7 @@ use crate::args::Format;
 use crate::output::{self, Error};
 
 #[derive(Debug, Args)]
-pub struct LogsArgs {
+pub(crate) struct LogsArgs {
     /// Logs of brokers and controllers (server.log, controller.log, state-change.log), in any order,
     /// also compressed, or folders with them; `-` reads standard input
     #[arg(required = true, value_name = "FILE")]
@@ -28,7 +28,7 @@ pub struct LogsArgs {
     format: Format,
 }
 
-pub fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
+pub(crate) fn logs(args: &LogsArgs) -> Result<ExitCode, Error> {
     isrlab_scenarios::FileKind::Log.check_any(&args.files)?;
     let logs = Logs::read(&args.files)?;
     let code = if logs.is_empty() {

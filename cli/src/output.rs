@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 /// The reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
-pub enum Error {
+pub(crate) enum Error {
     Runner(#[from] RunError),
     Scenario(#[from] isrlab_scenarios::LoadError),
     Logs(#[from] logs::Error),
@@ -21,7 +21,7 @@ pub enum Error {
 }
 
 impl Error {
-    pub fn exit_code(&self) -> ExitCode {
+    pub(crate) fn exit_code(&self) -> ExitCode {
         match self {
             Error::Runner(error) => error.exit_code(),
             Error::Logs(logs::Error::Read { .. }) => ExitCode::Inconclusive,
@@ -31,7 +31,7 @@ impl Error {
     }
 
     /// Returns the message, and for a mistake in a scenario also its place and the accepted values.
-    pub fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         let Error::Scenario(error) = self else {
             return json!({ "message": self.to_string() });
         };
@@ -48,7 +48,7 @@ impl Error {
 }
 
 /// Standard output, with control codes escaped. Each write must consist of whole characters.
-pub struct Stdout;
+pub(crate) struct Stdout;
 
 impl Write for Stdout {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -63,7 +63,7 @@ impl Write for Stdout {
 }
 
 /// Prints a result and returns `code`. A reader that closed the pipe is not an error.
-pub fn result(text: &str, code: ExitCode) -> ExitCode {
+pub(crate) fn result(text: &str, code: ExitCode) -> ExitCode {
     match Stdout
         .write_all(text.as_bytes())
         .and_then(|()| Stdout.flush())
@@ -77,11 +77,11 @@ pub fn result(text: &str, code: ExitCode) -> ExitCode {
 }
 
 /// Prints an error. A failure to write it is ignored.
-pub fn error(message: &str) {
+pub(crate) fn error(message: &str) {
     note(&format!("error: {message}"));
 }
 
 /// Prints a line to standard error.
-pub fn note(message: &str) {
+pub(crate) fn note(message: &str) {
     let _ = writeln!(io::stderr(), "{}", escape(message));
 }

@@ -18,7 +18,7 @@ static OUTPUTS: OnceLock<Vec<PathBuf>> = OnceLock::new();
 /// Stores the inputs and outputs of the command line, and fails if they overlap.
 ///
 /// `shrink --out` and `--export` may share a folder with inputs, so they call [`check_folder`] for each file.
-pub fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(), RunError> {
+pub(crate) fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(), RunError> {
     let outputs: &[&str] = if is_shrink {
         &[]
     } else {
@@ -48,7 +48,7 @@ pub fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(), RunE
 }
 
 /// Protects more inputs, and fails if an output of the command line would replace one.
-pub fn add_inputs(paths: impl Iterator<Item = PathBuf>) -> Result<(), RunError> {
+pub(crate) fn add_inputs(paths: impl Iterator<Item = PathBuf>) -> Result<(), RunError> {
     let existing = paths.filter_map(|path| path.canonicalize().ok());
     INPUTS.lock().expect("no holder panics").extend(existing);
     let mut outputs = OUTPUTS.get().into_iter().flatten();
@@ -56,7 +56,7 @@ pub fn add_inputs(paths: impl Iterator<Item = PathBuf>) -> Result<(), RunError> 
 }
 
 /// Fails if `output` is an input, or contains one.
-pub fn check_folder(output: &Path) -> Result<(), RunError> {
+pub(crate) fn check_folder(output: &Path) -> Result<(), RunError> {
     let resolved = resolve(output);
     let inputs = INPUTS.lock().expect("no holder panics");
     match inputs.iter().find(|input| input.starts_with(&resolved)) {
@@ -84,7 +84,7 @@ fn resolve(path: &Path) -> PathBuf {
 }
 
 /// Replaces an earlier report at `--junit` with an error. Reads the raw arguments, because clap may reject them.
-pub fn invalidate_junit() {
+pub(crate) fn invalidate_junit() {
     let args = Vec::from_iter(std::env::args_os());
     let paths = args.windows(2).filter_map(|pair| {
         let joined = pair[1].to_str().and_then(|it| it.strip_prefix("--junit="));

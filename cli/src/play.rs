@@ -23,7 +23,7 @@ const MODULE: &str = "isrlab_playground.wasm";
 #[command(
     mut_arg("scenario", |arg| arg.required(false).help("Name of a built-in scenario, or a scenario file [default: three healthy brokers]")),
 )]
-pub struct PlayArgs {
+pub(crate) struct PlayArgs {
     #[command(flatten)]
     input: ScenarioArgs,
     /// Port on this machine; 0: any free one
@@ -38,7 +38,7 @@ pub struct PlayArgs {
     module: Option<PathBuf>,
 }
 
-pub fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
+pub(crate) fn play(args: &PlayArgs) -> Result<ExitCode, Error> {
     let input = args.input.with_seed_as_key();
     let scenario = match input.scenario {
         Some(_) => input.load(ByDefault::Compared)?,

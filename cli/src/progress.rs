@@ -13,7 +13,7 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
 const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Calls `run` with a progress display, and with Ctrl-C as its request to stop.
-pub fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T {
+pub(crate) fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T {
     let display = Display::new(is_shown, "{bar:30} {msg}");
     let progress = &|progress: &Progress| {
         display.update(|elapsed| {
@@ -36,7 +36,7 @@ pub fn with_progress<T>(is_shown: bool, run: impl FnOnce(Control<'_>) -> T) -> T
 }
 
 /// Shows one line of progress. Dropping it clears the line from a terminal.
-pub struct Display {
+pub(crate) struct Display {
     bar: ProgressBar,
     interval: Duration,
     /// The time of the next update, from the start.
@@ -45,7 +45,7 @@ pub struct Display {
 
 impl Display {
     /// `template` is indicatif's layout for a terminal.
-    pub fn new(is_shown: bool, template: &str) -> Self {
+    pub(crate) fn new(is_shown: bool, template: &str) -> Self {
         let style = ProgressStyle::with_template(template).expect("the template is valid");
         let bar = ProgressBar::new(100).with_style(style);
         let interval = match bar.is_hidden() {
@@ -67,7 +67,7 @@ impl Display {
     }
 
     /// Shows the `line` for the elapsed time, if an update is due. Most calls do nothing.
-    pub fn update(&self, line: impl FnOnce(Duration) -> String) {
+    pub(crate) fn update(&self, line: impl FnOnce(Duration) -> String) {
         let Ok(mut due) = self.due.try_lock() else {
             return;
         };

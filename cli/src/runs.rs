@@ -8,7 +8,7 @@ use crate::execute::{Remote, RunOptions};
 use crate::output::Error;
 
 #[derive(Debug, Args)]
-pub struct ReplayArgs {
+pub(crate) struct ReplayArgs {
     /// Number of seeds for each profile and value [default: 1, or in a sweep the scenario's]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
@@ -17,7 +17,7 @@ pub struct ReplayArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct SweepArgs {
+pub(crate) struct SweepArgs {
     /// Try several values of a setting: a list, such as replica.lag.time.max.ms=5s,10s,30s, or a
     /// range, such as link.follower.latency=1ms..50ms/8 (8 evenly spaced values; 1ms..1s/7/log for
     /// logarithmic spacing). Repeat the option to run all combinations [default: the scenario's
@@ -39,11 +39,11 @@ fn plan(args: &ReplayArgs) -> Result<Plan, Error> {
     Ok(args.run.plan(scenario, args.seeds.unwrap_or(1)))
 }
 
-pub fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
+pub(crate) fn replay(args: &ReplayArgs) -> Result<ExitCode, Error> {
     Ok(args.run.execute(&plan(args)?, &Remote::default())?)
 }
 
-pub fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
+pub(crate) fn sweep(args: &SweepArgs) -> Result<ExitCode, Error> {
     let mut plan = plan(&args.replay)?.into_sweep(&args.vary, args.replay.seeds)?;
     plan.plots.clone_from(&args.plot);
     Ok(args.replay.run.execute(&plan, &args.remote)?)

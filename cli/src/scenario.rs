@@ -11,7 +11,7 @@ use crate::output;
 
 // The options of every command that runs a scenario. A doc comment would become the description of each.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct ScenarioArgs {
+pub(crate) struct ScenarioArgs {
     /// Name of a built-in scenario (see `isrlab list`), or a scenario file
     #[arg(required = true, value_name = "SCENARIO-or-FILE", value_parser = NonEmptyStringValueParser::new())]
     pub scenario: Option<String>,
@@ -47,12 +47,12 @@ pub struct ScenarioArgs {
 
 impl ScenarioArgs {
     /// Returns the scenario's name or path as it was given; empty if there is none.
-    pub fn reference(&self) -> &str {
+    pub(crate) fn reference(&self) -> &str {
         self.scenario.as_deref().unwrap_or_default()
     }
 
     /// Loads the scenario, and applies all options but `--seed`. The caller calls [`print_notes`].
-    pub fn load(&self, default: ByDefault) -> Result<Scenario, LoadError> {
+    pub(crate) fn load(&self, default: ByDefault) -> Result<Scenario, LoadError> {
         let reference = self.reference();
         let written = read(reference, self.allow_outside_files)?;
         let scenario = apply(written, self, default)?;
@@ -65,7 +65,7 @@ impl ScenarioArgs {
     }
 
     /// Turns `--seed` into `--set`, for the commands whose result is a scenario.
-    pub fn with_seed_as_key(&self) -> Self {
+    pub(crate) fn with_seed_as_key(&self) -> Self {
         let mut args = self.clone();
         args.set
             .extend(self.seed.map(|seed| ("seed".to_owned(), seed.to_string())));
@@ -74,7 +74,7 @@ impl ScenarioArgs {
 }
 
 /// Like [`Scenario::load`], with a better error for an output folder, or its plan or manifest.
-pub fn read(reference: &str, allow_outside_files: bool) -> Result<Scenario, LoadError> {
+pub(crate) fn read(reference: &str, allow_outside_files: bool) -> Result<Scenario, LoadError> {
     Scenario::load(reference, allow_outside_files).map_err(|error| {
         let folder = reference.trim_end_matches("plan.json").trim_end_matches("manifest.json");
         let Ok(Some(_)) = Manifest::find(Path::new(folder)) else { return error; };
@@ -84,7 +84,7 @@ pub fn read(reference: &str, allow_outside_files: bool) -> Result<Scenario, Load
 }
 
 /// Applies the changes, and checks them under the profiles that will run.
-pub fn apply(
+pub(crate) fn apply(
     scenario: Scenario,
     args: &ScenarioArgs,
     default: ByDefault,
@@ -112,7 +112,7 @@ pub fn apply(
 }
 
 /// Prints the profile that each release selects, such as kafka-3.9.1. `given` are the names of `--profile`.
-pub fn print_releases(scenario: &Scenario, given: &[String]) {
+pub(crate) fn print_releases(scenario: &Scenario, given: &[String]) {
     let file = scenario.file();
     let compared = file.compare.iter().filter(|_| given.is_empty());
     let in_file = compared.chain(file.expectations.iter().flat_map(|it| &it.under));
@@ -124,7 +124,7 @@ pub fn print_releases(scenario: &Scenario, given: &[String]) {
 }
 
 /// Prints the `profile` that a `name` selects, unless that is its own name.
-pub fn print_selected(name: &str, profile: &str) {
+pub(crate) fn print_selected(name: &str, profile: &str) {
     if name != profile {
         output::note(&format!(
             "note: {name} selects the profile {profile}, which models the latest release that it covers"
@@ -134,7 +134,7 @@ pub fn print_selected(name: &str, profile: &str) {
 
 /// `isrlab-out/NAME`. Characters that a file system may reject, or that lead out of the folder, are
 /// replaced.
-pub fn default_folder(scenario: &Scenario) -> PathBuf {
+pub(crate) fn default_folder(scenario: &Scenario) -> PathBuf {
     let sanitize = |c: char| {
         if c.is_alphanumeric() || "-_.".contains(c) {
             c
@@ -149,7 +149,7 @@ pub fn default_folder(scenario: &Scenario) -> PathBuf {
 }
 
 /// Warns about values on the command line that have no effect, or a surprising one.
-pub fn print_notes(scenario: &Scenario, axes: &[Axis]) {
+pub(crate) fn print_notes(scenario: &Scenario, axes: &[Axis]) {
     for note in scenario.notes(axes) {
         output::note(&format!("note: {note}"));
     }

@@ -18,7 +18,7 @@ use crate::progress::with_progress;
 use crate::scenario::{ScenarioArgs, default_folder, print_notes};
 
 /// Shown below the help of `shrink`.
-pub const EXIT_CODES: &str = "\
+pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  the shrunk scenario was written
   2  invalid options or input, or the scenario does not fail
@@ -26,7 +26,7 @@ Exit codes:
   5  the simulator panicked on the scenario; this is a bug in isrlab";
 
 #[derive(Debug, clap::Args)]
-pub struct ShrinkArgs {
+pub(crate) struct ShrinkArgs {
     #[command(flatten)]
     input: ScenarioArgs,
     /// The failure to keep: a property, a cause, or PROPERTY:CAUSE [default: the most serious]
@@ -46,7 +46,7 @@ pub struct ShrinkArgs {
     quiet: bool,
 }
 
-pub fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
+pub(crate) fn shrink(args: &ShrinkArgs) -> Result<ExitCode, Error> {
     let scenario = args.input.with_seed_as_key().load(ByDefault::Rules)?;
     print_notes(&scenario, &[]);
     let path = output_path(args, &scenario)?;
@@ -129,11 +129,15 @@ fn choose_finding(scenario: &Scenario, name: Option<&str>) -> Result<(Profile, F
 }
 
 /// Repeats a run for its story.
-pub fn unjudged(spec: &ClusterSpec, seed: u64, observer: &mut dyn Observer) -> Option<RunSummary> {
+pub(crate) fn unjudged(
+    spec: &ClusterSpec,
+    seed: u64,
+    observer: &mut dyn Observer,
+) -> Option<RunSummary> {
     isrlab_runner::simulate(spec, seed, None, observer, &mut |_| true).ok()?
 }
 
-pub fn story_of(shrunk: &Shrunk) -> Result<Story, RunError> {
+pub(crate) fn story_of(shrunk: &Shrunk) -> Result<Story, RunError> {
     let Shrunk {
         scenario,
         profile,

@@ -22,7 +22,7 @@ const NAMES_MAX: usize = 12;
 
 #[derive(Debug, Args)]
 #[command(mut_arg("profile", |arg| arg.action(clap::ArgAction::Set).help("The profile of the run, such as kafka-3.9 or pre-4485 [default: that of the first --rule, or else the scenario's first]")))]
-pub struct TraceArgs {
+pub(crate) struct TraceArgs {
     #[command(flatten)]
     input: ScenarioArgs,
     /// Start of the window, such as 19.9s. Without a window or --kind, only changes are shown [default: the start of the run]
@@ -61,13 +61,13 @@ pub struct TraceArgs {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
-pub enum TraceFormat {
+pub(crate) enum TraceFormat {
     Text,
     Jsonl,
 }
 
 /// Shown below the help.
-pub const EXIT_CODES: &str = "\
+pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  the trace was written, even if it shows a violation
   2  invalid options or input
@@ -75,7 +75,7 @@ Exit codes:
   4  no line matches, or the event of --around never happens
   5  a self-check failed: this is a bug in isrlab";
 
-pub fn trace(args: &TraceArgs) -> Result<ExitCode, Error> {
+pub(crate) fn trace(args: &TraceArgs) -> Result<ExitCode, Error> {
     let scenario = args.input.load(ByDefault::First)?;
     print_notes(&scenario, &[]);
     let profile = &scenario.selected()[0];

@@ -22,7 +22,8 @@ mod text;
 pub mod timestamps;
 
 pub use definitions::{Definitions, DefinitionsError};
-pub use replay::{Replay, ReplayError};
+pub(crate) use replay::Replay;
+pub use replay::ReplayError;
 
 /// All checks. To add one, add its entry here.
 pub static CHECKS: [&check::Check; 6] = [

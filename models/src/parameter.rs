@@ -305,7 +305,7 @@ impl Values {
     }
 
     /// Returns the names or texts that were given for a parameter.
-    pub fn names(&self, parameter: &str) -> Vec<&str> {
+    pub(crate) fn names(&self, parameter: &str) -> Vec<&str> {
         let names = self
             .arguments(parameter)
             .filter_map(|argument| match argument {

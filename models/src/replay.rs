@@ -4,7 +4,7 @@ use isrlab_checker::trace::Trace;
 use isrlab_sim::engine::SimDuration;
 
 /// A model whose counterexamples the simulator may be able to replay.
-pub trait Replay {
+pub(crate) trait Replay {
     /// Converts a counterexample of this model into the text of a scenario file.
     ///
     /// # Errors

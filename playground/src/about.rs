@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::ms;
 
 #[derive(Debug, Serialize)]
-pub struct Step {
+pub(crate) struct Step {
     /// In milliseconds. `None` if the step has no time.
     at: Option<f64>,
     /// One line without Markdown.
@@ -17,7 +17,7 @@ pub struct Step {
 }
 
 /// Returns a step for each paragraph, list item, and sentence that begins like `At 12.5 s, ` or `At 700ms, `.
-pub fn steps(about: &str) -> Vec<Step> {
+pub(crate) fn steps(about: &str) -> Vec<Step> {
     let about = about.replace("\r\n", "\n").replace("\n- ", "\n\n");
     let mut steps: Vec<Step> = Vec::new();
     for paragraph in about.split("\n\n") {
@@ -63,7 +63,7 @@ fn time_of(sentence: &str) -> Option<f64> {
 ///
 /// The simulator does not check most properties of the models. Instead, the scenario expects the model's states, and
 /// one expectation names the violation after [`COUNTEREXAMPLE_MARK`]. So the run shows the violation if all of them hold.
-pub fn add_model_violation(results: &Results, verdict: &mut Verdict) {
+pub(crate) fn add_model_violation(results: &Results, verdict: &mut Verdict) {
     let violation = results.cells.iter().find_map(|cell| {
         let mut checks = results
             .checks

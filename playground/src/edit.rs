@@ -13,12 +13,13 @@ use toml_edit::{ArrayOfTables, DocumentMut, Item, Key, Table, TableLike, Value};
 use crate::{Error, ms};
 
 /// Headers of the tables whose keys the page offers as settings.
-pub const SETTING_TABLES: [&str; 4] = ["[settings]", "[[producer]]", "[[consumer]]", "[[topic]]"];
+pub(crate) const SETTING_TABLES: [&str; 4] =
+    ["[settings]", "[[producer]]", "[[consumer]]", "[[topic]]"];
 
 /// A change to a scenario. A `value` is TOML or an unquoted string; the empty string removes the key.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub enum Edit {
+pub(crate) enum Edit {
     /// Appends a number to the fault's name if the name is taken.
     AddFault { fault: Box<Fault> },
     /// `index` counts the scenario's faults from 0, in the order of the text.
@@ -38,7 +39,7 @@ pub enum Edit {
 
 /// The parts of a scenario that the page shows in its controls.
 #[derive(Serialize)]
-pub struct Outline {
+pub(crate) struct Outline {
     faults: Vec<FaultTiming>,
     /// Values by table header and key. If several tables have a key, the last one counts.
     settings: BTreeMap<&'static str, BTreeMap<String, String>>,
@@ -56,7 +57,7 @@ struct FaultTiming {
 }
 
 impl Outline {
-    pub fn of(text: &str) -> Result<Self, Error> {
+    pub(crate) fn of(text: &str) -> Result<Self, Error> {
         let document = &mut text.parse()?;
         let faults = tables(document, "fault")
             .into_iter()
@@ -108,7 +109,7 @@ impl FaultTiming {
 
 impl Edit {
     /// Returns the edited text. It has no `[[expect]]` tables, because they describe the original scenario.
-    pub fn apply(self, text: &str) -> Result<String, Error> {
+    pub(crate) fn apply(self, text: &str) -> Result<String, Error> {
         let document: &mut DocumentMut = &mut text.parse()?;
         document.remove("expect");
         match self {

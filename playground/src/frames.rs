@@ -25,7 +25,7 @@ const MESSAGES_MAX: u64 = 100;
 
 /// A node of the drawing. All clients are one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DrawnNode {
+pub(crate) enum DrawnNode {
     Broker(i32),
     Clients,
     /// In a fault of links: clients that do not include all producers.
@@ -62,7 +62,7 @@ type ReplicaFrame = (Offset, Offset, Option<TimeMs>, Option<(Offset, Offset)>, u
 
 /// Times are milliseconds.
 #[derive(Default, Serialize)]
-pub struct Frames {
+pub(crate) struct Frames {
     times: Vec<f64>,
     /// By partition index: for each time, each replica in the order of the assignment.
     logs: BTreeMap<usize, Vec<ReplicaFrame>>,
@@ -80,7 +80,7 @@ type Message = (f64, Option<f64>, DrawnNode, DrawnNode, &'static str);
 
 /// The part of a run that the page wants to play.
 #[derive(Deserialize)]
-pub struct Clip {
+pub(crate) struct Clip {
     /// Milliseconds.
     from: f64,
     until: f64,
@@ -95,7 +95,7 @@ impl Clip {
     ///
     /// # Errors
     /// If `control` stops it, or the simulator refuses the cluster.
-    pub fn record(
+    pub(crate) fn record(
         &self,
         mut spec: ClusterSpec,
         seed: u64,
@@ -151,7 +151,7 @@ fn thinned<T>(
 
 impl Frames {
     /// Returns the frames of a whole run, with the logs of the partitions that have these indexes.
-    pub fn of_run(log: &RunLog, partitions: &[usize]) -> Frames {
+    pub(crate) fn of_run(log: &RunLog, partitions: &[usize]) -> Frames {
         let frames = PARTITION_FRAMES_MAX / partitions.len().max(1);
         Frames::new(log, partitions, frames.clamp(1, FRAMES_MAX))
     }

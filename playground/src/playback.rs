@@ -22,7 +22,7 @@ type Window = (f64, f64);
 
 /// One run. All times are milliseconds.
 #[derive(Serialize)]
-pub struct Playback {
+pub(crate) struct Playback {
     profile: String,
     has_zookeeper: bool,
     session_timeout: f64,
@@ -116,7 +116,7 @@ fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Window> {
 }
 
 impl Playback {
-    pub fn of(run: &RunDetails, plan: &Plan) -> Playback {
+    pub(crate) fn of(run: &RunDetails, plan: &Plan) -> Playback {
         let (log, spec, summary, histories) = (&run.log, &run.spec, &run.summary, &run.partitions);
         let mut kept = Vec::from_iter(0..histories.len());
         kept.sort_by_key(|&index| Reverse(histories[index].changes()));

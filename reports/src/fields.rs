@@ -22,7 +22,7 @@ const BROKER_FIELDS: [&str; 6] = [
 /// A JSON value whose objects keep their order. It is displayed as `a=1 b=[2,3]`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Field {
+pub(crate) enum Field {
     #[serde(serialize_with = "write_object", deserialize_with = "read_object")]
     Object(Vec<(String, Field)>),
     List(Vec<Field>),
@@ -31,7 +31,7 @@ pub enum Field {
 
 /// An event in the terms of its scenario.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Description {
+pub(crate) struct Description {
     /// The name of the variant, followed by its field `kind` if it has one: `election`, `isr-shrink`.
     pub kind: String,
     /// In the order of their declaration. Nested structs are flattened, except in lists.
@@ -46,7 +46,7 @@ pub struct Description {
 ///
 /// The fields `partition`, `producer`, `consumer` and `fault` get names, and slots become broker ids. Without `spec`,
 /// only partitions and slots are replaced. An index that does not exist stays a number.
-pub fn describe(
+pub(crate) fn describe(
     event: &impl Serialize,
     layout: &Layout,
     spec: Option<&ClusterSpec>,

@@ -6,10 +6,10 @@ use itertools::Itertools;
 use num_traits::AsPrimitive;
 
 /// One of the formatting functions of this module.
-pub type Format = fn(f64) -> String;
+pub(crate) type Format = fn(f64) -> String;
 
 /// Converts nanoseconds to milliseconds.
-pub fn ms(ns: u64) -> f64 {
+pub(crate) fn ms(ns: u64) -> f64 {
     ns as f64 / 1e6
 }
 
@@ -49,12 +49,12 @@ pub fn duration(ms: f64) -> String {
 }
 
 /// Formats a point in time given in milliseconds: `20.000 s`.
-pub fn time(ms: f64) -> String {
+pub(crate) fn time(ms: f64) -> String {
     format!("{:.3} s", ms / 1_000.0)
 }
 
 /// Formats a point in time for a sentence: like [`time`], but `3 h 17 min` from one hour on.
-pub fn moment(ms: f64) -> String {
+pub(crate) fn moment(ms: f64) -> String {
     if ms < 3_600_000.0 {
         time(ms)
     } else {
@@ -75,7 +75,7 @@ pub fn count(value: impl AsPrimitive<f64>) -> String {
 }
 
 /// Formats a size in decimal units: `512 B`, `1.25 GB`, `180 MB`.
-pub fn bytes(bytes: f64) -> String {
+pub(crate) fn bytes(bytes: f64) -> String {
     let units = [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")];
     let fitting = units.into_iter().find(|(size, _)| bytes >= *size);
     let (size, unit) = fitting.unwrap_or((1.0, "B"));
@@ -85,7 +85,7 @@ pub fn bytes(bytes: f64) -> String {
 }
 
 /// Formats a fraction between 0 and 1 as a percentage: `30 %`, `0.3 %`.
-pub fn share(share: f64) -> String {
+pub(crate) fn share(share: f64) -> String {
     let percent = share * 100.0;
     let decimals = match percent {
         p if p == 0.0 || p >= 10.0 => 0,
@@ -101,7 +101,7 @@ pub fn share(share: f64) -> String {
 }
 
 /// Formats a number with at most `decimals` decimals and no trailing zeros.
-pub fn trimmed(value: f64, decimals: usize) -> String {
+pub(crate) fn trimmed(value: f64, decimals: usize) -> String {
     let text = format!("{value:.decimals$}");
     let text = if text.contains('.') {
         text.trim_end_matches('0').trim_end_matches('.')
@@ -149,7 +149,7 @@ pub fn counted(value: impl AsPrimitive<f64>, noun: &str) -> String {
 }
 
 /// Formats consecutive seeds: `seed 1`, `seeds 1 to 20`.
-pub fn seeds(first: u64, count: u64) -> String {
+pub(crate) fn seeds(first: u64, count: u64) -> String {
     if count < 2 {
         format!("seed {first}")
     } else {

@@ -8,17 +8,17 @@ use isrlab_sim::properties::Property;
 use crate::human;
 
 /// Returns the label of a metric, or else its name.
-pub fn label(metric: &str) -> &str {
+pub(crate) fn label(metric: &str) -> &str {
     Headline::find(metric).map_or(metric, |headline| headline.label)
 }
 
 /// Returns `count`, `ms`, `1/s`, or `share` for a share of runs.
-pub fn unit(metric: &str) -> &'static str {
+pub(crate) fn unit(metric: &str) -> &'static str {
     Metric::find(metric).map_or("share", |metric| metric.unit.name())
 }
 
 /// Describes a metric or a share of runs, in whole sentences.
-pub fn doc(metric: &str) -> String {
+pub(crate) fn doc(metric: &str) -> String {
     let share = SHARES
         .iter()
         .find(|share| share.name == metric)
@@ -30,12 +30,12 @@ pub fn doc(metric: &str) -> String {
 }
 
 /// Whether a metric is the maximum within a run. Over several seeds it is then a maximum too, and otherwise a mean.
-pub fn is_maximum(metric: &str) -> bool {
+pub(crate) fn is_maximum(metric: &str) -> bool {
     metric.split('_').any(|part| part == "max")
 }
 
 /// Formats a value of a metric.
-pub fn value(metric: &str, value: f64) -> String {
+pub(crate) fn value(metric: &str, value: f64) -> String {
     match unit(metric) {
         "ms" if metric.ends_with("_first_ms") => human::moment(value),
         "ms" => human::duration(value),
@@ -46,7 +46,7 @@ pub fn value(metric: &str, value: f64) -> String {
 }
 
 /// Names a check, whatever its status.
-pub fn subject(check: &Check) -> String {
+fn subject(check: &Check) -> String {
     let name = &check.name;
     match check.kind {
         CheckKind::Expectation => format!("the expectation \"{name}\""),
@@ -60,7 +60,7 @@ pub fn subject(check: &Check) -> String {
 }
 
 /// States the result of a check as a clause.
-pub fn clause(check: &Check) -> String {
+pub(crate) fn clause(check: &Check) -> String {
     let verb = match (check.kind, check.status) {
         (CheckKind::Start | CheckKind::Completion | CheckKind::Premise | CheckKind::Harm, _) => "",
         (CheckKind::Fault, Status::Held) => " happened",
@@ -88,7 +88,7 @@ pub(crate) fn time_label(check: &Check) -> &'static str {
 }
 
 /// Returns the values or the reason behind a check, such as `3 records in orders-0, first at 20.000 s; cause: KAFKA-1211`.
-pub fn evidence(check: &Check) -> String {
+pub(crate) fn evidence(check: &Check) -> String {
     let Some(Violation {
         allowed_by,
         at_ns,

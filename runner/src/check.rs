@@ -147,7 +147,7 @@ impl Check {
     }
 
     /// `strict` is the option `--strict`.
-    pub fn outcome(&self, strict: bool) -> Outcome {
+    pub(crate) fn outcome(&self, strict: bool) -> Outcome {
         use {CheckKind::*, Status::*};
         match (self.kind, self.status) {
             (_, Held) | (Probe, Allowed | Violated) => Outcome::Passed,

@@ -65,7 +65,7 @@ impl RunError {
         }
     }
 
-    pub fn input(path: &Path, line: Option<u64>, problem: impl Into<String>) -> Self {
+    pub(crate) fn input(path: &Path, line: Option<u64>, problem: impl Into<String>) -> Self {
         RunError::Input {
             path: path.to_owned(),
             line,

@@ -13,7 +13,11 @@ use crate::{Cell, Check, CheckKind, HEADLINES, InvariantFacts, Status, Violation
 pub const OVERLOAD: &str = "the cluster cannot keep up";
 
 /// Returns the checks of a run that reached its end.
-pub fn checks(cell: &Cell, expectations: &ExpectationObserver, summary: &RunSummary) -> Vec<Check> {
+pub(crate) fn checks(
+    cell: &Cell,
+    expectations: &ExpectationObserver,
+    summary: &RunSummary,
+) -> Vec<Check> {
     let scenario = &cell.scenario;
     let mut checks = properties(cell, summary);
     checks.extend(

@@ -11,8 +11,8 @@ pub struct Headline {
 
 /// A run has this harm if the metric `trigger` is above `threshold`, in that metric's unit.
 pub struct Harm {
-    pub trigger: &'static str,
-    pub threshold: f64,
+    pub(crate) trigger: &'static str,
+    pub(crate) threshold: f64,
     /// A clause for the headline. `{}` stands for the value of [`Headline::metric`].
     pub clause: &'static str,
 }

@@ -5,7 +5,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 #[derive(Default)]
-pub struct Panic {
+pub(crate) struct Panic {
     /// `FILE:LINE`, with the last three components of the path.
     pub location: String,
     pub message: String,
@@ -17,7 +17,7 @@ thread_local! {
 }
 
 /// Returns a panic of `call` instead of printing it: thousands of runs may have the same one.
-pub fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, Panic> {
+pub(crate) fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, Panic> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let print = panic::take_hook();

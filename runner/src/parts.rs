@@ -39,7 +39,7 @@ pub(crate) struct Part {
 }
 
 impl Part {
-    pub fn runs_done(&self) -> usize {
+    pub(crate) fn runs_done(&self) -> usize {
         self.records.len().saturating_add(self.campaign.runs)
     }
 }

@@ -217,7 +217,7 @@ impl Plan {
     }
 
     /// The command that repeats one run.
-    pub fn repeat_command(&self, cell: usize, seed: u64) -> String {
+    fn repeat_command(&self, cell: usize, seed: u64) -> String {
         self.run_command("replay", cell, seed) + if self.strict { " --strict" } else { "" }
     }
 

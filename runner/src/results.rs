@@ -49,7 +49,7 @@ pub struct CellResult {
     pub worst_seed: u64,
     /// Each metric that has a value in some run, and each of [`SHARES`]. A search has none.
     #[serde(serialize_with = "serialize_metrics")]
-    pub metrics: BTreeMap<&'static str, Moments>,
+    metrics: BTreeMap<&'static str, Moments>,
     #[serde(skip)]
     pub(crate) worst: Option<(Outcome, usize, Vec<f64>)>,
 }

@@ -6,7 +6,7 @@ pub struct Share {
     /// The event that is counted, as a clause.
     pub doc: &'static str,
     /// The name of the metric in [`METRICS`](isrlab_sim::cluster::METRICS).
-    pub metric: &'static str,
+    pub(crate) metric: &'static str,
 }
 
 /// The shares that a sweep reports for each cell.

@@ -97,7 +97,7 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
-    pub fn new(span: Span, key: impl Into<String>, message: impl Into<String>) -> Self {
+    pub(crate) fn new(span: Span, key: impl Into<String>, message: impl Into<String>) -> Self {
         let diagnostic = Diagnostic {
             key: key.into(),
             message: message.into(),
@@ -111,22 +111,22 @@ impl Problem {
     }
 
     /// Narrows the position to a byte `range` of the string value, whose content is `text`.
-    pub fn in_string(mut self, text: &str, range: Range<usize>) -> Self {
+    pub(crate) fn in_string(mut self, text: &str, range: Range<usize>) -> Self {
         self.part = Some((text.to_owned(), range));
         self
     }
 
-    pub fn accepted(mut self, accepted: impl Into<String>) -> Self {
+    pub(crate) fn accepted(mut self, accepted: impl Into<String>) -> Self {
         self.diagnostic.accepted = Some(accepted.into());
         self
     }
 
-    pub fn help(mut self, help: impl Into<Option<String>>) -> Self {
+    pub(crate) fn help(mut self, help: impl Into<Option<String>>) -> Self {
         self.diagnostic.help = help.into();
         self
     }
 
-    pub fn resolve(self, sources: &Sources) -> LoadError {
+    pub(crate) fn resolve(self, sources: &Sources) -> LoadError {
         let Problem {
             span,
             part,

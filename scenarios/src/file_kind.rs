@@ -81,7 +81,7 @@ impl FileKind {
     ///
     /// # Errors
     /// If the file is of another kind. The message names the command that reads it, and never quotes the file.
-    pub fn check(self, path: &Path) -> Result<(), LoadError> {
+    pub(crate) fn check(self, path: &Path) -> Result<(), LoadError> {
         let Some(found) = FileKind::of(path).filter(|&found| found != self) else {
             return Ok(());
         };

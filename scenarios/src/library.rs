@@ -12,7 +12,7 @@ pub struct LibraryEntry {
 
 impl LibraryEntry {
     /// Returns the name of a scenario's file in messages.
-    pub fn origin(&self) -> String {
+    pub(crate) fn origin(&self) -> String {
         format!("library/{}.toml", self.name)
     }
 }

@@ -218,7 +218,7 @@ impl Scenario {
     ///
     /// # Errors
     /// If the file cannot be read, has a mistake, or repeats the name of an invariant.
-    pub fn with_invariants(&self, path: &str) -> Result<Scenario, LoadError> {
+    pub(crate) fn with_invariants(&self, path: &str) -> Result<Scenario, LoadError> {
         self.with_layers([InvariantFile::load(path, &self.blueprint.faults)?.layer])
     }
 

@@ -151,13 +151,13 @@ fn entries(value: &'static Value) -> impl Iterator<Item = (&'static str, &'stati
 }
 
 impl SchemaNode {
-    pub fn root() -> Self {
+    pub(crate) fn root() -> Self {
         static ROOT: LazyLock<Node> = LazyLock::new(|| Node::new(DERIVED.as_value()));
         Self(&ROOT)
     }
 
     /// Returns the schema of one table of a top-level section.
-    pub fn section(name: &str) -> Self {
+    pub(crate) fn section(name: &str) -> Self {
         let schema = Self::root()
             .key(name)
             .expect("the section is a top-level key");
@@ -167,25 +167,25 @@ impl SchemaNode {
     }
 
     /// Returns the top level, and then the tables of `TABLES`.
-    pub fn tables() -> impl Iterator<Item = Self> {
+    pub(crate) fn tables() -> impl Iterator<Item = Self> {
         static NODES: LazyLock<[Node; TABLES.len()]> =
             LazyLock::new(|| TABLES.map(definition).map(Node::new));
         std::iter::once(Self::root()).chain(NODES.iter().map(Self))
     }
 
     /// Returns the value of a keyword, or null.
-    pub fn get(self, keyword: &str) -> &'static Value {
+    pub(crate) fn get(self, keyword: &str) -> &'static Value {
         let found = self.0.keywords.iter().find(|(name, _)| *name == keyword);
         found.map_or(&Value::Null, |(_, value)| value)
     }
 
     /// Returns the value of a keyword that holds a string; empty if it is absent.
-    pub fn text(self, keyword: &str) -> &'static str {
+    pub(crate) fn text(self, keyword: &str) -> &'static str {
         self.get(keyword).as_str().unwrap_or_default()
     }
 
     /// Returns the value of a keyword that holds one string or an array of them.
-    pub fn strings(self, keyword: &str) -> Vec<&'static str> {
+    pub(crate) fn strings(self, keyword: &str) -> Vec<&'static str> {
         let value = self.get(keyword);
         let values = value
             .as_array()
@@ -194,7 +194,7 @@ impl SchemaNode {
     }
 
     /// Whether the value may have this JSON type.
-    pub fn has_type(self, json_type: &str) -> bool {
+    pub(crate) fn has_type(self, json_type: &str) -> bool {
         match self.get("type") {
             Value::Array(types) => types.iter().any(|name| name == json_type),
             name => name == json_type,
@@ -202,7 +202,7 @@ impl SchemaNode {
     }
 
     /// Returns the schema under a keyword such as `items`.
-    pub fn subschema(self, keyword: &str) -> Option<Self> {
+    pub(crate) fn subschema(self, keyword: &str) -> Option<Self> {
         let subschemas = self.0.subschemas.get_or_init(|| {
             let keywords = self
                 .0
@@ -218,7 +218,7 @@ impl SchemaNode {
     }
 
     /// Returns the schema of one key of this table.
-    pub fn key(self, name: &str) -> Option<Self> {
+    pub(crate) fn key(self, name: &str) -> Option<Self> {
         let keys = self.0.keys.get_or_init(|| {
             entries(self.get("properties"))
                 .map(|(name, value)| (name, Node::new(value)))
@@ -228,7 +228,7 @@ impl SchemaNode {
     }
 
     /// Returns the keys of a table: the required ones, then the others in alphabetical order.
-    pub fn key_names(self) -> &'static [&'static str] {
+    pub(crate) fn key_names(self) -> &'static [&'static str] {
         self.0.key_names.get_or_init(|| {
             let required = self.strings("required");
             let all = entries(self.get("properties")).map(|(name, _)| name);
@@ -238,24 +238,24 @@ impl SchemaNode {
     }
 
     /// Returns the keys with their schemas, in the order of [`SchemaNode::key_names`].
-    pub fn keys(self) -> impl Iterator<Item = (&'static str, Self)> {
+    pub(crate) fn keys(self) -> impl Iterator<Item = (&'static str, Self)> {
         self.key_names()
             .iter()
             .filter_map(move |&name| Some((name, self.key(name)?)))
     }
 
     /// Whether the value is a table or an array of tables.
-    pub fn holds_tables(self) -> bool {
+    pub(crate) fn holds_tables(self) -> bool {
         self.subschema("items").unwrap_or(self).text("type") == "object"
     }
 
     /// Whether the value may be a table or an array of tables. A delay may, but need not.
-    pub fn takes_table(self) -> bool {
+    pub(crate) fn takes_table(self) -> bool {
         self.holds_tables() || self.has_type("object")
     }
 
     /// Returns the accepted names of an enumeration; empty for other values.
-    pub fn choices(self) -> &'static [&'static str] {
+    pub(crate) fn choices(self) -> &'static [&'static str] {
         self.0.choices.get_or_init(|| {
             self.variants()
                 .map(|variant| variant.text("const"))
@@ -265,7 +265,7 @@ impl SchemaNode {
     }
 
     /// Returns the `oneOf` alternatives of an enumeration whose variants have descriptions.
-    pub fn variants(self) -> impl Iterator<Item = Self> {
+    fn variants(self) -> impl Iterator<Item = Self> {
         let variants = self.0.variants.get_or_init(|| {
             let alternatives = self.get("oneOf").as_array().into_iter().flatten();
             alternatives.map(Node::new).collect()
@@ -274,19 +274,19 @@ impl SchemaNode {
     }
 
     /// Returns the variants of a table's `kind`. The first is the default if `kind` is optional.
-    pub fn kinds(self) -> impl Iterator<Item = Self> {
+    pub(crate) fn kinds(self) -> impl Iterator<Item = Self> {
         self.key(KIND).into_iter().flat_map(Self::variants)
     }
 
     /// Returns the keys that a kind requires or allows.
-    pub fn kind_keys(self) -> Vec<&'static str> {
+    pub(crate) fn kind_keys(self) -> Vec<&'static str> {
         let mut keys = [self.strings("x-requires"), self.strings("x-allows")].concat();
         keys.extend(keys.clone().into_iter().flat_map(alternatives));
         keys
     }
 
     /// Returns the keys that a table may have if it is of `kind`, one of its [`SchemaNode::kinds`].
-    pub fn keys_for(self, kind: Self) -> &'static [&'static str] {
+    pub(crate) fn keys_for(self, kind: Self) -> &'static [&'static str] {
         kind.0.table_keys.get_or_init(|| {
             let specific: Vec<&str> = self.kinds().flat_map(Self::kind_keys).collect();
             let all = self.key_names().iter().copied();
@@ -297,7 +297,7 @@ impl SchemaNode {
     }
 
     /// Splits the description of a key into its meaning and its default, if it has one.
-    pub fn meaning_and_default(self) -> (&'static str, Option<&'static str>) {
+    pub(crate) fn meaning_and_default(self) -> (&'static str, Option<&'static str>) {
         let description = self.text("description");
         let parts = description.rsplit_once(" Default: ");
         parts.map_or((description, None), |(meaning, default)| {
@@ -306,7 +306,7 @@ impl SchemaNode {
     }
 
     /// Describes the accepted values as a phrase.
-    pub fn accepts(self) -> String {
+    pub(crate) fn accepts(self) -> String {
         let range = match (self.get("minimum").as_f64(), self.get("maximum").as_f64()) {
             (Some(min), Some(max))
                 if self
@@ -359,7 +359,7 @@ impl SchemaNode {
     }
 
     /// Whether a single value may stand for an array with one element.
-    pub fn is_one_or_many(self) -> bool {
+    pub(crate) fn is_one_or_many(self) -> bool {
         self.get("x-one-or-many") == true
     }
 }

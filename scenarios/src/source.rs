@@ -48,7 +48,7 @@ impl From<Range<usize>> for Span {
 }
 
 impl Span {
-    pub fn is_override(self) -> bool {
+    pub(crate) fn is_override(self) -> bool {
         self.start >= OVERRIDES_START
     }
 }
@@ -59,7 +59,7 @@ pub(crate) struct Sources(pub Vec<Layer>);
 
 impl Sources {
     /// Returns each layer with the offset at which its spans start.
-    pub fn iter(&self) -> impl Iterator<Item = (usize, &Layer)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (usize, &Layer)> {
         self.0.iter().scan(0, |next: &mut usize, layer| {
             let start = layer.key().map_or(*next, |_| OVERRIDES_START.max(*next));
             *next = start + layer.text.len() + 1;
@@ -72,7 +72,7 @@ impl Sources {
         before.last().expect("the first layer starts at 0")
     }
 
-    pub fn layer(&self, span: Span) -> &Layer {
+    pub(crate) fn layer(&self, span: Span) -> &Layer {
         self.find(span).1
     }
 
@@ -86,13 +86,13 @@ impl Sources {
         )
     }
 
-    pub fn text_of(&self, span: Span) -> &str {
+    pub(crate) fn text_of(&self, span: Span) -> &str {
         let (text, range) = self.locate(span);
         &text[range]
     }
 
     /// Returns the span of a `range` of `content`, the string that is written at `span`.
-    pub fn narrow(&self, span: Span, content: &str, range: Range<usize>) -> Span {
+    pub(crate) fn narrow(&self, span: Span, content: &str, range: Range<usize>) -> Span {
         // Quotes and escapes make the source longer, so each character is looked up after the one before it.
         let mut source = self.text_of(span).char_indices();
         let mut positions = content.char_indices().map_while(|(index, wanted)| {
@@ -105,13 +105,13 @@ impl Sources {
     }
 
     /// Returns the line and column at which a span starts in its file; `None` in an override.
-    pub fn position(&self, span: Span) -> Option<Position> {
+    pub(crate) fn position(&self, span: Span) -> Option<Position> {
         let (text, range) = self.locate(span);
         (!span.is_override()).then(|| position(text.as_bytes(), range.start))
     }
 
     /// Returns the line in which a span starts; `None` if it may hold a secret.
-    pub fn snippet(&self, span: Span) -> Option<Snippet> {
+    pub(crate) fn snippet(&self, span: Span) -> Option<Snippet> {
         let (text, Range { start, end }) = self.locate(span);
         let line_start = text[..start].rfind('\n').map_or(0, |at| at + 1);
         let line_end = text[start..].find('\n').map_or(text.len(), |at| start + at);

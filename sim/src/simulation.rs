@@ -20,7 +20,7 @@ pub struct Simulation {
 #[error("this is a bug in isrlab: {violation}{}", .summary.history.repetition_note(", "))]
 pub struct SelfCheckFailure {
     /// The first self-check that failed.
-    pub violation: Violation,
+    violation: Violation,
     pub summary: RunSummary,
 }
 

@@ -29,7 +29,7 @@ Exit codes:
 
 /// How much of each counterexample the text shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Show {
+pub(crate) enum Show {
     /// No counterexamples
     None,
     /// Only what is wrong in the final state
@@ -45,7 +45,7 @@ pub enum Show {
 // The options of all checks. A doc comment here would become the description of each check.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Search")]
-pub struct Common {
+pub(crate) struct Common {
     /// Number of searches that run in parallel; it does not affect results [default: all cores]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
     pub threads: Option<u16>,
@@ -87,13 +87,13 @@ pub struct Common {
 }
 
 /// The arguments of `check`.
-pub type CheckArgs = ModelArgs<Common>;
+pub(crate) type CheckArgs = ModelArgs<Common>;
 
 /// The arguments of `explore`.
-pub type ExploreArgs = ModelArgs<Listen>;
+pub(crate) type ExploreArgs = ModelArgs<Listen>;
 
 #[derive(Args, Clone, Debug)]
-pub struct Listen {
+pub(crate) struct Listen {
     /// Port on the loopback address; 0 picks a free one
     #[arg(long, default_value_t = 3000)]
     pub port: u16,
@@ -104,14 +104,14 @@ pub struct Listen {
 /// The selected check, the values of its parameters, and the options that all checks share.
 /// Each check is a subcommand.
 #[derive(Clone, Debug)]
-pub struct ModelArgs<T> {
+pub(crate) struct ModelArgs<T> {
     pub check: &'static Check,
     pub values: Values,
     pub options: T,
 }
 
 impl CheckArgs {
-    pub fn request(&self) -> Result<Request, RunError> {
+    pub(crate) fn request(&self) -> Result<Request, RunError> {
         let (options, values) = (&self.options, self.load_values());
         Ok(Request {
             values: values.map_err(|error| RunError::refused(error.to_string()))?,

@@ -21,7 +21,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(10);
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the check. Then serves the model with its most important violation, until the process ends.
-pub fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
+pub(crate) fn explore(args: &ExploreArgs) -> Result<ExitCode, RunError> {
     let check = CheckArgs {
         check: args.check,
         values: args.values.clone(),

@@ -8,9 +8,9 @@ mod explore;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-pub use args::{CheckArgs, ExploreArgs};
+pub(crate) use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
-pub use explore::explore;
+pub(crate) use explore::explore;
 use isrlab_checker::Verdict;
 use isrlab_models::check::{Cell, CheckError, Progress, Request, Results};
 use isrlab_models::parameter::{Argument, Values};
@@ -26,7 +26,7 @@ use crate::annotate::unwritten;
 use crate::progress::Display;
 use crate::{interrupt, output};
 
-pub fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
+pub(crate) fn check(args: &CheckArgs) -> Result<ExitCode, RunError> {
     let mut request = args.request()?;
     request.limits.interrupt = Some(interrupt::catch());
     Ok(run(args, &request)?.0)

@@ -6,7 +6,7 @@ use snapbox::{assert_data_eq, file};
 use crate::common::Lab;
 
 /// Returns the exit code, stdout and stderr of `isrlab check` with these arguments.
-pub fn run(line: &str) -> (u8, String, String) {
+pub(crate) fn run(line: &str) -> (u8, String, String) {
     let got = Lab::new().run_line(&format!("isrlab check {line}"));
     (got.code as u8, got.out, got.err)
 }

@@ -7,12 +7,12 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 /// A folder of its own, in which commands run.
-pub struct Lab {
+pub(crate) struct Lab {
     folder: TempDir,
 }
 
 /// The exit code and output of a command.
-pub struct Got {
+pub(crate) struct Got {
     pub command: String,
     pub code: i32,
     pub out: String,
@@ -20,34 +20,34 @@ pub struct Got {
 }
 
 impl Lab {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Lab {
             folder: tempfile::tempdir().expect("a folder for the test"),
         }
     }
 
-    pub fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) {
+    pub(crate) fn write(&self, name: &str, content: impl AsRef<[u8]>) {
         std::fs::write(self.path(name), content).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
 
-    pub fn read(&self, name: &str) -> String {
+    pub(crate) fn read(&self, name: &str) -> String {
         String::from_utf8(self.bytes(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }
 
-    pub fn json(&self, name: &str) -> Value {
+    pub(crate) fn json(&self, name: &str) -> Value {
         serde_json::from_str(&self.read(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }
 
-    pub fn bytes(&self, name: &str) -> Vec<u8> {
+    pub(crate) fn bytes(&self, name: &str) -> Vec<u8> {
         std::fs::read(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }
 
     /// The names in a folder, in order.
-    pub fn names(&self, folder: &str) -> Vec<String> {
+    pub(crate) fn names(&self, folder: &str) -> Vec<String> {
         let entries = std::fs::read_dir(self.path(folder))
             .unwrap_or_else(|error| panic!("{folder}: {error}"));
         let mut names: Vec<String> = entries
@@ -58,7 +58,7 @@ impl Lab {
     }
 
     /// The command, to be given more.
-    pub fn command(&self, args: &[&str]) -> Command {
+    pub(crate) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_isrlab"));
         command
             .args(args)
@@ -68,13 +68,13 @@ impl Lab {
         command
     }
 
-    pub fn run(&self, args: &[&str]) -> Got {
+    pub(crate) fn run(&self, args: &[&str]) -> Got {
         let output = self.command(args).output().expect("the command starts");
         Got::of(args.join(" "), output)
     }
 
     /// Runs a command line as it is printed for people, `isrlab …`.
-    pub fn run_line(&self, line: &str) -> Got {
+    pub(crate) fn run_line(&self, line: &str) -> Got {
         let words: Vec<&str> = line.split_whitespace().collect();
         assert_eq!(words[0], "isrlab", "{line}");
         self.run(&words[1..])
@@ -82,7 +82,7 @@ impl Lab {
 }
 
 impl Got {
-    pub fn of(command: String, output: Output) -> Self {
+    pub(crate) fn of(command: String, output: Output) -> Self {
         let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("the output is UTF-8");
         let code = output.status.code().unwrap_or(-1);
         let got = Got {
@@ -96,7 +96,7 @@ impl Got {
     }
 
     /// All of it, between fences.
-    pub fn shown(&self) -> String {
+    pub(crate) fn shown(&self) -> String {
         let Got {
             command,
             code,
@@ -109,7 +109,7 @@ impl Got {
     }
 
     #[track_caller]
-    pub fn code(self, wanted: i32) -> Self {
+    pub(crate) fn code(self, wanted: i32) -> Self {
         assert!(
             self.code == wanted,
             "wanted exit code {wanted}, got\n{}",
@@ -120,7 +120,7 @@ impl Got {
 
     /// The text may be wrapped or aligned in the output.
     #[track_caller]
-    pub fn out_has(self, wanted: &str) -> Self {
+    pub(crate) fn out_has(self, wanted: &str) -> Self {
         assert!(
             self.out.contains(wanted) || unwrapped(&self.out).contains(wanted),
             "wanted in stdout\n~~~\n{wanted}\n~~~\ngot\n{}",
@@ -130,7 +130,7 @@ impl Got {
     }
 
     #[track_caller]
-    pub fn err_has(self, wanted: &str) -> Self {
+    pub(crate) fn err_has(self, wanted: &str) -> Self {
         assert!(
             self.err.contains(wanted),
             "wanted in stderr\n~~~\n{wanted}\n~~~\ngot\n{}",
@@ -140,7 +140,7 @@ impl Got {
     }
 
     #[track_caller]
-    pub fn out_is(self, wanted: &str) -> Self {
+    pub(crate) fn out_is(self, wanted: &str) -> Self {
         assert!(
             self.out == wanted,
             "wanted as stdout\n~~~\n{wanted}\n~~~\ngot\n{}",
@@ -150,7 +150,7 @@ impl Got {
     }
 
     #[track_caller]
-    pub fn err_is(self, wanted: &str) -> Self {
+    pub(crate) fn err_is(self, wanted: &str) -> Self {
         assert!(
             self.err == wanted,
             "wanted as stderr\n~~~\n{wanted}\n~~~\ngot\n{}",
@@ -160,20 +160,20 @@ impl Got {
     }
 
     #[track_caller]
-    pub fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.out)
             .unwrap_or_else(|error| panic!("not JSON: {error}\n{}", self.shown()))
     }
 }
 
 /// Replaces every run of white space with one blank.
-pub fn unwrapped(text: &str) -> String {
+pub(crate) fn unwrapped(text: &str) -> String {
     Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
 /// Returns the first entry of `checks` with this name.
 #[track_caller]
-pub fn total<'a>(results: &'a Value, name: &str) -> &'a Value {
+pub(crate) fn total<'a>(results: &'a Value, name: &str) -> &'a Value {
     let checks = &results["checks"];
     let found = checks
         .as_array()
@@ -185,7 +185,7 @@ pub fn total<'a>(results: &'a Value, name: &str) -> &'a Value {
 
 /// Checks that an object has exactly these fields.
 #[track_caller]
-pub fn has_fields(value: &Value, wanted: &[&str]) {
+pub(crate) fn has_fields(value: &Value, wanted: &[&str]) {
     let object = value
         .as_object()
         .unwrap_or_else(|| panic!("wanted an object, got\n~~~\n{value:#}\n~~~"));
@@ -200,7 +200,7 @@ pub fn has_fields(value: &Value, wanted: &[&str]) {
 }
 
 /// A small scenario that is over in no time: one partition, two replicas, 3 s.
-pub const SMALL: &str = r#"title = "small"
+pub(crate) const SMALL: &str = r#"title = "small"
 duration = "3s"
 brokers = 2
 compare = ["post-4485"]
@@ -218,7 +218,7 @@ arrivals = { kind = "poisson", mean = "10ms" }
 /// Elections in quick succession, after which a replica has other records below its high watermark than the
 /// others: the leader had counted records that it had to cut. With KRaft an election of the sitting leader changes
 /// nothing, so there it does not happen.
-pub const KAFKA_13141: &str = r#"title = "a leader counts records that a follower has to cut"
+pub(crate) const KAFKA_13141: &str = r#"title = "a leader counts records that a follower has to cut"
 duration = "10s"
 compare = ["kafka-3.9-zk", "kafka-3.9"]
 defects = "KAFKA-13141"
@@ -280,7 +280,7 @@ at = "4.15s"
 
 /// Checks that a CSV file is whole: CR LF after every row, and as many fields in each.
 #[track_caller]
-pub fn is_whole_csv(name: &str, bytes: &[u8]) {
+pub(crate) fn is_whole_csv(name: &str, bytes: &[u8]) {
     let text = std::str::from_utf8(bytes).expect("a CSV file is UTF-8");
     assert!(
         text.ends_with("\r\n"),

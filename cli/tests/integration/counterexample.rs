@@ -5,13 +5,13 @@ use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Observer, RunOptions, RunSummary};
 use isrlab_sim::protocol::Profile;
 
-pub use crate::command::results;
+pub(crate) use crate::command::results;
 
-pub fn parse(text: &str) -> Scenario {
+pub(crate) fn parse(text: &str) -> Scenario {
     Scenario::parse(text, "saved").unwrap_or_else(|problems| panic!("{problems}\n{text}"))
 }
 
-pub fn run<O: Observer>(scenario: &Scenario, profile: &Profile, observer: &mut O) -> RunSummary {
+pub(crate) fn run<O: Observer>(scenario: &Scenario, profile: &Profile, observer: &mut O) -> RunSummary {
     let spec = scenario.cluster_spec(profile).expect("it is compared");
     let mut cluster = Simulation::new(&spec, scenario.seed()).expect("a sound specification");
     let options = RunOptions {

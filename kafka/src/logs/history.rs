@@ -59,7 +59,7 @@ pub struct IsrChange {
 
 impl IsrChange {
     /// Returns `at`, unless the change is implied.
-    pub fn exact_time(&self) -> Option<i64> {
+    pub(crate) fn exact_time(&self) -> Option<i64> {
         self.at.filter(|_| !self.is_implied)
     }
 

@@ -42,7 +42,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    pub fn time(&self) -> Option<i64> {
+    pub(crate) fn time(&self) -> Option<i64> {
         self.is_dated.then_some(self.at)
     }
 }

@@ -13,7 +13,7 @@ pub const NO_LEADER: i32 = -1;
 
 /// The fact that a log line states.
 #[derive(Clone, Debug)]
-pub enum Event {
+pub(crate) enum Event {
     Proposal(Name, Proposal),
     /// The last proposal of this leader failed.
     Refusal(Name, i32),
@@ -26,7 +26,7 @@ pub enum Event {
 
 /// A leader begins to change the ISR.
 #[derive(Clone, Debug)]
-pub struct Proposal {
+pub(crate) struct Proposal {
     pub leader: i32,
     pub from: Ids,
     pub to: Ids,
@@ -57,34 +57,34 @@ pub enum Author {
 
 /// The committed state of a partition. A field is `None` if the line does not have it.
 #[derive(Clone, Debug, Default)]
-pub struct State {
-    pub topic_id: Option<String>,
+pub(crate) struct State {
+    pub(crate) topic_id: Option<String>,
     pub replicas: Option<Ids>,
     pub isr: Option<Ids>,
-    pub old_isr: Option<Ids>,
+    pub(crate) old_isr: Option<Ids>,
     pub leader: Option<i32>,
-    pub old_leader: Option<i32>,
-    pub leader_epoch: Option<i32>,
-    pub partition_epoch: Option<i32>,
-    pub author: Author,
+    pub(crate) old_leader: Option<i32>,
+    pub(crate) leader_epoch: Option<i32>,
+    pub(crate) partition_epoch: Option<i32>,
+    pub(crate) author: Author,
     /// The broker that becomes leader or follower, and its log end offset.
-    pub role: Option<(i32, i64)>,
-    pub is_created: bool,
+    pub(crate) role: Option<(i32, i64)>,
+    pub(crate) is_created: bool,
     /// Whether a ZooKeeper controller replaces a leader that is gone.
-    pub is_failover: bool,
+    pub(crate) is_failover: bool,
     /// Whether Kafka calls the election unclean.
-    pub is_unclean: bool,
+    pub(crate) is_unclean: bool,
 }
 
 /// One of the lines that a broker logs for a truncation.
 #[derive(Clone, Copy, Debug)]
-pub struct TruncationLine {
-    pub broker: Option<i32>,
-    pub from: Option<i64>,
-    pub to: i64,
-    pub high_watermark: Option<i64>,
+pub(crate) struct TruncationLine {
+    pub(crate) broker: Option<i32>,
+    pub(crate) from: Option<i64>,
+    pub(crate) to: i64,
+    pub(crate) high_watermark: Option<i64>,
     /// Whether the line is also logged if the log already ends at `to`.
-    pub is_routine: bool,
+    pub(crate) is_routine: bool,
 }
 
 /// Parses the text after the first of `marks` at which `parse` succeeds.
@@ -113,7 +113,7 @@ fn topic_id(line: &str) -> Option<String> {
 }
 
 /// Returns the broker that wrote a line, if its prefix names one.
-pub fn writer(line: &str) -> Option<i32> {
+pub(crate) fn writer(line: &str) -> Option<i32> {
     const MARKS: [&str; 9] = [
         " broker=",
         "[ReplicaFetcher replicaId=",
@@ -161,7 +161,7 @@ fn state_in(line: &str, state: State) -> Option<Vec<Event>> {
     Some(vec![Event::State(named_partition(line)?, state)])
 }
 
-pub fn proposal(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn proposal(line: &str) -> Option<Vec<Event>> {
     let (name, leader) = partition_and_leader(line)?;
     let (from, rest) = ids(after(after(line, "ing ISR ")?, "from ")?)?;
     let (to, rest) = ids(rest.strip_prefix(" to ")?)?;
@@ -187,7 +187,7 @@ pub fn proposal(line: &str) -> Option<Vec<Event>> {
     )])
 }
 
-pub fn isr_updated(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn isr_updated(line: &str) -> Option<Vec<Event>> {
     let (name, leader) = partition_and_leader(line)?;
     let (isr, rest) = ids(after(after(line, "ISR updated")?, "to ")?)?;
     let state = State {
@@ -203,7 +203,7 @@ pub fn isr_updated(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A leader reports that its ISR change failed. If it retries, the proposal is still open.
-pub fn refused(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn refused(line: &str) -> Option<Vec<Event>> {
     let (name, leader) = partition_and_leader(line)?;
     let is_final = !line.contains("Retrying");
     Some(Vec::from_iter(
@@ -212,7 +212,7 @@ pub fn refused(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A controller reports that it rejected an ISR change.
-pub fn rejected(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn rejected(line: &str) -> Option<Vec<Event>> {
     Some(vec![Event::Refusal(
         named_partition(line)?,
         id_after(line, "from node ")?,
@@ -220,7 +220,7 @@ pub fn rejected(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A broker becomes leader or follower. A follower names its leader from Kafka 3.3 on.
-pub fn role_change(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn role_change(line: &str) -> Option<Vec<Event>> {
     let broker = writer(line)?;
     let epoch = field(line, &["at leader epoch ", "at Leader Epoch "], id)?;
     // A broker that has skipped an epoch does not know the previous leader.
@@ -273,12 +273,12 @@ fn printed_state(line: &str) -> Option<State> {
 }
 
 /// A broker gets a new state in the same leader epoch.
-pub fn same_role(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn same_role(line: &str) -> Option<Vec<Event>> {
     state_in(line, printed_state(line)?)
 }
 
 /// A controller creates a partition. A KRaft controller also logs this when it loads its metadata.
-pub fn created(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn created(line: &str) -> Option<Vec<Event>> {
     let state = match field(line, &["assigned replicas "], list) {
         None => printed_state(line)?,
         replicas => State {
@@ -291,7 +291,7 @@ pub fn created(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A ZooKeeper controller has chosen a leader and an ISR.
-pub fn leader_and_isr(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn leader_and_isr(line: &str) -> Option<Vec<Event>> {
     let is_failover =
         line.contains("from OfflinePartition") || line.contains("for offline partition");
     let state = State {
@@ -304,7 +304,7 @@ pub fn leader_and_isr(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A controller found no leader for an offline partition.
-pub fn offline(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn offline(line: &str) -> Option<Vec<Event>> {
     state_in(
         line,
         State {
@@ -315,7 +315,7 @@ pub fn offline(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A partition that was online keeps its leader if an election fails.
-pub fn election_failed(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn election_failed(line: &str) -> Option<Vec<Event>> {
     if line.contains("from OfflinePartition to OnlinePartition") {
         offline(line)
     } else {
@@ -323,7 +323,7 @@ pub fn election_failed(line: &str) -> Option<Vec<Event>> {
     }
 }
 
-pub fn unclean_election(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn unclean_election(line: &str) -> Option<Vec<Event>> {
     let leader = Some(id_after(line, "Elect leader ")?);
     state_in(
         line,
@@ -341,7 +341,7 @@ fn new_value<T>(line: &str, name: &str, parse: fn(&str) -> Option<T>) -> Option<
 }
 
 /// A KRaft controller at DEBUG accepts a proposal: `t-0 to [1, 2].`, from 4.x on `t-0. isr: [1] -> [1, 2], …`.
-pub fn isr_altered(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn isr_altered(line: &str) -> Option<Vec<Event>> {
     let state = State {
         isr: Some(new_value(line, " isr: ", list).or_else(|| field(line, &[" to "], list))?),
         old_isr: field(line, &[" isr: "], list),
@@ -354,7 +354,7 @@ pub fn isr_altered(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A KRaft controller logs the fields that change: `isr: [1, 2] -> [1], leader: 2 -> 1, …`.
-pub fn partition_change(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn partition_change(line: &str) -> Option<Vec<Event>> {
     let state = State {
         topic_id: topic_id(line),
         replicas: new_value(line, " replicas: ", list),
@@ -372,7 +372,7 @@ pub fn partition_change(line: &str) -> Option<Vec<Event>> {
 }
 
 /// A record of the metadata log, as Kafka's tools print it. It has the topic's id, not its name.
-pub fn record(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn record(line: &str) -> Option<Vec<Event>> {
     let name = Name {
         topic: between(line, "\"topicId\":\"", "\"")?.to_owned(),
         number: id_after(line, "\"partitionId\":")?.try_into().ok()?,
@@ -407,17 +407,17 @@ fn truncation(line: &str, from: Option<i64>, to: i64, is_routine: bool) -> Optio
     Some(vec![Event::Truncation(named_partition(line)?, truncation)])
 }
 
-pub fn fetcher_truncates(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn fetcher_truncates(line: &str) -> Option<Vec<Event>> {
     let to = offset(line, "offset=").or_else(|| offset(line, "high watermark "))?;
     truncation(line, None, to, true)
 }
 
-pub fn log_truncates(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn log_truncates(line: &str) -> Option<Vec<Event>> {
     truncation(line, None, offset(line, " to offset ")?, false)
 }
 
 /// A fetch offset is out of range. The follower truncates only if it is ahead of its leader.
-pub fn offset_reset(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn offset_reset(line: &str) -> Option<Vec<Event>> {
     match offset(line, "'s latest offset ") {
         Some(to) => truncation(line, offset(line, " from "), to, false),
         None => Some(Vec::new()),
@@ -433,32 +433,32 @@ fn broker(line: &str, kind: BrokerChangeKind) -> Option<Vec<Event>> {
     ))
 }
 
-pub fn started(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn started(line: &str) -> Option<Vec<Event>> {
     broker(line, BrokerChangeKind::Started)
 }
 
-pub fn registered(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn registered(line: &str) -> Option<Vec<Event>> {
     broker(line, BrokerChangeKind::Registered)
 }
 
-pub fn unfenced(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn unfenced(line: &str) -> Option<Vec<Event>> {
     broker(line, BrokerChangeKind::Unfenced)
 }
 
-pub fn fenced(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn fenced(line: &str) -> Option<Vec<Event>> {
     broker(line, BrokerChangeKind::Fenced)
 }
 
-pub fn shuts_down(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn shuts_down(line: &str) -> Option<Vec<Event>> {
     broker(line, BrokerChangeKind::ShuttingDown)
 }
 
-pub fn stopped(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn stopped(line: &str) -> Option<Vec<Event>> {
     broker(line, BrokerChangeKind::Stopped)
 }
 
 /// A ZooKeeper controller lists the brokers whose sessions ended or began. A bounced broker did both.
-pub fn sessions(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn sessions(line: &str) -> Option<Vec<Event>> {
     let lists = [
         ("deleted brokers: ", BrokerChangeKind::Fenced),
         ("bounced brokers: ", BrokerChangeKind::Fenced),
@@ -473,7 +473,7 @@ pub fn sessions(line: &str) -> Option<Vec<Event>> {
 }
 
 /// `Kafka version: 3.9.1`, or a vendor's version such as `7.6.0-ccs`.
-pub fn version(line: &str) -> Option<Vec<Event>> {
+pub(crate) fn version(line: &str) -> Option<Vec<Event>> {
     let rest = after(line, "Kafka version")?.trim_start_matches([' ', ':']);
     let version = rest
         .split([' ', '"', '\\'])

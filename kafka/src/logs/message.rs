@@ -38,11 +38,11 @@ pub struct Message {
 
 /// The groups by the hash of their wording, each with its position in the input.
 #[derive(Default)]
-pub struct Groups(HashMap<u64, (usize, Message)>);
+pub(crate) struct Groups(HashMap<u64, (usize, Message)>);
 
 impl Groups {
     /// Adds one line. `line.text` has its whole message.
-    pub fn add(&mut self, mut line: Message) {
+    pub(crate) fn add(&mut self, mut line: Message) {
         let text = line.text.as_str();
         let peers = ["leaderId=", " node ", "to broker "].map(|mark| id_after(text, mark));
         let exception = line.exception.as_deref();
@@ -69,7 +69,7 @@ impl Groups {
     }
 
     /// Returns the groups by level, and then in order of time.
-    pub fn sorted(self) -> Vec<Message> {
+    pub(crate) fn sorted(self) -> Vec<Message> {
         let mut groups = Vec::from_iter(self.0.into_values());
         groups.sort_by_key(|(position, group)| {
             let level = LEVELS.iter().position(|&level| Some(level) == group.level);
@@ -79,7 +79,7 @@ impl Groups {
     }
 }
 
-pub fn hash(value: impl Hash) -> u64 {
+pub(crate) fn hash(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()

@@ -107,7 +107,7 @@ const NOTABLE: &[&str] = &[
 ];
 
 /// The log levels, from the most serious one.
-pub const LEVELS: [&str; 6] = ["FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
+pub(crate) const LEVELS: [&str; 6] = ["FATAL", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
 /// The index of `WARN` in [`LEVELS`].
 const WARN: usize = 2;
 /// The text before the level in structured layouts. The field may follow the message.
@@ -149,7 +149,7 @@ static SEARCHER: LazyLock<(AhoCorasick, Vec<Fragment>)> = LazyLock::new(|| {
 
 /// The fragments that one line has.
 #[derive(Clone, Copy, Default)]
-pub struct Matches {
+pub(crate) struct Matches {
     /// The index in [`EVENTS`].
     pub pattern: Option<usize>,
     /// The index in [`LEVELS`].
@@ -161,7 +161,7 @@ pub struct Matches {
 }
 
 impl Matches {
-    pub fn of(line: &[u8]) -> Self {
+    pub(crate) fn of(line: &[u8]) -> Self {
         let (searcher, fragments) = &*SEARCHER;
         let lowest = |old: Option<usize>, new: usize| Some(old.map_or(new, |old| old.min(new)));
         let is_in_name = |byte: &u8| byte.is_ascii_uppercase() || *byte == b'_';
@@ -187,7 +187,7 @@ impl Matches {
     }
 
     /// Returns the events of the line; `None` if it is malformed.
-    pub fn parse(self, text: &str) -> Option<Vec<Event>> {
+    pub(crate) fn parse(self, text: &str) -> Option<Vec<Event>> {
         self.pattern
             .map_or(Some(Vec::new()), |index| EVENTS[index].1(text))
     }

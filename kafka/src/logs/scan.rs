@@ -50,7 +50,7 @@ impl Period {
 }
 
 /// The byte position of the first `mark`. `str::find` takes longer to prepare than to search one line.
-pub fn position(text: &str, mark: &str) -> Option<usize> {
+fn position(text: &str, mark: &str) -> Option<usize> {
     let (bytes, wanted) = (text.as_bytes(), mark.as_bytes());
     let Some(skipped) = wanted.iter().position(|&byte| byte != b' ') else {
         return text.find(mark);
@@ -59,30 +59,30 @@ pub fn position(text: &str, mark: &str) -> Option<usize> {
 }
 
 /// The text after the first `mark`.
-pub fn after<'a>(text: &'a str, mark: &str) -> Option<&'a str> {
+pub(crate) fn after<'a>(text: &'a str, mark: &str) -> Option<&'a str> {
     position(text, mark).map(|at| &text[at + mark.len()..])
 }
 
 /// The text between `from` and the next `to`, or up to the end if no `to` follows.
-pub fn between<'a>(text: &'a str, from: &str, to: &str) -> Option<&'a str> {
+pub(crate) fn between<'a>(text: &'a str, from: &str, to: &str) -> Option<&'a str> {
     let rest = after(text, from)?;
     Some(&rest[..position(rest, to).unwrap_or(rest.len())])
 }
 
 /// The integer at the start of `text`.
-pub fn number(text: &str) -> Option<i64> {
+pub(crate) fn number(text: &str) -> Option<i64> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     let length = digits.bytes().take_while(u8::is_ascii_digit).count();
     text[..text.len() - digits.len() + length].parse().ok()
 }
 
 /// The id or epoch after `mark`.
-pub fn id_after(text: &str, mark: &str) -> Option<i32> {
+pub(crate) fn id_after(text: &str, mark: &str) -> Option<i32> {
     number(after(text, mark)?)?.try_into().ok()
 }
 
 /// Parses `topic-0`, or `topic,0` up to Kafka 0.11. A topic's name may have dashes and dots.
-pub fn partition(name: &str) -> Option<Name> {
+pub(crate) fn partition(name: &str) -> Option<Name> {
     let name = name.trim_matches(['[', ']']);
     let (topic, number) = name.rsplit_once(',').or_else(|| name.rsplit_once('-'))?;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
@@ -95,7 +95,7 @@ pub fn partition(name: &str) -> Option<Name> {
 
 /// The broker list at the start of `text`, such as `1,2`, `[1, 2]` or `Set(1, 2)`, and the rest of the
 /// text. An empty list must have brackets.
-pub fn ids(text: &str) -> Option<(Ids, &str)> {
+pub(crate) fn ids(text: &str) -> Option<(Ids, &str)> {
     let inner = text.trim_start_matches(|c: char| c.is_ascii_alphabetic());
     let closing = match inner.chars().next()? {
         '[' => ']',
@@ -137,7 +137,7 @@ pub fn parse_time(line: &str, at: usize) -> Option<i64> {
 }
 
 /// Whether `text` begins with `shape`. In it, `d` is a digit, `T` may be a space, and `-` may be a slash.
-pub fn has_shape(text: &[u8], shape: &[u8]) -> bool {
+pub(crate) fn has_shape(text: &[u8], shape: &[u8]) -> bool {
     text.len() >= shape.len()
         && shape.iter().zip(text).all(|(wanted, byte)| match wanted {
             b'd' => byte.is_ascii_digit(),

@@ -31,7 +31,7 @@ const OTHER_LOGS: [&str; 7] = [
 ///
 /// # Errors
 /// If a folder cannot be listed, or has no log.
-pub fn log_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
+pub(crate) fn log_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
     let mut files = Vec::new();
     for path in paths {
         if path == Path::new("-") || !path.is_dir() {
@@ -151,13 +151,13 @@ mod zstd {
     const EMPTY_FRAME: [u8; 9] = [0x28, 0xb5, 0x2f, 0xfd, 0, 0, 1, 0, 0];
 
     /// Decodes all frames of a file. The streaming decoder of `ruzstd` stops after the first.
-    pub struct Frames<R> {
+    pub(crate) struct Frames<R> {
         source: io::Chain<&'static [u8], R>,
         decoder: FrameDecoder,
     }
 
     impl<R: BufRead> Frames<R> {
-        pub fn new(source: R) -> Self {
+        pub(crate) fn new(source: R) -> Self {
             Frames {
                 // `ruzstd` limits the window, and so its memory, only from the second frame on.
                 source: EMPTY_FRAME.as_slice().chain(source),

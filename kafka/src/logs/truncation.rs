@@ -48,7 +48,7 @@ struct Follower {
     was_leader: Option<bool>,
 }
 
-pub fn truncations(input: &Input) -> Vec<Truncation> {
+pub(crate) fn truncations(input: &Input) -> Vec<Truncation> {
     let (mut followers, mut leaders) = (HashMap::new(), HashSet::new());
     let mut candidates: Vec<Candidate<'_>> = Vec::new();
     // The indexes of the recent candidates, by file, partition and new log end offset.

@@ -80,7 +80,7 @@ pub(crate) struct Cards {
 
 impl Cards {
     /// Connects the brokers. Their cards have no limit yet.
-    pub fn new(brokers: impl Iterator<Item = i32>) -> Result<Cards> {
+    pub(crate) fn new(brokers: impl Iterator<Item = i32>) -> Result<Cards> {
         let switch = Namespace::new(Command::new("unshare").args(["--map-root-user", "--net"]))?;
         switch.run(&format!(
             "ip link set lo up
@@ -111,12 +111,12 @@ impl Cards {
     }
 
     /// Returns the address of a node.
-    pub fn address(&self, id: i32) -> Ipv4Addr {
+    pub(crate) fn address(&self, id: i32) -> Ipv4Addr {
         self.cards.get(&id).map_or(SWITCH, |card| card.address)
     }
 
     /// Returns a command that runs the program and the arguments of `command` on the machine of a node.
-    pub fn enter(&self, id: i32, command: &Command) -> Command {
+    pub(crate) fn enter(&self, id: i32, command: &Command) -> Command {
         let card = self.cards.get(&id);
         let mut nsenter = card.map_or(&self.switch, |card| &card.namespace).command();
         nsenter.arg(command.get_program()).args(command.get_args());
@@ -124,7 +124,7 @@ impl Cards {
     }
 
     /// Sets what a broker's card receives and sends, in bytes per second. Does nothing if it has these limits.
-    pub fn limit(&mut self, id: i32, limits: [Option<u64>; 2]) -> Result<()> {
+    pub(crate) fn limit(&mut self, id: i32, limits: [Option<u64>; 2]) -> Result<()> {
         let card = self.cards.get_mut(&id).expect("each broker has a card");
         if std::mem::replace(&mut card.limits, limits) == limits {
             return Ok(());

@@ -27,7 +27,7 @@ pub(crate) struct ClientEvent<'a> {
 
 impl ClientEvent<'_> {
     /// Returns the index of the record's producer, or `None` for a record of the warm-up.
-    pub fn producer(&self) -> Option<usize> {
+    pub(crate) fn producer(&self) -> Option<usize> {
         usize::try_from(self.number >> 40).ok()
     }
 }
@@ -36,7 +36,7 @@ impl ClientEvent<'_> {
 pub(crate) struct ClientOutput(pub Vec<String>);
 
 impl ClientOutput {
-    pub fn events(&self, kind: &'static str) -> impl Iterator<Item = ClientEvent<'_>> {
+    pub(crate) fn events(&self, kind: &'static str) -> impl Iterator<Item = ClientEvent<'_>> {
         let lines = self.0.iter().filter(move |line| line.starts_with(kind));
         let events = lines.filter_map(|line| {
             let mut fields = line.splitn(5, ' ');

@@ -7,7 +7,7 @@ use crate::recording::FaultStart;
 use crate::{Error, Result};
 
 /// The kinds of faults that the harness can apply to a KRaft cluster.
-pub const FAULT_KINDS: &[FaultKind] = {
+pub(crate) const FAULT_KINDS: &[FaultKind] = {
     use FaultKind::*;
     &[
         Pause,
@@ -32,13 +32,13 @@ pub const FAULT_KINDS: &[FaultKind] = {
 };
 
 /// Returns whether the proxies apply this fault.
-pub fn is_network_fault(kind: FaultKind) -> bool {
+pub(crate) fn is_network_fault(kind: FaultKind) -> bool {
     use FaultKind::*;
     matches!(kind, LinkDelay | LinkStall | Partition)
 }
 
 /// Returns whether an operator applies this fault, with a request to the controller.
-pub fn is_admin_action(kind: FaultKind) -> bool {
+pub(crate) fn is_admin_action(kind: FaultKind) -> bool {
     use FaultKind::*;
     matches!(
         kind,
@@ -52,14 +52,17 @@ pub fn is_admin_action(kind: FaultKind) -> bool {
 }
 
 /// Returns the start time of each repetition of a fault.
-pub fn start_times(fault: &FaultSpec, spec: &ClusterSpec) -> impl Iterator<Item = SimTime> {
+pub(crate) fn start_times(fault: &FaultSpec, spec: &ClusterSpec) -> impl Iterator<Item = SimTime> {
     let end = SimTime::ZERO + spec.duration;
     let all = std::iter::successors(Some(fault.at), |at| fault.every.map(|every| *at + every));
     all.take_while(move |at| *at < fault.until.unwrap_or(end).min(end))
 }
 
 /// Returns one fault for each of the `starts`. It happens once, at that time.
-pub fn at_fixed_times(faults: &[FaultSpec], starts: &[FaultStart]) -> Result<Vec<FaultSpec>> {
+pub(crate) fn at_fixed_times(
+    faults: &[FaultSpec],
+    starts: &[FaultStart],
+) -> Result<Vec<FaultSpec>> {
     let fix = |(index, start): (usize, &FaultStart)| {
         let fault = faults.iter().find(|fault| fault.name == start.name);
         let fault = fault.ok_or_else(|| Error::UnknownFault {

@@ -13,7 +13,7 @@ use crate::{Error, Result, read, write};
 pub struct Version {
     /// For example `4.0.2`.
     pub name: String,
-    pub profile: Profile,
+    pub(crate) profile: Profile,
     /// The parts of `name`, such as `[4, 0, 2]`.
     numbers: Vec<u32>,
 }

@@ -6,20 +6,24 @@ use isrlab_sim::cluster::spec::{BrokerSpec, ClusterSpec, ConsumerSpec, ThrottleS
 use isrlab_sim::engine::SimTime;
 
 /// Whether throughput decides the result, so that totals are compared in place of single events.
-pub fn is_about_capacity(spec: &ClusterSpec) -> bool {
+pub(crate) fn is_about_capacity(spec: &ClusterSpec) -> bool {
     spec.has_shared_limits() || has_throttle(spec) || has_stored_records(spec)
 }
 
-pub fn has_throttle(spec: &ClusterSpec) -> bool {
+pub(crate) fn has_throttle(spec: &ClusterSpec) -> bool {
     !throttle_rates(spec).is_empty()
 }
 
-pub fn has_stored_records(spec: &ClusterSpec) -> bool {
+fn has_stored_records(spec: &ClusterSpec) -> bool {
     spec.topics.iter().any(|topic| topic.storage.records > 0)
 }
 
 /// Returns the inbound and the outbound limit of a broker's card at a time. The faults must happen once each.
-pub fn card_limits(spec: &ClusterSpec, broker: &BrokerSpec, now: SimTime) -> [Option<u64>; 2] {
+pub(crate) fn card_limits(
+    spec: &ClusterSpec,
+    broker: &BrokerSpec,
+    now: SimTime,
+) -> [Option<u64>; 2] {
     let slowed = spec.faults.iter().filter_map(|fault| {
         let is_active = (fault.at..fault.at + fault.length).contains(&now);
         fault
@@ -30,7 +34,7 @@ pub fn card_limits(spec: &ClusterSpec, broker: &BrokerSpec, now: SimTime) -> [Op
 }
 
 /// Returns the rates of the throttles as `key=value`. Kafka takes them only as dynamic settings.
-pub fn throttle_rates(spec: &ClusterSpec) -> Vec<String> {
+pub(crate) fn throttle_rates(spec: &ClusterSpec) -> Vec<String> {
     let setting = |side| {
         let rate = spec.replication.throttled_rate(side)?;
         Some(format!("{side}.replication.throttled.rate={rate}"))
@@ -39,7 +43,7 @@ pub fn throttle_rates(spec: &ClusterSpec) -> Vec<String> {
 }
 
 /// Returns the throttled replicas of a topic as `key=value` lines. They include those that a scenario implies.
-pub fn throttled_replicas(spec: &ClusterSpec, topic: usize) -> String {
+pub(crate) fn throttled_replicas(spec: &ClusterSpec, topic: usize) -> String {
     let line = |side| {
         let entries = spec.brokers.iter().flat_map(|broker| {
             let replicas = broker.throttled_replicas.iter();
@@ -58,7 +62,7 @@ pub fn throttled_replicas(spec: &ClusterSpec, topic: usize) -> String {
 }
 
 /// Returns the time after which the throttles have forgotten that the stored records were replicated.
-pub fn settling_time(spec: &ClusterSpec) -> Duration {
+pub(crate) fn settling_time(spec: &ClusterSpec) -> Duration {
     let windows = spec.replication.quota_windows();
     let seconds = u64::from(windows.count + 1) * u64::from(windows.size_seconds);
     let is_needed = has_throttle(spec) && has_stored_records(spec);
@@ -66,12 +70,12 @@ pub fn settling_time(spec: &ClusterSpec) -> Duration {
 }
 
 /// Whether a consumer must not read during the warm-up.
-pub fn starts_late(spec: &ClusterSpec, consumer: &ConsumerSpec) -> bool {
+pub(crate) fn starts_late(spec: &ClusterSpec, consumer: &ConsumerSpec) -> bool {
     consumer.start > SimTime::ZERO || spec.topics[consumer.topic].storage.records > 0
 }
 
 /// Returns the number of stored records in the partitions of each consumer, summed over the consumers.
-pub fn stored_records_to_read(spec: &ClusterSpec) -> u64 {
+pub(crate) fn stored_records_to_read(spec: &ClusterSpec) -> u64 {
     let of_consumer = |consumer: &ConsumerSpec| {
         let topic = &spec.topics[consumer.topic];
         let only = consumer.partition;

@@ -33,7 +33,7 @@ pub(crate) struct Load<'a> {
 
 impl Load<'_> {
     /// Returns the name and the content of each client's properties file.
-    pub fn files(&self) -> Vec<(String, String)> {
+    pub(crate) fn files(&self) -> Vec<(String, String)> {
         let tables = self.scenario.file().producers.iter();
         let tables =
             tables.flat_map(|table| std::iter::repeat_n(&table.name, table.count.unwrap_or(1)));
@@ -46,7 +46,7 @@ impl Load<'_> {
     }
 
     /// Returns the lines of `load.properties` with the stored records and the rates of throttles.
-    pub fn preparation(&self) -> String {
+    pub(crate) fn preparation(&self) -> String {
         let stored = self.partitions.iter().filter_map(|&(topic, number)| {
             let topic = &self.spec.topics[topic];
             let (records, bytes) = (topic.stored_records(number), topic.storage.record_bytes);

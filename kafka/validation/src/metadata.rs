@@ -38,7 +38,7 @@ pub(crate) struct PartitionMetadata {
 }
 
 impl PartitionMetadata {
-    pub fn new(replicas: &[i32]) -> Self {
+    pub(crate) fn new(replicas: &[i32]) -> Self {
         PartitionMetadata {
             states: vec![PartitionState {
                 leader: Some(replicas[0]),
@@ -56,7 +56,12 @@ impl PartitionMetadata {
     }
 
     /// Reads the changes before `until` from the logs of a KRaft cluster. `logs` has pairs of a node and its log.
-    pub fn from_kraft(plan: &Plan, partition: usize, logs: &[(i32, String)], until: i64) -> Self {
+    pub(crate) fn from_kraft(
+        plan: &Plan,
+        partition: usize,
+        logs: &[(i32, String)],
+        until: i64,
+    ) -> Self {
         let (name, replicas) = (plan.partition_name(partition), plan.replicas(partition));
         let mut metadata = PartitionMetadata::new(replicas);
         for (node, log) in logs {
@@ -71,7 +76,7 @@ impl PartitionMetadata {
     }
 
     /// Takes the changes before `until` from the logs of a cluster with ZooKeeper.
-    pub fn from_zookeeper(plan: &Plan, partition: usize, logs: &Logs, until: i64) -> Self {
+    pub(crate) fn from_zookeeper(plan: &Plan, partition: usize, logs: &Logs, until: i64) -> Self {
         let (history, name) = (&logs.history, plan.partition_name(partition));
         let is_ours = |index: usize| history.partitions[index].name.to_string() == name;
         let changes = history
@@ -118,17 +123,17 @@ impl PartitionMetadata {
     }
 
     /// Returns the latest state.
-    pub fn state(&self) -> &PartitionState {
+    pub(crate) fn state(&self) -> &PartitionState {
         self.states.last().expect("there is a first state")
     }
 
     /// Returns the start with the highest epoch. As in the simulator, its broker has the role `leader of`.
-    pub fn latest_leader(&self) -> LeaderStart {
+    pub(crate) fn latest_leader(&self) -> LeaderStart {
         let latest = self.leader_starts.iter().max_by_key(|start| start.epoch);
         *latest.expect("there is a first leader")
     }
 
-    pub fn add_controller_log(&mut self, name: &str, log: &str) {
+    pub(crate) fn add_controller_log(&mut self, name: &str, log: &str) {
         let pattern = format!("partition change for {name} with topic ID ");
         let mut partition_epoch = 0;
         for line in log.lines().filter(|line| line.contains(&pattern)) {
@@ -154,7 +159,7 @@ impl PartitionMetadata {
         }
     }
 
-    pub fn add_broker_log(&mut self, name: &str, broker: i32, log: &str) {
+    pub(crate) fn add_broker_log(&mut self, name: &str, broker: i32, log: &str) {
         let pattern = format!("] Leader {name} ");
         let lines = log.lines().filter(|line| line.contains(&pattern));
         self.leader_starts.extend(lines.filter_map(|line| {

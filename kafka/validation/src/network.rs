@@ -10,7 +10,7 @@ use crate::faults::{is_network_fault, start_times};
 use crate::proxy::{Gate, Message};
 
 /// Returns the links that differ from the defaults, with their names. Default links get no extra delay.
-pub fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
+pub(crate) fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
     let defaults = [
         ("follower", &spec.links.follower, 500),
         ("producer", &spec.links.producer, 500),
@@ -31,7 +31,7 @@ pub fn custom_links(spec: &ClusterSpec) -> Vec<(&str, &LinkSpec)> {
 }
 
 /// Whether the scenario has latencies or network faults, which only proxies can apply.
-pub fn needs_proxies(spec: &ClusterSpec) -> bool {
+pub(crate) fn needs_proxies(spec: &ClusterSpec) -> bool {
     let mut faults = spec.faults.iter();
     !custom_links(spec).is_empty() || faults.any(|fault| is_network_fault(fault.kind))
 }
@@ -39,7 +39,7 @@ pub fn needs_proxies(spec: &ClusterSpec) -> bool {
 /// Removes the limit of socket buffers from a simulation whose real run has proxies.
 ///
 /// A proxy acknowledges data before it delays it. So a real connection carries any amount in one round trip.
-pub fn hide_socket_buffers(spec: &mut ClusterSpec) {
+pub(crate) fn hide_socket_buffers(spec: &mut ClusterSpec) {
     if !needs_proxies(spec) {
         return;
     }
@@ -56,7 +56,11 @@ pub fn hide_socket_buffers(spec: &mut ClusterSpec) {
 }
 
 /// Returns a gate that delays messages from `start` until the scenario ends, or `None` if no proxy is needed.
-pub fn gate(spec: ClusterSpec, controller: i32, start: Arc<OnceLock<Instant>>) -> Option<Gate> {
+pub(crate) fn gate(
+    spec: ClusterSpec,
+    controller: i32,
+    start: Arc<OnceLock<Instant>>,
+) -> Option<Gate> {
     if !needs_proxies(&spec) {
         return None;
     }

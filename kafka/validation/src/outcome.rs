@@ -19,17 +19,17 @@ pub struct OutcomeRecording {
     /// The Kafka release, such as `4.4.0`.
     pub kafka: String,
     /// Each occurrence of a fault, in order of time.
-    pub faults: Vec<FaultStart>,
+    pub(crate) faults: Vec<FaultStart>,
     /// The time of each broker's first ISR check.
-    pub isr_checks_ms: BTreeMap<i32, i64>,
+    pub(crate) isr_checks_ms: BTreeMap<i32, i64>,
     /// The time of each broker's last heartbeat before the first fault that affected it.
-    pub last_heartbeats_ms: BTreeMap<i32, i64>,
+    pub(crate) last_heartbeats_ms: BTreeMap<i32, i64>,
     /// For each broker and restart, the time from the start of the process to its first attempt to register.
-    pub startups_ms: BTreeMap<i32, Vec<i64>>,
+    pub(crate) startups_ms: BTreeMap<i32, Vec<i64>>,
     /// For each restart, the time from the registration until the broker was unfenced; in ascending order.
-    pub recoveries_ms: Vec<i64>,
+    pub(crate) recoveries_ms: Vec<i64>,
     /// The times at which a restarted controller became active.
-    pub controller_active_ms: Vec<i64>,
+    pub(crate) controller_active_ms: Vec<i64>,
     /// The signs that the machine was too slow for this run.
     pub disturbances: Vec<String>,
     pub outcome: Outcome,

@@ -24,7 +24,7 @@ pub struct Message {
 
 impl Message {
     /// Returns the broker whose replica fetcher opened the connection.
-    pub fn follower(&self) -> Option<i32> {
+    pub(crate) fn follower(&self) -> Option<i32> {
         self.client
             .strip_prefix("broker-")?
             .split_once("-fetcher-")?
@@ -34,13 +34,13 @@ impl Message {
     }
 
     /// Returns the broker that opened this connection to the controller.
-    pub fn controller_client(&self) -> Option<i32> {
+    pub(crate) fn controller_client(&self) -> Option<i32> {
         self.client.trim_start_matches("raft-client-").parse().ok()
     }
 }
 
 /// A callback that delays a message. The proxy forwards the message when the call returns.
-pub type Gate = Arc<dyn Fn(&Message) + Send + Sync>;
+pub(crate) type Gate = Arc<dyn Fn(&Message) + Send + Sync>;
 
 pub(crate) struct Proxy {
     pub port: u16,
@@ -48,7 +48,7 @@ pub(crate) struct Proxy {
 }
 
 impl Proxy {
-    pub fn start(server: i32, server_port: u16, gate: Gate) -> io::Result<Proxy> {
+    pub(crate) fn start(server: i32, server_port: u16, gate: Gate) -> io::Result<Proxy> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let proxy = Proxy {
             port: listener.local_addr()?.port(),

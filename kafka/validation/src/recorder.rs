@@ -51,7 +51,12 @@ fn broker_event(line: &str) -> Option<EventKind> {
 }
 
 impl<'a> Recorder<'a> {
-    pub fn new(plan: &'a Plan, version: &Version, window: Range<i64>, applied: &Applied) -> Self {
+    pub(crate) fn new(
+        plan: &'a Plan,
+        version: &Version,
+        window: Range<i64>,
+        applied: &Applied,
+    ) -> Self {
         let mut faults = plan.fault_starts.clone();
         for (&index, broker) in &applied.brokers {
             faults[index].effect = format!("broker {broker}");
@@ -76,7 +81,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Returns the recordings. The second one still lacks its outcome and its disturbances.
-    pub fn finish(self) -> (Recording, OutcomeRecording) {
+    pub(crate) fn finish(self) -> (Recording, OutcomeRecording) {
         let (mut recording, mut outcome) = (self.recording, self.outcome);
         recording.events.sort_by_key(|event| event.at_ms);
         let activations = recording
@@ -101,7 +106,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Adds the changes of ISRs and leaders. Equal changes in several partitions become one event.
-    pub fn add_partition_changes(&mut self, logs: &Logs) {
+    pub(crate) fn add_partition_changes(&mut self, logs: &Logs) {
         let (history, topic) = (&logs.history, &self.plan.topic().name);
         let number = |partition: usize| history.partitions[partition].name.number as usize;
         let is_scenario_topic =
@@ -160,7 +165,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Keeps the lines that have an event. `texts` has each node and its log, in the order of the files of `logs`.
-    pub fn add_event_lines(&mut self, logs: &Logs, texts: &[(i32, String)]) {
+    pub(crate) fn add_event_lines(&mut self, logs: &Logs, texts: &[(i32, String)]) {
         let files = Vec::from_iter(texts.iter().map(|(_, text)| Vec::from_iter(text.lines())));
         let places = logs
             .input
@@ -173,7 +178,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Adds the broker events and timer phases in the log of one node.
-    pub fn add_node_log(&mut self, node: i32, log: &str) {
+    pub(crate) fn add_node_log(&mut self, node: i32, log: &str) {
         let actions = self
             .recording
             .actions
@@ -241,7 +246,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Adds the errors of admin actions. Returns the index of the fault and the time of each response.
-    pub fn add_admin_responses(&mut self, clients: &ClientOutput) -> Vec<(usize, i64)> {
+    pub(crate) fn add_admin_responses(&mut self, clients: &ClientOutput) -> Vec<(usize, i64)> {
         let responses = clients.events("admin").map(|response| {
             let index = response.number as usize;
             // A reassignment of many partitions has a response for each.
@@ -253,7 +258,7 @@ impl<'a> Recorder<'a> {
         responses.collect()
     }
 
-    pub fn add_client_events(&mut self, clients: &ClientOutput, findings: &Findings) {
+    pub(crate) fn add_client_events(&mut self, clients: &ClientOutput, findings: &Findings) {
         let (window, recording) = (&self.window, &mut self.recording);
         let first = clients
             .events("first")
@@ -339,7 +344,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Adds the totals of a scenario that is about capacity.
-    pub fn add_capacity(
+    pub(crate) fn add_capacity(
         &mut self,
         clients: &ClientOutput,
         findings: &Findings,
@@ -359,7 +364,7 @@ impl<'a> Recorder<'a> {
             CapacityStats::new(spec, findings, removals.count() as u64, reads);
     }
 
-    pub fn add_retried_errors(&mut self, client_log: &str) {
+    pub(crate) fn add_retried_errors(&mut self, client_log: &str) {
         for line in client_log
             .lines()
             .filter(|line| line.contains("Got error produce response"))

@@ -21,26 +21,26 @@ pub struct Recording {
     pub actions: Vec<RecordedAction>,
     /// The time of each broker's first ISR check.
     #[serde(default)]
-    pub isr_checks_ms: BTreeMap<i32, i64>,
+    pub(crate) isr_checks_ms: BTreeMap<i32, i64>,
     /// The time of each broker's last heartbeat before the first fault that affected it.
     #[serde(default)]
-    pub last_heartbeats_ms: BTreeMap<i32, i64>,
+    pub(crate) last_heartbeats_ms: BTreeMap<i32, i64>,
     /// Sorted by time.
     pub events: Vec<Event>,
     /// The measurements of both the producer and the consumer, by partition number.
     pub produce: BTreeMap<usize, ClientStats>,
     /// The numbers of acknowledged, failed, missing and duplicated records.
-    pub check: RecordCounts,
+    pub(crate) check: RecordCounts,
     /// Pairs of a time and the lag that `kafka-share-groups` reported, in records.
     #[serde(default)]
-    pub share_lag: Vec<(i64, i64)>,
+    pub(crate) share_lag: Vec<(i64, i64)>,
     /// `None` without a share group, and in older recordings.
     pub share: Option<ShareStats>,
     pub mirror: Option<MirrorStats>,
-    pub timestamps: Option<TimestampStats>,
+    pub(crate) timestamps: Option<TimestampStats>,
     /// `None` without limited cards, throttles and stored data.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub capacity: Option<CapacityStats>,
+    pub(crate) capacity: Option<CapacityStats>,
     /// The log lines that `isrlab logs` recognises.
     #[serde(default)]
     pub log: Vec<String>,
@@ -96,7 +96,7 @@ pub enum Action {
 /// One occurrence of a fault.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct FaultStart {
+pub(crate) struct FaultStart {
     /// The name of the fault in the scenario.
     pub name: String,
     pub at_ms: u64,
@@ -184,16 +184,16 @@ pub enum EventKind {
 #[serde(rename_all = "camelCase")]
 pub struct ClientStats {
     /// The longest time between two acknowledgements.
-    pub longest_gap_ms: i64,
+    pub(crate) longest_gap_ms: i64,
     /// The longest time in which the consumer received no record.
-    pub consumer_longest_gap_ms: i64,
+    pub(crate) consumer_longest_gap_ms: i64,
     /// The number of retries for each of Kafka's error names.
-    pub retried_errors: BTreeMap<String, u32>,
+    pub(crate) retried_errors: BTreeMap<String, u32>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct RecordCounts {
+pub(crate) struct RecordCounts {
     pub acknowledged: usize,
     pub failed: usize,
     /// Records that a consumer skipped.
@@ -207,7 +207,7 @@ pub struct RecordCounts {
 /// The totals of a run with limited cards, throttles or stored data. They cover all topics.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct CapacityStats {
+pub(crate) struct CapacityStats {
     /// The time from the first replica that was out of sync until all stayed in sync. `None` if the run ended first.
     pub sync_ms: Option<u64>,
     /// The acknowledged records, divided by the duration of the run.
@@ -265,10 +265,10 @@ pub struct ShareStats {
 #[serde(rename_all = "camelCase")]
 pub struct MirrorStats {
     /// The number of records, including duplicates.
-    pub copied: i64,
+    pub(crate) copied: i64,
     pub duplicated: i64,
     /// The number of records that have the timestamp of their original.
-    pub timestamps_kept: i64,
+    pub(crate) timestamps_kept: i64,
     /// Pairs of a time and the source's end offset minus the offset that Connect has flushed. Connect flushes the offset
     /// of the last copied record, so the value is 1 if nothing is left.
     pub flushed_lags: Vec<(i64, i64)>,

@@ -22,7 +22,7 @@ pub(crate) struct FinalLog {
 
 impl FinalLog {
     /// `data` is the broker's log directory. The log is empty if the broker has no such replica.
-    pub fn read(data: &Path, topic: &str, partition: usize) -> Result<FinalLog> {
+    pub(crate) fn read(data: &Path, topic: &str, partition: usize) -> Result<FinalLog> {
         let folder = data.join(format!("{topic}-{partition}"));
         if !folder.exists() {
             return Ok(FinalLog::default());

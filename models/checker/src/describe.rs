@@ -147,7 +147,7 @@ impl<M: Describe> Evaluator<M> {
     ///
     /// # Panics
     /// If the description names a property that the model does not have.
-    pub fn new(model: &M) -> Self {
+    pub(crate) fn new(model: &M) -> Self {
         let always_true: Condition<M> = |_, _| true;
         let pair = |info: PropertyInfo| match model.property(info.name) {
             Property {
@@ -162,7 +162,7 @@ impl<M: Describe> Evaluator<M> {
     }
 
     /// Evaluates all properties in one state.
-    pub fn evaluate(&self, model: &M, state: &M::State) -> PropertyResults {
+    pub(crate) fn evaluate(&self, model: &M, state: &M::State) -> PropertyResults {
         PropertyResults::of(
             self.0
                 .iter()

@@ -36,7 +36,7 @@ pub use search::{OnProgress, check};
 pub const MAX_PROPERTIES: usize = 32;
 
 /// The maximum number of action kinds of a model.
-pub const MAX_ACTION_KINDS: usize = 32;
+const MAX_ACTION_KINDS: usize = 32;
 
 /// A model of any type, ready to be searched.
 pub struct Checker {

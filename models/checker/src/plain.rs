@@ -17,7 +17,7 @@ struct Inner<M: Model> {
 }
 
 impl<M: Model> Plain<M> {
-    pub fn new(model: M) -> Self {
+    pub(crate) fn new(model: M) -> Self {
         Self(Arc::new(Inner {
             properties: model.properties(),
             model,

@@ -58,7 +58,7 @@ impl PropertyInfo {
 }
 
 /// A predicate on states, as stateright takes it.
-pub type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
+pub(crate) type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
 /// One row of a model's table of properties. Rows with the same [`PropertyInfo::premise`] need the same `premise`.
 pub struct PropertyDef<M: Model> {

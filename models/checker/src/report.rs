@@ -64,7 +64,7 @@ pub struct ActionCount {
 
 impl ActionCount {
     /// Pairs counts, in the order of [`Describe::action_kinds`], with the kinds that the model has.
-    pub fn of<M: Describe>(model: &M, taken: impl IntoIterator<Item = u64>) -> Vec<Self> {
+    fn of<M: Describe>(model: &M, taken: impl IntoIterator<Item = u64>) -> Vec<Self> {
         let kinds = model.action_kinds().into_iter().zip(taken);
         let counts = kinds.map(|(kind, taken)| Self { kind, taken });
         counts.filter(|count| model.has_kind(&count.kind)).collect()

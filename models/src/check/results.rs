@@ -168,7 +168,7 @@ impl Sentence {
     }
 
     /// Returns the profiles that have this verdict under some condition.
-    pub fn profiles_with(&self, verdict: Verdict) -> Vec<&str> {
+    pub(crate) fn profiles_with(&self, verdict: Verdict) -> Vec<&str> {
         self.results
             .iter()
             .filter(|result| result.verdict == verdict)

@@ -31,7 +31,7 @@ pub(crate) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub fn new(request: &'a Request, on_progress: &'a mut dyn FnMut(Progress)) -> Self {
+    pub(crate) fn new(request: &'a Request, on_progress: &'a mut dyn FnMut(Progress)) -> Self {
         Search {
             request,
             on_progress,
@@ -40,7 +40,7 @@ impl<'a> Search<'a> {
     }
 
     /// Searches the models in parallel, with one thread each.
-    pub fn run(&mut self, spaces: &[StateSpace]) -> Vec<Report> {
+    pub(crate) fn run(&mut self, spaces: &[StateSpace]) -> Vec<Report> {
         let search = |space: &StateSpace, limits: &Limits, states: &AtomicU64| {
             space
                 .checker
@@ -53,7 +53,7 @@ impl<'a> Search<'a> {
     /// `search` reports progress by storing its number of visited states in the `AtomicU64`.
     ///
     /// Parallel searches share the memory. So those that run out of it are repeated, one at a time.
-    pub fn in_parallel<T: Sync, R: Send + Sync>(
+    pub(crate) fn in_parallel<T: Sync, R: Send + Sync>(
         &mut self,
         items: &[T],
         search: impl Fn(&T, &Limits, &AtomicU64) -> R + Sync,

@@ -8,13 +8,13 @@ use itertools::Itertools;
 
 use crate::parameter::{ParameterError, Values, counted, in_range};
 
-pub const BROKERS_MAX: usize = 4;
+pub(crate) const BROKERS_MAX: usize = 4;
 /// The limit on all faults together if no option names a fault.
 const DEFAULT_FAULTS: u8 = 2;
 const COUNT_MAX: u32 = 9;
 
 /// The messages that can be delayed. Offset queries count as fetches.
-pub const MESSAGE_KINDS: [&str; 6] = [
+pub(crate) const MESSAGE_KINDS: [&str; 6] = [
     "alter-partition",
     "alter-partition-response",
     "metadata-fetch",
@@ -25,7 +25,7 @@ pub const MESSAGE_KINDS: [&str; 6] = [
 
 /// A kind of fault with its own limit. It is an index into [`FAULTS`].
 #[derive(Clone, Copy)]
-pub enum Fault {
+pub(crate) enum Fault {
     Fencing,
     Crash,
     Shutdown,
@@ -50,7 +50,7 @@ const FAULTS: [(&str, &str); 8] = [
 
 /// What may still happen in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Budget {
+pub(crate) struct Budget {
     /// Indexed by [`Fault`]. None is above `faults`.
     by_kind: [u8; FAULTS.len()],
     pub faults: u8,
@@ -59,7 +59,7 @@ pub struct Budget {
 }
 
 impl Budget {
-    pub const NOTHING: Budget = Budget {
+    pub(crate) const NOTHING: Budget = Budget {
         by_kind: [0; FAULTS.len()],
         faults: 0,
         delays: Some(0),
@@ -86,11 +86,11 @@ impl Budget {
         })
     }
 
-    pub fn allows(&self, fault: Fault) -> bool {
+    pub(crate) fn allows(&self, fault: Fault) -> bool {
         self.by_kind[fault as usize] > 0
     }
 
-    pub fn spend(&mut self, fault: Fault) {
+    pub(crate) fn spend(&mut self, fault: Fault) {
         self.by_kind[fault as usize] -= 1;
         self.faults -= 1;
         self.by_kind = self.by_kind.map(|left| left.min(self.faults));
@@ -117,7 +117,7 @@ impl Budget {
 
 /// Everything that selects one model.
 #[derive(Clone, Debug)]
-pub struct Bounds {
+pub(crate) struct Bounds {
     /// With the two lists below applied.
     pub profile: Profile,
     pub defects: Vec<Defect>,
@@ -136,7 +136,7 @@ pub struct Bounds {
 
 impl Bounds {
     /// Fails if a number is out of range, or if the profile or the model cannot have one of the defects.
-    pub fn new(profile: Profile, values: &Values) -> Result<Self, ParameterError> {
+    pub(crate) fn new(profile: Profile, values: &Values) -> Result<Self, ParameterError> {
         let [defects, fixed] = ["defect", "fixed"].map(|option| {
             let names = values.names(option);
             Vec::from_iter(
@@ -197,7 +197,7 @@ impl Bounds {
     }
 
     /// Whether faults can destroy as many copies of a record as Kafka promises.
-    pub fn can_destroy_promised_copies(&self) -> bool {
+    pub(crate) fn can_destroy_promised_copies(&self) -> bool {
         let budget = &self.budget;
         let can_lower = budget.faults > 1
             && (budget.allows(Fault::MinIsrChange) || budget.allows(Fault::Reassignment));
@@ -210,7 +210,7 @@ impl Bounds {
     }
 
     /// Returns the profile and its switches, such as `kafka-4.4 without cleared-elr`.
-    pub fn version(&self) -> String {
+    pub(crate) fn version(&self) -> String {
         let lists = [("with", &self.defects), ("without", &self.fixed)];
         let lists = lists.iter().filter(|(_, list)| !list.is_empty());
         let switches = lists.map(|(word, list)| {
@@ -234,7 +234,7 @@ impl Bounds {
     }
 
     /// Returns the command that searches this model.
-    pub fn command(&self) -> String {
+    pub(crate) fn command(&self) -> String {
         let budget = &self.budget;
         let numbers = [
             ("brokers", Some(self.brokers)),

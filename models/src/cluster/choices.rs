@@ -4,7 +4,7 @@ use smallvec::SmallVec;
 
 /// The choices of one run. Those beyond the stored ones are 0.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Choices {
+pub(crate) struct Choices {
     /// Each choice, and its number of alternatives.
     made: SmallVec<[(u8, u8); 12]>,
     next: usize,
@@ -12,7 +12,7 @@ pub struct Choices {
 
 impl Choices {
     /// Calls `run` once for each sequence of choices that it can make, in lexicographic order.
-    pub fn for_each(mut run: impl FnMut(&mut Choices)) {
+    pub(crate) fn for_each(mut run: impl FnMut(&mut Choices)) {
         let mut choices = Choices::default();
         loop {
             run(&mut choices);
@@ -30,7 +30,7 @@ impl Choices {
     }
 
     /// Returns one of `0..count`.
-    pub fn choose(&mut self, count: usize) -> usize {
+    pub(crate) fn choose(&mut self, count: usize) -> usize {
         if count == 1 {
             return 0;
         }
@@ -43,7 +43,7 @@ impl Choices {
     }
 
     /// Returns a copy that makes the same choices again.
-    pub fn rewound(&self) -> Self {
+    pub(crate) fn rewound(&self) -> Self {
         Choices {
             made: self.made.clone(),
             next: 0,
@@ -51,7 +51,7 @@ impl Choices {
     }
 
     /// Returns a digit for each choice, without trailing zeros.
-    pub fn digits(&self) -> String {
+    pub(crate) fn digits(&self) -> String {
         let digits = String::from_iter(self.made.iter().map(|(choice, _)| choice.to_string()));
         digits.trim_end_matches('0').to_owned()
     }

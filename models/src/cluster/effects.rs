@@ -18,11 +18,11 @@ use super::choices::Choices;
 use super::shared::Shared;
 use super::step::{FIRST_PRODUCER_LINK, Lane};
 
-pub const NOW: SimTime = SimTime::ZERO;
+pub(crate) const NOW: SimTime = SimTime::ZERO;
 
 /// An effect of a handler outside its node.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Effect {
+pub(crate) enum Effect {
     Send(Lane, Shared<Message>),
     /// A leader has appended a record under this `min.insync.replicas`.
     Appended(RecordId, u8),
@@ -34,7 +34,7 @@ pub enum Effect {
     WroteZooKeeper,
 }
 
-pub struct Recorder<'a> {
+pub(crate) struct Recorder<'a> {
     config: &'a Config,
     /// The node whose handler runs. `None` is the controller.
     node: Option<BrokerId>,
@@ -47,7 +47,7 @@ pub struct Recorder<'a> {
 }
 
 impl<'a> Recorder<'a> {
-    pub fn new(config: &'a Config, node: Option<BrokerId>, races: &'a mut Choices) -> Self {
+    pub(crate) fn new(config: &'a Config, node: Option<BrokerId>, races: &'a mut Choices) -> Self {
         Recorder {
             config,
             node,
@@ -58,7 +58,7 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    pub fn context<'b>(&'b mut self, arena: &'b mut Arena) -> Context<'b> {
+    pub(crate) fn context<'b>(&'b mut self, arena: &'b mut Arena) -> Context<'b> {
         Context {
             now: NOW,
             config: self.config,

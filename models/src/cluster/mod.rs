@@ -41,7 +41,7 @@ const LEFT_OUT: &str = "Left out: controller failover, unclean.leader.election.e
 const ALLOWED_LOSS: &str =
     "A committed record is lost after min.insync.replicas disks lose it. The settings allow that.";
 
-pub static CHECK: Check = Check {
+pub(crate) static CHECK: Check = Check {
     name: "cluster",
     about: "Data safety of the simulator's own brokers and controller, under faults and late messages",
     parameters: &[

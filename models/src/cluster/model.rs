@@ -33,8 +33,8 @@ thread_local! {
 
 /// A step, with its choices: which messages are delayed, and how each race ends.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Action {
-    pub step: Step,
+pub(crate) struct Action {
+    pub(crate) step: Step,
     choices: Choices,
     /// The choices are only known after taking the step, so its result is kept.
     pub next: State,
@@ -48,7 +48,7 @@ impl fmt::Display for Action {
 }
 
 #[derive(Clone)]
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub bounds: Bounds,
     pub handlers: Handlers,
     pub guarantees: Vec<Guarantee>,
@@ -57,7 +57,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub fn new(bounds: Bounds) -> Self {
+    pub(crate) fn new(bounds: Bounds) -> Self {
         Cluster {
             handlers: Handlers::new(&bounds),
             guarantees: Guarantee::all(&bounds),
@@ -67,7 +67,7 @@ impl Cluster {
     }
 
     /// Restricts the model to the actions with these names. Fails if one of them is not possible.
-    pub fn following<'a>(
+    pub(crate) fn following<'a>(
         self,
         names: impl Iterator<Item = &'a str>,
     ) -> Result<Self, ParameterError> {
@@ -94,7 +94,7 @@ impl Cluster {
     }
 
     /// Returns a healthy cluster in which every fetch waits for records.
-    pub fn initial_state(&self) -> State {
+    pub(crate) fn initial_state(&self) -> State {
         let nodes = self.handlers.healthy_nodes(self.bounds.replicas.into());
         let offset = nodes.controller().next_offset() - 1;
         let metadata_fetches = nodes.iter().map(|(client, _)| Envelope {
@@ -123,7 +123,7 @@ impl Cluster {
     }
 
     /// Returns the steps that the budget allows. A node may still refuse one.
-    pub fn steps(&self, state: &State) -> Vec<Step> {
+    fn steps(&self, state: &State) -> Vec<Step> {
         let mut steps = Vec::with_capacity(32);
         steps.extend(state.delayed().map(|it| Step::Deliver(it.lane)));
         for (id, broker) in state.nodes.iter() {
@@ -206,7 +206,7 @@ impl Cluster {
     }
 
     /// Calls `visit` with each possible action, even if it changes nothing.
-    pub fn for_each_action(&self, state: &State, mut visit: impl FnMut(Action)) {
+    pub(crate) fn for_each_action(&self, state: &State, mut visit: impl FnMut(Action)) {
         for step in self.steps(state) {
             Choices::for_each(|choices| {
                 if let Some(next) = self.take(state, step, choices, None) {
@@ -221,7 +221,7 @@ impl Cluster {
     }
 
     /// Returns all that happens within an action.
-    pub fn moments(&self, from: &State, action: &Action) -> Vec<Moment> {
+    pub(crate) fn moments(&self, from: &State, action: &Action) -> Vec<Moment> {
         let mut moments = Vec::new();
         self.take(
             from,
@@ -253,7 +253,7 @@ impl Cluster {
 
     /// Returns the last state if the partition stays unhealthy although no fault, record or delay follows.
     /// In that case, `visit` gets each action on the way, and the state before it.
-    pub fn failed_recovery(
+    pub(crate) fn failed_recovery(
         &self,
         state: &State,
         visit: &mut dyn FnMut(&State, &Action),
@@ -298,7 +298,7 @@ impl Cluster {
         ))
     }
 
-    pub fn results(&self, state: &State) -> PropertyResults {
+    pub(crate) fn results(&self, state: &State) -> PropertyResults {
         let State { nodes, ledger, .. } = state;
         let records = || ledger.records.iter().filter(|it| it.is_guaranteed());
         let had_fault = state.budget.faults < self.bounds.budget.faults;

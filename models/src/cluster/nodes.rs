@@ -29,7 +29,7 @@ use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{FIRST_PRODUCER_LINK, Lane, Step, brokers_of};
 
 const PARTITION: PartitionIndex = PartitionIndex(0);
-pub const REPLICA: ReplicaIndex = ReplicaIndex(0);
+pub(crate) const REPLICA: ReplicaIndex = ReplicaIndex(0);
 
 thread_local! {
     /// The outcomes of each call, by the fingerprint of all that it can read.
@@ -47,35 +47,35 @@ impl Hash for Logs {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Nodes {
+pub(crate) struct Nodes {
     pub brokers: SmallVec<[Shared<Broker>; BROKERS_MAX]>,
     controller: Shared<ControllerNode>,
     logs: Shared<Logs>,
 }
 
 impl Nodes {
-    pub fn controller(&self) -> &Controller {
+    pub(crate) fn controller(&self) -> &Controller {
         self.controller.state()
     }
 
     /// Returns the controller's state of the partition.
-    pub fn partition(&self) -> &PartitionState {
+    pub(crate) fn partition(&self) -> &PartitionState {
         self.controller()
             .partition(PARTITION)
             .expect("it is never deleted")
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (BrokerId, &Broker)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (BrokerId, &Broker)> {
         (0..).map(BrokerId).zip(self.brokers.iter().map(|it| &**it))
     }
 
     /// Whether a broker serves clients, and may lead.
-    pub fn is_up(&self, id: BrokerId) -> bool {
+    pub(crate) fn is_up(&self, id: BrokerId) -> bool {
         let broker = &self.brokers[id.index()];
         broker.is_serving() && !broker.is_stopping() && self.controller().active_epoch(id).is_some()
     }
 
-    pub fn view(&self) -> PartitionView<'_> {
+    pub(crate) fn view(&self) -> PartitionView<'_> {
         let partition = self.partition();
         PartitionView {
             history: &self.logs.0.history,
@@ -90,7 +90,7 @@ impl Nodes {
         }
     }
 
-    pub fn apply(&mut self, outcome: &Outcome) {
+    pub(crate) fn apply(&mut self, outcome: &Outcome) {
         if let Some((id, broker, logs)) = &outcome.broker {
             self.brokers[id.index()].set(broker);
             self.logs.set(logs);
@@ -103,7 +103,7 @@ impl Nodes {
 
 /// The input of one handler.
 #[derive(Debug, Hash)]
-pub enum Input {
+pub(crate) enum Input {
     /// Any step but [`Step::Deliver`].
     Step(Step),
     Message(Lane, Shared<Message>),
@@ -113,7 +113,7 @@ pub enum Input {
 
 impl Input {
     /// `None` is the controller.
-    pub fn node(&self) -> Option<BrokerId> {
+    pub(crate) fn node(&self) -> Option<BrokerId> {
         match self {
             Input::Step(step) => step.node(),
             Input::Message(lane, _) => lane.ends()[1],
@@ -124,14 +124,14 @@ impl Input {
 
 /// The new nodes and the effects of one call.
 #[derive(PartialEq)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     broker: Option<(BrokerId, Shared<Broker>, Shared<Logs>)>,
     controller: Option<Shared<ControllerNode>>,
     pub effects: Vec<Effect>,
 }
 
 #[derive(Clone)]
-pub struct Handlers {
+pub(crate) struct Handlers {
     config: Config,
     /// Distinguishes the configurations in the caches.
     pub key: u64,
@@ -140,7 +140,7 @@ pub struct Handlers {
 }
 
 impl Handlers {
-    pub fn new(bounds: &Bounds) -> Self {
+    pub(crate) fn new(bounds: &Bounds) -> Self {
         let profile = bounds.profile.clone();
         let host = |id| Host {
             broker: BrokerId(id),
@@ -175,7 +175,7 @@ impl Handlers {
     }
 
     /// Returns a healthy cluster whose brokers have sent no fetch yet, for records or for metadata.
-    pub fn healthy_nodes(&self, replicas: usize) -> Nodes {
+    pub(crate) fn healthy_nodes(&self, replicas: usize) -> Nodes {
         let (config, partition) = (&self.config, &self.config.partitions[PARTITION]);
         let (mut controller, epochs) = setup::controller(config, [replicas]);
         controller.run_tasks(TimeMs::ZERO);
@@ -212,7 +212,7 @@ impl Handlers {
     }
 
     /// Returns an outcome for each distinct result of the handler's races; none if it refuses a command.
-    pub fn call(&self, nodes: &Nodes, input: &Input) -> Rc<[Outcome]> {
+    pub(crate) fn call(&self, nodes: &Nodes, input: &Input) -> Rc<[Outcome]> {
         let node = input.node();
         let broker = node.map(|id| (&nodes.brokers[id.index()], &nodes.logs));
         let controller = (node.is_none() || self.writes_zookeeper()).then_some(&nodes.controller);
@@ -375,7 +375,7 @@ fn produce(broker: &mut Broker, producer: u32, cx: &mut Context<'_>) {
 }
 
 /// Returns a message on the first connection of its link.
-pub fn message(body: Body) -> Message {
+pub(crate) fn message(body: Body) -> Message {
     Message {
         generation: Generation::default(),
         body,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ahash::{HashMap, RandomState};
 
 /// A cache is emptied at this size. That costs time, and changes no result.
-pub const CACHE_ENTRIES_MAX: usize = 1 << 19;
+pub(crate) const CACHE_ENTRIES_MAX: usize = 1 << 19;
 
 thread_local! {
     /// Each search has its own thread, so its values are freed when it ends.
@@ -17,19 +17,19 @@ thread_local! {
 }
 
 /// Returns a hash that is the same throughout this process. No order or output may depend on it.
-pub fn fingerprint(value: impl Hash) -> u64 {
+pub(crate) fn fingerprint(value: impl Hash) -> u64 {
     RandomState::with_seeds(1, 2, 3, 4).hash_one(value)
 }
 
 /// An interned value. Like stateright's states, two are equal if their 64-bit fingerprints are.
 #[derive(Clone, Debug)]
-pub struct Shared<T> {
+pub(crate) struct Shared<T> {
     fingerprint: u64,
     value: Arc<T>,
 }
 
 impl<T: Hash + Any + Send + Sync> Shared<T> {
-    pub fn new(value: T) -> Self {
+    pub(crate) fn new(value: T) -> Self {
         let fingerprint = fingerprint(&value);
         let value = VALUES.with_borrow_mut(|values| {
             if values.len() >= CACHE_ENTRIES_MAX {
@@ -50,7 +50,7 @@ impl<T: Hash + Any + Send + Sync> Shared<T> {
 
 impl<T: Clone> Shared<T> {
     /// Assigns `other`. If that is equal, no reference count is touched.
-    pub fn set(&mut self, other: &Self) {
+    pub(crate) fn set(&mut self, other: &Self) {
         if self != other {
             *self = other.clone();
         }

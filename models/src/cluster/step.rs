@@ -11,11 +11,11 @@ use itertools::Itertools;
 use super::bounds::{BROKERS_MAX, Fault, MESSAGE_KINDS};
 
 /// The links to the controller come first, then those between brokers, then one for each record.
-pub const FIRST_PRODUCER_LINK: u32 = (BROKERS_MAX * (BROKERS_MAX + 1)) as u32;
+pub(crate) const FIRST_PRODUCER_LINK: u32 = (BROKERS_MAX * (BROKERS_MAX + 1)) as u32;
 
 /// The requests that share a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Channel {
+pub(crate) enum Channel {
     AlterPartition,
     Metadata,
     /// Fetches and offset queries to this leader.
@@ -27,13 +27,13 @@ pub enum Channel {
 /// One direction of a connection. Its messages arrive in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lane {
-    pub channel: Channel,
-    pub client: BrokerId,
-    pub is_request: bool,
+    pub(crate) channel: Channel,
+    pub(crate) client: BrokerId,
+    pub(crate) is_request: bool,
 }
 
 impl Lane {
-    pub fn fetch(follower: BrokerId, leader: BrokerId, is_request: bool) -> Self {
+    pub(crate) fn fetch(follower: BrokerId, leader: BrokerId, is_request: bool) -> Self {
         Lane {
             channel: Channel::Fetch(leader),
             client: follower,
@@ -42,7 +42,7 @@ impl Lane {
     }
 
     /// Returns the lane of a message on a link below [`FIRST_PRODUCER_LINK`].
-    pub fn of(link: ConnectionId, is_request: bool, body: &Body) -> Self {
+    pub(crate) fn of(link: ConnectionId, is_request: bool, body: &Body) -> Self {
         let broker = BrokerId((link.index() % BROKERS_MAX) as u16);
         let channel = match body {
             _ if link.index() >= BROKERS_MAX => {
@@ -61,7 +61,7 @@ impl Lane {
         }
     }
 
-    pub fn link(self) -> ConnectionId {
+    pub(crate) fn link(self) -> ConnectionId {
         match self.server() {
             Some(leader) => {
                 ConnectionId(((self.client.index() + 1) * BROKERS_MAX + leader.index()) as u32)
@@ -71,7 +71,7 @@ impl Lane {
     }
 
     /// `None` is the controller.
-    pub fn server(self) -> Option<BrokerId> {
+    pub(crate) fn server(self) -> Option<BrokerId> {
         match self.channel {
             Channel::Fetch(leader) => Some(leader),
             _ => None,
@@ -79,7 +79,7 @@ impl Lane {
     }
 
     /// Returns the sender and the receiver. `None` is the controller.
-    pub fn ends(self) -> [Option<BrokerId>; 2] {
+    pub(crate) fn ends(self) -> [Option<BrokerId>; 2] {
         match self.is_request {
             true => [Some(self.client), self.server()],
             false => [self.server(), Some(self.client)],
@@ -87,7 +87,7 @@ impl Lane {
     }
 
     /// Returns the kind of its messages, such as `fetch-response`.
-    pub fn kind(self) -> &'static str {
+    pub(crate) fn kind(self) -> &'static str {
         let request = match self.channel {
             Channel::AlterPartition => 0,
             Channel::Metadata => 2,
@@ -99,12 +99,12 @@ impl Lane {
 }
 
 /// Returns the client of a link between two brokers.
-pub fn follower_of(link: ConnectionId) -> BrokerId {
+pub(crate) fn follower_of(link: ConnectionId) -> BrokerId {
     BrokerId((link.index() / BROKERS_MAX - 1) as u16)
 }
 
 /// Returns the `broker.id`, which counts from 1.
-pub fn number(broker: BrokerId) -> u16 {
+pub(crate) fn number(broker: BrokerId) -> u16 {
     broker.0 + 1
 }
 
@@ -146,7 +146,7 @@ pub enum Step {
 }
 
 impl Step {
-    pub fn fault(self) -> Option<Fault> {
+    pub(crate) fn fault(self) -> Option<Fault> {
         Some(match self {
             Step::Fence(_) => Fault::Fencing,
             Step::Crash(_) => Fault::Crash,
@@ -161,7 +161,7 @@ impl Step {
     }
 
     /// Returns the node that handles it. `None` is the controller.
-    pub fn node(self) -> Option<BrokerId> {
+    pub(crate) fn node(self) -> Option<BrokerId> {
         match self {
             Step::Produce(id, _)
             | Step::Crash(id)
@@ -206,6 +206,6 @@ impl fmt::Display for Step {
 }
 
 /// In this model, a replica's slot is the index of its broker.
-pub fn brokers_of(slots: ReplicaSet) -> Vec<BrokerId> {
+pub(crate) fn brokers_of(slots: ReplicaSet) -> Vec<BrokerId> {
     slots.iter().map(|slot| BrokerId(slot as u16)).collect()
 }

@@ -12,7 +12,7 @@ use super::nodes::{Input, REPLICA};
 use super::step::{Step, brokers_of, follower_of, number};
 use super::world::{Envelope, Moment, State};
 
-pub fn broker(id: BrokerId) -> String {
+pub(crate) fn broker(id: BrokerId) -> String {
     format!("broker {}", number(id))
 }
 
@@ -23,12 +23,12 @@ fn list(ids: &[BrokerId]) -> String {
     )
 }
 
-pub fn set(slots: ReplicaSet) -> String {
+pub(crate) fn set(slots: ReplicaSet) -> String {
     list(&brokers_of(slots))
 }
 
 /// Describes the leader, the ISR and the ELR.
-pub fn leadership(partition: &PartitionState) -> String {
+pub(crate) fn leadership(partition: &PartitionState) -> String {
     let leader = partition.leader.map_or("no leader".to_owned(), |id| {
         format!("leader {}", number(id))
     });
@@ -40,7 +40,7 @@ pub fn leadership(partition: &PartitionState) -> String {
     text + &unless_empty("ELR", &partition.elr)
 }
 
-pub fn assignment(partition: &PartitionState) -> String {
+pub(crate) fn assignment(partition: &PartitionState) -> String {
     list(&partition.replicas)
         + &unless_empty("adding", &partition.adding)
         + &unless_empty("removing", &partition.removing)
@@ -53,7 +53,7 @@ fn unless_empty(name: &str, ids: &[BrokerId]) -> String {
     }
 }
 
-pub fn message(envelope: &Envelope) -> String {
+pub(crate) fn message(envelope: &Envelope) -> String {
     let kind = match envelope.message.body {
         Body::Fetch(_) => "fetch",
         Body::FetchResponse(_) => "fetch response",
@@ -71,7 +71,7 @@ pub fn message(envelope: &Envelope) -> String {
 }
 
 /// Returns the numbers of the records in a broker's log, from 1.
-pub fn log(state: &State, id: BrokerId) -> Vec<u32> {
+pub(crate) fn log(state: &State, id: BrokerId) -> Vec<u32> {
     let (view, records) = (state.nodes.view(), (1..).zip(&state.ledger.records));
     let stored = records.filter(|(_, it)| view.has(id.index(), it.id));
     stored
@@ -81,7 +81,7 @@ pub fn log(state: &State, id: BrokerId) -> Vec<u32> {
 }
 
 /// Describes a step and its consequences, separated by semicolons.
-pub fn label(from: &State, step: Step, moments: &[Moment]) -> String {
+pub(crate) fn label(from: &State, step: Step, moments: &[Moment]) -> String {
     let (mut clauses, mut before) = (vec![cause(from, step)], from);
     for moment in moments {
         match moment {

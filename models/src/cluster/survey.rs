@@ -5,7 +5,7 @@
 use crate::parameter::Values;
 
 #[derive(Clone, Copy)]
-pub struct Search {
+pub(crate) struct Search {
     pub name: &'static str,
     profile: &'static str,
     bounds: &'static str,
@@ -15,7 +15,7 @@ pub struct Search {
 
 impl Search {
     /// Returns its options, followed by the user's.
-    pub fn values(&self, given: &Values) -> Values {
+    pub(crate) fn values(&self, given: &Values) -> Values {
         given
             .after(self.profile)
             .after(self.bounds)
@@ -64,7 +64,7 @@ const ALL_FIXED: (&str, &str, &str) = (
 
 const LARGE: [&str; 2] = ["stale-fetch-offset-fixed", "KAFKA-14139-fixed"];
 
-pub fn searches() -> impl Iterator<Item = Search> {
+pub(crate) fn searches() -> impl Iterator<Item = Search> {
     PAIRS
         .iter()
         .chain([&ALL_FIXED])

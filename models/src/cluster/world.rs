@@ -18,38 +18,38 @@ use super::step::{Channel, Lane, Step};
 const DELIVERIES_PER_STEP: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Envelope {
+pub(crate) struct Envelope {
     pub lane: Lane,
     pub is_delayed: bool,
     pub message: Shared<Message>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct State {
-    pub nodes: Nodes,
+pub(crate) struct State {
+    pub(crate) nodes: Nodes,
     /// By lane, and then in the order of sending.
-    pub in_flight: Vec<Envelope>,
-    pub ledger: Ledger,
-    pub budget: Budget,
+    pub(crate) in_flight: Vec<Envelope>,
+    pub(crate) ledger: Ledger,
+    pub(crate) budget: Budget,
     /// The brokers that have stopped themselves, and stay down (KAFKA-3410).
-    pub halted: ReplicaSet,
+    pub(crate) halted: ReplicaSet,
     /// A bit for each guarantee that was violated at some moment of the last step.
-    pub violated: u32,
+    pub(crate) violated: u32,
     /// The last step reached [`DELIVERIES_PER_STEP`].
-    pub is_endless: bool,
+    pub(crate) is_endless: bool,
     /// The number of given steps that were taken; 0 in a search.
-    pub position: u32,
+    pub(crate) position: u32,
 }
 
 impl State {
-    pub fn delayed(&self) -> impl Iterator<Item = &Envelope> {
+    pub(crate) fn delayed(&self) -> impl Iterator<Item = &Envelope> {
         self.in_flight.iter().filter(|it| it.is_delayed)
     }
 
     /// Whether the partition has a leader, a full ISR and no reassignment, and no message is late.
     ///
     /// Without a budget, a message is only late in an endless exchange.
-    pub fn is_healthy(&self) -> bool {
+    pub(crate) fn is_healthy(&self) -> bool {
         let it = self.nodes.partition();
         self.delayed().next().is_none()
             && it.leader.is_some()
@@ -74,7 +74,7 @@ impl State {
 }
 
 /// A part of a step, for its story.
-pub enum Moment {
+pub(crate) enum Moment {
     /// A handler has run, with this state as the result. `race` is `None` if it had no race.
     Handled {
         input: Input,
@@ -86,7 +86,7 @@ pub enum Moment {
 }
 
 /// One step while it is being taken.
-pub struct Run<'a> {
+pub(crate) struct Run<'a> {
     pub handlers: &'a Handlers,
     pub guarantees: &'a [Guarantee],
     /// The kinds of message that may be delayed.
@@ -101,7 +101,7 @@ pub struct Run<'a> {
 impl Run<'_> {
     /// Takes a step, and delivers or delays each message that follows. Returns `None` if a node
     /// refuses the step.
-    pub fn take(mut self, step: Step) -> Option<State> {
+    pub(crate) fn take(mut self, step: Step) -> Option<State> {
         let state = &mut self.state;
         state.violated = 0;
         state.ledger.before_step(step, &state.nodes);

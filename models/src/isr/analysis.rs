@@ -181,7 +181,7 @@ impl Linear {
 }
 
 impl Analysis {
-    pub fn new(limits: LagLimits) -> Self {
+    pub(crate) fn new(limits: LagLimits) -> Self {
         Analysis {
             limits,
             quantities: BTreeSet::new(),
@@ -191,7 +191,7 @@ impl Analysis {
     }
 
     /// Adds a rule on top of `base`, or else `base` alone. The check period is not part of it.
-    pub fn add_rule(
+    pub(crate) fn add_rule(
         &mut self,
         base: IsrProfile,
         rule: Option<&ExpressionRule>,
@@ -214,7 +214,7 @@ impl Analysis {
         Ok(())
     }
 
-    pub fn add_invariant(&mut self, invariant: &Invariant) -> Result<(), ParameterError> {
+    pub(crate) fn add_invariant(&mut self, invariant: &Invariant) -> Result<(), ParameterError> {
         let key = |key| format!("invariant.{}.{key}", invariant.name);
         if let Some(premise) = &invariant.premise {
             self.add(&key("premise"), premise)?;
@@ -228,7 +228,7 @@ impl Analysis {
 
     /// Describes the shortest interval between two neighbouring thresholds of one age, and returns
     /// its length in milliseconds. 0 is a threshold of each age.
-    pub fn shortest_interval(&self) -> Option<(i64, String)> {
+    pub(crate) fn shortest_interval(&self) -> Option<(i64, String)> {
         let limits = self.thresholds.iter().filter_map(|it| match it.compared {
             Compared::Age(age) => Some([(age, 0), (age, it.value)]),
             _ => None,

@@ -18,7 +18,7 @@ pub(super) struct Budget<'a> {
 
 impl<'a> Budget<'a> {
     /// Starts the clock of the timeout.
-    pub fn new(limits: &Limits, visited: Option<&'a AtomicU64>) -> Self {
+    pub(crate) fn new(limits: &Limits, visited: Option<&'a AtomicU64>) -> Self {
         Budget {
             limits: limits.clone(),
             started: Instant::now(),
@@ -27,7 +27,7 @@ impl<'a> Budget<'a> {
     }
 
     /// Checks the limits in step 0 of a loop, and now and then after it.
-    pub fn poll(&self, step: usize) -> Result<(), StopReason> {
+    pub(crate) fn poll(&self, step: usize) -> Result<(), StopReason> {
         if !step.is_multiple_of(POLL_EVERY) {
             return Ok(());
         }
@@ -35,7 +35,7 @@ impl<'a> Budget<'a> {
     }
 
     /// As [`Budget::poll`], for a loop that has found this many `states`.
-    pub fn poll_states(&self, step: usize, states: usize) -> Result<(), StopReason> {
+    pub(crate) fn poll_states(&self, step: usize, states: usize) -> Result<(), StopReason> {
         self.report(states as u64);
         match self.limits.max_states {
             Some(max_states) if states as u64 > max_states => Err(StopReason::MaxStates),
@@ -44,7 +44,7 @@ impl<'a> Budget<'a> {
     }
 
     /// Searches a model with stateright, in the time that is left.
-    pub fn search(&self, model: &impl Describe) -> Report {
+    pub(crate) fn search(&self, model: &impl Describe) -> Report {
         let timeout =
             (self.limits.timeout).map(|total| total.saturating_sub(self.started.elapsed()));
         let limits = Limits {

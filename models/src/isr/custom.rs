@@ -40,7 +40,7 @@ pub(super) struct Abstraction {
 
 impl Abstraction {
     /// Returns the smallest number of batches that exceeds every constant.
-    pub fn far(&self) -> u8 {
+    pub(crate) fn far(&self) -> u8 {
         self.distances.max(self.gaps) + 1
     }
 }

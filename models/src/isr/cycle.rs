@@ -18,13 +18,13 @@ use super::step::Action;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cycle {
     /// The initial state of the run.
-    pub start: State,
+    pub(crate) start: State,
     /// The actions from `start` to the cycle.
-    pub prefix: Vec<Action>,
+    pub(crate) prefix: Vec<Action>,
     /// The actions of one round.
-    pub round: Vec<Action>,
+    pub(crate) round: Vec<Action>,
     /// The actions from the cycle up to the first that observes the measure.
-    pub tail: Vec<Action>,
+    pub(crate) tail: Vec<Action>,
 }
 
 /// An edge of the data-flow graph.

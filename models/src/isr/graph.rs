@@ -12,7 +12,7 @@ use super::state::State;
 use super::step::{Action, Effect, for_each_step, initial_states_within};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Edge {
+pub(crate) struct Edge {
     /// The next state, as an index into [`Graph::states`].
     pub to: u32,
     pub action: Action,
@@ -85,7 +85,7 @@ impl Graph {
         Ok(graph)
     }
 
-    pub fn states(&self) -> &[State] {
+    pub(crate) fn states(&self) -> &[State] {
         &self.states
     }
 
@@ -93,7 +93,7 @@ impl Graph {
         self.initial
     }
 
-    pub fn edge_count(&self) -> usize {
+    pub(crate) fn edge_count(&self) -> usize {
         self.edges.len()
     }
 

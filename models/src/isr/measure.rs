@@ -65,7 +65,7 @@ pub(super) enum Update {
 }
 
 impl Update {
-    pub fn apply(self, value: u16) -> u16 {
+    pub(crate) fn apply(self, value: u16) -> u16 {
         match self {
             Update::Keep => value,
             Update::Increment => value.saturating_add(1),
@@ -130,12 +130,12 @@ impl Measure {
     }
 
     /// Returns the name of its property in stateright. That must be static, so the user's invariants share one.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         self.info().name
     }
 
     /// Returns the name, the sentence and the premise of its property in stateright.
-    pub fn info(self) -> PropertyInfo {
+    pub(crate) fn info(self) -> PropertyInfo {
         const IN_ISR: &str = "broker 2 is in the ISR";
         const KEEPS_UP: &str = "broker 2 keeps up";
         const REMOVED: &str = "broker 2 is removed";
@@ -217,7 +217,7 @@ impl Measure {
     }
 
     /// Returns the largest value that satisfies the property; `None` if any bound does.
-    pub fn limit(self, setting: &Setting) -> Option<u16> {
+    pub(crate) fn limit(self, setting: &Setting) -> Option<u16> {
         match self {
             G1 | G1Strict => Some(setting.lag.into()),
             LeavesIsr | RejoinsIsr | NoFlapping | LagDrains | CommitsAlone => None,

@@ -41,7 +41,6 @@ pub use check::CHECK;
 pub use custom::Custom;
 pub use graph::Graph;
 pub use measure::Measure;
-pub use model::{IsrModel, MonitoredState};
 pub use scenario::{profile_of, scenario};
 pub use schedule::{Schedule, Snapshot, TimedEvent};
 pub use selection::settings;

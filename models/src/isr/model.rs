@@ -15,7 +15,7 @@ use super::step::{Action, for_each_action, initial_states, step};
 
 /// The stateright model of one ISR profile.
 #[derive(Clone, Debug)]
-pub struct IsrModel {
+pub(crate) struct IsrModel {
     pub(super) setting: Setting,
     /// One for each property.
     pub(super) limits: Vec<Limit>,
@@ -32,7 +32,7 @@ pub(super) struct Limit {
 
 /// A state with a counter for each property.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct MonitoredState {
+pub(crate) struct MonitoredState {
     pub(super) state: State,
     /// A counter stops growing when it is above its limits.
     counters: [u16; Measure::ALL.len()],
@@ -56,7 +56,7 @@ impl IsrModel {
     );
 
     /// Returns a model with one property: the measure is at most `max`.
-    pub fn new(setting: Setting, measure: Measure, max: u16) -> Self {
+    pub(crate) fn new(setting: Setting, measure: Measure, max: u16) -> Self {
         IsrModel {
             setting,
             limits: vec![Limit {

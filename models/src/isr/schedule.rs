@@ -16,16 +16,16 @@ pub struct TimedEvent {
     /// there, so that checks are whole periods apart.
     pub micros: u64,
     pub action: Action,
-    pub before: Snapshot,
+    pub(crate) before: Snapshot,
     pub after: Snapshot,
 }
 
 /// The time of an ISR check within its tick, in microseconds.
-pub const CHECK_AT: u64 = 500;
+pub(crate) const CHECK_AT: u64 = 500;
 
 /// The time between two events of a tick, in microseconds. At most three come before or after an ISR
 /// check.
-pub const EVENT_SPACING: u64 = 100;
+pub(crate) const EVENT_SPACING: u64 = 100;
 
 /// A state with offsets from the start of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,15 +77,15 @@ impl Snapshot {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
     pub setting: Setting,
-    pub start: State,
+    pub(crate) start: State,
     /// The state before each action, and the one after the last.
-    pub states: Vec<Snapshot>,
+    pub(crate) states: Vec<Snapshot>,
     pub events: Vec<TimedEvent>,
 }
 
 impl Schedule {
     /// Returns the schedule of `actions` from `start`.
-    pub fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
+    pub(crate) fn of(setting: &Setting, start: &State, actions: &[Action]) -> Schedule {
         let followers = usize::from(setting.followers);
         let mut expanded = expand(setting, start);
         let mut base_offset = expanded.actual_leo[..followers]

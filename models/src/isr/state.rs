@@ -38,7 +38,7 @@ const LEO: Offset = 1_000;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Follower {
     /// Its log end offset as the leader knows it; [`UNKNOWN`] before its first fetch.
-    pub known_leo: u8,
+    pub(crate) known_leo: u8,
     /// Its actual log end offset, which is its next fetch offset.
     pub actual_leo: u8,
     /// The leader's log end offset at its last fetch; [`UNKNOWN`] before the first, or if the rule
@@ -49,9 +49,9 @@ pub struct Follower {
     /// Age of its last fetch: 0 when it has fetched in this tick.
     pub fetch_age: u8,
     /// `since_isr_change`; 0 if the rule does not read it.
-    pub isr_change_age: u8,
+    pub(crate) isr_change_age: u8,
     /// `timer`; 0 if the rule does not read it.
-    pub timer_age: u8,
+    pub(crate) timer_age: u8,
     /// Whether it must fetch at least once every [`Setting::gap`] ticks from now on.
     pub diligent: bool,
 }
@@ -64,7 +64,7 @@ pub struct State {
     /// The high watermark, as a distance.
     pub high_watermark: u8,
     /// The start offset of the leader's epoch, as a distance; [`UNKNOWN`] if it no longer matters.
-    pub epoch_start: u8,
+    pub(crate) epoch_start: u8,
     /// The ISR, with one bit for each slot. The leader has slot 0.
     pub isr: u8,
     /// Ticks since the last tick with an ISR check: 0 to `Setting::period` − 1.

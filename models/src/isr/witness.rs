@@ -18,19 +18,19 @@ use crate::text::{capitalize, or_unknown};
 /// A run at whose end a measure has its largest value. It is a counterexample if that is above the measure's limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Witness {
-    pub setting: Setting,
+    pub(crate) setting: Setting,
     pub measure: Measure,
     /// The value of the measure at the end.
-    pub value: u16,
-    pub start: State,
-    pub actions: Vec<Action>,
+    pub(crate) value: u16,
+    pub(crate) start: State,
+    pub(crate) actions: Vec<Action>,
     /// If the measure has no bound: the indices in `actions` of each round of its cycle.
-    pub rounds: Vec<Range<usize>>,
+    pub(crate) rounds: Vec<Range<usize>>,
 }
 
 impl Witness {
     /// Whether the run violates the property.
-    pub fn violates(&self) -> bool {
+    pub(crate) fn violates(&self) -> bool {
         !self.rounds.is_empty()
             || self
                 .measure
@@ -56,7 +56,7 @@ impl Witness {
     }
 
     /// Returns the story of the run. A pause is one step, and so are all repetitions of a cycle.
-    pub fn trace(&self) -> Trace {
+    pub(crate) fn trace(&self) -> Trace {
         let mut story = Story {
             witness: self,
             states: Schedule::of(&self.setting, &self.start, &self.actions).states,

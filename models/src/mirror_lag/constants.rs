@@ -34,7 +34,7 @@ impl MirrorProfile {
         Self::Plain(LagRule::Flushed),
     ];
 
-    pub fn lag_rule(self) -> LagRule {
+    pub(crate) fn lag_rule(self) -> LagRule {
         match self {
             Self::Plain(rule) => rule,
             Self::EndOffsetsExpiring => LagRule::EndOffsets,

@@ -18,7 +18,7 @@ mod model;
 mod state;
 
 pub use constants::{MirrorConstants, MirrorProfile};
-pub use model::{MirrorAction, MirrorLag};
+pub use model::MirrorLag;
 pub use state::MirrorState;
 
 const NO_FAULT: MirrorConstants = MirrorConstants::no_fault(0);
@@ -73,7 +73,7 @@ const CONDITIONS: [Condition<MirrorConstants>; 6] = [
 
 impl crate::Replay for MirrorLag {}
 
-pub static CHECK: Check = Check {
+pub(crate) static CHECK: Check = Check {
     name: "mirror-lag",
     about: "MirrorMaker 2's replication offset lag (KAFKA-14112, KIP-971)",
     parameters: &[

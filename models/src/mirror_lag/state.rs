@@ -12,7 +12,7 @@ use crate::bit_set::{below, members};
 
 /// A response in flight from the source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Response {
+pub(crate) struct Response {
     pub end: u8,
     /// Ticks since the source read its end offset.
     pub age: u8,
@@ -36,48 +36,48 @@ fn reading(offset: u8, age: u8) -> Reading {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct MirrorState {
     /// The source's log end offset.
-    pub end: u8,
+    pub(crate) end: u8,
     /// Offsets of the source log that hold a record.
-    pub records: u8,
+    pub(crate) records: u8,
     /// Offsets whose records are in the target.
-    pub in_target: u8,
+    pub(crate) in_target: u8,
     /// The producers have stopped for good.
-    pub quiet: bool,
+    pub(crate) quiet: bool,
     /// How often the source topic was recreated: 0 or 1.
-    pub recreated: u8,
-    pub restarts: u8,
+    pub(crate) recreated: u8,
+    pub(crate) restarts: u8,
     /// The next offset that the task polls.
-    pub position: u8,
+    pub(crate) position: u8,
     /// Records sent to the producer, starting with the first unacknowledged one.
-    pub in_flight: u8,
+    pub(crate) in_flight: u8,
     /// The subset of `in_flight` that is acknowledged.
-    pub acknowledged: u8,
+    pub(crate) acknowledged: u8,
     /// The offset that a flush would store.
-    pub committable: Option<u8>,
+    pub(crate) committable: Option<u8>,
     /// The offset in the offset store.
-    pub stored: Option<u8>,
+    pub(crate) stored: Option<u8>,
     /// The response to a poll, while it is in flight.
-    pub poll: Option<Response>,
+    pub(crate) poll: Option<Response>,
     /// Ticks since the last poll returned.
-    pub since_poll: u8,
+    pub(crate) since_poll: u8,
     /// The response to a sample request, while it is in flight.
-    pub sample: Option<Response>,
+    pub(crate) sample: Option<Response>,
     /// Ticks since the last sample was taken.
-    pub since_sample: u8,
+    pub(crate) since_sample: u8,
     /// The profile's log end offset, if known. For `last-polled` it is the last polled offset.
-    pub leo: Option<u8>,
+    pub(crate) leo: Option<u8>,
     /// Ticks since `leo` was read, up to `AGE_MAX`.
     pub leo_age: u8,
     /// The source's end offset at the time `leo` was read.
-    pub seen_end: u8,
+    pub(crate) seen_end: u8,
     /// `leo` was read after the producers had stopped.
-    pub seen_in_quiet: bool,
+    pub(crate) seen_in_quiet: bool,
     /// `leo` was read from the current source topic, not from a deleted one.
-    pub seen_this_topic: bool,
+    pub(crate) seen_this_topic: bool,
     /// The profile's last replicated offset.
-    pub lro: Option<u8>,
+    pub(crate) lro: Option<u8>,
     /// Ticks since `lro` was set, up to `AGE_MAX`. Always 0 if the LRO does not expire.
-    pub lro_age: u8,
+    pub(crate) lro_age: u8,
     /// The reported lag plus [`REPORT_ZERO`]; 0 if it is unknown.
     pub(super) reported_code: u8,
     /// The last `reported_code` from an end offset that was read after the producers had stopped; 0
@@ -86,13 +86,13 @@ pub struct MirrorState {
     /// [`Self::backlog`] at the time of `quiet_code`.
     pub(super) quiet_backlog: u8,
     /// The last step raised `quiet_code`.
-    pub rose: bool,
+    pub(crate) rose: bool,
     /// The last step raised `quiet_code`, but not `quiet_backlog`.
-    pub rose_alone: bool,
+    pub(crate) rose_alone: bool,
     /// The last step, which was not a restart, lowered the LRO.
-    pub lro_went_back: bool,
+    pub(crate) lro_went_back: bool,
     /// Responses that arrived since [`Self::is_done`], up to 2.
-    pub responses_since_done: u8,
+    pub(crate) responses_since_done: u8,
 }
 
 /// The code of a lag of 0. Lags from −7 to 7 fit into four bits.
@@ -105,13 +105,13 @@ impl MirrorState {
     }
 
     /// Counts the records of the source below `end` that are not in the target.
-    pub fn missing_below(&self, end: u8) -> i64 {
+    pub(crate) fn missing_below(&self, end: u8) -> i64 {
         i64::from((self.records & !self.in_target & below(end)).count_ones())
     }
 
     /// Counts the records that the task still has to copy. After a restart these include records
     /// that the target already has.
-    pub fn backlog(&self) -> u8 {
+    pub(crate) fn backlog(&self) -> u8 {
         let unacknowledged = self.in_flight & !self.acknowledged;
         let copied = self.in_target & below(self.position) & !unacknowledged;
         (self.records & !copied).count_ones() as u8
@@ -123,7 +123,7 @@ impl MirrorState {
     }
 
     /// Whether all records are in the target and acknowledged.
-    pub fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         self.position >= self.end && self.in_flight == 0 && self.missing_below(self.end) == 0
     }
 

@@ -6,15 +6,15 @@ use crate::parameter::{ParameterError, in_range};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Constants {
     /// Replicas, 1 to 8.
-    pub replicas: u32,
+    pub(crate) replicas: u32,
     /// Maximum records in a log, 1 to 8.
-    pub log_size: u32,
+    pub(crate) log_size: u32,
     /// Records ever written, 0 to 14.
-    pub max_records: u32,
+    pub(crate) max_records: u32,
     /// The highest leader epoch, 0 to 14; the first is 0.
-    pub max_leader_epoch: u32,
+    pub(crate) max_leader_epoch: u32,
     /// Crashes of replicas, 0 to 7. The specification has none.
-    pub crashes: u32,
+    pub(crate) crashes: u32,
 }
 
 impl Constants {

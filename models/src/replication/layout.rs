@@ -20,12 +20,12 @@ pub(super) struct Field {
 
 impl Field {
     #[inline]
-    pub fn get(self, word: u128) -> u32 {
+    pub(crate) fn get(self, word: u128) -> u32 {
         (word >> self.shift) as u32 & self.mask
     }
 
     #[inline]
-    pub fn set(self, word: u128, value: u32) -> u128 {
+    pub(crate) fn set(self, word: u128, value: u32) -> u128 {
         debug_assert!(
             value <= self.mask,
             "{value} does not fit in {:b}",
@@ -88,7 +88,7 @@ fn bits_for(max: u32) -> u32 {
 }
 
 impl Layout {
-    pub fn new(constants: Constants, history: bool) -> Self {
+    pub(crate) fn new(constants: Constants, history: bool) -> Self {
         let Constants {
             replicas,
             log_size,
@@ -144,19 +144,19 @@ impl Layout {
     }
 
     #[inline]
-    pub fn end_offset(&self, log: u32) -> u32 {
+    pub(crate) fn end_offset(&self, log: u32) -> u32 {
         u32::from(self.end_by_bits[(u32::BITS - log.leading_zeros()) as usize])
     }
 
     /// Truncates a log to its first `records` records.
     #[inline]
-    pub fn first_records(&self, log: u32, records: u32) -> u32 {
+    pub(crate) fn first_records(&self, log: u32, records: u32) -> u32 {
         log & (1u64 << (records * self.record_bits)).wrapping_sub(1) as u32
     }
 
     /// Returns the id plus 1 of the record at `offset`, or 0 beyond the end of the log.
     #[inline]
-    pub fn record_at(&self, log: u32, offset: u32) -> u32 {
+    pub(crate) fn record_at(&self, log: u32, offset: u32) -> u32 {
         (log >> (offset * self.record_bits)) & ((1 << self.record_bits) - 1)
     }
 }

@@ -32,7 +32,7 @@ pub use properties::{STRONG_ISR, WEAK_ISR};
 
 impl crate::Replay for Replication {}
 
-pub static CHECK: Check = Check {
+pub(crate) static CHECK: Check = Check {
     name: "replication",
     about: "Data safety in five generations of log truncation, after Kafka's TLA+ specification",
     parameters: &[

@@ -55,7 +55,7 @@ pub(super) struct View<'a> {
 
 impl<'a> View<'a> {
     #[inline]
-    pub fn new(layout: &'a Layout, constants: Constants, word: u128) -> Self {
+    pub(crate) fn new(layout: &'a Layout, constants: Constants, word: u128) -> Self {
         let quorum_epoch = layout.quorum_epoch.get(word);
         // The view is filled in place, because copying it would cost more than unpacking the word.
         let mut view = Self {
@@ -107,63 +107,63 @@ impl<'a> View<'a> {
     }
 
     #[inline]
-    pub fn replicas(&self) -> &[ReplicaView] {
+    pub(crate) fn replicas(&self) -> &[ReplicaView] {
         &self.replicas[..self.count]
     }
 
     #[inline]
-    pub fn replica(&self, index: impl Into<usize>) -> &ReplicaView {
+    pub(crate) fn replica(&self, index: impl Into<usize>) -> &ReplicaView {
         &self.replicas[index.into()]
     }
 
     /// Returns the id plus 1 of the record at `offset` in a replica's log, or 0 beyond its end.
     #[inline]
-    pub fn record_at(&self, replica: usize, offset: u32) -> u32 {
+    pub(crate) fn record_at(&self, replica: usize, offset: u32) -> u32 {
         self.layout.record_at(self.replicas[replica].log, offset)
     }
 
     /// Returns the ids of a replica's records below `end`, as a bit set. `end` is at most its log end offset.
     #[inline]
-    pub fn records_below(&self, replica: usize, end: u32) -> u32 {
+    pub(crate) fn records_below(&self, replica: usize, end: u32) -> u32 {
         (0..end).fold(0, |records, offset| {
             records | 1 << (self.record_at(replica, offset) - 1)
         })
     }
 
     #[inline]
-    pub fn requests(&self) -> &[RequestView] {
+    pub(crate) fn requests(&self) -> &[RequestView] {
         &self.requests[..self.quorum_epoch as usize]
     }
 
     #[inline]
-    pub fn presumes_leadership(&self, replica: usize) -> bool {
+    pub(crate) fn presumes_leadership(&self, replica: usize) -> bool {
         self.replicas[replica].leader as usize == replica + 1
     }
 
     /// Whether the quorum names this replica as leader, and the replica is in the quorum's epoch.
     #[inline]
-    pub fn is_true_leader(&self, replica: usize) -> bool {
+    pub(crate) fn is_true_leader(&self, replica: usize) -> bool {
         self.quorum_leader as usize == replica + 1
             && self.replicas[replica].epoch == self.quorum_epoch
     }
 
     /// Returns `None` if the quorum has no leader, or that leader has not received its request yet.
     #[inline]
-    pub fn true_leader(&self) -> Option<usize> {
+    pub(crate) fn true_leader(&self) -> Option<usize> {
         let leader = (self.quorum_leader as usize).checked_sub(1)?;
         self.is_true_leader(leader).then_some(leader)
     }
 
     /// `record` is an id plus 1, as stored in a log.
     #[inline]
-    pub fn record_epoch(&self, record: u32) -> u32 {
+    pub(crate) fn record_epoch(&self, record: u32) -> u32 {
         u32::from(self.record_epochs[record as usize])
     }
 
     /// Returns a replica's log as input for a truncation rule. KIP-101 compares epochs. The specification of the later
     /// rules compares records, so for them each record counts as an epoch of its own.
     #[inline]
-    pub fn log(&self, replica: usize, rule: FollowerTruncation) -> LogView<'_> {
+    pub(crate) fn log(&self, replica: usize, rule: FollowerTruncation) -> LogView<'_> {
         let compares_records = rule != FollowerTruncation::EpochEnd;
         LogView {
             view: self,
@@ -176,7 +176,7 @@ impl<'a> View<'a> {
     ///
     /// Without fencing, the follower's records need not be the same as the leader's.
     #[inline]
-    pub fn is_caught_up(
+    pub(crate) fn is_caught_up(
         &self,
         fencing: Fencing,
         leader: usize,
@@ -201,7 +201,7 @@ impl<'a> View<'a> {
 
     /// Whether a leader's high watermark is at its log's end, or at a record of its own epoch.
     #[inline]
-    pub fn high_watermark_reached_own_epoch(&self, leader: usize) -> bool {
+    pub(crate) fn high_watermark_reached_own_epoch(&self, leader: usize) -> bool {
         let leader_view = &self.replicas[leader];
         leader_view.high_watermark == leader_view.end_offset
             || self.record_epoch(self.record_at(leader, leader_view.high_watermark)) + 1

@@ -39,7 +39,7 @@ pub enum ShareProfile {
 }
 
 impl ShareProfile {
-    pub const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Kip1226,
         Self::Kafka42,
         Self::Kafka44,
@@ -59,7 +59,7 @@ impl ShareProfile {
         }
     }
 
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         self.into()
     }
 

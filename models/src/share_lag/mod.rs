@@ -19,7 +19,6 @@ mod steps;
 
 pub use constants::{ShareConstants, ShareProfile};
 pub use model::{ShareAction, ShareLag};
-pub use state::ShareLagState;
 
 /// No faults. The 0 records are replaced by the `records` parameter.
 const NO_FAULT: ShareConstants = ShareConstants::no_fault(0);
@@ -76,7 +75,7 @@ const CONDITIONS: [Condition<ShareConstants>; 6] = [
 
 impl crate::Replay for ShareLag {}
 
-pub static CHECK: Check = Check {
+pub(crate) static CHECK: Check = Check {
     name: "share-lag",
     about: "The reported lag of a share partition (KIP-1226)",
     parameters: &[

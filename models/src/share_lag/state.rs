@@ -11,7 +11,7 @@ const RECORDS: usize = ShareConstants::RECORDS_MAX as usize;
 
 /// The leader's view of a record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct RecordSlot {
+pub(crate) struct RecordSlot {
     /// `None` if the record is not in flight.
     pub state: Option<RecordState>,
     /// The record's delivery count.
@@ -24,7 +24,7 @@ pub struct RecordSlot {
 
 /// A write of one record's state to the share coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct InFlightWrite {
+pub(crate) struct InFlightWrite {
     pub leader_epoch: u8,
     pub state_epoch: u8,
     pub start_offset: u8,
@@ -40,7 +40,7 @@ pub struct InFlightWrite {
 
 /// The share coordinator's state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct PersistedState {
+pub(crate) struct PersistedState {
     /// The epoch of the last leader that read or wrote.
     pub leader_epoch: u8,
     pub state_epoch: u8,
@@ -77,7 +77,7 @@ pub(super) fn batch(offset: u8, state: RecordState, deliveries: u8) -> StateBatc
 /// It is the share coordinator's state summary (start offset and delivery complete count), or for
 /// `broken-read-order` the log end offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Reading {
+pub(crate) struct Reading {
     pub offset: u8,
     /// The summary's delivery complete count, if it is known.
     pub count: Option<u8>,
@@ -86,46 +86,46 @@ pub struct Reading {
 /// The log, the leader and both coordinators, with the history that the properties need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ShareLagState {
-    pub log_start: u8,
-    pub log_end: u8,
+    pub(crate) log_start: u8,
+    pub(crate) log_end: u8,
     /// Nothing is produced any more.
-    pub quiet: bool,
-    pub leader_epoch: u8,
+    pub(crate) quiet: bool,
+    pub(crate) leader_epoch: u8,
     /// The leader's copy of the state epoch.
-    pub state_epoch: u8,
+    pub(crate) state_epoch: u8,
     /// The share-partition start offset (SPSO).
-    pub start_offset: u8,
+    pub(crate) start_offset: u8,
     /// The share-partition end offset (SPEO), exclusive.
-    pub end_offset: u8,
+    pub(crate) end_offset: u8,
     /// Indexed by offset.
-    pub records: [RecordSlot; RECORDS],
+    pub(crate) records: [RecordSlot; RECORDS],
     /// The writes in flight, oldest first.
-    pub writes: [Option<InFlightWrite>; ShareConstants::WRITES],
-    pub persisted: PersistedState,
+    pub(crate) writes: [Option<InFlightWrite>; ShareConstants::WRITES],
+    pub(crate) persisted: PersistedState,
     /// The group coordinator's first reading, until it makes the second.
-    pub read: Option<Reading>,
+    pub(crate) read: Option<Reading>,
     /// The share coordinator's summary has not changed since `read`.
-    pub read_is_current: bool,
+    pub(crate) read_is_current: bool,
     /// The last lag reported while `quiet`.
-    pub last_quiet_lag: Option<i8>,
+    pub(crate) last_quiet_lag: Option<i8>,
     /// Failed writes so far.
-    pub failures: u8,
+    pub(crate) failures: u8,
     /// Moves of the log start offset so far.
-    pub log_moves: u8,
+    pub(crate) log_moves: u8,
     /// Bit set of the finished records: in a persisted terminal state, deleted from the log, or below a reset offset.
-    pub done: u8,
+    pub(crate) done: u8,
     /// The highest SPSO since the last reset.
-    pub start_offset_max: u8,
+    pub(crate) start_offset_max: u8,
     /// The backlog has risen while `quiet`, after `read`.
-    pub backlog_rose_since_read: bool,
+    pub(crate) backlog_rose_since_read: bool,
     /// The backlog has risen after the first reading of `last_quiet_lag`.
-    pub backlog_rose: bool,
+    pub(crate) backlog_rose: bool,
     /// The last step raised `last_quiet_lag`.
-    pub rose: bool,
+    pub(crate) rose: bool,
     /// The last step raised `last_quiet_lag` without `backlog_rose`.
-    pub rose_alone: bool,
+    pub(crate) rose_alone: bool,
     /// The last step, which was not a reset, lowered the persisted delivery complete count.
-    pub count_fell: bool,
+    pub(crate) count_fell: bool,
 }
 
 impl ShareLagState {

@@ -17,14 +17,13 @@ mod model;
 mod profile;
 mod state;
 
-pub use model::{TimestampAction, TimestampConstants, Timestamps};
+pub(crate) use model::{TimestampConstants, Timestamps};
 use profile::CONDITIONS;
-pub use profile::{TimestampCondition, TimestampProfile};
-pub use state::TimestampState;
+pub(crate) use profile::TimestampProfile;
 
 impl crate::Replay for Timestamps {}
 
-pub static CHECK: Check = Check {
+pub(crate) static CHECK: Check = Check {
     name: "timestamps",
     about: "How leaders check and change record timestamps (KIP-32, KAFKA-3026)",
     parameters: &[

@@ -10,7 +10,7 @@ use crate::check::Condition;
 
 /// A way to validate timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct TimestampProfile {
+pub(crate) struct TimestampProfile {
     pub name: &'static str,
     pub(super) origin: &'static str,
     pub(super) rules: TimestampRules,
@@ -29,7 +29,7 @@ const fn release(name: &'static str, rules: TimestampRules) -> TimestampProfile 
 
 impl TimestampProfile {
     /// The other [`TimestampRules`] change nothing that the model stores.
-    pub const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 6] = [
         Self {
             origin: "proposal",
             ..release("proposed-3026", TimestampRules::Kafka3026)
@@ -55,7 +55,7 @@ impl TimestampProfile {
 
 /// A topic's timestamp type, and the fault of its brokers or producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display)]
-pub enum TimestampCondition {
+pub(crate) enum TimestampCondition {
     CreateTime,
     /// Producers also send a time so far back that Kafka's 64-bit difference overflows.
     #[strum(to_string = "CreateTime that overflows")]

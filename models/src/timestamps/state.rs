@@ -2,14 +2,14 @@
 
 use isrlab_sim::protocol::TimeMs;
 
-pub const RECORDS_MAX: usize = 4;
+pub(crate) const RECORDS_MAX: usize = 4;
 const BROKERS: usize = 2;
 /// A timestamp whose 64-bit difference to a clock at 1 wraps around.
-pub const WRAPPING: TimeMs = TimeMs(i64::MIN + 1);
+pub(crate) const WRAPPING: TimeMs = TimeMs(i64::MIN + 1);
 
 /// A stored record with its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Entry {
+pub(crate) struct Entry {
     /// The producer's timestamp.
     pub sent: TimeMs,
     /// The timestamp in the log.
@@ -29,7 +29,7 @@ pub struct Entry {
 
 /// The clocks, the leader and the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct TimestampState {
+pub(crate) struct TimestampState {
     /// Each broker's clock, in ticks.
     pub clocks: [TimeMs; BROKERS],
     /// How often a clock has stepped back so far.
@@ -46,11 +46,11 @@ pub struct TimestampState {
 }
 
 impl TimestampState {
-    pub fn records(&self) -> &[Entry] {
+    pub(crate) fn records(&self) -> &[Entry] {
         &self.log[..usize::from(self.length)]
     }
 
-    pub fn leader_clock(&self) -> TimeMs {
+    pub(crate) fn leader_clock(&self) -> TimeMs {
         self.clocks[usize::from(self.leader)]
     }
 

@@ -12,7 +12,7 @@ use snapbox::assert_data_eq;
 
 use crate::command::results;
 
-pub const UNBOUNDED: u16 = u16::MAX;
+pub(crate) const UNBOUNDED: u16 = u16::MAX;
 
 fn graph(setting: &Setting) -> Graph {
     Graph::explore(setting, &Limits::default()).expect("no limit")

@@ -17,7 +17,7 @@ use crate::isr_bounds::UNBOUNDED;
 
 /// Returns the values for the text of a rule file. `options` has words such as `gap=1`, `start=election` or
 /// `rule.wait=5s`.
-pub fn values(rule: &str, options: &str) -> Values {
+pub(crate) fn values(rule: &str, options: &str) -> Values {
     let (mut values, mut overrides) = (Values::new(CHECK.parameters), Vec::new());
     for option in options.split_whitespace() {
         let (name, value) = option.split_once('=').expect("NAME=VALUE");

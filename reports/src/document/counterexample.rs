@@ -81,7 +81,7 @@ fn variables(step: &Step, detail: Detail) -> Vec<String> {
 }
 
 /// Renders a collapsible sequence diagram. `index` is that of the result, and gives the anchor.
-pub fn diagram(trace: &Trace, index: usize, title: &str, is_open: bool) -> Markup {
+pub(crate) fn diagram(trace: &Trace, index: usize, title: &str, is_open: bool) -> Markup {
     let columns = trace.participants.len().max(1);
     html! { details.trace id={ "trace-" (index) } open[is_open] {
         summary { (title) }

@@ -24,7 +24,7 @@ const LIST_WIDTH: usize = 24;
 const PASSING_RULES_MAX: usize = 12;
 const GAP: &str = "  ";
 
-pub struct PropertyTable {
+pub(crate) struct PropertyTable {
     /// The lines of each title, without that of the sentences.
     titles: Vec<Vec<String>>,
     /// Whether the first of these columns lists profiles.
@@ -48,7 +48,7 @@ struct Entry {
     counterexample: Option<usize>,
 }
 
-pub fn status(verdict: Verdict) -> Status {
+pub(crate) fn status(verdict: Verdict) -> Status {
     match verdict {
         Verdict::Holds => Status::Ok,
         Verdict::Violated => Status::Failed,
@@ -97,7 +97,7 @@ impl Entry {
 }
 
 impl PropertyTable {
-    pub fn new(check: &Results) -> Self {
+    pub(crate) fn new(check: &Results) -> Self {
         let sentences = &check.sentences;
         let results = || sentences.iter().flat_map(|it| &it.results);
         let profiles = results().map(|it| &it.profile).unique().collect_vec();
@@ -209,7 +209,7 @@ impl PropertyTable {
     }
 
     /// Renders the table for a terminal.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let widths = (0..self.titles.len())
             .map(|it| self.width(it))
             .collect_vec();

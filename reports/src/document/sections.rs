@@ -6,7 +6,7 @@ use isrlab_runner::quoted;
 
 /// Returns a sentence that names the all-zero columns removed from a table.
 /// The sentence is empty if `titles` is.
-pub fn always_zero(titles: &[String]) -> String {
+pub(crate) fn always_zero(titles: &[String]) -> String {
     if titles.is_empty() {
         String::new()
     } else {

@@ -6,14 +6,14 @@ use super::{Block, Status};
 use crate::human;
 
 #[derive(Default)]
-pub struct Table {
+pub(crate) struct Table {
     /// Read by screen readers; not displayed.
     pub caption: String,
     /// All have the same number of cells.
     pub columns: Vec<Column>,
 }
 
-pub struct Column {
+pub(crate) struct Column {
     pub title: String,
     /// The tooltip of the header; may be empty.
     pub help: String,
@@ -23,7 +23,7 @@ pub struct Column {
 }
 
 #[derive(Clone, Default, PartialEq)]
-pub struct Cell {
+pub(crate) struct Cell {
     pub text: String,
     /// A second line, shown only in HTML.
     pub subtext: String,
@@ -43,32 +43,32 @@ impl<T: Into<String>> From<T> for Cell {
 
 impl Cell {
     /// Shows a dash for `None`.
-    pub fn number(value: Option<f64>, format: impl Fn(f64) -> String) -> Self {
+    pub(crate) fn number(value: Option<f64>, format: impl Fn(f64) -> String) -> Self {
         Cell {
             value,
             ..value.map_or("–".into(), format).into()
         }
     }
 
-    pub fn count(count: impl AsPrimitive<f64>) -> Self {
+    pub(crate) fn count(count: impl AsPrimitive<f64>) -> Self {
         Cell::number(Some(count.as_()), human::count)
     }
 }
 
 impl Table {
-    pub fn row_count(&self) -> usize {
+    pub(crate) fn row_count(&self) -> usize {
         self.columns.first().map_or(0, |column| column.cells.len())
     }
 }
 
 /// Builds a table that has one row for each `R`.
-pub struct TableBuilder<R> {
+pub(crate) struct TableBuilder<R> {
     rows: Vec<R>,
     pub table: Table,
 }
 
 impl<R> TableBuilder<R> {
-    pub fn new(caption: &str, rows: impl IntoIterator<Item = R>) -> Self {
+    pub(crate) fn new(caption: &str, rows: impl IntoIterator<Item = R>) -> Self {
         TableBuilder {
             rows: rows.into_iter().collect(),
             table: Table {
@@ -79,7 +79,7 @@ impl<R> TableBuilder<R> {
     }
 
     /// Adds a column of text.
-    pub fn text<C: Into<Cell>>(&mut self, title: &str, cell: impl Fn(&R) -> C) -> &mut Self {
+    pub(crate) fn text<C: Into<Cell>>(&mut self, title: &str, cell: impl Fn(&R) -> C) -> &mut Self {
         let cells = self.rows.iter().map(|row| cell(row).into()).collect();
         self.table.columns.push(Column {
             title: title.into(),
@@ -91,13 +91,13 @@ impl<R> TableBuilder<R> {
     }
 
     /// Adds a column of numbers.
-    pub fn number(&mut self, title: &str, cell: impl Fn(&R) -> Cell) -> &mut Self {
+    pub(crate) fn number(&mut self, title: &str, cell: impl Fn(&R) -> Cell) -> &mut Self {
         self.text(title, cell).last_column().is_number = true;
         self
     }
 
     /// Sets the tooltip of the column that was added last.
-    pub fn help(&mut self, help: &str) -> &mut Self {
+    pub(crate) fn help(&mut self, help: &str) -> &mut Self {
         self.last_column().help = help.into();
         self
     }
@@ -107,7 +107,7 @@ impl<R> TableBuilder<R> {
     }
 
     /// Removes the number columns that are 0 or empty in every row. Returns the titles of those that had a 0.
-    pub fn remove_zero_columns(&mut self) -> Vec<String> {
+    pub(crate) fn remove_zero_columns(&mut self) -> Vec<String> {
         let is_zero = |column: &mut Column| {
             column.is_number
                 && column
@@ -122,7 +122,7 @@ impl<R> TableBuilder<R> {
             .collect()
     }
 
-    pub fn build(&mut self) -> Block {
+    pub(crate) fn build(&mut self) -> Block {
         Block::Table(std::mem::take(&mut self.table))
     }
 }

@@ -34,16 +34,16 @@ const LIMIT_DASH: &str = "4 3";
 /// An SVG document, and the place of its x axis.
 #[derive(Serialize)]
 pub struct Drawing {
-    pub svg: String,
+    svg: String,
     /// The margins beside the x axis, as shares of a panel's width.
-    pub left: f64,
-    pub right: f64,
+    left: f64,
+    right: f64,
     /// The values at the ends of the x axis.
-    pub range: Span,
+    range: Span,
 }
 
 /// Returns the colour of a heat map for a share from 0 to 1.
-pub fn heat(share: f64) -> String {
+pub(crate) fn heat(share: f64) -> String {
     ColorMap::Blues.map(0.1 + 0.9 * share)
 }
 

@@ -14,7 +14,7 @@ use crate::run_log::{Details, LagSeries};
 /// A rule gets an axis of its own if the range of all rules is over this many times its range.
 const OWN_AXIS_RATIO: f64 = 8.0;
 
-pub fn figure(details: &Details) -> Option<Figure> {
+pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let first = details.runs.first()?;
     let names = first.log.series.lags.iter().map(|it| {
         format!(

@@ -6,7 +6,7 @@ use crate::human::ms;
 use crate::run_log::PartitionHistory;
 
 /// Fills a lane during `spans`. `height` is a share of the lane.
-pub fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>) -> Series {
+pub(crate) fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>) -> Series {
     let middle = lane as f64;
     Series::new(
         name,
@@ -16,7 +16,7 @@ pub fn bars(name: &str, colour: &str, lane: usize, height: f64, spans: Vec<Span>
 }
 
 /// `brokers` has the broker in each slot. The time without writes gets a lane of its own. `end` is in milliseconds.
-pub fn lanes(brokers: &[i32], history: &PartitionHistory, end: f64) -> Row {
+pub(crate) fn lanes(brokers: &[i32], history: &PartitionHistory, end: f64) -> Row {
     let (mut series, mut labels) = (Vec::new(), Vec::new());
     for (lane, (&broker, isr)) in brokers.iter().zip(&history.isr).enumerate() {
         let membership =

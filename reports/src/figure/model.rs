@@ -4,18 +4,18 @@ use itertools::Itertools;
 
 use super::scale::Scale;
 
-pub const INK: &str = "#1b1f23";
-pub const GREY: &str = "#8c959f";
-pub const RED: &str = "#a3340a";
+pub(crate) const INK: &str = "#1b1f23";
+pub(crate) const GREY: &str = "#8c959f";
+pub(crate) const RED: &str = "#a3340a";
 // The colours of Okabe and Ito, which colour-blind readers can distinguish.
-pub const BLUE: &str = "#0072b2";
-pub const VERMILION: &str = "#d55e00";
+pub(crate) const BLUE: &str = "#0072b2";
+pub(crate) const VERMILION: &str = "#d55e00";
 /// The style of a wide line behind others.
-pub const BEHIND: (&str, &str) = ("#f5c55f", "");
+pub(crate) const BEHIND: (&str, &str) = ("#f5c55f", "");
 /// A tint of [`BLUE`] for areas.
-pub const PALE_BLUE: &str = "#b5d8ee";
+pub(crate) const PALE_BLUE: &str = "#b5d8ee";
 /// The colour of each line, and its dashes for printing in grey.
-pub const LINES: [(&str, &str); 8] = [
+pub(crate) const LINES: [(&str, &str); 8] = [
     (BLUE, ""),
     (VERMILION, "6 2"),
     ("#009e73", "2 1.5"),
@@ -37,16 +37,16 @@ pub struct Figure {
     pub name: String,
     /// A figure without a title is a compact strip for a page.
     pub title: String,
-    pub x: Scale,
+    pub(crate) x: Scale,
     pub x_title: String,
     pub x_range: Span,
     /// Entries in addition to those of the named series. Only the kind of their data matters.
     pub legend: Vec<Series>,
     /// The maximum number of panels side by side; 0 is like 1.
-    pub columns: usize,
+    pub(crate) columns: usize,
     pub panels: Vec<Panel>,
     /// Sentences.
-    pub caption: Vec<String>,
+    pub(crate) caption: Vec<String>,
 }
 
 /// One run, partition or profile.
@@ -54,9 +54,9 @@ pub struct Figure {
 pub struct Panel {
     pub title: String,
     /// The result in a few words.
-    pub summary: String,
+    pub(crate) summary: String,
     /// The name and the times of each fault. They are shaded in all rows.
-    pub faults: Vec<(String, Vec<Span>)>,
+    pub(crate) faults: Vec<(String, Vec<Span>)>,
     pub rows: Vec<Row>,
 }
 
@@ -65,13 +65,13 @@ pub struct Row {
     /// The quantity. All rows of a figure with the same title have the same y axis.
     pub title: String,
     /// Follows the title.
-    pub note: String,
-    pub height: f64,
-    pub y: Scale,
+    pub(crate) note: String,
+    pub(crate) height: f64,
+    pub(crate) y: Scale,
     /// The y axis includes this range, besides the data.
-    pub includes: Span,
+    pub(crate) includes: Span,
     /// Higher values are cut off, so that they do not flatten the others.
-    pub cap: f64,
+    pub(crate) cap: f64,
     /// From back to front.
     pub series: Vec<Series>,
 }
@@ -81,7 +81,7 @@ pub struct Series {
     /// Empty if it has no entry in a legend.
     pub name: String,
     /// `#rrggbb`.
-    pub colour: String,
+    pub(crate) colour: String,
     pub data: Data,
 }
 
@@ -162,17 +162,17 @@ impl Row {
 }
 
 /// The whole of an axis.
-pub const ALL: Span = (f64::MIN, f64::MAX);
+pub(crate) const ALL: Span = (f64::MIN, f64::MAX);
 
 /// Returns the smallest range that contains 0 and the values.
-pub fn extent(values: impl IntoIterator<Item = f64>) -> Span {
+pub(crate) fn extent(values: impl IntoIterator<Item = f64>) -> Span {
     values
         .into_iter()
         .fold((0.0, 0.0), |(low, high), it| (it.min(low), it.max(high)))
 }
 
 impl Series {
-    pub fn new(name: impl Into<String>, colour: &str, data: Data) -> Series {
+    pub(crate) fn new(name: impl Into<String>, colour: &str, data: Data) -> Series {
         Series {
             name: name.into(),
             colour: colour.into(),
@@ -214,7 +214,7 @@ impl Series {
 }
 
 /// Returns the corners of a line on which each value lasts until the next, and the last until `end`.
-pub fn steps(
+pub(crate) fn steps(
     values: impl Iterator<Item = (f64, Option<f64>)>,
     end: f64,
 ) -> impl Iterator<Item = (f64, Option<f64>)> {
@@ -225,7 +225,7 @@ pub fn steps(
 }
 
 /// Returns the ranges in which a step function is true.
-pub fn spans_where(states: impl Iterator<Item = (f64, bool)>, end: f64) -> Vec<Span> {
+pub(crate) fn spans_where(states: impl Iterator<Item = (f64, bool)>, end: f64) -> Vec<Span> {
     let changes = states.dedup_by(|a, b| a.1 == b.1).chain([(end, false)]);
     changes
         .tuple_windows()

@@ -24,7 +24,7 @@ const RESOURCES_MAX: usize = 4;
 /// A load that starts or stops more often than this would be drawn as a block, so its rates are averaged.
 const SWITCHES_MAX: usize = 80;
 
-pub fn figure(details: &Details) -> Option<Figure> {
+pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let texts = ("overview", "throughput, latency and partitions");
     let mut figure = replay::figure(details, texts, vec![String::new()], 1, |run, _| {
         Some(panel(run))

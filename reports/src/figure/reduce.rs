@@ -8,7 +8,7 @@ const COLUMN_WIDTH: f64 = 6.0;
 const DENSE_TURNS: usize = 6;
 
 /// Returns the part of a line within a range of x.
-pub fn clipped(line: &[(f64, f64)], (from, to): (f64, f64)) -> Vec<(f64, f64)> {
+pub(crate) fn clipped(line: &[(f64, f64)], (from, to): (f64, f64)) -> Vec<(f64, f64)> {
     let (start, end) = (
         line.partition_point(|it| it.0 < from),
         line.partition_point(|it| it.0 <= to),
@@ -28,7 +28,7 @@ pub fn clipped(line: &[(f64, f64)], (from, to): (f64, f64)) -> Vec<(f64, f64)> {
 /// Returns x, low and high for each point to draw. `pixel` is the size of a pixel in units of x and y.
 ///
 /// Low and high differ where the line oscillates too fast to be drawn. They are its extremes there.
-pub fn envelope(line: &[(f64, f64)], pixel: (f64, f64)) -> Vec<(f64, f64, f64)> {
+pub(crate) fn envelope(line: &[(f64, f64)], pixel: (f64, f64)) -> Vec<(f64, f64, f64)> {
     let column = |x: f64| (x / pixel.0 / COLUMN_WIDTH).floor();
     let changes = line
         .iter()

@@ -10,10 +10,15 @@ use crate::human::{counted, moment, ms};
 use crate::run_log::{Details, RunDetails};
 
 /// A figure has more panels only if its first subject needs them.
-pub const PANELS_MAX: usize = 6;
+pub(crate) const PANELS_MAX: usize = 6;
 
 /// Creates a panel with the faults of the whole cluster, and those of the mirror or share group `actor`.
-pub fn panel(run: &RunDetails, actor: Option<&str>, summary: String, rows: Vec<Row>) -> Panel {
+pub(crate) fn panel(
+    run: &RunDetails,
+    actor: Option<&str>,
+    summary: String,
+    rows: Vec<Row>,
+) -> Panel {
     let periods = run
         .spec
         .faults
@@ -76,7 +81,7 @@ fn scripted(spec: &ClusterSpec, actor: Option<&str>) -> Vec<(&'static str, Vec<S
 }
 
 /// Returns the planned length of the runs in nanoseconds, at least 1.
-pub fn duration_ns(details: &Details) -> u64 {
+pub(crate) fn duration_ns(details: &Details) -> u64 {
     details
         .runs
         .iter()
@@ -88,7 +93,7 @@ pub fn duration_ns(details: &Details) -> u64 {
 ///
 /// `subjects` has their names, the most important first. `panel` gets an index into it. `total` counts those
 /// without a name too. Returns `None` without panels.
-pub fn figure(
+pub(crate) fn figure(
     details: &Details,
     (name, title): (&str, &str),
     subjects: Vec<String>,

@@ -7,7 +7,7 @@ use crate::human;
 const YEAR_MS: f64 = 3.155_76e10;
 
 #[derive(Clone, Default, PartialEq)]
-pub enum Scale {
+pub(crate) enum Scale {
     /// Milliseconds.
     #[default]
     Time,

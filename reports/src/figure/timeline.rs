@@ -21,7 +21,7 @@ const RECORD_LAG: &str = "records behind the leader";
 const LIMIT_MULTIPLE_MAX: f64 = 8.0;
 
 /// Draws one of each group of similar partitions that something happened to, or else the partition with the highest lag.
-pub fn figure(details: &Details) -> Option<Figure> {
+pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let in_runs = |index: usize| details.runs.iter().map(move |run| &run.partitions[index]);
     let events = |index| {
         in_runs(index)

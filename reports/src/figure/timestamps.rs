@@ -13,7 +13,7 @@ use crate::run_log::Details;
 /// Larger differences get a logarithmic axis, on which both a second and a year are visible.
 const LINEAR_MS_MAX: f64 = 600_000.0;
 
-pub fn figure(details: &Details) -> Option<Figure> {
+pub(crate) fn figure(details: &Details) -> Option<Figure> {
     let first = details.runs.first()?;
     let series = details
         .runs

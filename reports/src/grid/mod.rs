@@ -7,14 +7,14 @@ mod quantity;
 use isrlab_runner::stats::Interval;
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Results};
 use itertools::Itertools;
-pub use quantity::Quantity;
+pub(crate) use quantity::Quantity;
 
 use crate::wording;
 
 /// Without `--plot`, metrics that differ between cells are added up to this number, or one less in a large grid.
 const METRICS_MAX: usize = 3;
 
-pub struct Grid<'a> {
+pub(crate) struct Grid<'a> {
     pub results: &'a Results,
     /// In the order of the plan's axes.
     pub keys: Vec<Quantity>,
@@ -22,13 +22,13 @@ pub struct Grid<'a> {
 
 /// The value of a metric in one cell: the maximum of a maximum, and otherwise the mean with its 95 % interval.
 #[derive(Clone, Copy, Default, PartialEq)]
-pub struct Estimate {
+pub(crate) struct Estimate {
     pub value: Option<f64>,
     pub interval: Option<Interval>,
 }
 
 impl Estimate {
-    pub fn of(cell: &CellResult, metric: &str) -> Self {
+    pub(crate) fn of(cell: &CellResult, metric: &str) -> Self {
         let values = cell.metric(metric);
         let (value, interval) = if wording::is_maximum(metric) || cell.runs == 1 {
             (values.max(), None)
@@ -39,7 +39,7 @@ impl Estimate {
     }
 
     /// Formats it as `6.2 ± 1.2`, as `0.4 (0 to 1.1)` if the interval is not symmetric, or as a dash without a value.
-    pub fn text(self, metric: &str) -> String {
+    pub(crate) fn text(self, metric: &str) -> String {
         let format = |value| wording::value(metric, value);
         let interval = self.interval.filter(|it| it.low < it.high);
         let interval = interval.map_or(String::new(), |it| {
@@ -54,7 +54,7 @@ impl Estimate {
 }
 
 impl<'a> Grid<'a> {
-    pub fn new(results: &'a Results) -> Self {
+    pub(crate) fn new(results: &'a Results) -> Self {
         Grid {
             results,
             keys: results.plan.axes.iter().map(Quantity::new).collect(),
@@ -62,7 +62,7 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns a cell's coordinates: for each varied key, the index of its value.
-    pub fn point(&self, cell: &CellResult) -> Vec<usize> {
+    pub(crate) fn point(&self, cell: &CellResult) -> Vec<usize> {
         self.results
             .plan
             .point(cell.cell)
@@ -72,16 +72,16 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns each profile with its cells.
-    pub fn by_profile(&self) -> Vec<(&'a str, Vec<&'a CellResult>)> {
+    pub(crate) fn by_profile(&self) -> Vec<(&'a str, Vec<&'a CellResult>)> {
         crate::group::grouped(self.results.cells.iter().map(|cell| (&*cell.profile, cell)))
     }
 
     /// Whether one grid takes much of a screen.
-    pub fn is_large(&self) -> bool {
+    pub(crate) fn is_large(&self) -> bool {
         self.results.plan.points() > 50
     }
 
-    pub fn differs(&self, metric: &str) -> bool {
+    fn differs(&self, metric: &str) -> bool {
         !self
             .results
             .cells
@@ -91,7 +91,7 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns the metrics of `--plot` and of the expectations, and then the most serious ones that differ between cells.
-    pub fn metrics(&self) -> Vec<&'static str> {
+    pub(crate) fn metrics(&self) -> Vec<&'static str> {
         let Results { plan, checks, .. } = self.results;
         let is_checked = |kind, name: &str| {
             checks
@@ -132,7 +132,7 @@ impl<'a> Grid<'a> {
     }
 
     /// Returns the label of a metric, and its statistic over the seeds.
-    pub fn title(&self, metric: &str) -> String {
+    pub(crate) fn title(&self, metric: &str) -> String {
         let (label, seeds) = (wording::label(metric), self.results.plan.seeds.count);
         let up_to = if self.results.is_complete() {
             ""

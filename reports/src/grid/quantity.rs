@@ -7,7 +7,7 @@ use isrlab_scenarios::Axis;
 use crate::human;
 
 /// A varied key as it is shown on an axis.
-pub struct Quantity {
+pub(crate) struct Quantity {
     /// Includes the unit: `request rate of p (requests/s)`.
     pub title: String,
     /// The formatted values, in the order of the axis.
@@ -17,7 +17,7 @@ pub struct Quantity {
 }
 
 impl Quantity {
-    pub fn new(key: &Axis) -> Quantity {
+    pub(crate) fn new(key: &Axis) -> Quantity {
         let numbers: Option<Vec<f64>> = key.values().iter().map(|value| value.number()).collect();
         let parts: Vec<&str> = key.key().split('.').collect();
         let text = || {
@@ -90,7 +90,7 @@ impl Quantity {
     }
 
     /// Returns the indexes of the values in ascending order. Values that are not numbers keep their order.
-    pub fn ascending(&self) -> Vec<usize> {
+    pub(crate) fn ascending(&self) -> Vec<usize> {
         let mut order: Vec<usize> = (0..self.values.len()).collect();
         if let Some(numbers) = &self.numbers {
             order.sort_by(|&a, &b| numbers[a].total_cmp(&numbers[b]));

@@ -55,7 +55,7 @@ fn cuts_off(broker: i32, side: &[Node], other: &[Node]) -> bool {
 }
 
 impl<'a> Causes<'a> {
-    pub fn new(run: LoggedRun<'a>) -> Self {
+    pub(crate) fn new(run: LoggedRun<'a>) -> Self {
         let (end, count) = (run.summary.duration_ns, run.log.layout.partitions.len());
         let mut causes = Causes {
             run,
@@ -91,7 +91,7 @@ impl<'a> Causes<'a> {
         causes
     }
 
-    pub fn is_from_elr(&self, at: u64, election: &LeaderChange) -> bool {
+    pub(crate) fn is_from_elr(&self, at: u64, election: &LeaderChange) -> bool {
         let earlier = up_to(&self.elections[election.partition], at, |it| it.0);
         earlier
             .iter()
@@ -99,19 +99,19 @@ impl<'a> Causes<'a> {
             .is_some_and(|it| it.2)
     }
 
-    pub fn leader(&self, at: u64, partition: usize) -> Option<i32> {
+    pub(crate) fn leader(&self, at: u64, partition: usize) -> Option<i32> {
         let leaders = &self.partitions[partition].leaders;
         up_to(leaders, at, |it| it.0).last()?.1
     }
 
     /// Returns the start, the end and the broker of a stale leadership at this time.
-    pub fn stale_leader(&self, at: u64, partition: usize) -> Option<(u64, u64, i32)> {
+    pub(crate) fn stale_leader(&self, at: u64, partition: usize) -> Option<(u64, u64, i32)> {
         let mut periods = self.partitions[partition].stale_leaders.iter().copied();
         periods.find(|it| (it.0..it.1).contains(&at))
     }
 
     /// Returns the broker's latest change of one of these kinds.
-    pub fn latest(
+    pub(crate) fn latest(
         &self,
         at: u64,
         broker: i32,
@@ -194,7 +194,7 @@ impl<'a> Causes<'a> {
             .collect()
     }
 
-    pub fn of_broker(&self, at: u64, broker: i32, kind: BrokerChangeKind) -> Vec<String> {
+    pub(crate) fn of_broker(&self, at: u64, broker: i32, kind: BrokerChangeKind) -> Vec<String> {
         let ClusterSpec {
             profile,
             replication,
@@ -256,7 +256,7 @@ impl<'a> Causes<'a> {
         }
     }
 
-    pub fn of_election(&self, at: u64, election: &LeaderChange) -> Vec<String> {
+    pub(crate) fn of_election(&self, at: u64, election: &LeaderChange) -> Vec<String> {
         let earlier = match election.by.zip(election.from) {
             Some((by, from)) => self.of_controller(at, by, from),
             // The new leader may have been down until this moment.
@@ -285,7 +285,7 @@ impl<'a> Causes<'a> {
     }
 
     /// Names the partition's current leader, and explains its election.
-    pub fn of_leader(&self, at: u64, partition: usize) -> Vec<String> {
+    pub(crate) fn of_leader(&self, at: u64, partition: usize) -> Vec<String> {
         let Some(&(since, election, _)) = up_to(&self.elections[partition], at, |it| it.0).last()
         else {
             return self.of_replicas(at, partition);
@@ -300,7 +300,7 @@ impl<'a> Causes<'a> {
         )
     }
 
-    pub fn of_removal(
+    pub(crate) fn of_removal(
         &self,
         at: u64,
         partition: usize,
@@ -322,7 +322,12 @@ impl<'a> Causes<'a> {
         }
     }
 
-    pub fn of_outage(&self, at: u64, partition: usize, reason: Unavailability) -> Vec<String> {
+    pub(crate) fn of_outage(
+        &self,
+        at: u64,
+        partition: usize,
+        reason: Unavailability,
+    ) -> Vec<String> {
         match (reason, self.leader(at, partition)) {
             (Unavailability::WaitsForFollower(broker), leader) => because(
                 format!(
@@ -355,7 +360,7 @@ impl<'a> Causes<'a> {
     }
 
     /// Explains why the first batch of a burst failed.
-    pub fn of_burst(&self, burst: &Burst) -> Vec<String> {
+    pub(crate) fn of_burst(&self, burst: &Burst) -> Vec<String> {
         let (at, partition) = (burst.from.as_nanos(), burst.partition);
         let history = &self.partitions[partition];
         let is = |error: ProduceError| {
@@ -407,7 +412,7 @@ impl<'a> Causes<'a> {
         because(explain_produce_error(burst.error), earlier)
     }
 
-    pub fn of_isr_change(
+    pub(crate) fn of_isr_change(
         &self,
         at: u64,
         change: &IsrChange,

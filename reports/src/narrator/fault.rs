@@ -10,7 +10,11 @@ use crate::human::{self, listed};
 
 /// Returns a clause in lower case. `broker` is the broker that the fault affected, and `followed`
 /// the partition of the story.
-pub fn describe_fault(fault: &Fault, broker: Option<i32>, followed: &PartitionName) -> String {
+pub(crate) fn describe_fault(
+    fault: &Fault,
+    broker: Option<i32>,
+    followed: &PartitionName,
+) -> String {
     use FaultKind::*;
     let ids = fault.brokers.iter().map(|listed| match listed {
         ListedBroker::Id(id) => Some(id),

@@ -4,7 +4,7 @@ use isrlab_sim::protocol::ProduceError;
 use isrlab_sim::protocol::controller::kraft::ControllerError;
 
 /// Takes Kafka's name of the error, or `None` for a batch that the producer gave up on.
-pub fn explain_produce_error(name: Option<&str>) -> &'static str {
+pub(crate) fn explain_produce_error(name: Option<&str>) -> &'static str {
     use ProduceError::*;
     match ProduceError::ALL
         .into_iter()
@@ -38,7 +38,7 @@ pub fn explain_produce_error(name: Option<&str>) -> &'static str {
 }
 
 /// Explains why the controller refuses an ISR change.
-pub fn explain_controller_error(error: ControllerError) -> &'static str {
+pub(crate) fn explain_controller_error(error: ControllerError) -> &'static str {
     use ControllerError::*;
     match error {
         FencedLeaderEpoch => "The controller has started a newer leader epoch.",

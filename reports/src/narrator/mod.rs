@@ -32,9 +32,9 @@ const MERGE_WINDOW: SimDuration = SimDuration::from_secs(1);
 #[derive(Clone, Copy, Debug)]
 pub struct Focus {
     /// An index into the layout.
-    pub partition: usize,
+    pub(crate) partition: usize,
     /// Later steps are left out, unless the first step of [`Weight::Key`] is among them.
-    pub until: SimTime,
+    pub(crate) until: SimTime,
 }
 
 /// Returns the steps of a run in order of time.

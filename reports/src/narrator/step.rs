@@ -59,7 +59,7 @@ pub(super) struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    pub fn new(at: SimTime, weight: Weight, text: String) -> Self {
+    pub(crate) fn new(at: SimTime, weight: Weight, text: String) -> Self {
         Draft {
             step: Step {
                 at,
@@ -75,27 +75,27 @@ impl<'a> Draft<'a> {
         }
     }
 
-    pub fn by(&mut self, actors: impl IntoIterator<Item = Actor>) -> &mut Self {
+    pub(crate) fn by(&mut self, actors: impl IntoIterator<Item = Actor>) -> &mut Self {
         self.step.actors.extend(actors);
         self
     }
 
-    pub fn tone(&mut self, tone: Tone) -> &mut Self {
+    pub(crate) fn tone(&mut self, tone: Tone) -> &mut Self {
         self.step.tone = tone;
         self
     }
 
-    pub fn values(&mut self, values: String) -> &mut Self {
+    pub(crate) fn values(&mut self, values: String) -> &mut Self {
         self.values = values;
         self
     }
 
-    pub fn because(&mut self, causes: impl FnOnce() -> Vec<String> + 'a) -> &mut Self {
+    pub(crate) fn because(&mut self, causes: impl FnOnce() -> Vec<String> + 'a) -> &mut Self {
         self.causes = Box::new(causes);
         self
     }
 
-    pub fn finish(mut self) -> Step {
+    pub(crate) fn finish(mut self) -> Step {
         if !self.values.is_empty() {
             self.step.text += &format!(" ({})", self.values);
         }

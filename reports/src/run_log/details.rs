@@ -15,7 +15,7 @@ pub struct RunDetails {
     pub spec: ClusterSpec,
     pub log: RunLog,
     pub partitions: Vec<PartitionHistory>,
-    pub incidents: Vec<Incident>,
+    pub(crate) incidents: Vec<Incident>,
     /// By fault: the start and end of each occurrence, in nanoseconds.
     pub faults: Vec<Vec<(u64, u64)>>,
 }

@@ -18,7 +18,7 @@ pub struct Downsampler<T, const SCORES: usize> {
 }
 
 impl<T, const SCORES: usize> Downsampler<T, SCORES> {
-    pub fn new(capacity: usize) -> Self {
+    pub(crate) fn new(capacity: usize) -> Self {
         Downsampler {
             capacity,
             bucket_length: 1,
@@ -28,7 +28,7 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
     }
 
     /// Adds a point. `point` is called only if it is kept. A score of `None` is never the highest.
-    pub fn push(&mut self, scores: [Option<f64>; SCORES], point: impl FnOnce() -> T) {
+    pub(crate) fn push(&mut self, scores: [Option<f64>; SCORES], point: impl FnOnce() -> T) {
         let number = self.seen;
         self.seen += 1;
         let buckets_max = (self.capacity / (1 + SCORES)).max(2);
@@ -68,7 +68,7 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
     }
 
     /// Returns the kept points in order.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &T> + Clone {
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &T> + Clone {
         self.points.iter().map(|it| &it.1)
     }
 
@@ -82,7 +82,7 @@ impl<T, const SCORES: usize> Downsampler<T, SCORES> {
     }
 
     /// Returns the length of the series before downsampling.
-    pub fn total(&self) -> u64 {
+    pub(crate) fn total(&self) -> u64 {
         self.seen
     }
 }

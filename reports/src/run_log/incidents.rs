@@ -29,14 +29,14 @@ const LOOKBACK_NS: u64 = 30_000_000_000;
 const INCIDENTS_MAX: usize = 20;
 const BUFFER_FULL: &str = "buffer.memory full";
 /// The start of a reason that ends with the name of a fault.
-pub const DURING_FAULT: &str = "during fault ";
+pub(crate) const DURING_FAULT: &str = "during fault ";
 
 /// Time in nanoseconds, broker id, and the name of a [`BrokerChangeKind`].
-pub type BrokerEvent = (u64, i32, &'static str);
+pub(crate) type BrokerEvent = (u64, i32, &'static str);
 
 /// Episodes that follow each other closely.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Incident {
+pub(crate) struct Incident {
     /// The broker events that may have caused it, and the recovery of those brokers.
     pub events: Vec<BrokerEvent>,
     /// Sorted by start time; never empty.
@@ -46,7 +46,7 @@ pub struct Incident {
 /// A period in which one partition had waits, errors, losses, duplicates, outages or elections. A
 /// gap of more than one second ends it.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Episode {
+pub(crate) struct Episode {
     pub partition: String,
     /// The leader at the start, then each new one; `None` for no leader.
     pub leaders: Vec<Option<i32>>,
@@ -55,7 +55,7 @@ pub struct Episode {
 
 /// The effect of one or more episodes on clients. Times are nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Impact {
+pub(crate) struct Impact {
     pub time: Range<u64>,
     /// The longest uninterrupted time in which one partition could not commit.
     pub unavailable_ns: u64,
@@ -105,7 +105,7 @@ impl Impact {
     }
 
     /// Combines the impacts of episodes.
-    pub fn of<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Impact {
+    pub(crate) fn of<'a>(episodes: impl IntoIterator<Item = &'a Episode>) -> Impact {
         let mut impacts = episodes.into_iter().map(|episode| &episode.impact);
         let mut sum = impacts.next().cloned().unwrap_or_default();
         impacts.for_each(|impact| sum.add(impact));
@@ -115,7 +115,7 @@ impl Impact {
 
 impl RunLog {
     /// Returns the events of each broker, from its first failure on.
-    pub fn broker_events(&self) -> Vec<BrokerEvent> {
+    pub(crate) fn broker_events(&self) -> Vec<BrokerEvent> {
         use BrokerChangeKind::{Fenced, Paused, ShuttingDown, Stopped};
         let (mut failed, mut events) = (BTreeSet::new(), Vec::new());
         for (at, change) in &self.changes {
@@ -175,7 +175,7 @@ impl RunLog {
     }
 
     /// Combines the log of a finished run with the history checker's findings.
-    pub fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
+    pub(crate) fn incidents(&self, spec: &ClusterSpec, summary: &RunSummary) -> Vec<Incident> {
         let faults = self.fault_periods(spec.faults.len(), summary.duration_ns);
         self.incidents_from(
             spec,

@@ -26,9 +26,9 @@ pub(super) const BURST_GAP: SimDuration = SimDuration::from_secs(1);
 pub struct RunLog {
     pub layout: Arc<Layout>,
     pub changes: Vec<(SimTime, Change)>,
-    pub bursts: Vec<Burst>,
+    pub(crate) bursts: Vec<Burst>,
     /// The time of the first event that did not fit; see [`EVENTS_MAX`].
-    pub cut_at: Option<SimTime>,
+    pub(crate) cut_at: Option<SimTime>,
     /// Like `cut_at`, but ignores `writes`, which no incident or figure needs.
     pub(super) changes_cut_at: Option<SimTime>,
     /// The number of logs that share the memory budget; 0 is like 1.
@@ -39,7 +39,7 @@ pub struct RunLog {
     /// By broker id: the milliseconds since the controller last heard from it.
     pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
     /// Each with its partition. Empty without [`RunLog::with_writes`].
-    pub writes: Vec<(SimTime, usize, Write)>,
+    pub(crate) writes: Vec<(SimTime, usize, Write)>,
     write_filter: Option<WriteFilter>,
     /// Only those that a [`Window`] selects.
     pub messages: Vec<Message>,
@@ -79,14 +79,14 @@ pub struct Message {
 pub struct PartitionSample {
     pub at: SimTime,
     /// −1 if the partition has no leader.
-    pub leader: i32,
+    pub(crate) leader: i32,
     pub high_watermark: Offset,
     pub replicas: Vec<ReplicaSample>,
 }
 
 /// Produce errors of one kind and partition, at most a second apart.
 #[derive(Clone, Copy, Debug)]
-pub struct Burst {
+pub(crate) struct Burst {
     pub partition: usize,
     /// Kafka's name for the error of a failed attempt; `None` for batches that failed permanently.
     pub error: Option<&'static str>,

@@ -11,14 +11,14 @@ use serde_json::{Value, json};
 use super::partition::PartitionHistory;
 
 /// Converts milliseconds since 1970 to nanoseconds since the first line. `None` if they are out of range.
-pub fn since_start(logs: &Logs, ms: i64) -> Option<u64> {
+pub(crate) fn since_start(logs: &Logs, ms: i64) -> Option<u64> {
     u64::try_from(ms - logs.input.period?.first_ms)
         .ok()?
         .checked_mul(1_000_000)
 }
 
 /// Returns the time in nanoseconds, the partition, the name and the fields of each change, in order of time.
-pub fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static str, Value)> {
+pub(crate) fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static str, Value)> {
     let (history, mut changes) = (&logs.history, Vec::new());
     let name = |index: usize| Some(&history.partitions[index].name);
     let mut add = |at: Option<i64>, partition, event, fields| {
@@ -71,7 +71,7 @@ pub fn changes(logs: &Logs) -> Vec<(Option<u64>, Option<&Name>, &'static str, Va
 }
 
 /// Returns the broker in each slot, and the history, of each partition. A history starts with the first logged state.
-pub fn partitions(logs: &Logs) -> (Vec<Vec<i32>>, Vec<PartitionHistory>) {
+pub(crate) fn partitions(logs: &Logs) -> (Vec<Vec<i32>>, Vec<PartitionHistory>) {
     let (history, time) = (&logs.history, |ms| since_start(logs, ms).unwrap_or(0));
     let applied = history.changes.iter().filter(|it| it.status.is_applied());
     let applied = applied.into_group_map_by(|it| it.partition);

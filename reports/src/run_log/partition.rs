@@ -12,7 +12,7 @@ const STALE_NS: u64 = 100_000_000;
 pub struct PartitionHistory {
     /// Each leader, with the time from which it led; `None` for no leader.
     pub leaders: Vec<(u64, Option<i32>)>,
-    pub unclean_elections: Vec<u64>,
+    pub(crate) unclean_elections: Vec<u64>,
     /// By slot: whether the replica is in the ISR from each time on. `None` while the broker has no replica.
     pub isr: Vec<Vec<(u64, Option<bool>)>>,
     /// Start, end and reason.
@@ -20,10 +20,10 @@ pub struct PartitionHistory {
     /// The periods in which a replaced leader still acted as leader: start, end and broker.
     pub stale_leaders: Vec<(u64, u64, i32)>,
     /// The number of replicas removed from the ISR. `expands` counts those added.
-    pub shrinks: u64,
-    pub expands: u64,
-    pub elections: u64,
-    pub first_shrink_ns: Option<u64>,
+    pub(crate) shrinks: u64,
+    pub(crate) expands: u64,
+    pub(crate) elections: u64,
+    pub(crate) first_shrink_ns: Option<u64>,
     /// The brokers that act as leader, each with the time since which it is stale.
     pub(super) acting: Vec<(i32, Option<u64>)>,
 }
@@ -70,7 +70,7 @@ fn simplify<T: Copy + PartialEq>(steps: &mut Vec<(u64, T)>) {
 
 impl RunLog {
     /// Returns the history of each partition in a run that ended at `end_ns`.
-    pub fn partitions(&self, end_ns: u64) -> Vec<PartitionHistory> {
+    pub(crate) fn partitions(&self, end_ns: u64) -> Vec<PartitionHistory> {
         let names = &self.layout.partitions;
         let mut all = Vec::from_iter(names.iter().map(|name| PartitionHistory {
             leaders: vec![(0, name.brokers.first().copied())],
@@ -137,7 +137,7 @@ impl RunLog {
     }
 
     /// Returns the start and end of each occurrence, for each of `faults` faults.
-    pub fn fault_periods(&self, faults: usize, end_ns: u64) -> Vec<Vec<(u64, u64)>> {
+    pub(crate) fn fault_periods(&self, faults: usize, end_ns: u64) -> Vec<Vec<(u64, u64)>> {
         let mut periods = vec![Vec::new(); faults];
         for (at, change) in &self.changes {
             if let Change::FaultStarted { fault, .. } = *change {

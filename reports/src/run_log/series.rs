@@ -19,9 +19,9 @@ const INTERVAL_NS_MIN: u64 = 1_000_000_000;
 #[derive(Default)]
 pub struct Series {
     /// The first 16 mirrors and share groups.
-    pub lags: Vec<LagSeries>,
+    pub(crate) lags: Vec<LagSeries>,
     /// The first 6 partitions with checked timestamps, by index.
-    pub timestamps: BTreeMap<usize, TimestampSeries>,
+    pub(crate) timestamps: BTreeMap<usize, TimestampSeries>,
     /// In the order in which each sampling time reports the resources.
     resources: Vec<UtilisationSeries>,
     /// The time of the latest sample of a resource, and its index.
@@ -33,7 +33,7 @@ pub struct Series {
 }
 
 /// The lag of one mirror or share group.
-pub struct LagSeries {
+pub(crate) struct LagSeries {
     pub actor: String,
     pub partition: usize,
     /// By the name of the rule. Downsampling keeps the largest backlog, overestimate and underestimate.
@@ -41,14 +41,14 @@ pub struct LagSeries {
 }
 
 /// Lags in records.
-pub struct LagPoint {
+pub(crate) struct LagPoint {
     pub at_ns: u64,
     pub true_lag: i64,
     pub reported: Option<i64>,
 }
 
 /// The records of one partition.
-pub struct TimestampSeries {
+pub(crate) struct TimestampSeries {
     /// Downsampling keeps the largest error in each direction, and a rejected record.
     pub points: Downsampler<TimestampPoint, 3>,
     /// The number of rejected records before downsampling.
@@ -56,7 +56,7 @@ pub struct TimestampSeries {
 }
 
 /// One record.
-pub struct TimestampPoint {
+pub(crate) struct TimestampPoint {
     pub created_ns: u64,
     /// The timestamp as stored, or as sent if it was rejected, minus the true time. `None` without a timestamp.
     pub error_ms: Option<i64>,
@@ -68,7 +68,7 @@ pub struct TimestampPoint {
 pub struct UtilisationSeries {
     pub resource: Resource,
     /// The end of each interval in nanoseconds, and the mean share of the capacity that was used in it.
-    pub points: Vec<(u64, f64)>,
+    pub(crate) points: Vec<(u64, f64)>,
     /// The sum and the number of the samples in the last interval.
     last: (f64, f64),
 }

@@ -16,12 +16,12 @@ const PENDING_MAX: usize = 32;
 pub struct Append {
     pub at: SimTime,
     pub broker: i32,
-    pub span: Span,
+    pub(crate) span: Span,
 }
 
 /// A notable event about the records of a partition.
 #[derive(Clone, Debug)]
-pub enum Write {
+pub(crate) enum Write {
     /// A replica's first append in a term, or after an election or a truncation.
     First(Append),
     /// A batch was acknowledged after failed attempts.
@@ -57,7 +57,7 @@ struct PartitionState {
 pub(super) struct WriteFilter(Vec<PartitionState>);
 
 impl WriteFilter {
-    pub fn new(partitions: usize) -> Self {
+    pub(crate) fn new(partitions: usize) -> Self {
         WriteFilter(vec![PartitionState::default(); partitions])
     }
 
@@ -87,7 +87,7 @@ impl WriteFilter {
     }
 
     /// Takes every event of a run. Returns the notable ones, with their partition.
-    pub fn select(&mut self, at: SimTime, event: &Event<'_>) -> Option<(u32, Write)> {
+    pub(crate) fn select(&mut self, at: SimTime, event: &Event<'_>) -> Option<(u32, Write)> {
         match *event {
             Event::Record(RecordEvent::Appended {
                 replica,

@@ -37,11 +37,11 @@ pub const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Story {
     /// One sentence that says what failed.
-    pub headline: String,
+    pub(crate) headline: String,
     /// The first state, one paragraph for each moment, and the cause.
     pub paragraphs: Vec<String>,
     /// A sequence diagram in the syntax of Mermaid.
-    pub diagram: String,
+    pub(crate) diagram: String,
 }
 
 /// Runs a cluster with a seed and an observer; `None` if the run does not reach its end.

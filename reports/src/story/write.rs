@@ -13,12 +13,12 @@ use super::Story;
 #[derive(Clone, Debug)]
 pub struct ShrunkFiles {
     /// The scenario, with the story in `about`.
-    pub scenario: PathBuf,
+    pub(crate) scenario: PathBuf,
     /// Markdown with the story, the sequence diagram and the scenario.
-    pub page: PathBuf,
-    pub story: Story,
+    pub(crate) page: PathBuf,
+    pub(crate) story: Story,
     /// The content of `scenario`.
-    pub toml: String,
+    pub(crate) toml: String,
 }
 
 impl ShrunkFiles {

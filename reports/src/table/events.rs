@@ -15,7 +15,7 @@ use super::format::{Millis, Place, Table, columns, doc, schema};
 /// `events.query("event == 'election'").dropna(axis=1, how="all")` is the table of elections.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "events")]
-pub struct EventRow<'a> {
+pub(crate) struct EventRow<'a> {
     /// Virtual time of the change.
     time_ms: Option<Millis>,
     /// The name of the event, followed by its `kind` if it has one: `election`, `isr-shrink`, `broker-fenced`.
@@ -41,7 +41,7 @@ static FIELDS: LazyLock<Vec<String>> = LazyLock::new(|| {
 });
 
 /// Describes each variant of [`Change`].
-pub fn kinds() -> Vec<Table> {
+pub(crate) fn kinds() -> Vec<Table> {
     let schema = schema::<Change>();
     let variants = schema["oneOf"].as_array().into_iter().flatten();
     Vec::from_iter(variants.filter_map(|variant| {
@@ -68,7 +68,7 @@ pub fn kinds() -> Vec<Table> {
 }
 
 impl<'a> EventRow<'a> {
-    pub fn table() -> Table {
+    pub(crate) fn table() -> Table {
         let mut table = Table::of::<Self>();
         table
             .columns
@@ -77,7 +77,7 @@ impl<'a> EventRow<'a> {
     }
 
     /// `fields` is the content of a serialised [`Change`] with this `name`.
-    pub fn new(
+    pub(crate) fn new(
         time_ms: Option<Millis>,
         place: Option<Place<'a>>,
         name: &str,
@@ -117,7 +117,7 @@ fn values(fields: &Value) -> Vec<String> {
 }
 
 /// Formats a value as one field.
-pub fn text(value: &Value) -> String {
+pub(crate) fn text(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::String(text) => text.clone(),

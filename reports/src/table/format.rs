@@ -10,10 +10,10 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 /// A name and its documentation.
-pub type Column = (String, String);
+pub(crate) type Column = (String, String);
 
 /// The definition of a table, without the identity.
-pub struct Table {
+pub(crate) struct Table {
     /// The file stem.
     pub name: String,
     pub doc: String,
@@ -21,7 +21,7 @@ pub struct Table {
 }
 
 impl Table {
-    pub fn of<Row: JsonSchema>() -> Self {
+    pub(crate) fn of<Row: JsonSchema>() -> Self {
         let schema = schema::<Row>();
         Table {
             name: Row::schema_name().into(),
@@ -30,7 +30,7 @@ impl Table {
         }
     }
 
-    pub fn header<'a>(&'a self, identity: &'a [Column]) -> Vec<&'a String> {
+    pub(crate) fn header<'a>(&'a self, identity: &'a [Column]) -> Vec<&'a String> {
         identity
             .iter()
             .chain(&self.columns)
@@ -39,7 +39,7 @@ impl Table {
     }
 }
 
-pub fn schema<T: JsonSchema>() -> Value {
+pub(crate) fn schema<T: JsonSchema>() -> Value {
     let settings = SchemaSettings::default()
         .for_serialize()
         .with(|it| it.inline_subschemas = true);
@@ -49,7 +49,7 @@ pub fn schema<T: JsonSchema>() -> Value {
         .to_value()
 }
 
-pub fn doc(schema: &Value) -> String {
+pub(crate) fn doc(schema: &Value) -> String {
     schema["description"]
         .as_str()
         .unwrap_or("")
@@ -57,7 +57,7 @@ pub fn doc(schema: &Value) -> String {
 }
 
 /// Returns the fields of a struct in the order of their declaration. Those that may be skipped come last.
-pub fn columns(schema: &Value) -> Vec<Column> {
+pub(crate) fn columns(schema: &Value) -> Vec<Column> {
     let fields = schema["properties"].as_object().into_iter().flatten();
     let mut columns = Vec::from_iter(fields.map(|(name, field)| (name.clone(), doc(field))));
     let required = schema["required"].as_array().into_iter().flatten();
@@ -66,7 +66,7 @@ pub fn columns(schema: &Value) -> Vec<Column> {
 }
 
 /// Writes the format of RFC 4180. Nested structs, tuples and lists are flattened.
-pub fn writer<W: Write>(target: W) -> csv::Writer<W> {
+pub(crate) fn writer<W: Write>(target: W) -> csv::Writer<W> {
     csv::WriterBuilder::new()
         .has_headers(false)
         .terminator(csv::Terminator::CRLF)
@@ -76,7 +76,7 @@ pub fn writer<W: Write>(target: W) -> csv::Writer<W> {
 
 // Rows flatten it only in their schema, because `csv` flattens structs itself and rejects `serde(flatten)`.
 #[derive(Clone, Copy, Serialize, JsonSchema)]
-pub struct Place<'a> {
+pub(crate) struct Place<'a> {
     /// The topic.
     pub topic: &'a str,
     /// The partition of the topic, from 0.
@@ -85,7 +85,7 @@ pub struct Place<'a> {
 
 /// Nanoseconds, written as milliseconds with six decimals.
 #[derive(Clone, Copy, JsonSchema)]
-pub struct Millis(pub u64);
+pub(crate) struct Millis(pub u64);
 
 impl Display for Millis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -95,7 +95,7 @@ impl Display for Millis {
 
 /// A statistic, written with at most nine significant digits so that it is the same on every machine.
 #[derive(Clone, Copy, JsonSchema)]
-pub struct Digits(pub f64);
+pub(crate) struct Digits(pub f64);
 
 impl Display for Digits {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

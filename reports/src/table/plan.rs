@@ -8,7 +8,7 @@ use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric};
 use super::format::Column;
 
 /// Returns the leading columns of every table, which identify the run or the cell of a sweep.
-pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
+pub(crate) fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
     let cell = "The cell, counted from 0. The profile varies fastest, then the last varied key.";
     let profile = "The profile, such as `kafka-0.10.1` or `pre-4485`.";
     (sweep.map(|_| ("cell", cell)).into_iter())
@@ -20,7 +20,7 @@ pub fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
 }
 
 /// Returns the values of the [`identity_columns`] of a run, a cell, or the whole command.
-pub fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64>) -> Vec<String> {
+pub(crate) fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64>) -> Vec<String> {
     let (number, of_cell) = (cell.unwrap_or(0), |text: &str| {
         cell.map_or("", |_| text).to_owned()
     });
@@ -41,7 +41,7 @@ pub fn identity_fields(plan: &Plan, cell: Option<usize>, seed: Option<u64>) -> V
 }
 
 /// Returns the metrics that do not apply to the plan's cluster, and the columns of the varied keys.
-pub fn omitted_columns(plan: &Plan) -> Vec<String> {
+pub(crate) fn omitted_columns(plan: &Plan) -> Vec<String> {
     let (cells, asked) = (plan.corner_cells(), plan.asked_metrics());
     let unused = METRICS.iter().filter(|metric| {
         !asked.contains(&metric.name) && cells.iter().all(|cell| is_unused(metric, &cell.spec))

@@ -13,7 +13,7 @@ use crate::wording::{evidence, unit};
 /// mirrors, share groups, timestamps and limits are left out if the scenario has none of these.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "summary")]
-pub struct SummaryRow {
+pub(crate) struct SummaryRow {
     /// The outcome of this run's checks, as in `checks.csv`.
     #[schemars(with = "String")]
     outcome: Outcome,
@@ -25,7 +25,7 @@ pub struct SummaryRow {
 }
 
 impl SummaryRow {
-    pub fn table(omitted: &[String]) -> Table {
+    pub(crate) fn table(omitted: &[String]) -> Table {
         let mut table = Table::of::<Self>();
         table
             .columns
@@ -34,7 +34,7 @@ impl SummaryRow {
         table
     }
 
-    pub fn new(record: &RunRecord, outcome: Outcome, omitted: &[String]) -> Self {
+    pub(crate) fn new(record: &RunRecord, outcome: Outcome, omitted: &[String]) -> Self {
         let has = |name: &str| omitted.iter().all(|it| it != name);
         let indexes = (0..METRICS.len()).filter(|&index| has(METRICS[index].name));
         let text = |value| match value {
@@ -55,7 +55,7 @@ impl SummaryRow {
 /// [Verdicts](./verdicts.md) explains the checks.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "checks")]
-pub struct CheckRow<'a> {
+pub(crate) struct CheckRow<'a> {
     /// The subject: `self-check`, `guarantee`, `invariant`, `expectation`, `allowed-loss`, `start`, `completion`,
     /// `fault`, `setting`, `premise`, `harm` or `probe`.
     #[schemars(with = "String")]
@@ -91,7 +91,7 @@ pub struct CheckRow<'a> {
 }
 
 impl<'a> CheckRow<'a> {
-    pub fn new(total: &'a CheckTotal) -> Self {
+    pub(crate) fn new(total: &'a CheckTotal) -> Self {
         let (check, violation) = (&total.check, total.check.violation.as_deref());
         CheckRow {
             kind: check.kind,
@@ -116,7 +116,7 @@ impl<'a> CheckRow<'a> {
 /// to 0.1 %.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "cells")]
-pub struct CellRow {
+pub(crate) struct CellRow {
     /// A column of `summary.csv`, or a share.
     metric: &'static str,
     /// The unit of the statistics: `count`, `ms`, `1/s` or `share`. A share counts each run as 0 or 1.
@@ -148,7 +148,7 @@ pub struct CellRow {
 }
 
 impl CellRow {
-    pub fn new(metric: &'static str, (moments, quantiles): &(Moments, Quantiles)) -> Self {
+    pub(crate) fn new(metric: &'static str, (moments, quantiles): &(Moments, Quantiles)) -> Self {
         // The midpoint of a bin may lie outside the measured range.
         let at = |share| {
             Some(Digits(

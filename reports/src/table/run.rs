@@ -16,7 +16,7 @@ use super::format::{Digits, Millis, Place, Table};
 use crate::run_log::{Impact, RunDetails};
 
 /// Returns the tables of a run. `any` tests whether a cluster of the plan has a feature.
-pub fn tables(any: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Table> {
+pub(crate) fn tables(any: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Table> {
     let mut tables = vec![
         Table::of::<OverviewRow>(),
         Table::of::<IncidentRow>(),
@@ -102,7 +102,7 @@ struct IncidentRow {
 /// If an election replaces the whole ISR, the new leader has no row of its own, and appears in `new_isr`.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "isr_changes")]
-pub struct IsrRow<'a> {
+pub(crate) struct IsrRow<'a> {
     /// Virtual time of the change.
     time_ms: Option<Millis>,
     #[schemars(flatten)]
@@ -246,11 +246,11 @@ struct UtilisationRow {
 }
 
 /// Adds each row to the table of its type.
-pub trait Rows {
+pub(crate) trait Rows {
     fn push<Row: Serialize + JsonSchema>(&mut self, row: Row) -> Result<(), RunError>;
 }
 
-pub fn write_event(
+pub(crate) fn write_event(
     rows: &mut impl Rows,
     cell: &Cell,
     at: SimTime,
@@ -330,7 +330,7 @@ pub fn write_event(
 }
 
 /// Writes the rows of a serialised `Change`. Missing fields stay empty. Only real logs have a `status`.
-pub fn write_change(
+pub(crate) fn write_change(
     rows: &mut impl Rows,
     time_ms: Option<Millis>,
     place: Option<Place<'_>>,
@@ -401,7 +401,7 @@ fn write_timestamps(
 }
 
 /// Writes the rows that need the whole run.
-pub fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
+pub(crate) fn write_end(rows: &mut impl Rows, run: &RunDetails) -> Result<(), RunError> {
     for (time, it) in run.summary.history.overview.iter() {
         rows.push(OverviewRow {
             time_ms: Millis(time.start),

@@ -32,7 +32,7 @@ rate = "20/s"
 record.bytes = 10000
 "#;
 
-pub fn plan(changes: &[(&str, &str)]) -> Plan {
+pub(crate) fn plan(changes: &[(&str, &str)]) -> Plan {
     let moves = (0..10).map(|partition| {
         format!(
             "[[fault]]\nname = 'move-{partition}'\nkind = 'reassignment'\nat = '5s'\ntopic = 'cold'\n\

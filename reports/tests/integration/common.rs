@@ -23,7 +23,7 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::{Acks, TimeMs};
 
 /// A cluster of three brokers with one topic.
-pub const DEMO: &str = r#"
+pub(crate)(crate) const DEMO: &str = r#"
 title = "three brokers"
 duration = "30s"
 brokers = 3
@@ -45,11 +45,11 @@ latency = "5ms"
 "#;
 
 /// A replay of [`DEMO`] under these profiles.
-pub fn plan(profiles: &[&str], seeds: u64) -> Plan {
+pub(crate) fn plan(profiles: &[&str], seeds: u64) -> Plan {
     plan_of(DEMO, "demo", profiles, seeds)
 }
 
-pub fn plan_of(text: &str, name: &str, profiles: &[&str], seeds: u64) -> Plan {
+pub(crate) fn plan_of(text: &str, name: &str, profiles: &[&str], seeds: u64) -> Plan {
     let scenario = Scenario::parse(text, name).unwrap();
     let overrides = [("replica.lag.time.max.ms".to_owned(), "10s".to_owned())];
     Plan {
@@ -62,11 +62,11 @@ pub fn plan_of(text: &str, name: &str, profiles: &[&str], seeds: u64) -> Plan {
     }
 }
 
-pub fn library(name: &str) -> Plan {
+pub(crate) fn library(name: &str) -> Plan {
     Plan::replay(Scenario::from_library(name).unwrap(), name)
 }
 
-pub fn varied(plan: Plan, vary: &[&str]) -> Plan {
+pub(crate) fn varied(plan: Plan, vary: &[&str]) -> Plan {
     Plan {
         kind: FolderKind::Sweep,
         axes: vary.iter().map(|axis| axis.parse().unwrap()).collect(),
@@ -74,7 +74,7 @@ pub fn varied(plan: Plan, vary: &[&str]) -> Plan {
     }
 }
 
-pub fn control(stop: &AtomicBool) -> Control<'_> {
+pub(crate) fn control(stop: &AtomicBool) -> Control<'_> {
     Control {
         stop,
         progress: &|_| {},
@@ -82,7 +82,7 @@ pub fn control(stop: &AtomicBool) -> Control<'_> {
 }
 
 /// The results of a plan, with its tables and figures in a folder.
-pub struct Report {
+pub(crate) struct Report {
     pub results: Results,
     pub document: Document,
     pub figures: Vec<figure::Figure>,
@@ -90,11 +90,11 @@ pub struct Report {
 }
 
 impl Report {
-    pub fn exit_code(&self) -> ExitCode {
+    pub(crate) fn exit_code(&self) -> ExitCode {
         self.results.outcome().exit_code()
     }
 
-    pub fn checks(&self, kind: CheckKind) -> Vec<&CheckTotal> {
+    pub(crate) fn checks(&self, kind: CheckKind) -> Vec<&CheckTotal> {
         Vec::from_iter(
             self.results
                 .checks
@@ -103,12 +103,12 @@ impl Report {
         )
     }
 
-    pub fn read(&self, name: &str) -> String {
+    pub(crate) fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.folder.path().join(name)).expect(name)
     }
 
     /// Returns the rows of a CSV file, and checks that its columns have different names.
-    pub fn rows(&self, name: &str) -> Vec<BTreeMap<String, String>> {
+    pub(crate) fn rows(&self, name: &str) -> Vec<BTreeMap<String, String>> {
         let mut reader = csv::Reader::from_path(self.folder.path().join(name)).unwrap();
         let rows: Vec<BTreeMap<_, _>> = reader.deserialize().map(Result::unwrap).collect();
         assert_eq!(rows[0].len(), reader.headers().unwrap().len(), "{name}");
@@ -116,7 +116,7 @@ impl Report {
     }
 }
 
-pub fn run(plan: &Plan) -> Report {
+pub(crate) fn run(plan: &Plan) -> Report {
     run_by(plan, &|cell, seed, observer| {
         let run = isrlab_runner::run(
             cell,
@@ -130,7 +130,7 @@ pub fn run(plan: &Plan) -> Report {
 }
 
 /// Like [`run`], with a script in place of the simulator.
-pub fn scripted(
+pub(crate) fn scripted(
     plan: &Plan,
     script: impl Fn(&ClusterSpec, u64, &mut dyn Observer) -> RunSummary + Sync,
 ) -> Report {
@@ -139,7 +139,7 @@ pub fn scripted(
     })
 }
 
-pub fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
+pub(crate) fn judged(cell: &Cell, seed: u64, summary: RunSummary) -> Run {
     let expectations = ExpectationObserver::new(&cell.scenario, &cell.spec.profile);
     Run::new(cell, seed, &expectations, summary)
 }
@@ -188,7 +188,7 @@ fn run_by(plan: &Plan, run: &(dyn Fn(&Cell, u64, &mut dyn Observer) -> Run + Syn
 
 /// Ignores line breaks, the padding of tables, and case.
 #[track_caller]
-pub fn assert_has(text: &str, parts: &[&str]) {
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
     let words = Vec::from_iter(text.split_whitespace())
         .join(" ")
         .to_lowercase();
@@ -201,7 +201,7 @@ pub fn assert_has(text: &str, parts: &[&str]) {
 }
 
 /// Broker 2 leaves the ISR of the partition, or joins it.
-pub fn change(kind: IsrChangeKind) -> Event<'static> {
+pub(crate) fn change(kind: IsrChangeKind) -> Event<'static> {
     let (all, without) = (|| vec![1, 2, 3], || vec![1, 3]);
     let is_shrink = kind == IsrChangeKind::Shrink;
     Event::Change(Change::Isr(IsrChange {
@@ -227,7 +227,7 @@ pub fn change(kind: IsrChangeKind) -> Event<'static> {
 }
 
 /// A sample in which broker 2 is behind and broker 3 has never fetched.
-pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
+pub(crate) fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
     let replica = |broker, leo, known_leo, lag_ms, in_isr| ReplicaSample {
         high_watermark: 0,
         diverged: None,
@@ -260,7 +260,7 @@ pub fn sample(at: SimTime, observer: &mut (impl Observer + ?Sized)) {
 }
 
 /// A run of few events, the same for every seed.
-pub fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
+pub(crate) fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
     sample(SimTime::ZERO, observer);
     observer.event(
         SimTime::from_nanos(20_000_000_001),
@@ -272,7 +272,7 @@ pub fn short_run(observer: &mut (impl Observer + ?Sized)) -> RunSummary {
 }
 
 /// A run that violates a property at 1.5 s.
-pub fn violating(property: Property) -> RunSummary {
+pub(crate) fn violating(property: Property) -> RunSummary {
     let (mut summary, at) = (summary(), SimTime::from_millis(1_500));
     summary.history.violations.push(Violation {
         property,
@@ -286,7 +286,7 @@ pub fn violating(property: Property) -> RunSummary {
 }
 
 /// The summary of [`short_run`].
-pub fn summary() -> RunSummary {
+pub(crate) fn summary() -> RunSummary {
     let latency = LatencyQuantiles {
         count: 2,
         min_ns: 1_234_567,

@@ -47,7 +47,7 @@ pub struct Manifest {
     version: String,
     pub kind: FolderKind,
     /// The scenario or the model.
-    pub name: String,
+    name: String,
     /// The command that gives the same results.
     pub command: String,
     /// The digest of [`Plan::to_json`]; `None` for a command without a plan.

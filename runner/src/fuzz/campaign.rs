@@ -92,7 +92,7 @@ impl Example {
 
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
 #[derive(Default, Serialize, Deserialize)]
-pub struct Campaign {
+pub(crate) struct Campaign {
     pub runs: usize,
     pub(super) runs_failed: u64,
     pub(super) checks: Vec<CheckTotal>,
@@ -115,7 +115,7 @@ impl Campaign {
     }
 
     /// Continues to the end of the batch, to `runs_max` runs, or to the deadline. `first_run` is the campaign's first run in the plan.
-    pub fn advance(
+    pub(crate) fn advance(
         &mut self,
         plan: &Plan,
         first_run: usize,

@@ -24,15 +24,15 @@ const NEWEST_MIN: u64 = 8;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Visit {
     /// The bits of an [`AbstractState`].
-    pub state: u32,
+    pub(crate) state: u32,
     /// The number of faults up to the last one that had begun.
-    pub faults: u32,
+    faults: u32,
     /// The virtual time, in nanoseconds.
     pub at_ns: u64,
     /// The index of the replica's partition, counted over all topics.
-    pub partition: usize,
+    pub(crate) partition: usize,
     /// The slot of the replica.
-    pub slot: usize,
+    pub(crate) slot: usize,
 }
 
 impl Visit {

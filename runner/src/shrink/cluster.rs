@@ -13,7 +13,7 @@ const RATES: [f64; 5] = [1.0, 10.0, 100.0, 1_000.0, 10_000.0];
 const CHOICES_MAX: usize = 8;
 
 /// Gives each producer the lowest round rate, and constant arrivals if possible.
-pub fn reduce_load(search: &mut Search<'_>) {
+pub(crate) fn reduce_load(search: &mut Search<'_>) {
     for index in 0..search.file().producers.len() {
         let producer = &search.file().producers[index];
         let in_arrivals = producer.arrivals.as_ref().and_then(|table| table.rate);
@@ -44,7 +44,7 @@ fn total_rate(search: &Search<'_>) -> f64 {
 }
 
 /// Keeps a single partition. Those with a violation are tried first.
-pub fn isolate_partition(search: &mut Search<'_>) {
+pub(crate) fn isolate_partition(search: &mut Search<'_>) {
     let spec = search.spec();
     let names = Layout::of(&spec).partitions;
     if names.len() == 1 {
@@ -93,7 +93,7 @@ fn keep_partition(file: &mut ScenarioFile, name: &str, number: usize, replicas: 
 }
 
 /// Removes each broker with its replicas and faults, or gives them to another broker.
-pub fn remove_brokers(search: &mut Search<'_>) {
+pub(crate) fn remove_brokers(search: &mut Search<'_>) {
     for index in (0..search.spec().brokers.len()).rev() {
         if search.is_exhausted() {
             return;
@@ -114,7 +114,7 @@ pub fn remove_brokers(search: &mut Search<'_>) {
 }
 
 /// Numbers the brokers from 1, in the order in which they get a replica.
-pub fn renumber(search: &mut Search<'_>) {
+pub(crate) fn renumber(search: &mut Search<'_>) {
     let spec = search.spec();
     let replicas = (Layout::of(&spec).partitions.into_iter()).flat_map(|name| name.brokers);
     let mut order = Vec::new();

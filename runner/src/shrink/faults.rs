@@ -12,14 +12,14 @@ const PAIRED_FAULTS_MAX: usize = 20;
 /// A fault that repeats more often stays as it is.
 const OCCURRENCES_MAX: usize = 64;
 
-pub fn remove(search: &mut Search<'_>) {
+pub(crate) fn remove(search: &mut Search<'_>) {
     search.remove_ranges(search.file().faults.len(), |file, range| {
         file.faults.drain(range);
     });
 }
 
 /// Removes two faults together, because one can undo the other.
-pub fn remove_pairs(search: &mut Search<'_>) {
+pub(crate) fn remove_pairs(search: &mut Search<'_>) {
     while pairs(search).into_iter().any(|(first, second)| {
         search.attempt(Margin::Majority, |file| {
             file.faults.remove(second);
@@ -29,7 +29,7 @@ pub fn remove_pairs(search: &mut Search<'_>) {
 }
 
 /// Replaces two faults that differ only in their times with one that lasts as long as both.
-pub fn merge(search: &mut Search<'_>) {
+pub(crate) fn merge(search: &mut Search<'_>) {
     while pairs(search).into_iter().any(|(first, second)| {
         let faults = &search.file().faults;
         merged(&faults[first], &faults[second]).is_some_and(|merged| {
@@ -80,7 +80,7 @@ impl Observer for Occurrences {
 }
 
 /// Replaces repetitions, triggers and roles with the times and brokers that they had in the run.
-pub fn pin(search: &mut Search<'_>) {
+pub(crate) fn pin(search: &mut Search<'_>) {
     for index in (0..search.file().faults.len()).rev() {
         let fault = search.file().faults[index].clone();
         let has_role = !matches!(fault.broker, None | Some(BrokerRef::Id(_)));
@@ -135,7 +135,7 @@ fn single_faults(
 }
 
 /// Replaces faults with kinds that are easy to cause on real brokers.
-pub fn make_plain(search: &mut Search<'_>) {
+pub(crate) fn make_plain(search: &mut Search<'_>) {
     let brokers = Vec::from_iter(search.spec().brokers.iter().map(|broker| broker.id).take(8));
     for index in 0..search.file().faults.len() {
         plainer(&search.file().faults[index], &brokers)

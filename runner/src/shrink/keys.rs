@@ -36,7 +36,7 @@ enum Step {
 }
 
 /// Removes optional keys, tables and elements of lists: settings, clients, replicas and so on.
-pub fn remove(search: &mut Search<'_>) {
+pub(crate) fn remove(search: &mut Search<'_>) {
     remove_within(search, Vec::new());
 }
 
@@ -99,7 +99,7 @@ fn remove_key(search: &mut Search<'_>, path: &[Step], key: &str) -> bool {
 }
 
 /// Lowers the numbers of partitions, replicas and clones that cannot be left out.
-pub fn reduce_counts(search: &mut Search<'_>) {
+pub(crate) fn reduce_counts(search: &mut Search<'_>) {
     let (topics, producers) = (search.file().topics.len(), search.file().producers.len());
     let counts = [
         ("topic", topics, "partitions"),

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Check, CheckKind, Control, EXPECTATION, Finding, RunError};
 
 /// The search ends after this many runs. The last steps add a few more.
-pub const RUNS_MAX: usize = 4_000;
+const RUNS_MAX: usize = 4_000;
 
 /// The search prefers scenarios that fail with these seeds too.
 const SEARCH_SEEDS: Range<u64> = 2..8;

@@ -14,7 +14,7 @@ use super::{RUNS_MAX, Size, refused};
 use crate::panic::{Panic, catch_panic};
 use crate::{Cell, Check, CheckKind, Control, Finding, Progress, RunError};
 
-pub struct Oracle<'a> {
+pub(crate) struct Oracle<'a> {
     profile: &'a Profile,
     finding: &'a Finding,
     control: Control<'a>,
@@ -45,7 +45,7 @@ enum Guard {
 }
 
 impl<'a> Oracle<'a> {
-    pub fn new(
+    pub(crate) fn new(
         original: &Scenario,
         profile: &'a Profile,
         finding: &'a Finding,
@@ -94,20 +94,20 @@ impl<'a> Oracle<'a> {
         Ok(oracle)
     }
 
-    pub fn has_unknown_cause(&self) -> bool {
+    pub(crate) fn has_unknown_cause(&self) -> bool {
         matches!(self.guard, Guard::UnknownCause)
     }
 
-    pub fn runs(&self) -> usize {
+    pub(crate) fn runs(&self) -> usize {
         self.runs.get()
     }
 
-    pub fn is_stopped(&self) -> bool {
+    pub(crate) fn is_stopped(&self) -> bool {
         self.control.stop.load(Ordering::Relaxed)
     }
 
     /// A candidate that cannot be run, or that panics, does not fail in the same way.
-    pub fn fails(&self, candidate: &Scenario, seed: u64) -> bool {
+    pub(crate) fn fails(&self, candidate: &Scenario, seed: u64) -> bool {
         if fewest_replicas(candidate) < self.replicas_min || self.is_easier_to_fail(candidate) {
             return false;
         }
@@ -212,7 +212,10 @@ pub fn checks(scenario: &Scenario, profile: &Profile) -> Result<Vec<Check>, RunE
 }
 
 /// Like [`checks`], with the size of the scenario.
-pub fn measure(scenario: &Scenario, profile: &Profile) -> Result<(Vec<Check>, Size), RunError> {
+pub(crate) fn measure(
+    scenario: &Scenario,
+    profile: &Profile,
+) -> Result<(Vec<Check>, Size), RunError> {
     let (checks, summary) = run(scenario, profile, scenario.seed(), &AtomicBool::new(false))?;
     let (file, spec) = (
         scenario.file(),

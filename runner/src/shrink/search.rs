@@ -17,7 +17,7 @@ const LAST_RUNS_MAX: usize = 300;
 
 /// With how many of the other seeds a candidate must fail.
 #[derive(Clone, Copy)]
-pub enum Margin {
+pub(crate) enum Margin {
     /// With most, if the best scenario does. A smaller scenario is worth a few seeds.
     Majority,
     /// With as many as the best scenario. This keeps times away from the edge of a race.
@@ -26,7 +26,7 @@ pub enum Margin {
     Wider,
 }
 
-pub struct Search<'a> {
+pub(crate) struct Search<'a> {
     pub best: Scenario,
     /// Whether the settings that decide what Kafka promises must stay.
     pub keeps_promises: bool,
@@ -47,7 +47,7 @@ pub struct Search<'a> {
 
 impl<'a> Search<'a> {
     /// `start` must fail with its own seed.
-    pub fn new(
+    pub(crate) fn new(
         start: Scenario,
         fails: &'a dyn Fn(&Scenario, u64) -> bool,
         other_seeds: Range<u64>,
@@ -68,32 +68,32 @@ impl<'a> Search<'a> {
         }
     }
 
-    pub fn file(&self) -> &ScenarioFile {
+    pub(crate) fn file(&self) -> &ScenarioFile {
         self.best.file()
     }
 
-    pub fn spec(&self) -> ClusterSpec {
+    pub(crate) fn spec(&self) -> ClusterSpec {
         let spec = self.best.cluster_spec(&self.best.profiles()[0]);
         spec.expect("a scenario is valid under its own profiles")
     }
 
     /// Runs the best scenario again. Returns `None` after an interrupt.
-    pub fn observe(&self, observer: &mut dyn Observer) -> Option<RunSummary> {
+    pub(crate) fn observe(&self, observer: &mut dyn Observer) -> Option<RunSummary> {
         let mut keep_going = |_| !self.is_exhausted();
         let (spec, seed) = (self.spec(), self.best.seed());
         simulate(&spec, seed, None, observer, &mut keep_going).ok()?
     }
 
-    pub fn is_exhausted(&self) -> bool {
+    pub(crate) fn is_exhausted(&self) -> bool {
         self.budget == 0 || self.stop.load(Ordering::Relaxed)
     }
 
-    pub fn extend_budget(&mut self) {
+    pub(crate) fn extend_budget(&mut self) {
         self.budget += LAST_RUNS_MAX;
     }
 
     /// Runs the passes until none of them changes the scenario.
-    pub fn repeat(&mut self, passes: &[Pass]) {
+    pub(crate) fn repeat(&mut self, passes: &[Pass]) {
         let mut accepted_before = None;
         while accepted_before.replace(self.accepted) != Some(self.accepted) {
             passes.iter().for_each(|pass| pass(self));
@@ -101,7 +101,7 @@ impl<'a> Search<'a> {
     }
 
     /// Applies `edit` to the best file, and keeps the result if it is valid and still fails.
-    pub fn attempt(&mut self, margin: Margin, edit: impl FnOnce(&mut ScenarioFile)) -> bool {
+    pub(crate) fn attempt(&mut self, margin: Margin, edit: impl FnOnce(&mut ScenarioFile)) -> bool {
         if self.is_exhausted() {
             return false;
         }
@@ -124,7 +124,7 @@ impl<'a> Search<'a> {
 
     /// Like [`Search::attempt`], for an edit that changes the random numbers. Their streams depend on
     /// ids and names.
-    pub fn attempt_with_any_seed(&mut self, edit: impl Fn(&mut ScenarioFile)) -> bool {
+    pub(crate) fn attempt_with_any_seed(&mut self, edit: impl Fn(&mut ScenarioFile)) -> bool {
         let mut edited = self.file().clone();
         edit(&mut edited);
         let others = self.other_seeds.clone().map(Some);
@@ -140,7 +140,7 @@ impl<'a> Search<'a> {
 
     /// Removes elements of a list of `length`, in ever shorter ranges (Zeller and Hildebrandt,
     /// "Simplifying and Isolating Failure-Inducing Input", 2002). Returns the new length.
-    pub fn remove_ranges(
+    pub(crate) fn remove_ranges(
         &mut self,
         mut length: usize,
         remove: impl Fn(&mut ScenarioFile, Range<usize>),

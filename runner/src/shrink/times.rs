@@ -14,14 +14,14 @@ const SLACK_MAX: SimDuration = SimDuration::from_secs(60);
 
 /// Lengthens the run until [`cut`]. So a change may delay the failure, and a cluster that only
 /// recovers slowly is not mistaken for one that stays broken.
-pub fn add_slack(search: &mut Search<'_>) {
+pub(crate) fn add_slack(search: &mut Search<'_>) {
     search.attempt(Margin::Majority, |file| {
         file.duration.0 += file.duration.0.min(SLACK_MAX);
     });
 }
 
 /// Ends the run at the first round time after the last step at which it has failed.
-pub fn cut(search: &mut Search<'_>) {
+pub(crate) fn cut(search: &mut Search<'_>) {
     let (unit, current) = (units(search.file())[0], search.best.duration());
     let last = steps(search.file()).pop().unwrap_or_default();
     let counts = (1..8).chain((3..40).map(|power| 1 << power));
@@ -35,7 +35,7 @@ pub fn cut(search: &mut Search<'_>) {
 }
 
 /// Ends each fault before as many other faults begin as possible, so that fewer faults overlap.
-pub fn end_earlier(search: &mut Search<'_>) {
+pub(crate) fn end_earlier(search: &mut Search<'_>) {
     for index in 0..search.file().faults.len() {
         let (faults, steps) = (search.file().faults.clone(), steps(search.file()));
         let (at, end) = (faults[index].at.0, faults[index].end());
@@ -51,7 +51,7 @@ pub fn end_earlier(search: &mut Search<'_>) {
 }
 
 /// Moves each step to the roundest time, and among those to the earliest. The steps keep their order.
-pub fn round_steps(search: &mut Search<'_>) {
+pub(crate) fn round_steps(search: &mut Search<'_>) {
     for index in 0..steps(search.file()).len() {
         while !search.is_exhausted() && round_step(search, index) {}
     }
@@ -95,7 +95,7 @@ fn round_step(search: &mut Search<'_>, index: usize) -> bool {
 type Key = fn(&mut Fault) -> Option<&mut SimDuration>;
 
 /// Rounds the other durations of faults.
-pub fn round_delays(search: &mut Search<'_>) {
+pub(crate) fn round_delays(search: &mut Search<'_>) {
     let keys: [Key; 3] = [
         |fault| Some(&mut fault.extra.as_mut()?.0),
         |fault| Some(&mut fault.unflushed.as_mut()?.0),
@@ -107,7 +107,7 @@ pub fn round_delays(search: &mut Search<'_>) {
 }
 
 /// Rounds the lengths of faults to seconds or less. It runs last, because [`round_steps`] would undo it.
-pub fn round_lengths(search: &mut Search<'_>) {
+pub(crate) fn round_lengths(search: &mut Search<'_>) {
     let key: Key = |fault| Some(&mut fault.length.as_mut().or(fault.restart_after.as_mut())?.0);
     round_key(search, key, &UNITS_MS[2..]);
 }
@@ -133,7 +133,7 @@ fn round_key(search: &mut Search<'_>, key: Key, units_ms: &[u64]) {
 }
 
 /// Lengthens the gaps between steps if the scenario then fails with more seeds.
-pub fn widen(search: &mut Search<'_>) {
+pub(crate) fn widen(search: &mut Search<'_>) {
     for index in 0..steps(search.file()).len() {
         for unit in units(search.file()).into_iter().take(3) {
             if !search.is_exhausted() {

@@ -18,7 +18,7 @@ use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
 /// Every machine runs the same cases, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set.
-pub fn config(cases: u32) -> ProptestConfig {
+pub(crate) fn config(cases: u32) -> ProptestConfig {
     ProptestConfig {
         cases,
         failure_persistence: None,
@@ -31,7 +31,7 @@ pub fn config(cases: u32) -> ProptestConfig {
 
 /// A scenario with one profile. `Debug` prints its file.
 #[derive(Clone)]
-pub struct Case(pub Scenario);
+pub(crate) struct Case(pub Scenario);
 
 impl fmt::Debug for Case {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -40,39 +40,39 @@ impl fmt::Debug for Case {
 }
 
 impl Case {
-    pub fn draw(base: &Scenario, profile: &Profile, seed: u64) -> Case {
+    pub(crate) fn draw(base: &Scenario, profile: &Profile, seed: u64) -> Case {
         Case::draw_from(&Generator::new(base, profile), seed, &Corpus::default())
     }
 
-    pub fn draw_from(generator: &Generator, seed: u64, corpus: &Corpus) -> Case {
+    pub(crate) fn draw_from(generator: &Generator, seed: u64, corpus: &Corpus) -> Case {
         let scenario = generator.scenario(seed, corpus);
         Case(scenario.unwrap_or_else(|error| panic!("seed {seed}: {error}")))
     }
 
-    pub fn file(&self) -> &ScenarioFile {
+    pub(crate) fn file(&self) -> &ScenarioFile {
         self.0.file()
     }
 
     /// Changes the file, so that a failure prints what really ran.
-    pub fn edit(&self, change: impl FnOnce(&mut ScenarioFile)) -> Case {
+    pub(crate) fn edit(&self, change: impl FnOnce(&mut ScenarioFile)) -> Case {
         let mut file = self.file().clone();
         change(&mut file);
         let scenario = self.0.with_file(file);
         Case(scenario.unwrap_or_else(|error| panic!("{error}{self:?}")))
     }
 
-    pub fn spec(&self) -> ClusterSpec {
+    pub(crate) fn spec(&self) -> ClusterSpec {
         let spec = self.0.cluster_spec(&self.0.profiles()[0]);
         spec.unwrap_or_else(|error| panic!("{error}{self:?}"))
     }
 
-    pub fn simulation(&self) -> Simulation {
+    pub(crate) fn simulation(&self) -> Simulation {
         let simulation = Simulation::new(&self.spec(), self.0.seed());
         simulation.unwrap_or_else(|error| panic!("{error}{self:?}"))
     }
 
     /// Panics if the run does not finish, or fails a self-check.
-    pub fn run(
+    pub(crate) fn run(
         &self,
         observer: &mut dyn Observer,
         sample_every: Option<SimDuration>,
@@ -86,7 +86,7 @@ impl Case {
     }
 
     /// Runs with this many sampling times. The last is the end of the run.
-    pub fn record(&self, samples: u64) -> (Recording, RunSummary) {
+    pub(crate) fn record(&self, samples: u64) -> (Recording, RunSummary) {
         let mut recording = Recording::default();
         let summary = self.run(&mut recording, Some(self.0.duration() / samples));
         (recording, summary)
@@ -94,7 +94,7 @@ impl Case {
 }
 
 /// Returns `base` with the changes that `--set` would make.
-pub fn with_keys(base: &Scenario, keys: &[(&str, &str)]) -> Scenario {
+pub(crate) fn with_keys(base: &Scenario, keys: &[(&str, &str)]) -> Scenario {
     let owned = |&(key, value): &(&str, &str)| (key.to_owned(), value.to_owned());
     let overrides: Vec<_> = keys.iter().map(owned).collect();
     let scenario = base.with_overrides(&overrides);
@@ -102,17 +102,17 @@ pub fn with_keys(base: &Scenario, keys: &[(&str, &str)]) -> Scenario {
 }
 
 /// Returns random clusters with these kinds of fault, also where Kafka promises nothing.
-pub fn unsafe_base(kinds: &[FaultKind]) -> Scenario {
+pub(crate) fn unsafe_base(kinds: &[FaultKind]) -> Scenario {
     let names: Vec<String> = kinds.iter().map(|kind| kind.name()).collect();
     let keys = [("fuzz.safe", "false"), ("fuzz.kinds", &names.join(","))];
     with_keys(&random_cluster(), &keys)
 }
 
-pub fn profiles() -> impl Strategy<Value = Profile> {
+pub(crate) fn profiles() -> impl Strategy<Value = Profile> {
     select(Vec::from_iter(Profile::all()))
 }
 
-pub fn cases(
+pub(crate) fn cases(
     base: Scenario,
     profiles: impl Strategy<Value = Profile>,
 ) -> impl Strategy<Value = Case> {
@@ -120,7 +120,7 @@ pub fn cases(
 }
 
 /// Any profile and any fault. Some clusters are busy, and in some a broker never restarts.
-pub fn any_cluster() -> impl Strategy<Value = Case> {
+pub(crate) fn any_cluster() -> impl Strategy<Value = Case> {
     let base = unsafe_base(FaultKind::all());
     let stay_down = |case: Case| {
         case.edit(|file| {
@@ -137,7 +137,7 @@ pub fn any_cluster() -> impl Strategy<Value = Case> {
 }
 
 /// A busy cluster whose faults are too short to end a session. It must not violate any guarantee.
-pub fn busy_cluster_with_mild_faults() -> impl Strategy<Value = Case> {
+pub(crate) fn busy_cluster_with_mild_faults() -> impl Strategy<Value = Case> {
     use FaultKind::*;
     // Before 0.11, truncation to the high watermark loses acknowledged records in an election.
     let versions = Profile::VERSIONS.into_iter();
@@ -257,7 +257,7 @@ fn client_version(name: &str) -> Option<ClientVersion> {
 }
 
 /// Replaces the consumers with an old one and a new one.
-pub fn add_consumers(file: &mut ScenarioFile) {
+pub(crate) fn add_consumers(file: &mut ScenarioFile) {
     let consumers = [("old", "0.9"), ("new", "4.0")].map(|(name, version)| Consumer {
         name: name.into(),
         topic: Some("a".into()),
@@ -268,13 +268,13 @@ pub fn add_consumers(file: &mut ScenarioFile) {
 }
 
 /// Asserts that every violation has a known cause.
-pub fn assert_explained(summary: &RunSummary) {
+pub(crate) fn assert_explained(summary: &RunSummary) {
     let mut forbidden = summary.history.forbidden();
     assert_eq!(forbidden.find(|found| found.cause == Cause::Unknown), None);
 }
 
 #[derive(Default)]
-pub struct Recording {
+pub(crate) struct Recording {
     pub changes: Vec<IsrChange>,
     pub samples: Vec<Snapshot>,
     pub history: Vec<(SimTime, Fact)>,
@@ -282,7 +282,7 @@ pub struct Recording {
 
 /// One partition at a sampling time.
 #[derive(Debug, PartialEq)]
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     pub at: SimTime,
     pub leader: i32,
     pub leo: Offset,
@@ -293,7 +293,7 @@ pub struct Snapshot {
 
 /// An event that the history checker consumes.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Fact {
+pub(crate) enum Fact {
     Change(Change),
     Record(RecordEvent),
     Evidence(Evidence),
@@ -335,14 +335,14 @@ impl Observer for Recording {
 
 /// Like `assert_eq`, but prints only the first difference.
 #[track_caller]
-pub fn assert_same<T: PartialEq + fmt::Debug>(left: &[T], right: &[T]) {
+pub(crate) fn assert_same<T: PartialEq + fmt::Debug>(left: &[T], right: &[T]) {
     let difference = left.iter().zip(right).find(|(left, right)| left != right);
     assert_eq!(difference, None);
     assert_eq!(left.len(), right.len());
 }
 
 impl Recording {
-    pub fn assert_same(&self, other: &Recording) {
+    pub(crate) fn assert_same(&self, other: &Recording) {
         assert_same(&self.history, &other.history);
         assert_same(&self.changes, &other.changes);
         assert_same(&self.samples, &other.samples);

@@ -31,7 +31,7 @@ pub(crate) struct Scope<'a> {
 
 impl Scope<'_> {
     /// A replay of the file without overrides.
-    pub const FILE: Self = Scope {
+    pub(crate) const FILE: Self = Scope {
         as_written: true,
         compare: None,
     };

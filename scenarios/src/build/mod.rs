@@ -39,7 +39,7 @@ use isrlab_sim::protocol::profile::Defect;
 pub use recorded::InputFile;
 pub(crate) use recorded::Recordings;
 use rules::OwnRule;
-pub use settings::has_effect;
+pub(crate) use settings::has_effect;
 pub(crate) use settings::has_setting;
 pub(crate) use share::range_notes;
 
@@ -89,7 +89,7 @@ pub(crate) struct Blueprint {
 
 impl Blueprint {
     /// Checks what does not depend on the profile. [`Blueprint::cluster`] checks the rest.
-    pub fn new(
+    pub(crate) fn new(
         file: ScenarioFile,
         root: Location,
         properties: Vec<String>,
@@ -146,7 +146,7 @@ impl Blueprint {
     ///
     /// # Errors
     /// If the file's settings contradict the defaults of the profile.
-    pub fn cluster(&self, profile: &Profile) -> Result<ClusterSpec, Problem> {
+    pub(crate) fn cluster(&self, profile: &Profile) -> Result<ClusterSpec, Problem> {
         let defects = &self.file.defects;
         if let Some(defect) = defects.iter().find(|defect| !defect.occurs_in(profile)) {
             let accepted = if *defect == Defect::Kip320FirstTry {
@@ -206,7 +206,7 @@ impl Blueprint {
     }
 
     /// Returns the invariants for all profiles, and then those of the profile's rule.
-    pub fn invariants_under(&self, profile: &Profile) -> Vec<Invariant> {
+    pub(crate) fn invariants_under(&self, profile: &Profile) -> Vec<Invariant> {
         let rules = self.rules.iter().filter(|own| own.is_in(profile));
         let of_rule = rules.flat_map(|own| &own.invariants);
         self.invariants.iter().chain(of_rule).cloned().collect()

@@ -40,7 +40,7 @@ impl OwnRule {
     }
 
     /// Whether the profile has a rule with this name. Its parameters may have other values.
-    pub fn is_in(&self, profile: &Profile) -> bool {
+    pub(crate) fn is_in(&self, profile: &Profile) -> bool {
         (profile.custom_rule()).is_some_and(|rule| rule.name() == self.rule.name())
     }
 }

@@ -54,7 +54,7 @@ pub(crate) struct Location {
 
 impl<T: DeserializeOwned> Document<T> {
     /// Merges and checks the layers. `schema` is that of `T`.
-    pub fn read(sources: &Sources, schema: SchemaNode) -> Result<Self, Problem> {
+    pub(crate) fn read(sources: &Sources, schema: SchemaNode) -> Result<Self, Problem> {
         let mut masked = vec![None; sources.0.len()];
         let (mut table, mut notes) = (DeTable::new(), Vec::new());
         for ((start, layer), masked) in sources.iter().zip(&mut masked) {
@@ -125,14 +125,14 @@ impl Location {
     }
 
     /// Returns the spans of the values within this one that come from overrides.
-    pub fn override_spans(&self) -> Vec<Span> {
+    pub(crate) fn override_spans(&self) -> Vec<Span> {
         let children = self.entries.values().chain(&self.elements);
         let own = (self.entries.is_empty() && self.span.is_override()).then_some(self.span);
         children.flat_map(Self::override_spans).chain(own).collect()
     }
 
     /// Whether the table has this key.
-    pub fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         debug_assert!(
             self.schema.key(key).is_some(),
             "{} has no key {key}",
@@ -142,24 +142,24 @@ impl Location {
     }
 
     /// Returns the keys that the table has, in the order of the file.
-    pub fn keys(&self) -> Vec<&str> {
+    pub(crate) fn keys(&self) -> Vec<&str> {
         let mut keys: Vec<&str> = self.entries.keys().map(String::as_str).collect();
         keys.sort_by_key(|key| self.entry(key).span);
         keys
     }
 
     /// Returns the location of a key's value, or of the table if the key is absent.
-    pub fn entry(&self, key: &str) -> &Location {
+    pub(crate) fn entry(&self, key: &str) -> &Location {
         self.entries.get(key).unwrap_or(self)
     }
 
     /// Returns the location of an array element, or of the value if it has no such element.
-    pub fn element(&self, index: usize) -> &Location {
+    pub(crate) fn element(&self, index: usize) -> &Location {
         self.elements.get(index).unwrap_or(self)
     }
 
     /// Pairs the elements of the array under `key` with their locations.
-    pub fn zip<'a, T>(
+    pub(crate) fn zip<'a, T>(
         &'a self,
         key: &str,
         values: &'a [T],
@@ -168,17 +168,17 @@ impl Location {
     }
 
     /// Returns a problem with this value.
-    pub fn problem(&self, message: impl Into<String>) -> Problem {
+    pub(crate) fn problem(&self, message: impl Into<String>) -> Problem {
         Problem::new(self.span, &self.path, message)
     }
 
     /// Returns a problem with this value that lists the values its schema accepts.
-    pub fn invalid(&self, message: impl Into<String>) -> Problem {
+    pub(crate) fn invalid(&self, message: impl Into<String>) -> Problem {
         self.problem(message).accepted(self.schema.accepts())
     }
 
     /// Fails with a problem about a key of this table, which may be absent.
-    pub fn refuse<T>(
+    pub(crate) fn refuse<T>(
         &self,
         key: &str,
         message: impl Into<String>,
@@ -188,7 +188,7 @@ impl Location {
     }
 
     /// Fails unless the table has exactly one of two keys.
-    pub fn require_one_of(
+    pub(crate) fn require_one_of(
         &self,
         [first, second]: [&str; 2],
         accepted: &str,
@@ -199,7 +199,7 @@ impl Location {
         }
     }
 
-    pub fn forbid_both(&self, [first, second]: [&str; 2]) -> Result<(), Problem> {
+    pub(crate) fn forbid_both(&self, [first, second]: [&str; 2]) -> Result<(), Problem> {
         if self.has(first) && self.has(second) {
             return self.refuse(
                 second,
@@ -211,7 +211,7 @@ impl Location {
     }
 
     /// Fails unless the array under `key` has `count` elements. An absent key has none.
-    pub fn require_length(&self, key: &str, count: usize) -> Result<(), Problem> {
+    pub(crate) fn require_length(&self, key: &str, count: usize) -> Result<(), Problem> {
         match self.entry(key).elements.len() {
             length if length == count => Ok(()),
             length => self.refuse(

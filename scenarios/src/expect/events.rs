@@ -102,7 +102,7 @@ impl EventCheck {
 }
 
 impl Series {
-    pub fn new(expected: ExpectedEvents, first_leader: i32) -> Self {
+    pub(crate) fn new(expected: ExpectedEvents, first_leader: i32) -> Self {
         Series {
             expected,
             times: Vec::new(),

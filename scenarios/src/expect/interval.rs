@@ -22,18 +22,21 @@ pub(super) fn scaled(value: MetricValue) -> i128 {
 }
 
 impl Interval {
-    pub const FALSE: Interval = Interval(0, 0);
-    pub const TRUE: Interval = Interval(1, 1);
+    pub(crate) const FALSE: Interval = Interval(0, 0);
+    pub(crate) const TRUE: Interval = Interval(1, 1);
     /// Any number. This is not a valid value for a condition.
-    pub const UNKNOWN: Interval = Interval(-ENDLESS, ENDLESS);
+    pub(crate) const UNKNOWN: Interval = Interval(-ENDLESS, ENDLESS);
 
-    pub fn exactly(value: impl Into<i128>) -> Interval {
+    pub(crate) fn exactly(value: impl Into<i128>) -> Interval {
         let value = value.into();
         Interval(value, value)
     }
 
     /// Returns a range that contains every value of the expression.
-    pub fn of<Q: Copy>(expression: &Expression<Q>, read: &dyn Fn(Q) -> Interval) -> Interval {
+    pub(crate) fn of<Q: Copy>(
+        expression: &Expression<Q>,
+        read: &dyn Fn(Q) -> Interval,
+    ) -> Interval {
         match expression {
             Expression::Constant(value, _) => Interval::exactly(*value),
             Expression::Quantity(quantity) => read(*quantity),

@@ -32,7 +32,7 @@ impl Quantity for RunQuantity {
 }
 
 impl RunQuantity {
-    pub fn metric(self) -> Option<&'static Metric> {
+    pub(crate) fn metric(self) -> Option<&'static Metric> {
         match self {
             RunQuantity::Metric(metric) => Some(metric),
             RunQuantity::Fault(_) => None,
@@ -42,7 +42,7 @@ impl RunQuantity {
 
 impl Condition<RunQuantity> {
     /// Returns the metrics that it reads, each once.
-    pub fn metrics(&self) -> Vec<&'static Metric> {
+    pub(crate) fn metrics(&self) -> Vec<&'static Metric> {
         let mut metrics: Vec<&Metric> = Vec::new();
         for metric in self.expression.quantities().filter_map(RunQuantity::metric) {
             if metrics.iter().all(|it| it.name != metric.name) {
@@ -61,7 +61,7 @@ impl Condition<RunQuantity> {
     }
 
     /// Returns a metric whose limits leave no value.
-    pub fn contradiction(&self) -> Option<&'static str> {
+    pub(crate) fn contradiction(&self) -> Option<&'static str> {
         self.metrics().iter().map(|it| it.name).find(|name| {
             let (low, high) = limits(&self.expression, name);
             low > high

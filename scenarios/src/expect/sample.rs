@@ -60,7 +60,7 @@ pub(crate) enum Subject {
 }
 
 impl Subject {
-    pub fn quantities(&self) -> Vec<Sampled> {
+    pub(crate) fn quantities(&self) -> Vec<Sampled> {
         let (range, brokers) = match self {
             Subject::Partition(_, brokers) => (HighWatermark..=IsrSize, &brokers[..]),
             Subject::Mirror(..) => (Leo..=EndAge, &[][..]),

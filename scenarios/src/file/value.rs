@@ -95,7 +95,7 @@ impl Rate {
     }
 
     /// Returns the number of events per second, if each has `event_bytes`.
-    pub fn per_second(self, event_bytes: u64) -> f64 {
+    pub(crate) fn per_second(self, event_bytes: u64) -> f64 {
         match self {
             Self::Events(events) => events,
             Self::Bytes(bytes) => bytes as f64 / event_bytes as f64,

@@ -147,14 +147,14 @@ impl Properties {
     }
 
     /// Whether a setting comes from a file that fits both a broker and a client.
-    pub fn is_ambiguous(&self, name: &str) -> bool {
+    pub(crate) fn is_ambiguous(&self, name: &str) -> bool {
         self.unused
             .iter()
             .any(|it| it.name == name && it.reason == AMBIGUOUS_HELP)
     }
 
     /// Returns the notes that account for all settings of the files; none if there are no files.
-    pub fn notes(
+    pub(crate) fn notes(
         &self,
         profiles: &[Profile],
         is_overridden: impl Fn(&Layer) -> bool,
@@ -191,7 +191,7 @@ impl Properties {
     }
 
     /// Returns the settings that could change the result, and that have no layer.
-    pub fn unused(&self, profiles: &[Profile]) -> impl Iterator<Item = UnusedSetting> {
+    pub(crate) fn unused(&self, profiles: &[Profile]) -> impl Iterator<Item = UnusedSetting> {
         let fits = |it: &Profile| Some(it.controller.has_zookeeper()) == self.has_zookeeper;
         let controller = self
             .other_controller(profiles)
@@ -221,7 +221,7 @@ impl Properties {
     }
 
     /// Returns the overrides that apply the settings to a scenario, first those of the brokers.
-    pub fn layers(&self, scenario: &ScenarioFile) -> Vec<Layer> {
+    pub(crate) fn layers(&self, scenario: &ScenarioFile) -> Vec<Layer> {
         let mut layers = Vec::from_iter(self.simulated.values().flat_map(|it| it.layers.clone()));
         layers.sort_by_key(|layer| !layer.key().is_some_and(Properties::is_used));
         if self.has_librdkafka {

@@ -23,7 +23,7 @@ pub(super) enum Quantity {
 
 impl Quantity {
     /// Parses a value of `key`. Without a unit, Kafka's settings that end in `.ms` are in milliseconds.
-    pub fn of(key: &str, text: &str) -> Quantity {
+    pub(crate) fn of(key: &str, text: &str) -> Quantity {
         if let Ok(whole) = text.parse::<i64>() {
             let millis = u64::try_from(whole).ok().filter(|_| key.ends_with(".ms"));
             return match millis.and_then(|millis| millis.checked_mul(1_000_000)) {
@@ -50,7 +50,7 @@ impl Quantity {
     }
 
     /// Returns the number, with durations in milliseconds; `None` for a text.
-    pub fn number(self) -> Option<f64> {
+    pub(crate) fn number(self) -> Option<f64> {
         match self {
             Quantity::Nanos(nanos) => Some(nanos as f64 / 1e6),
             Quantity::Bytes(whole) | Quantity::Whole(whole) => Some(whole as f64),
@@ -60,7 +60,7 @@ impl Quantity {
     }
 
     /// Formats the number for a table, with durations in milliseconds; `None` for a text.
-    pub fn in_column(self) -> Option<String> {
+    pub(crate) fn in_column(self) -> Option<String> {
         match self {
             Quantity::Nanos(nanos) => Some(signed(nanos, MetricValue::Nanos)),
             Quantity::Bytes(whole) | Quantity::Whole(whole) => Some(whole.to_string()),
@@ -70,7 +70,7 @@ impl Quantity {
     }
 
     /// Formats the number with its unit, as `--set` accepts it; `None` for a text.
-    pub fn as_override(self) -> Option<String> {
+    pub(crate) fn as_override(self) -> Option<String> {
         match self {
             Quantity::Nanos(nanos) => Some(signed(nanos, SimDuration::from_nanos)),
             Quantity::Bytes(bytes) => Some(format!("{bytes}B")),
@@ -82,7 +82,7 @@ impl Quantity {
     }
 
     /// Names the type for messages.
-    pub fn kind(self) -> &'static str {
+    pub(crate) fn kind(self) -> &'static str {
         match self {
             Quantity::Nanos(_) => "a duration",
             Quantity::Bytes(_) => "a size",

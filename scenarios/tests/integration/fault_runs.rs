@@ -15,7 +15,7 @@ producer = [{ name = "app", rate = "5/s", acks = "all" }]
 "#;
 
 #[derive(Default)]
-pub struct Run {
+pub(crate) struct Run {
     pub summary: RunSummary,
     /// By fault: when it began, and the broker that it named.
     pub starts: Vec<Option<SimTime>>,
@@ -43,13 +43,13 @@ impl Observer for Run {
 }
 
 impl Run {
-    pub fn had_effect(&self, fault: usize) -> bool {
+    pub(crate) fn had_effect(&self, fault: usize) -> bool {
         self.summary.exercised.faults[fault].1 > 0
     }
 }
 
 /// Each fault is the content of an inline table, without a name.
-pub fn text(faults: &[&str]) -> String {
+pub(crate) fn text(faults: &[&str]) -> String {
     let tables: Vec<_> = (0..)
         .zip(faults)
         .map(|(number, keys)| format!("{{ name = 'f{number}', {keys} }}"))
@@ -57,19 +57,19 @@ pub fn text(faults: &[&str]) -> String {
     format!("{CLUSTER}fault = [{}]", tables.join(", "))
 }
 
-pub fn refusal(fault: &str) -> String {
+pub(crate) fn refusal(fault: &str) -> String {
     Scenario::parse(&text(&[fault]), "s.toml")
         .map(drop)
         .unwrap_err()
         .to_string()
 }
 
-pub fn run(version: &str, faults: &[&str]) -> Run {
+pub(crate) fn run(version: &str, faults: &[&str]) -> Run {
     run_text(version, &text(faults))
 }
 
 /// Runs a whole scenario with seed 1.
-pub fn run_text(version: &str, text: &str) -> Run {
+pub(crate) fn run_text(version: &str, text: &str) -> Run {
     let scenario = Scenario::parse(text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
     let spec = scenario
         .cluster_spec(&format!("kafka-{version}").parse().unwrap())

@@ -7,7 +7,7 @@ use isrlab_sim::cluster::RunOptions;
 use isrlab_sim::protocol::Profile;
 
 /// Expectations that do not hold, or whose premise does not; empty if there are none.
-pub fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> String {
+pub(crate) fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> String {
     let spec = scenario
         .cluster_spec(profile)
         .unwrap_or_else(|error| panic!("{error}"));

@@ -22,7 +22,7 @@ impl FollowerLog {
     }
 
     /// Truncates the log to `offset`. Does nothing if the log is shorter.
-    pub fn truncate_to(&mut self, offset: Offset) {
+    pub(crate) fn truncate_to(&mut self, offset: Offset) {
         self.log_end_offset = self.log_end_offset.min(offset);
         self.high_watermark = self.high_watermark.min(self.log_end_offset);
     }

@@ -30,7 +30,7 @@ impl FollowerState {
 
     /// Returns the state of a follower that the broker starts to track at `now`. Before KAFKA-4485
     /// the lag time counted from that moment.
-    pub fn created(now: TimeMs) -> Self {
+    pub(crate) fn created(now: TimeMs) -> Self {
         FollowerState {
             last_caught_up: now,
             ..FollowerState::UNKNOWN
@@ -62,7 +62,7 @@ pub struct FollowerTimers {
 }
 
 impl FollowerTimers {
-    pub fn started(now: TimeMs) -> Self {
+    pub(crate) fn started(now: TimeMs) -> Self {
         FollowerTimers {
             isr_changed: now,
             restarted: now,
@@ -72,7 +72,7 @@ impl FollowerTimers {
 
 /// A fetch and the leader's offsets at its arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FetchObservation {
+pub(crate) struct FetchObservation {
     pub offset: Offset,
     /// The leader's log end offset before the read.
     pub leader_leo: Offset,

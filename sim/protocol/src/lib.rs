@@ -42,10 +42,10 @@ mod types;
 pub mod value;
 
 pub use follower::FollowerLog;
-pub use follower_state::{FetchObservation, FollowerState, FollowerTimers};
+pub use follower_state::{FollowerState, FollowerTimers};
 pub use leader::{FetchEffect, LeaderSettings, PartitionLeader};
 pub use log::{History, TermId};
-pub use membership::{IsrProfile, IsrRules, NewLeaderReset, OutOfSyncRule};
+pub use membership::{IsrProfile, IsrRules, NewLeaderReset};
 pub use produce::{Acks, ProduceError};
 pub use profile::{FollowerTruncation, Profile};
 pub use replica_set::ReplicaSet;

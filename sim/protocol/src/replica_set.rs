@@ -12,7 +12,7 @@ pub struct ReplicaSet(u32);
 
 impl ReplicaSet {
     /// The maximum number of slots.
-    pub const CAPACITY: usize = u32::BITS as usize;
+    const CAPACITY: usize = u32::BITS as usize;
 
     pub const EMPTY: ReplicaSet = ReplicaSet(0);
 

@@ -194,7 +194,7 @@ impl ReplicationSettings {
 
     /// Returns the time that both brokers need for one fetch of a follower with this many
     /// partitions. They visit all of them, even if the fetch is incremental.
-    pub fn fetch_cost(&self, partitions: usize) -> SimDuration {
+    pub(crate) fn fetch_cost(&self, partitions: usize) -> SimDuration {
         self.fetch_partition_time * partitions.saturating_sub(FREE_PARTITIONS) as u64
     }
 

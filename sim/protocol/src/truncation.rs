@@ -46,7 +46,7 @@ impl EpochLog for LogView<'_> {
 /// `current_epoch` is the leader's epoch, or [`NO_EPOCH`] if an epoch only counts from its first
 /// record.
 #[inline]
-pub fn offset_for_leader_epoch<L: EpochLog>(
+pub(crate) fn offset_for_leader_epoch<L: EpochLog>(
     leader: &L,
     current_epoch: i32,
     epoch: i32,
@@ -70,7 +70,7 @@ pub fn divergence<L: EpochLog>(
 
 /// A follower's reaction to an OffsetForLeaderEpoch response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TruncationStep {
+pub(crate) struct TruncationStep {
     /// The offset to truncate to. It can be above the log end offset.
     pub to: Offset,
     /// The epoch to request next; `None` if truncation is complete.
@@ -80,7 +80,7 @@ pub struct TruncationStep {
 /// Decides where a follower truncates (`AbstractFetcherThread.getOffsetTruncationState`).
 /// `high_watermark` is the follower's.
 #[inline]
-pub fn truncation_step<F: EpochLog>(
+pub(crate) fn truncation_step<F: EpochLog>(
     rule: FollowerTruncation,
     follower: &F,
     high_watermark: Offset,

@@ -74,7 +74,7 @@ impl TimeMs {
 
     /// Multiplies it, and stops at [`Self::MIN`] and [`Self::MAX`].
     #[inline]
-    pub const fn saturating_mul(self, factor: i64) -> Self {
+    pub(crate) const fn saturating_mul(self, factor: i64) -> Self {
         Self(self.0.saturating_mul(factor))
     }
 

@@ -14,10 +14,10 @@ use crate::time::{SimDuration, SimTime};
 pub const INT_MAX: i64 = i32::MAX as i64;
 
 /// The longest virtual time, in milliseconds.
-pub const MILLIS_MAX: i64 = (u64::MAX / 1_000_000) as i64;
+pub(crate) const MILLIS_MAX: i64 = (u64::MAX / 1_000_000) as i64;
 
 /// The largest value of a Kafka setting of type LONG.
-pub const LONG_MAX: i64 = i64::MAX;
+pub(crate) const LONG_MAX: i64 = i64::MAX;
 
 /// The regular expression for a whole duration.
 pub const DURATION_PATTERN: &str = r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h|d)$";

@@ -21,7 +21,7 @@ impl ClockSpec {
     pub const DRIFT_PPM_MAX: i64 = 1_000_000;
 
     /// Reads the clock at `now`, in nanoseconds since the Unix epoch.
-    pub fn read_ns(self, now: SimTime) -> i128 {
+    pub(crate) fn read_ns(self, now: SimTime) -> i128 {
         let elapsed = i128::from(now.as_nanos());
         let gained = (elapsed * i128::from(self.drift_ppm)).div_euclid(1_000_000);
         i128::from(CLOCK_AT_START_MS.as_millis()) * 1_000_000
@@ -52,7 +52,7 @@ crate::protocol::named_enum! {
 
 impl TimestampUnit {
     /// Converts a clock reading in nanoseconds to this unit. The result saturates.
-    pub fn timestamp(self, reading_ns: i128) -> TimeMs {
+    pub(crate) fn timestamp(self, reading_ns: i128) -> TimeMs {
         let unit_ns = match self {
             TimestampUnit::None => return NO_TIMESTAMP,
             TimestampUnit::Seconds => 1_000_000_000,

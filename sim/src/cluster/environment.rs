@@ -36,7 +36,7 @@ pub(super) struct Environment {
 }
 
 impl Environment {
-    pub fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
+    pub(crate) fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
         let arrives = self.network.arrival(&envelope, at);
         self.monitor.on_sent(&envelope, &self.network, at, arrives);
         let id = self.network.store(envelope);
@@ -57,7 +57,7 @@ impl Environment {
     }
 
     /// Reports a message that bypasses the network. It is sent and arrives now.
-    pub fn report_direct(&self, envelope: &Envelope, observer: &mut dyn Observer) {
+    pub(crate) fn report_direct(&self, envelope: &Envelope, observer: &mut dyn Observer) {
         if self.monitor.interest.messages {
             let (message, departs) = (
                 self.network.describe_as(u32::MAX, envelope),
@@ -76,7 +76,7 @@ impl Environment {
 
     /// Schedules the arrival of the messages that have passed the shared resources by now.
     #[inline(never)]
-    pub fn advance_transfers(&mut self) {
+    pub(crate) fn advance_transfers(&mut self) {
         let (now, scheduler) = (self.scheduler.now(), &mut self.scheduler);
         let deliver = |id, at| scheduler.schedule(at, Event::Deliver(id));
         if let Some(at) = self.network.advance(now, deliver) {
@@ -84,7 +84,7 @@ impl Environment {
         }
     }
 
-    pub fn notify(&mut self, connection: ConnectionId, message: Message) {
+    fn notify(&mut self, connection: ConnectionId, message: Message) {
         self.notifications.push_back(Envelope {
             connection,
             is_request: true,
@@ -94,7 +94,7 @@ impl Environment {
 
     /// Closes the connection of a fetcher. The leader is notified immediately, and the follower
     /// over the network if `notifies_client`.
-    pub fn reset(
+    fn reset(
         &mut self,
         connection: ConnectionId,
         notifies_client: bool,
@@ -153,7 +153,7 @@ pub(super) struct NodeEffects<'a> {
 
 impl NodeEffects<'_> {
     /// Calls a handler with these effects.
-    pub fn call<T>(
+    pub(crate) fn call<T>(
         mut self,
         arena: &mut node::Arena,
         handler: impl FnOnce(&mut node::Context<'_>) -> T,

@@ -36,7 +36,7 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    pub fn new(spec: &BrokerSpec, check_period: SimDuration, streams: &Streams) -> Self {
+    pub(crate) fn new(spec: &BrokerSpec, check_period: SimDuration, streams: &Streams) -> Self {
         let actor = format!("broker {}", spec.id);
         let sampler = |time, purpose| Sampler::new(time, streams, &actor, purpose);
         Machine {
@@ -60,37 +60,37 @@ impl Machine {
         }
     }
 
-    pub fn draw(&mut self, delay: Delay) -> SimDuration {
+    pub(crate) fn draw(&mut self, delay: Delay) -> SimDuration {
         self.delays[delay as usize].sample()
     }
 
     /// If an ISR check is due, advances the timer and returns the time of the next check.
-    pub fn advance_check(&mut self, now: SimTime) -> Option<SimTime> {
+    pub(crate) fn advance_check(&mut self, now: SimTime) -> Option<SimTime> {
         (self.next_check <= now).then(|| {
             self.next_check += self.check_period;
             self.next_check
         })
     }
 
-    pub fn is_paused(&self) -> bool {
+    pub(crate) fn is_paused(&self) -> bool {
         !self.pauses.is_empty()
     }
 
     /// Starts a pause by the fault with this index. Returns true unless it was already paused.
-    pub fn pause(&mut self, fault: u32) -> bool {
+    pub(crate) fn pause(&mut self, fault: u32) -> bool {
         self.pauses.push(fault);
         self.pauses.len() == 1
     }
 
     /// Ends a pause. Returns whether that was the last one of the current process.
-    pub fn resume(&mut self, fault: u32) -> bool {
+    pub(crate) fn resume(&mut self, fault: u32) -> bool {
         let was_last = self.pauses == [fault];
         self.pauses.retain(|&other| other != fault);
         was_last
     }
 
     /// Stops the process: clears its pauses and frees its handlers. Returns the deferred events.
-    pub fn stop(&mut self) -> VecDeque<Event> {
+    pub(crate) fn stop(&mut self) -> VecDeque<Event> {
         self.pauses.clear();
         self.handlers.fill(SimTime::ZERO);
         std::mem::take(&mut self.deferred)
@@ -98,7 +98,7 @@ impl Machine {
 
     /// Keeps an event until the pause ends. A broker runs its overdue ISR check before it reads
     /// messages.
-    pub fn defer(&mut self, event: Event) {
+    pub(crate) fn defer(&mut self, event: Event) {
         match event {
             Event::IsrCheck(_) => self.deferred.push_front(event),
             _ => self.deferred.push_back(event),
@@ -108,7 +108,7 @@ impl Machine {
     /// Assigns a request to the handler that is free first. Returns the time at which the request
     /// completes, or `None` if requests take no time.
     #[inline]
-    pub fn occupy_handler(&mut self, now: SimTime) -> Option<SimTime> {
+    pub(crate) fn occupy_handler(&mut self, now: SimTime) -> Option<SimTime> {
         if matches!(self.service_time, Sampler::Constant(SimDuration::ZERO))
             && self.disk_delay.is_zero()
         {

@@ -40,4 +40,4 @@ pub use spec::{ClusterSpec, SpecError};
 pub use state::{AbstractState, Condition};
 pub use summary::*;
 pub(crate) use world::Cluster;
-pub use world::{Overload, OverloadedNode, RunEnd, RunOptions};
+pub use world::{Overload, RunEnd, RunOptions};

@@ -91,7 +91,7 @@ pub(super) struct ProducerContext<'a> {
 
 impl Producer {
     /// Builds the producer with index `producer`. `metadata` is the version of its first metadata.
-    pub fn new(
+    pub(crate) fn new(
         cluster: &ClusterSpec,
         producer: u32,
         first_link: ConnectionId,
@@ -136,11 +136,11 @@ impl Producer {
     }
 
     /// The number of its batches, and of the arrivals that wait for memory.
-    pub fn backlog(&self) -> usize {
+    pub(crate) fn backlog(&self) -> usize {
         self.client.backlog()
     }
 
-    pub fn set_metadata(&mut self, version: u32) {
+    pub(crate) fn set_metadata(&mut self, version: u32) {
         self.client.set_metadata(version);
     }
 
@@ -153,7 +153,7 @@ impl Producer {
         }
     }
 
-    pub fn start(&mut self, cx: &mut ProducerContext<'_>) {
+    pub(crate) fn start(&mut self, cx: &mut ProducerContext<'_>) {
         self.schedule_arrival(cx);
         self.client.start(&mut ClientEffects {
             sockets: &mut self.sockets,
@@ -173,7 +173,7 @@ impl Producer {
         partition
     }
 
-    pub fn on_arrival(&mut self, now: SimTime, cx: &mut ProducerContext<'_>) {
+    pub(crate) fn on_arrival(&mut self, now: SimTime, cx: &mut ProducerContext<'_>) {
         let mut remaining = self.next_records;
         while remaining > 0 {
             let (partition, records) = match &mut self.sticky {
@@ -193,12 +193,12 @@ impl Producer {
     }
 
     /// Whether an application drives it with [`Self::send`], and takes its callbacks.
-    pub fn has_application(&self) -> bool {
+    pub(crate) fn has_application(&self) -> bool {
         self.sockets.callbacks.is_some()
     }
 
     /// Passes records for its first partition to the client.
-    pub fn send(&mut self, records: u32, record_bytes: u32, cx: &mut ProducerContext<'_>) {
+    pub(crate) fn send(&mut self, records: u32, record_bytes: u32, cx: &mut ProducerContext<'_>) {
         let (now, sockets) = (cx.environment.scheduler.now(), &mut self.sockets);
         self.client.append(
             self.partitions.start,
@@ -208,11 +208,11 @@ impl Producer {
         );
     }
 
-    pub fn is_blocked(&self) -> bool {
+    pub(crate) fn is_blocked(&self) -> bool {
         self.client.is_blocked()
     }
 
-    pub fn take_callbacks(&mut self) -> Vec<Callback> {
+    pub(crate) fn take_callbacks(&mut self) -> Vec<Callback> {
         self.sockets
             .callbacks
             .as_mut()
@@ -222,14 +222,14 @@ impl Producer {
 
     /// Fails all records without an outcome, and drops their callbacks. Returns the number that the
     /// next record will have.
-    pub fn abort(&mut self, cx: &mut ProducerContext<'_>) -> u64 {
+    pub(crate) fn abort(&mut self, cx: &mut ProducerContext<'_>) -> u64 {
         let (now, sockets) = (cx.environment.scheduler.now(), &mut self.sockets);
         self.client.abort(&mut ClientEffects { sockets, now, cx });
         self.take_callbacks();
         self.client.records_accepted(self.partitions.start)
     }
 
-    pub fn on_timer(
+    pub(crate) fn on_timer(
         &mut self,
         broker: BrokerId,
         timer: Timer,
@@ -247,7 +247,7 @@ impl Producer {
         );
     }
 
-    pub fn on_message(
+    pub(crate) fn on_message(
         &mut self,
         broker: BrokerId,
         message: Message,

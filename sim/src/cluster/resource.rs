@@ -85,7 +85,7 @@ pub struct ResourceUsage {
     /// The end of the last one.
     pub last_full: Option<SimTime>,
     /// The largest share of it that was used within one second, from 0 to 1.
-    pub peak: f64,
+    pub(crate) peak: f64,
 }
 
 /// The mean use of a card, a disk or a link between racks since the previous sample.
@@ -116,7 +116,7 @@ impl Meter {
     /// Records that `share` of the resource was used during a period. The part before the
     /// current second is ignored.
     #[inline]
-    pub fn add(&mut self, from: SimTime, until: SimTime, share: f64) {
+    pub(crate) fn add(&mut self, from: SimTime, until: SimTime, share: f64) {
         let mut from = from.as_nanos().max(self.second.saturating_mul(SECOND_NS));
         let until = until.as_nanos().max(from);
         while until / SECOND_NS > self.second {
@@ -148,7 +148,7 @@ impl Meter {
     }
 
     /// Returns the totals for a run that ends at `end`.
-    pub fn usage(mut self, resource: Resource, end: SimTime) -> ResourceUsage {
+    pub(crate) fn usage(mut self, resource: Resource, end: SimTime) -> ResourceUsage {
         self.close(self.busy_ns / 1e9, 1);
         // A socket buffer is booked in advance, and so can be full beyond the end.
         let last = self.full.map(|(_, last)| SimTime::from_secs(last));

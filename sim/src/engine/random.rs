@@ -78,13 +78,13 @@ impl Stream {
 
     /// Draws a multiple of 2⁻⁵³ from [0, 1).
     #[inline]
-    pub fn unit(&mut self) -> f64 {
+    pub(crate) fn unit(&mut self) -> f64 {
         (self.next_u64() >> 11) as f64 * TWO_POW_MINUS_53
     }
 
     /// Draws a multiple of 2⁻⁵³ from (0, 1], so its logarithm is finite.
     #[inline]
-    pub fn unit_open(&mut self) -> f64 {
+    pub(crate) fn unit_open(&mut self) -> f64 {
         ((self.next_u64() >> 11) + 1) as f64 * TWO_POW_MINUS_53
     }
 }

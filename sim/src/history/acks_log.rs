@@ -29,7 +29,7 @@ pub(super) struct AcksLog {
 
 impl AcksLog {
     #[inline]
-    pub fn add(&mut self, span: Span, acks: Acks) {
+    pub(crate) fn add(&mut self, span: Span, acks: Acks) {
         // An old leader and a new one can write alternately, so search the last few ranges.
         let last = self
             .ranges
@@ -52,12 +52,12 @@ impl AcksLog {
         }
     }
 
-    pub fn spans(&self) -> impl Iterator<Item = Span> + '_ {
+    pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
         self.ranges.iter().map(|range| range.span)
     }
 
     /// The number of records in `span` for each setting that has any.
-    pub fn count(&self, span: Span) -> impl Iterator<Item = (Acks, u64)> + use<> {
+    pub(crate) fn count(&self, span: Span) -> impl Iterator<Item = (Acks, u64)> + use<> {
         let mut counts = [0; ACKS.len()];
         for range in &self.ranges {
             let Some(Span { mut start, end, .. }) = range.span.intersect(span) else {

@@ -28,11 +28,11 @@ impl<T> Default for InlineDeque<T> {
 }
 
 impl<T> InlineDeque<T> {
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    pub fn get_mut(&mut self, index: usize) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, index: usize) -> Option<&mut T> {
         if index == 0 {
             self.first.as_mut()
         } else {
@@ -40,7 +40,7 @@ impl<T> InlineDeque<T> {
         }
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = &T> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.first.iter().chain(
             self.rest
                 .iter()
@@ -50,7 +50,7 @@ impl<T> InlineDeque<T> {
     }
 
     /// The number of items at the front that satisfy `is_before`. No later item may satisfy it.
-    pub fn partition_point(&self, is_before: impl Fn(&T) -> bool) -> usize {
+    pub(crate) fn partition_point(&self, is_before: impl Fn(&T) -> bool) -> usize {
         let later = |_| {
             1 + self
                 .rest
@@ -63,7 +63,7 @@ impl<T> InlineDeque<T> {
             .map_or(0, later)
     }
 
-    pub fn insert(&mut self, index: usize, item: T) {
+    pub(crate) fn insert(&mut self, index: usize, item: T) {
         self.len += 1;
         if index > 0 {
             self.rest.get_or_insert_default().insert(index - 1, item);
@@ -72,11 +72,11 @@ impl<T> InlineDeque<T> {
         }
     }
 
-    pub fn push_back(&mut self, item: T) {
+    pub(crate) fn push_back(&mut self, item: T) {
         self.insert(self.len, item);
     }
 
-    pub fn remove(&mut self, index: usize) -> Option<T> {
+    pub(crate) fn remove(&mut self, index: usize) -> Option<T> {
         self.len -= usize::from(index < self.len);
         if index > 0 {
             return self.rest.as_mut()?.remove(index - 1);

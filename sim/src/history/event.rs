@@ -212,7 +212,7 @@ pub struct Batch {
 
 impl Batch {
     /// Returns the numbers of its records in their stream.
-    pub fn numbers(self) -> std::ops::Range<u64> {
+    pub(crate) fn numbers(self) -> std::ops::Range<u64> {
         self.first..self.first + u64::from(self.records)
     }
 }
@@ -257,7 +257,7 @@ impl Status {
     }
 
     /// Whether a replica is missing from the ISR, or is being added to it.
-    pub fn is_out_of_sync(self) -> bool {
+    pub(crate) fn is_out_of_sync(self) -> bool {
         self.missing_replicas > 0 || self.reassignment_backlog.is_some_and(|count| count > 0)
     }
 }

@@ -12,7 +12,7 @@ pub struct PartitionCounts {
     /// `UnderReplicatedPartitions`, including those without a leader.
     pub under_replicated: u32,
     /// `UnderMinIsrPartitionCount`.
-    pub under_min_isr: u32,
+    pub(crate) under_min_isr: u32,
     /// `OfflinePartitionsCount`.
     pub offline: u32,
     /// They cannot commit records.
@@ -25,18 +25,18 @@ pub struct TimeInState {
     /// Summed over partitions.
     pub sum_ns: u64,
     /// The time in which any partition was in that state.
-    pub elapsed_ns: u64,
+    pub(crate) elapsed_ns: u64,
 }
 
 /// The health of the whole cluster. In the findings, the counts are those at the end of the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Health {
-    pub counts: PartitionCounts,
+    pub(crate) counts: PartitionCounts,
     pub under_replicated: TimeInState,
     /// With fewer in-sync replicas than `min.insync.replicas`.
     pub under_min_isr: TimeInState,
     /// With exactly `min.insync.replicas` in-sync replicas.
-    pub at_min_isr: TimeInState,
+    pub(crate) at_min_isr: TimeInState,
     /// `AtMinIsrPartitionCount`.
     at_min_isr_count: u32,
     counted_until: SimTime,
@@ -49,7 +49,7 @@ pub struct Health {
     /// The number of partitions with a replica that is out of sync.
     out_of_sync: u32,
     /// When a replica was first missing from an ISR, or being added to one.
-    pub first_out_of_sync: Option<SimTime>,
+    pub(crate) first_out_of_sync: Option<SimTime>,
     /// The time from then until all replicas were in sync and stayed so. It is 0 if none was ever
     /// out of sync, and `None` if one still is at the end.
     pub time_to_sync: Option<SimDuration>,

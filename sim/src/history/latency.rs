@@ -58,7 +58,7 @@ fn upper_bound(bucket: usize) -> u64 {
 
 impl LatencyRecorder {
     #[inline]
-    pub fn record(&mut self, latency_ns: u64, records: u64) {
+    pub(crate) fn record(&mut self, latency_ns: u64, records: u64) {
         self.add(bucket_of(latency_ns), records);
         self.sum_ns += u128::from(latency_ns) * u128::from(records);
         self.min_ns = self.min_ns.min(latency_ns);
@@ -87,11 +87,11 @@ impl LatencyRecorder {
             .filter(|&(_, records)| records > 0)
     }
 
-    pub fn max_ns(&self) -> u64 {
+    pub(crate) fn max_ns(&self) -> u64 {
         self.max_ns
     }
 
-    pub fn sum<'a>(all: impl IntoIterator<Item = &'a Self>) -> Self {
+    pub(crate) fn sum<'a>(all: impl IntoIterator<Item = &'a Self>) -> Self {
         let mut sum = Self::default();
         for one in all {
             one.buckets()
@@ -102,7 +102,7 @@ impl LatencyRecorder {
         sum
     }
 
-    pub fn quantiles(&self) -> LatencyQuantiles {
+    pub(crate) fn quantiles(&self) -> LatencyQuantiles {
         let count: u64 = self.pages.as_flattened().iter().sum();
         if count == 0 {
             return LatencyQuantiles::default();

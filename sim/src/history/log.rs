@@ -16,16 +16,16 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub fn last(&self) -> Option<Span> {
+    pub(crate) fn last(&self) -> Option<Span> {
         self.last
     }
 
-    pub fn end(&self) -> Offset {
+    pub(crate) fn end(&self) -> Offset {
         self.last.map_or(0, |last| last.end)
     }
 
     #[inline]
-    pub fn append(&mut self, span: Span) {
+    pub(crate) fn append(&mut self, span: Span) {
         match &mut self.last {
             Some(last) if last.term == span.term => last.end = span.end,
             last => self.earlier.extend(last.replace(span)),
@@ -33,7 +33,7 @@ impl Log {
     }
 
     /// Removes and returns the records from offset `to` on.
-    pub fn truncate(&mut self, to: Offset) -> Vec<Span> {
+    pub(crate) fn truncate(&mut self, to: Offset) -> Vec<Span> {
         let removed = self.between(to, Offset::MAX).collect();
         while let Some(last) = self.last.filter(|last| last.end > to) {
             self.last = last.clip(0, to).or_else(|| self.earlier.pop());
@@ -42,26 +42,26 @@ impl Log {
     }
 
     /// The records from offset `start` up to `end`, in order.
-    pub fn between(&self, start: Offset, end: Offset) -> impl Iterator<Item = Span> + '_ {
+    pub(crate) fn between(&self, start: Offset, end: Offset) -> impl Iterator<Item = Span> + '_ {
         let first = self.earlier.partition_point(|span| span.end <= start);
         let spans = self.earlier[first..].iter().chain(&self.last);
         spans.map_while(move |span| span.clip(start, end))
     }
 
     /// The parts of `span` that this log lacks.
-    pub fn missing(&self, span: Span) -> Vec<Span> {
+    pub(crate) fn missing(&self, span: Span) -> Vec<Span> {
         span.without(self.between(span.start, span.end))
     }
 
     /// Whether it has any record of `span`.
-    pub fn overlaps(&self, span: Span) -> bool {
+    pub(crate) fn overlaps(&self, span: Span) -> bool {
         self.between(span.start, span.end)
             .any(|ours| ours.term == span.term)
     }
 
     /// Returns the offsets below `end` at which the logs have different records, as pairs of
     /// `[span in self, span in other]`.
-    pub fn differences<'a>(
+    pub(crate) fn differences<'a>(
         &'a self,
         other: &'a Log,
         end: Offset,

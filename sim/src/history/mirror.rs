@@ -21,7 +21,7 @@ impl Origins {
     /// Maps the record numbers from `first` on to the offsets of `span`. This replaces older
     /// entries for these numbers, which a stopped task leaves if its producer never accepted the
     /// records.
-    pub fn add(&mut self, first: u64, span: Span) {
+    fn add(&mut self, first: u64, span: Span) {
         self.spans.split_off(&first);
         if let Some((&previous, last)) = self.spans.iter_mut().next_back() {
             last.end = last.end.min(last.start + (first - previous) as Offset);
@@ -30,7 +30,7 @@ impl Origins {
     }
 
     /// Returns the origins of the records with these numbers, in order.
-    pub fn of(&self, records: std::ops::Range<u64>) -> impl Iterator<Item = Span> {
+    fn of(&self, records: std::ops::Range<u64>) -> impl Iterator<Item = Span> {
         let before = self.spans.range(..=records.start).next_back();
         let from = before.map_or(records.start, |(&first, _)| first);
         self.spans
@@ -45,7 +45,7 @@ impl Origins {
     }
 
     /// Drops the spans whose last record has one of these numbers.
-    pub fn remove(&mut self, records: std::ops::Range<u64>) {
+    pub(crate) fn remove(&mut self, records: std::ops::Range<u64>) {
         let before = self.spans.range(..=records.start).next_back();
         let from = before.map_or(records.start, |(&first, _)| first);
         self.spans
@@ -72,7 +72,7 @@ pub(super) struct MirrorHistory {
 }
 
 impl MirrorHistory {
-    pub fn new(source: u32) -> Self {
+    pub(crate) fn new(source: u32) -> Self {
         MirrorHistory {
             source,
             ..Self::default()
@@ -81,7 +81,7 @@ impl MirrorHistory {
 
     /// Records that the mirror passed `span` to its producer, with record numbers from `first` on.
     /// `first` is `None` if the offsets hold no records; they then count as copied.
-    pub fn forward(&mut self, first: Option<u64>, span: Span) {
+    pub(crate) fn forward(&mut self, first: Option<u64>, span: Span) {
         match first {
             Some(first) => self.origins.add(first, span),
             None => _ = self.copied.read(span),
@@ -89,13 +89,13 @@ impl MirrorHistory {
     }
 
     /// The mirror has moved to `offset` without reading up to it.
-    pub fn move_to(&mut self, offset: Offset) {
+    pub(crate) fn move_to(&mut self, offset: Offset) {
         self.reached = offset;
     }
 
     /// Records the first append of a batch to the target. Returns the number of duplicates: source
     /// records that an earlier batch had already copied.
-    pub fn append(&mut self, batch: Batch) -> u64 {
+    pub(crate) fn append(&mut self, batch: Batch) -> u64 {
         let mut again = 0;
         for span in self.origins.of(batch.numbers()) {
             again += self.copied.read(span);
@@ -106,7 +106,7 @@ impl MirrorHistory {
 
     /// Counts the records of the source's final log that the mirror passed and did not copy.
     /// Records that are still in flight do not count.
-    pub fn skipped(&self, source: &Replicas) -> u64 {
+    pub(crate) fn skipped(&self, source: &Replicas) -> u64 {
         let passed = source.surviving(0, self.reached);
         let missing = passed.flat_map(|span| span.without(self.copied.spans()));
         let mut in_flight: Vec<_> = self.origins.of(self.failed_end..u64::MAX).collect();

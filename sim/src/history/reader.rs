@@ -19,7 +19,7 @@ pub(super) struct Reader {
 impl Reader {
     /// Records a read of `span`. Returns how many of its records the consumer had read before.
     #[inline]
-    pub fn read(&mut self, span: Span) -> u64 {
+    pub(crate) fn read(&mut self, span: Span) -> u64 {
         self.start = if self.spans.is_empty() {
             span.start
         } else {
@@ -46,7 +46,7 @@ impl Reader {
         again
     }
 
-    pub fn spans(&self) -> impl Iterator<Item = Span> + '_ {
+    pub(crate) fn spans(&self) -> impl Iterator<Item = Span> + '_ {
         self.spans.iter().copied()
     }
 }

@@ -68,14 +68,14 @@ pub(super) struct RecoveryCheck {
 }
 
 impl RecoveryCheck {
-    pub fn new(partitions: usize) -> Self {
+    pub(crate) fn new(partitions: usize) -> Self {
         RecoveryCheck {
             partitions: vec![PartitionHealth::default(); partitions],
             ..RecoveryCheck::default()
         }
     }
 
-    pub fn set_status(&mut self, at: SimTime, partition: usize, status: Status) {
+    pub(crate) fn set_status(&mut self, at: SimTime, partition: usize, status: Status) {
         let health = &mut self.partitions[partition];
         let old = std::mem::replace(&mut health.status, status);
         // Reaching or leaving `min.insync.replicas` alone is no progress.
@@ -106,7 +106,7 @@ impl RecoveryCheck {
         });
     }
 
-    pub fn fetched_outside_isr(&mut self, at: SimTime, partition: usize, is_behind: bool) {
+    pub(crate) fn fetched_outside_isr(&mut self, at: SimTime, partition: usize, is_behind: bool) {
         let health = &mut self.partitions[partition];
         if is_behind {
             health.behind_at = Some(at);
@@ -116,39 +116,39 @@ impl RecoveryCheck {
     }
 
     /// A throttle keeps a follower from fetching. That does not explain a missing leader.
-    pub fn throttled(&mut self, at: SimTime, partition: usize) {
+    pub(crate) fn throttled(&mut self, at: SimTime, partition: usize) {
         if !self.partitions[partition].status.is_offline {
             self.fetched_outside_isr(at, partition, true);
         }
     }
 
-    pub fn set_at_capacity(&mut self, partition: usize, at: Option<SimTime>) {
+    pub(crate) fn set_at_capacity(&mut self, partition: usize, at: Option<SimTime>) {
         self.partitions[partition].at_capacity = at;
     }
 
     /// Sets the defect that explains why a partition does not recover.
-    pub fn set_stalled(&mut self, partition: usize, cause: Cause) {
+    pub(crate) fn set_stalled(&mut self, partition: usize, cause: Cause) {
         self.partitions[partition].stalled_by = Some(cause);
     }
 
-    pub fn status(&self, partition: usize) -> Status {
+    pub(crate) fn status(&self, partition: usize) -> Status {
         self.partitions[partition].status
     }
 
-    pub fn fault_started(&mut self) {
+    pub(crate) fn fault_started(&mut self) {
         self.faults += 1;
     }
 
-    pub fn fault_ended(&mut self, at: SimTime) {
+    pub(crate) fn fault_ended(&mut self, at: SimTime) {
         self.faults -= 1;
         self.last_fault_end = Some(at);
     }
 
-    pub fn broker_stopped(&mut self, broker: i32) {
+    pub(crate) fn broker_stopped(&mut self, broker: i32) {
         self.stopped.insert(broker);
     }
 
-    pub fn broker_restarted(&mut self, at: SimTime, broker: i32) {
+    pub(crate) fn broker_restarted(&mut self, at: SimTime, broker: i32) {
         if self.stopped.remove(&broker) {
             self.last_fault_end = Some(at);
         }
@@ -159,7 +159,7 @@ impl RecoveryCheck {
     }
 
     /// Returns when the last fault ended; `None` without a fault, or while one is active.
-    pub fn quiet_since(&self) -> Option<SimTime> {
+    pub(crate) fn quiet_since(&self) -> Option<SimTime> {
         self.last_fault_end.filter(|_| !self.is_fault_active())
     }
 
@@ -168,7 +168,11 @@ impl RecoveryCheck {
     /// A partition did not recover if it was unhealthy, or in a reassignment, for all of the last
     /// `quiet_time`, with no fault in that time. A full resource that its replicas need excuses a
     /// partition, unless it is offline or a known defect stalls it.
-    pub fn finish(&self, end: SimTime, quiet_time: SimDuration) -> (Recovery, Vec<(usize, Cause)>) {
+    pub(crate) fn finish(
+        &self,
+        end: SimTime,
+        quiet_time: SimDuration,
+    ) -> (Recovery, Vec<(usize, Cause)>) {
         let quiet_since = self.quiet_since();
         let is_older = |at: Option<SimTime>, age| at.is_some_and(|at| end - at >= age);
         let is_recent = |at: Option<SimTime>| at.is_some() && !is_older(at, quiet_time);

@@ -90,12 +90,12 @@ pub(super) struct StreamHistory {
 
 impl StreamHistory {
     #[inline]
-    pub fn buffer(&mut self, offer: Offer) {
+    pub(crate) fn buffer(&mut self, offer: Offer) {
         self.buffered.push_back((self.next, offer));
         self.next += u64::from(offer.records);
     }
 
-    pub fn block(&mut self, offer: Offer) {
+    pub(crate) fn block(&mut self, offer: Offer) {
         self.irregularities
             .get_or_insert_default()
             .blocked
@@ -103,7 +103,7 @@ impl StreamHistory {
     }
 
     /// Removes records from the oldest blocked offer.
-    pub fn unblock(&mut self, records: u32) -> Result<Offer, Contradiction> {
+    pub(crate) fn unblock(&mut self, records: u32) -> Result<Offer, Contradiction> {
         let blocked = &mut self.irregularities.as_mut().ok_or(Contradiction)?.blocked;
         let oldest = blocked
             .front_mut()
@@ -118,7 +118,7 @@ impl StreamHistory {
     /// Removes the records of a batch from the buffer, and calls `each` for the offers that they
     /// are part of.
     #[inline]
-    pub fn complete(
+    pub(crate) fn complete(
         &mut self,
         batch: Batch,
         mut each: impl FnMut(Offer),
@@ -189,20 +189,20 @@ impl StreamHistory {
         self.open.get_mut(index).expect("it was found or added")
     }
 
-    pub fn mark_uncertain(&mut self, batch: Batch) {
+    pub(crate) fn mark_uncertain(&mut self, batch: Batch) {
         self.copies(batch).is_uncertain = true;
     }
 
-    pub fn mark_misrouted(&mut self) {
+    pub(crate) fn mark_misrouted(&mut self) {
         self.irregularities.get_or_insert_default().misrouted_end = self.next;
     }
 
-    pub fn mark_renumbered(&mut self, batch: Batch) {
+    pub(crate) fn mark_renumbered(&mut self, batch: Batch) {
         let count = &mut self.copies(batch).renumberings;
         *count = count.saturating_add(1);
     }
 
-    pub fn mark_unchecked(&mut self, batch: Batch) {
+    pub(crate) fn mark_unchecked(&mut self, batch: Batch) {
         let append = self
             .copies(batch)
             .spans
@@ -237,7 +237,7 @@ impl StreamHistory {
 
     /// A leader whose log is `log` appends a batch.
     #[inline]
-    pub fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
+    pub(crate) fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
         let copies = self.copies(batch);
         let is_duplicate = copies.spans.iter().any(|&earlier| log.overlaps(earlier));
         let is_retry = !copies.spans.is_empty();
@@ -266,7 +266,7 @@ impl StreamHistory {
 
     /// Records the outcome of a batch that waited for a response.
     #[inline]
-    pub fn settle(&mut self, batch: Batch, outcome: Outcome) {
+    pub(crate) fn settle(&mut self, batch: Batch, outcome: Outcome) {
         let index = self.open.iter().position(|open| open.first == batch.first);
         let copies = index
             .and_then(|index| self.open.remove(index))
@@ -283,7 +283,7 @@ impl StreamHistory {
     }
 
     /// Returns the batches that were not simply appended once and acknowledged.
-    pub fn irregular_batches(&self) -> impl Iterator<Item = &Copies> {
+    pub(crate) fn irregular_batches(&self) -> impl Iterator<Item = &Copies> {
         self.open.iter().chain(
             self.irregularities
                 .iter()
@@ -292,7 +292,7 @@ impl StreamHistory {
     }
 
     /// The records without an outcome.
-    pub fn pending(&self) -> impl Iterator<Item = Offer> + '_ {
+    pub(crate) fn pending(&self) -> impl Iterator<Item = Offer> + '_ {
         self.buffered.iter().map(|(_, offer)| *offer).chain(
             self.irregularities
                 .iter()

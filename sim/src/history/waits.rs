@@ -42,13 +42,13 @@ pub(super) struct WaitTracker {
 
 impl WaitTracker {
     #[inline]
-    pub fn add_latency(&mut self, acks: Acks, offer: Offer, now: SimTime) {
+    pub(crate) fn add_latency(&mut self, acks: Acks, offer: Offer, now: SimTime) {
         self.latency[acks as usize].record((now - offer.at).as_nanos(), offer.records.into());
     }
 
     /// Counts the wait of failed or pending records as a latency, if they are delayed or slower than
     /// every acknowledged record. A shorter wait would make the latencies look better.
-    pub fn add_unacknowledged(
+    pub(crate) fn add_unacknowledged(
         &mut self,
         acks: Acks,
         linger: SimDuration,
@@ -63,7 +63,13 @@ impl WaitTracker {
 
     /// The wait of some records ends, because they have an outcome or because the run ends.
     #[inline]
-    pub fn add(&mut self, partition: usize, linger: SimDuration, offer: Offer, now: SimTime) {
+    pub(crate) fn add(
+        &mut self,
+        partition: usize,
+        linger: SimDuration,
+        offer: Offer,
+        now: SimTime,
+    ) {
         let wait_max = now - offer.at;
         self.longest = self.longest.max(wait_max);
         if wait_max > DELAY_THRESHOLD + linger {

@@ -10,7 +10,7 @@ const WAIT_TOLERANCE: f64 = 0.3;
 const NOISE_S: f64 = 1.0;
 
 /// One compared total.
-pub struct Total {
+pub(crate) struct Total {
     pub name: &'static str,
     /// The text after a value.
     pub unit: &'static str,

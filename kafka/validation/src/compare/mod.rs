@@ -25,7 +25,7 @@ pub struct Comparison {
     /// Present only for a scenario with Poisson arrivals, whose single events cannot be predicted.
     pub spread: Option<Spread>,
     /// Present only for a scenario with limited cards, throttles or stored data. They replace the single events.
-    pub totals: Option<Vec<Total>>,
+    pub(crate) totals: Option<Vec<Total>>,
     /// One message for each difference that exceeds its tolerance.
     pub differences: Vec<String>,
 }

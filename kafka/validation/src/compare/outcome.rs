@@ -49,11 +49,11 @@ pub enum Verdict {
 /// One compared value.
 pub struct Aspect {
     pub name: String,
-    pub recorded: String,
+    recorded: String,
     /// The distinct simulated values, or their range.
-    pub simulated: String,
+    simulated: String,
     /// Whether the simulations differ from each other. Counts must differ by more than the tolerance.
-    pub varies: bool,
+    varies: bool,
     pub agrees: bool,
 }
 

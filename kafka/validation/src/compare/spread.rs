@@ -26,7 +26,7 @@ pub struct Spread {
 
 pub struct Row {
     /// The name of the total.
-    pub total: &'static str,
+    total: &'static str,
     pub recorded: i64,
     /// The lowest, the median and the highest value of the seeds.
     pub simulated: [i64; 3],

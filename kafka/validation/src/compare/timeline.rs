@@ -10,19 +10,19 @@ use crate::recording::{
 #[derive(Clone, Debug, Default)]
 pub struct Timeline {
     pub partitions: Vec<PartitionTimeline>,
-    pub brokers: Vec<BrokerEvent>,
+    pub(crate) brokers: Vec<BrokerEvent>,
     /// The number of records that replicas deleted by truncating their logs.
     pub truncated_records: i64,
     /// The number of acknowledged records that were lost, or that the consumer never received.
-    pub lost: u64,
+    pub(crate) lost: u64,
     /// The number of records that the consumer received twice.
-    pub duplicated: u64,
+    pub(crate) duplicated: u64,
     /// Pairs of a time and a share group's reported lag, in records.
-    pub share_lags: Vec<(i64, i64)>,
-    pub share: Option<ShareStats>,
-    pub mirror: Option<MirrorStats>,
+    pub(crate) share_lags: Vec<(i64, i64)>,
+    pub(crate) share: Option<ShareStats>,
+    pub(crate) mirror: Option<MirrorStats>,
     pub timestamps: Option<TimestampStats>,
-    pub capacity: Option<CapacityStats>,
+    pub(crate) capacity: Option<CapacityStats>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -34,7 +34,7 @@ pub struct PartitionTimeline {
     /// The longest time in which the consumer received no record.
     pub consumer_longest_gap_ms: i64,
     /// Kafka's names of the errors that the producer received.
-    pub errors: BTreeSet<String>,
+    pub(crate) errors: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,16 +54,16 @@ pub enum ChangedBy {
 #[derive(Clone, Debug)]
 pub struct LeaderEvent {
     pub at_ms: i64,
-    pub leader: Option<i32>,
+    pub(crate) leader: Option<i32>,
     /// The leader epoch after the change.
-    pub epoch: i32,
+    pub(crate) epoch: i32,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct BrokerEvent {
     pub at_ms: i64,
     pub broker: i32,
-    pub kind: BrokerEventKind,
+    pub(crate) kind: BrokerEventKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

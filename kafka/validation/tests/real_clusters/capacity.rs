@@ -397,7 +397,7 @@ fn table(folder: &Path) -> (String, Vec<(String, &'static str)>) {
 }
 
 /// Returns the section of the validation page, after checking that only the known figures miss.
-pub fn section() -> String {
+pub(crate) fn section() -> String {
     let (table, misses) = table(&crate::in_repository("kafka/validation/capacity"));
     let known = MISSES
         .iter()

@@ -8,7 +8,7 @@ use isrlab_validation::recording::Recording;
 use serde_json::Value;
 
 /// Returns the recordings that the harness made.
-pub fn harness_recordings() -> Vec<Recording> {
+pub(crate) fn harness_recordings() -> Vec<Recording> {
     let folder = crate::in_repository("kafka/validation/recordings");
     in_folder(&folder)
         .into_iter()
@@ -17,7 +17,7 @@ pub fn harness_recordings() -> Vec<Recording> {
 }
 
 /// Returns the recordings that have `key`, from the folders in `RECORDED_CLUSTERS` (separated by `:`).
-pub fn external(key: &str) -> Vec<Value> {
+pub(crate) fn external(key: &str) -> Vec<Value> {
     let mut found = Vec::new();
     for folder in std::env::var("RECORDED_CLUSTERS")
         .iter()
@@ -30,7 +30,7 @@ pub fn external(key: &str) -> Vec<Value> {
 }
 
 /// Returns the JSON files in a folder, in order.
-pub fn paths_in(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn paths_in(folder: &Path) -> Vec<PathBuf> {
     let entries =
         std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     let mut paths: Vec<_> = entries
@@ -41,31 +41,31 @@ pub fn paths_in(folder: &Path) -> Vec<PathBuf> {
     paths
 }
 
-pub fn in_folder(folder: &Path) -> Vec<Value> {
+pub(crate) fn in_folder(folder: &Path) -> Vec<Value> {
     paths_in(folder)
         .iter()
         .map(|path| json(&std::fs::read_to_string(path).expect("a readable file")))
         .collect()
 }
 
-pub fn json(text: &str) -> Value {
+pub(crate) fn json(text: &str) -> Value {
     serde_json::from_str(text).expect("a recording is JSON")
 }
 
-pub fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().expect("a string")
 }
 
-pub fn number(value: &Value) -> i64 {
+pub(crate) fn number(value: &Value) -> i64 {
     value.as_i64().expect("an integer")
 }
 
 /// Converts a recorded time to any of the scenario format's durations.
-pub fn millis<T: From<SimDuration>>(ms: i64) -> T {
+pub(crate) fn millis<T: From<SimDuration>>(ms: i64) -> T {
     SimDuration::from_millis(ms.try_into().expect("a duration is not negative")).into()
 }
 
-pub fn ids(value: &Value) -> Vec<i32> {
+pub(crate) fn ids(value: &Value) -> Vec<i32> {
     value
         .as_array()
         .expect("an array")
@@ -74,7 +74,7 @@ pub fn ids(value: &Value) -> Vec<i32> {
         .collect()
 }
 
-pub fn decompress(bytes: &[u8]) -> String {
+pub(crate) fn decompress(bytes: &[u8]) -> String {
     let mut text = String::new();
     flate2::read::GzDecoder::new(bytes)
         .read_to_string(&mut text)

@@ -39,7 +39,7 @@ fn load(mut json: Value) -> (Recording, String) {
     (recording, text)
 }
 
-pub fn runs() -> Vec<Comparison> {
+pub(crate) fn runs() -> Vec<Comparison> {
     let compare = |(recording, text): (Recording, String)| {
         let scenario = Scenario::parse(&text, &recording.id()).unwrap();
         Comparison::new(recording, &scenario).unwrap()

@@ -59,7 +59,7 @@ fn compare(recording: OutcomeRecording) -> OutcomeComparison {
 }
 
 /// Returns the section of the page. Panics unless exactly the [`DISAGREEMENTS`] differ.
-pub fn section() -> String {
+pub(crate) fn section() -> String {
     let runs = Vec::from_iter(recordings().into_iter().map(compare));
     let is_unexpected = |run: &&OutcomeComparison| {
         let id = format!("{}-{}", run.recording.name, run.recording.kafka);

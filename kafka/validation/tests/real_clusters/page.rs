@@ -34,7 +34,7 @@ const TIMES: [(&str, Time); 4] = [
 ];
 
 /// Returns the introduction and the runs of the harness.
-pub fn harness_section(all: Vec<Comparison>) -> String {
+pub(crate) fn harness_section(all: Vec<Comparison>) -> String {
     let agreeing = all.iter().filter(|run| run.differences.is_empty()).count();
     let count = format!("{agreeing} of {} runs agree. These do not:\n\n", all.len());
     let (random, runs): (Vec<_>, Vec<_>) = all.into_iter().partition(|run| run.spread.is_some());
@@ -183,7 +183,7 @@ fn lags_and_timestamps(run: &Comparison) -> String {
 }
 
 /// Returns the longer runs of Kafka 3.9.
-pub fn kraft_section(runs: &[Comparison]) -> String {
+pub(crate) fn kraft_section(runs: &[Comparison]) -> String {
     let mut text = String::from(
         "\n## Kafka 3.9, longer runs\n\n\
          These runs have Kafka's default timeouts. The producer wrote with acks=all to six partitions. The runs called \"elr\" had the preview of eligible leader \
@@ -222,7 +222,7 @@ pub fn kraft_section(runs: &[Comparison]) -> String {
     text
 }
 
-pub fn seconds(ms: i64) -> String {
+pub(crate) fn seconds(ms: i64) -> String {
     format!("{:.1}", ms as f64 / 1_000.0)
 }
 

@@ -29,7 +29,7 @@ const EXPIRED_SESSIONS_TOLERANCE: usize = 2;
 /// The longest time without a response depends on the end of a session, too.
 const GAP_TOLERANCE_MS: u64 = 3_500;
 
-pub struct Run {
+pub(crate) struct Run {
     pub name: String,
     pub description: String,
     pub recorded: Vec<IsrEvent>,
@@ -38,7 +38,7 @@ pub struct Run {
 }
 
 /// Repeats all recordings.
-pub fn runs() -> Vec<Run> {
+pub(crate) fn runs() -> Vec<Run> {
     let own = decompress(include_bytes!("kafka-0.10.jsonl.gz"));
     let recordings: Vec<Value> = own
         .lines()
@@ -356,7 +356,7 @@ fn time_of_day(line: &str) -> i64 {
 }
 
 /// Returns the section of the page with the recorded and simulated removals from the ISR.
-pub fn table(runs: &[Run]) -> String {
+pub(crate) fn table(runs: &[Run]) -> String {
     let mut text = "\n## Kafka 0.10 with ZooKeeper\n\n\
         These runs are of Kafka 0.10.1.1, before KAFKA-4485, and 0.10.2.1, after it. They compare the changes of the \
         ISR. Each cell shows recorded · simulated: how often a replica was removed by the leader, because it lagged, and \

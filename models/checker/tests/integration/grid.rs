@@ -7,7 +7,7 @@ use strum::VariantNames;
 
 /// Walks right or up from the origin, within `side` by `side` points.
 #[derive(Clone, Debug)]
-pub struct Grid {
+pub(crate)(crate) struct Grid {
     pub side: u32,
     /// Points with at least this sum of coordinates violate the property `near`.
     pub near: u32,
@@ -16,7 +16,7 @@ pub struct Grid {
 }
 
 impl Grid {
-    pub fn new(side: u32) -> Self {
+    pub(crate) fn new(side: u32) -> Self {
         Self {
             side,
             near: u32::MAX,
@@ -27,7 +27,7 @@ impl Grid {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
-pub enum Walk {
+pub(crate) enum Walk {
     Right,
     Up,
     Jump,

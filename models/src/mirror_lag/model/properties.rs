@@ -84,7 +84,7 @@ const FRESH: PropertyDef<MirrorLag> = PropertyDef {
 };
 
 /// Returns the properties that apply to a model.
-pub fn of(model: &MirrorLag) -> impl Iterator<Item = PropertyDef<MirrorLag>> {
+pub(crate) fn of(model: &MirrorLag) -> impl Iterator<Item = PropertyDef<MirrorLag>> {
     PROPERTIES
         .into_iter()
         .chain(model.constants.timed.then_some(FRESH))

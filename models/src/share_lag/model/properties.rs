@@ -13,7 +13,7 @@ use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
 use crate::share_lag::constants::ShareProfile;
 use crate::share_lag::state::{RecordSlot, ShareLagState};
 
-pub const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
+pub(crate) const PROPERTIES: [PropertyDef<ShareLag>; 9] = [
     PropertyDef {
         info: MONOTONE,
         premise: |_, state| state.last_quiet_lag.is_some(),
@@ -107,7 +107,7 @@ fn is_current(model: &ShareLag, state: &ShareLagState) -> bool {
 }
 
 /// Returns the offsets that are neither finished nor tracked, as a bit set.
-pub fn lost_records(state: &ShareLagState) -> u8 {
+pub(crate) fn lost_records(state: &ShareLagState) -> u8 {
     let in_flight = below(state.end_offset) & !below(state.start_offset);
     below(state.start_offset) & !state.done | in_flight & !state.tracked()
 }

@@ -14,7 +14,7 @@ use crate::parameter::{ParameterError, counted, in_range};
 
 /// The size of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct TimestampConstants {
+pub(crate) struct TimestampConstants {
     /// The last tick of a clock, 1 to 4. Producers send timestamps up to one tick later.
     pub max_clock: u8,
     /// Maximum records in the log, 1 to 4.
@@ -24,7 +24,7 @@ pub struct TimestampConstants {
 }
 
 impl TimestampConstants {
-    pub const fn new(max_clock: u8, max_records: u8, max_epoch: u8) -> Self {
+    pub(crate) const fn new(max_clock: u8, max_records: u8, max_epoch: u8) -> Self {
         Self {
             max_clock,
             max_records,
@@ -47,7 +47,7 @@ impl std::fmt::Display for TimestampConstants {
 /// A step of the model. Brokers are numbered from 0 here, and from 1 in reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
-pub enum TimestampAction {
+pub(crate) enum TimestampAction {
     /// A broker's clock advances by one tick.
     Tick { broker: u8 },
     /// A broker's clock moves back by one tick.
@@ -68,7 +68,7 @@ const STEPS_BACK_MAX: u8 = 1;
 
 /// The model of one profile within one bound.
 #[derive(Clone)]
-pub struct Timestamps {
+pub(crate) struct Timestamps {
     pub(super) profile: TimestampProfile,
     pub(super) condition: TimestampCondition,
     pub(super) constants: TimestampConstants,
@@ -77,7 +77,7 @@ pub struct Timestamps {
 impl Timestamps {
     /// # Errors
     /// If a constant is out of range.
-    pub fn new(
+    pub(crate) fn new(
         profile: TimestampProfile,
         condition: TimestampCondition,
         constants: TimestampConstants,

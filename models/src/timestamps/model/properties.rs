@@ -116,7 +116,7 @@ const LOOKUPS: [PropertyDef<Timestamps>; 2] = [
 ];
 
 /// Returns the properties that apply to a model.
-pub fn of(model: &Timestamps) -> Vec<PropertyDef<Timestamps>> {
+pub(crate) fn of(model: &Timestamps) -> Vec<PropertyDef<Timestamps>> {
     let of_type = if model.is_create_time() {
         CREATE_TIME
     } else {
@@ -164,7 +164,7 @@ fn are_whole_batches(records: &[Entry]) -> bool {
 }
 
 /// Returns the timestamp that belongs in the wrapper or header of the batch that contains `offset`.
-pub fn expected_header(model: &Timestamps, records: &[Entry], offset: usize) -> TimeMs {
+pub(crate) fn expected_header(model: &Timestamps, records: &[Entry], offset: usize) -> TimeMs {
     let entry = &records[offset];
     if !model.is_create_time() {
         return entry.clock;
@@ -188,7 +188,7 @@ fn is_out_of_order(state: &TimestampState) -> bool {
 
 /// Returns a time for which `search` and a scan of the whole log differ, and the results of both.
 /// It tries each stored timestamp and the next higher one.
-pub fn wrong_lookup(
+pub(crate) fn wrong_lookup(
     state: &TimestampState,
     search: fn(&[Entry], TimeMs) -> Option<usize>,
 ) -> Option<(TimeMs, [Option<usize>; 2])> {
@@ -207,7 +207,7 @@ pub fn wrong_lookup(
 }
 
 /// Searches like Kafka: a time index of the running maximum of whole batches gives the offset to start at.
-pub fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usize> {
+pub(crate) fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usize> {
     let mut index = TimeIndex::default();
     for (offset, entry) in records.iter().enumerate() {
         let is_last = entry.batch_index + 1 == entry.batch_size;
@@ -218,7 +218,7 @@ pub fn by_running_maximum(records: &[Entry], time: TimeMs) -> Option<usize> {
 }
 
 /// Searches by bisection, which assumes sorted timestamps.
-pub fn by_binary_search(records: &[Entry], time: TimeMs) -> Option<usize> {
+pub(crate) fn by_binary_search(records: &[Entry], time: TimeMs) -> Option<usize> {
     let offset = records.partition_point(|entry| entry.stored < time);
     (offset < records.len()).then_some(offset)
 }

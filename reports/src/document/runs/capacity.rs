@@ -21,7 +21,7 @@ fn time(time: SimDuration) -> String {
     duration(ms(time.as_nanos()))
 }
 
-pub fn blocks(details: &Details) -> Vec<Block> {
+pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let mut blocks = details.table(
         ["bottleneck", "was the limit for", "more like it", "setting"],
         |run| {

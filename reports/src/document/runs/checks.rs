@@ -31,13 +31,13 @@ fn groups(results: &Results, is_wanted: impl Fn(&CheckTotal) -> bool) -> Vec<Vec
 }
 
 /// Returns the checks that did not pass, without harms.
-pub fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
+pub(crate) fn problems(results: &Results) -> Vec<Vec<&CheckTotal>> {
     groups(results, |total| {
         total.outcome > Outcome::Passed && total.check.kind != CheckKind::Harm
     })
 }
 
-pub fn blocks(results: &Results) -> Vec<Block> {
+pub(crate) fn blocks(results: &Results) -> Vec<Block> {
     let problems = problems(results);
     // A search has a table of its findings.
     let listed_here = problems.iter().filter(|totals| {
@@ -196,7 +196,7 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
 }
 
 /// Whether the scenario has a summary that describes these runs. Only the expectations of the unchanged scenario show that.
-pub fn has_true_summary(results: &Results) -> bool {
+pub(crate) fn has_true_summary(results: &Results) -> bool {
     let plan = &results.plan;
     results.outcome() <= Outcome::Tolerated
         && results.search.is_none()

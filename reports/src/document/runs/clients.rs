@@ -16,7 +16,7 @@ use crate::human;
 const NAMED_MAX: usize = 6;
 
 /// Names the client settings that differ between clusters, with their values: `acks 1 or all`.
-pub fn differences<'a>(specs: impl Iterator<Item = &'a ClusterSpec>) -> Option<String> {
+pub(crate) fn differences<'a>(specs: impl Iterator<Item = &'a ClusterSpec>) -> Option<String> {
     let by_client = grouped(
         specs
             .flat_map(settings)

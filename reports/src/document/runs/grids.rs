@@ -20,7 +20,7 @@ const INTERVAL_COLUMNS_MAX: usize = 5;
 /// The maximum number of passing cells that a sentence names.
 const NAMED_MAX: usize = 4;
 
-pub fn sections(grid: &Grid<'_>) -> Vec<Section> {
+pub(crate) fn sections(grid: &Grid<'_>) -> Vec<Section> {
     let (across, down) = grid.keys.split_last().expect("a key is varied");
     let all_pass = grid
         .results
@@ -177,7 +177,7 @@ fn tables(grid: &Grid<'_>, title: &str, text: impl Fn(&CellResult) -> String) ->
 }
 
 /// Counts the cells to which an expectation or an invariant applies.
-pub fn checked_cells(results: &Results) -> usize {
+pub(crate) fn checked_cells(results: &Results) -> usize {
     let own = results
         .checks
         .iter()
@@ -186,7 +186,7 @@ pub fn checked_cells(results: &Results) -> usize {
 }
 
 /// Names the passing cells if others fail, and the keys that made no difference.
-pub fn findings(grid: &Grid<'_>) -> Vec<String> {
+pub(crate) fn findings(grid: &Grid<'_>) -> Vec<String> {
     let (results, mut findings) = (grid.results, Vec::new());
     let passing = results
         .cells
@@ -263,7 +263,7 @@ pub fn findings(grid: &Grid<'_>) -> Vec<String> {
 
 /// Describes the key values that all `cells` have in common: `, only with KEY ≥ 5`.
 /// Returns an empty string if no key has such a short condition.
-pub fn only_with(grid: &Grid<'_>, cells: &[&CellResult]) -> String {
+pub(crate) fn only_with(grid: &Grid<'_>, cells: &[&CellResult]) -> String {
     let points = cells.iter().map(|cell| grid.point(cell)).collect_vec();
     let mut conditions = grid.keys.iter().enumerate().filter_map(|(position, key)| {
         let is_used = |value: &usize| points.iter().any(|point| point[position] == *value);

@@ -16,7 +16,7 @@ use crate::wording;
 /// The number of clauses about checks and harms.
 const CLAUSES_MAX: usize = 2;
 /// More profiles than this are counted, not named.
-pub const NAMED_MAX: usize = 3;
+pub(crate) const NAMED_MAX: usize = 3;
 
 /// Results that are no harm: the metric, another that must be above 0, and the clause.
 #[rustfmt::skip]
@@ -51,7 +51,7 @@ const WHOLES: [(&str, &str); 2] = [
     ("records_pending", "records_offered"),
 ];
 
-pub fn verdict(grid: &Grid<'_>) -> Verdict {
+pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
     let (results, outcome) = (grid.results, grid.results.outcome());
     let (plan, mut harms) = (&results.plan, harms(results));
     let has_loss = harms.first().is_some_and(|(name, _)| *name == LOSS);

@@ -16,7 +16,7 @@ const ROWS_MAX: usize = 8;
 /// The maximum number of brokers whose events the terminal lists, over all incidents.
 const BROKERS_MAX: usize = 4;
 
-pub fn blocks(details: &Details) -> Vec<Block> {
+pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let titles = [
         "time",
         "partitions",
@@ -157,7 +157,7 @@ fn reasons(reasons: &[String]) -> String {
 }
 
 /// Returns `orders-0, orders-3`, or `orders-0 and 166 more`.
-pub fn partitions<'a>(names: impl Iterator<Item = &'a String>) -> String {
+pub(crate) fn partitions<'a>(names: impl Iterator<Item = &'a String>) -> String {
     let names = names
         .map(String::as_str)
         .sorted_by_key(|name| (name.len(), *name))

@@ -63,7 +63,7 @@ fn readers(run: &RunDetails) -> impl Iterator<Item = (Reader<'_>, &ReaderSummary
     all.filter_map(|reader| Some((reader, run.summary.lag.readers.get(reader.1)?)))
 }
 
-pub fn backlogs(details: &Details) -> Vec<Block> {
+pub(crate) fn backlogs(details: &Details) -> Vec<Block> {
     let titles = [
         "reader",
         "partition",
@@ -130,7 +130,7 @@ pub fn backlogs(details: &Details) -> Vec<Block> {
 }
 
 /// Tabulates how often and how far each rule was off, over all readers.
-pub fn accuracy(details: &Details) -> Vec<Block> {
+pub(crate) fn accuracy(details: &Details) -> Vec<Block> {
     let [exact, stale, wrong, unknown] = LagCounts::default().by_accuracy().map(|(title, _)| title);
     let titles = [
         "lag rule",

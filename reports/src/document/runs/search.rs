@@ -24,7 +24,7 @@ fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
     )
 }
 
-pub fn headline(results: &Results) -> String {
+pub(crate) fn headline(results: &Results) -> String {
     let (findings, runs) = (findings(results), counted(results.runs_finished, "run"));
     let new = if findings
         .iter()
@@ -47,7 +47,7 @@ pub fn headline(results: &Results) -> String {
     }
 }
 
-pub fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
+pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Section> {
     let (plan, findings) = (&results.plan, findings(results));
     let examples = || {
         results

@@ -13,7 +13,7 @@ use crate::story::{short_story, steps_to};
 
 /// The page has a whole story for each profile and cause. The terminal has the main steps of the worst violation,
 /// unless it is ordinary.
-pub fn section(plan: &Plan, details: &Details) -> Section {
+pub(crate) fn section(plan: &Plan, details: &Details) -> Section {
     let checks = details.runs.iter().flat_map(|run| {
         let checks = run.record.checks.iter();
         checks.filter_map(move |check| Some((run, check, check.violation.as_deref()?)))

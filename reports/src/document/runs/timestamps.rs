@@ -19,7 +19,7 @@ const UNITS: [(&str, f64); 3] = [
     ("nanoseconds", 1e6),
 ];
 
-pub fn blocks(details: &Details) -> Vec<Block> {
+pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let titles = [
         "topic",
         "producer",

@@ -15,7 +15,7 @@ use super::Random;
 const LAG_SAMPLE_MS: u64 = 2_000;
 
 /// Replaces the cluster of `file`. Its settings stay.
-pub fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &mut Random) {
+pub(crate) fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &mut Random) {
     let has_short_timeouts = !random.one_in(4);
     let settings = file.settings.get_or_insert_default();
     draw_settings(settings, profile, is_safe, random);
@@ -64,7 +64,7 @@ pub fn draw(file: &mut ScenarioFile, profile: &Profile, is_safe: bool, random: &
 }
 
 /// Gives a few clusters stored records, and half of those a retention limit.
-pub fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
+pub(crate) fn draw_storage(file: &mut ScenarioFile, random: &mut Random) {
     if !random.one_in(16) {
         return;
     }
@@ -272,7 +272,7 @@ fn producer(
     producer
 }
 
-pub fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
+pub(crate) fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
     let replicas = file.topics[0].replicas[0].iter().rev().copied().collect();
     file.topics.push(topic("b", vec![replicas]));
     file.sample_every
@@ -289,7 +289,7 @@ pub fn add_mirror(file: &mut ScenarioFile, random: &mut Random) {
     });
 }
 
-pub fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
+pub(crate) fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
     file.sample_every
         .get_or_insert(Duration::from_millis(LAG_SAMPLE_MS));
     file.share_groups.push(ShareGroup {
@@ -308,7 +308,7 @@ pub fn add_share_group(file: &mut ScenarioFile, profile: &Profile, random: &mut 
 }
 
 /// Sets timestamp limits, and adds a producer whose batches can have records on both sides of one.
-pub fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
+pub(crate) fn add_timestamps(file: &mut ScenarioFile, profile: &Profile, random: &mut Random) {
     let Some(rules) = profile.timestamp_rules else {
         return;
     };

@@ -10,7 +10,7 @@ use crate::fuzz::Visit;
 
 /// Returns how often a kind is drawn by default, relative to the others. Scripted steps, which
 /// cannot happen to a real cluster, have the weight 0. So have operations, which only combine other kinds.
-pub fn weight(kind: FaultKind) -> usize {
+pub(crate) fn weight(kind: FaultKind) -> usize {
     use FaultKind::*;
     match kind {
         Crash | Partition => 6,
@@ -39,7 +39,7 @@ pub fn weight(kind: FaultKind) -> usize {
 }
 
 /// The cluster that gets the faults, and their limits.
-pub struct Target<'a> {
+pub(crate) struct Target<'a> {
     pub spec: &'a ClusterSpec,
     /// The visit that a mutation continues from. Most new faults aim at its partition, and many at its replica.
     pub focus: Option<Visit>,
@@ -55,7 +55,7 @@ pub struct Target<'a> {
 impl Target<'_> {
     /// Draws a fault without a name. Returns `None` if the cluster cannot have one of this
     /// kind beside the `others`.
-    pub fn draw(
+    pub(crate) fn draw(
         &self,
         kind: FaultKind,
         at_ms: u64,
@@ -188,7 +188,7 @@ impl Target<'_> {
     }
 
     /// Draws the length of a fault. Most last long enough for a timeout to pass.
-    pub fn length(&self, random: &mut Random) -> NonZeroDuration {
+    pub(crate) fn length(&self, random: &mut Random) -> NonZeroDuration {
         let shortest = random.pick(&[50, 1_000, 4_000]);
         Duration::from_millis(random.magnitude(shortest, self.length_max_ms))
     }

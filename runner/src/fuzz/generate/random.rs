@@ -2,29 +2,29 @@
 
 use isrlab_sim::engine::Stream;
 
-pub struct Random(pub Stream);
+pub(crate) struct Random(pub Stream);
 
 impl Random {
     /// Draws from `low..=high`.
-    pub fn between(&mut self, low: usize, high: usize) -> usize {
+    pub(crate) fn between(&mut self, low: usize, high: usize) -> usize {
         low + self.0.below((high - low + 1) as u64) as usize
     }
 
-    pub fn one_in(&mut self, count: u64) -> bool {
+    pub(crate) fn one_in(&mut self, count: u64) -> bool {
         self.0.below(count) == 0
     }
 
-    pub fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+    pub(crate) fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
         choices[self.between(0, choices.len() - 1)].clone()
     }
 
     /// Draws one of `choices` in one of `count` cases.
-    pub fn maybe<T: Clone>(&mut self, count: u64, choices: &[T]) -> Option<T> {
+    pub(crate) fn maybe<T: Clone>(&mut self, count: u64, choices: &[T]) -> Option<T> {
         self.one_in(count).then(|| self.pick(choices))
     }
 
     /// Draws up to `count` different elements, in random order.
-    pub fn subset<T: Clone>(&mut self, choices: &[T], count: usize) -> Vec<T> {
+    pub(crate) fn subset<T: Clone>(&mut self, choices: &[T], count: usize) -> Vec<T> {
         let mut rest = choices.to_vec();
         (0..count.min(rest.len()))
             .map(|_| rest.swap_remove(self.between(0, rest.len() - 1)))
@@ -32,7 +32,7 @@ impl Random {
     }
 
     /// Draws from `low..=high`, so that each power of two is about equally likely. `low` is above 0.
-    pub fn magnitude(&mut self, low: u64, high: u64) -> u64 {
+    pub(crate) fn magnitude(&mut self, low: u64, high: u64) -> u64 {
         let low = low.min(high);
         let doublings = self.0.below(u64::from((high / low).ilog2()) + 1);
         let base = low << doublings;

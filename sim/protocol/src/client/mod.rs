@@ -23,4 +23,4 @@ pub use settings::{
 pub(crate) use timer::Deadline;
 
 /// Marks a missing batch, partition or broker in a `u32` field.
-pub const NONE: u32 = u32::MAX;
+pub(crate) const NONE: u32 = u32::MAX;

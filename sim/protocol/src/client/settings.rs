@@ -24,10 +24,10 @@ pub struct ClientRules {
     /// servers (KIP-1102, 4.0 on).
     pub rebootstrap: bool,
     /// After that it accepts a leader of an older epoch (the defect `rebootstrap-duplicates`).
-    pub forgets_leader_epochs: bool,
+    pub(crate) forgets_leader_epochs: bool,
     /// A new producer epoch also takes over batches that may be in the log (the defect
     /// `renumbered-duplicates`). Otherwise they fail.
-    pub renumbers_stored_batches: bool,
+    pub(crate) renumbers_stored_batches: bool,
     /// A request has one partition, and a batch takes only the memory of its records.
     pub is_librdkafka: bool,
 }
@@ -254,10 +254,10 @@ pub struct ConsumerSettings {
     pub auto_offset_reset: OffsetReset,
     /// A fetch waits at the leader until there are this many bytes to read.
     #[serde(rename = "fetch.min.bytes", with = "As::<Bytes>")]
-    pub fetch_min_bytes: u64,
+    pub(crate) fetch_min_bytes: u64,
     /// Maximum time that a fetch waits at the leader.
     #[serde(rename = "fetch.max.wait.ms", with = "As::<Millis>")]
-    pub fetch_max_wait: SimDuration,
+    pub(crate) fetch_max_wait: SimDuration,
     /// Maximum size of a response.
     #[serde(rename = "fetch.max.bytes", with = "As::<Bytes>")]
     pub fetch_max_bytes: u64,
@@ -273,7 +273,7 @@ pub struct ConsumerSettings {
     pub retry_backoff: SimDuration,
     /// How often it asks for the leaders, even if nothing fails.
     #[serde(rename = "metadata.max.age.ms", with = "As::<Millis>")]
-    pub metadata_max_age: SimDuration,
+    pub(crate) metadata_max_age: SimDuration,
     /// The socket buffer of each connection.
     #[serde(rename = "receive.buffer.bytes", with = "As::<SocketBuffer>")]
     pub receive_buffer: u64,

@@ -30,7 +30,7 @@ pub enum CaughtUp {
 impl CaughtUpRule {
     /// Updates `follower` with a fetch. Returns whether the fetch met the rule.
     #[inline]
-    pub fn observe(self, follower: &mut FollowerState, fetch: FetchObservation) -> bool {
+    pub(crate) fn observe(self, follower: &mut FollowerState, fetch: FetchObservation) -> bool {
         let caught_up = self.test(follower, fetch);
         self.record(follower, fetch, caught_up)
     }

@@ -7,7 +7,7 @@ use crate::types::TimeMs;
 
 /// The followers that the high watermark waits for (`Partition.maybeIncrementLeaderHW`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum HighWatermarkRule {
+pub(crate) enum HighWatermarkRule {
     /// The members of the ISR (Kafka up to 0.10.1).
     Isr,
     /// The members of the ISR, and every follower that was caught up within the lag time. This lets
@@ -18,7 +18,7 @@ pub enum HighWatermarkRule {
 impl HighWatermarkRule {
     /// Whether the high watermark waits for `follower`.
     #[inline]
-    pub fn waits_for(
+    pub(crate) fn waits_for(
         self,
         follower: &FollowerState,
         in_isr: bool,

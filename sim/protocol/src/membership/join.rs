@@ -4,7 +4,7 @@ use crate::types::Offset;
 
 /// The inputs of a [`JoinRule`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct JoinView {
+pub(crate) struct JoinView {
     /// The fetch offset: the follower's log end offset.
     pub offset: Offset,
     /// The high watermark before the read.
@@ -33,7 +33,7 @@ pub enum JoinRule {
 
 impl JoinRule {
     #[inline]
-    pub fn admits(self, view: JoinView) -> bool {
+    pub(crate) fn admits(self, view: JoinView) -> bool {
         match self {
             JoinRule::AtHighWatermark => view.offset >= view.high_watermark,
             JoinRule::CaughtUp => view.caught_up,

@@ -18,9 +18,11 @@ mod reset;
 pub use caught_up::{CaughtUp, CaughtUpRule};
 pub use custom::{FollowerView, IsrRule};
 pub use expression_rule::{Clause, ExpressionRule, RuleQuantity};
-pub use high_watermark::HighWatermarkRule;
-pub use join::{JoinRule, JoinView};
-pub use out_of_sync::{LagLimits, OutOfSyncRule};
+pub(crate) use high_watermark::HighWatermarkRule;
+pub use join::JoinRule;
+pub(crate) use join::JoinView;
+pub use out_of_sync::LagLimits;
+pub(crate) use out_of_sync::OutOfSyncRule;
 pub use reset::NewLeaderReset;
 
 use super::types::TimeMs;
@@ -49,9 +51,9 @@ named_enum! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrRules<'a> {
     pub caught_up: CaughtUpRule,
-    pub out_of_sync: OutOfSyncRule,
+    pub(crate) out_of_sync: OutOfSyncRule,
     pub join: JoinRule,
-    pub high_watermark: HighWatermarkRule,
+    pub(crate) high_watermark: HighWatermarkRule,
     /// The check period is `replica.lag.time.max.ms` divided by this.
     pub check_period_divisor: i64,
     /// A rule that gets each decision of the others, and may change it.

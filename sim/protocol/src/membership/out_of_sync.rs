@@ -17,7 +17,7 @@ pub struct LagLimits {
 /// The condition for a member to be out of sync (`Partition.getOutOfSyncReplicas`). A replica
 /// exactly at a limit stays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum OutOfSyncRule {
+pub(crate) enum OutOfSyncRule {
     /// Stuck: no fetch for longer than the lag time; or slow: known to be more than
     /// `replica.lag.max.messages` behind (Kafka up to 0.8.2).
     StuckOrSlow,
@@ -31,7 +31,7 @@ pub enum OutOfSyncRule {
 impl OutOfSyncRule {
     /// Whether `follower` is out of sync at `now`.
     #[inline]
-    pub fn applies(
+    pub(crate) fn applies(
         self,
         follower: &FollowerState,
         leader_leo: Offset,

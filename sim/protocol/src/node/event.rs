@@ -201,7 +201,7 @@ impl IsrAuthor {
     pub const UNCLEAN_ELECTION: Self = Self::Controller("unclean-election");
 
     /// Returns `leader`, or the controller's operation.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Leader => "leader",
             Self::Controller(operation) => operation,

@@ -229,13 +229,13 @@ impl Defect {
 pub struct Defects(u64);
 
 impl Defects {
-    pub const NONE: Defects = Defects(0);
+    pub(crate) const NONE: Defects = Defects(0);
 
     pub const fn contains(self, defect: Defect) -> bool {
         self.0 & 1 << defect as u8 != 0
     }
 
-    pub const fn with(mut self, added: &[Defect]) -> Defects {
+    pub(crate) const fn with(mut self, added: &[Defect]) -> Defects {
         let mut index = 0;
         while index < added.len() {
             self.0 |= 1 << added[index] as u8;
@@ -244,7 +244,7 @@ impl Defects {
         self
     }
 
-    pub const fn without(self, fixed: &[Defect]) -> Defects {
+    pub(crate) const fn without(self, fixed: &[Defect]) -> Defects {
         Defects(self.0 & !Defects::NONE.with(fixed).0)
     }
 

@@ -89,16 +89,16 @@ pub struct Profile {
     /// A rule on top of `isr_profile`; see [`Profile::with_rule`].
     pub custom: Option<CustomRule>,
     pub controller: ControllerRules,
-    pub new_leader_reset: NewLeaderReset,
-    pub high_watermark_on_fetch: HighWatermarkOnFetch,
+    pub(crate) new_leader_reset: NewLeaderReset,
+    pub(crate) high_watermark_on_fetch: HighWatermarkOnFetch,
     /// A fetch that finds no data completes immediately if the high watermark is new to the
     /// follower (Kafka 2.4 and 2.5 only).
-    pub responds_on_new_high_watermark: bool,
+    pub(crate) responds_on_new_high_watermark: bool,
     pub follower_truncation: FollowerTruncation,
     pub fetch_size_rule: FetchSizeRule,
     /// Fetches and their responses carry only the partitions that have changed (KIP-227, 1.1 and
     /// later).
-    pub has_fetch_sessions: bool,
+    pub(crate) has_fetch_sessions: bool,
     /// Kafka recognises retries of an idempotent producer's last five batches (KAFKA-5494, 1.0 and later).
     pub keeps_five_batches: bool,
     /// `None` before replication throttles (KIP-73, 0.10.1).
@@ -110,17 +110,17 @@ pub struct Profile {
     pub high_watermark_frozen_below_min_isr: bool,
     /// The minimum is `min.insync.replicas` or the number of replicas, whichever is smaller
     /// (3.7 and later), for acks=all and for the high watermark.
-    pub min_isr_capped_by_replicas: bool,
+    pub(crate) min_isr_capped_by_replicas: bool,
     /// A starting broker accepts no connection before it is unfenced (3.5 and later); earlier
     /// KRaft brokers serve as soon as they have caught up with the metadata.
-    pub opens_ports_when_unfenced: bool,
+    pub(crate) opens_ports_when_unfenced: bool,
     /// A heartbeat times out after `broker.heartbeat.interval.ms`, and a failed heartbeat or
     /// registration is repeated after the same time (4.0 and later). Earlier brokers wait half a
     /// session timeout for the response, and then back off exponentially.
-    pub retries_at_heartbeat_interval: bool,
+    pub(crate) retries_at_heartbeat_interval: bool,
     /// A broker that refuses a request as NOT_LEADER_OR_FOLLOWER names the new leader (KIP-951, 3.7 and
     /// later). Clients from 3.7 on understand it.
-    pub sends_leader_hints: bool,
+    pub(crate) sends_leader_hints: bool,
     pub defects: Defects,
     pub defaults: ReplicationSettings,
     /// `None` before share groups (KIP-932, 4.0).

@@ -34,7 +34,7 @@ pub struct InvariantState {
 impl InvariantState {
     /// Records an acknowledgement with acks=all of the offsets below `end`.
     #[inline]
-    pub fn acknowledge(&mut self, end: Offset) {
+    pub(crate) fn acknowledge(&mut self, end: Offset) {
         self.acknowledged_end = self.acknowledged_end.max(end);
         self.ever_acknowledged_end = self.ever_acknowledged_end.max(end);
     }

@@ -17,12 +17,12 @@ pub type RecordId = (TermId, Offset);
 #[derive(Clone, Copy, Debug)]
 pub struct ReplicaView {
     /// The last term of its log.
-    pub term: TermId,
-    pub log: FollowerLog,
+    pub(crate) term: TermId,
+    pub(crate) log: FollowerLog,
     /// Its broker accepts connections.
-    pub is_serving: bool,
+    pub(crate) is_serving: bool,
     /// The epoch in which it acts as the leader; `None` if it does not.
-    pub leads_in: Option<i32>,
+    pub(crate) leads_in: Option<i32>,
 }
 
 /// One partition on all brokers and in the controller.

@@ -47,7 +47,7 @@ impl Chunk {
     }
 
     /// Returns the first offset, the size of a batch, and the end offset.
-    pub fn as_run(self) -> (Offset, BatchSize, Offset) {
+    pub(crate) fn as_run(self) -> (Offset, BatchSize, Offset) {
         let size = BatchSize {
             record_bytes: (self.bytes / self.records()) as u32,
             records: self.batch_records() as u32,
@@ -66,7 +66,7 @@ pub(super) struct Summary {
 
 impl Summary {
     /// Adds the next batches, which all have this size.
-    pub fn add(&mut self, offsets: Range<Offset>, size: BatchSize) {
+    pub(crate) fn add(&mut self, offsets: Range<Offset>, size: BatchSize) {
         let records = offsets.end - offsets.start;
         let chunk = Chunk {
             start: offsets.start,
@@ -99,14 +99,14 @@ impl Summary {
     }
 
     /// Returns the chunk with the record at `offset`; `None` if the summary ends before it.
-    pub fn chunk_at(&self, offset: Offset) -> Option<Chunk> {
+    pub(crate) fn chunk_at(&self, offset: Offset) -> Option<Chunk> {
         self.after(offset).first().copied()
     }
 
     /// Takes whole batches from `from` on, up to `to`, `max_bytes` or the end of the summary.
     /// Returns the offset after them, and their bytes.
     #[inline]
-    pub fn fit(&self, from: Offset, to: Offset, max_bytes: u64) -> (Offset, u64) {
+    pub(crate) fn fit(&self, from: Offset, to: Offset, max_bytes: u64) -> (Offset, u64) {
         let (mut at, mut bytes) = (from, 0);
         for chunk in self.after(from) {
             let (mut end, left) = (chunk.end.min(to), max_bytes - bytes);

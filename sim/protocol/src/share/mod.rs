@@ -27,5 +27,5 @@ pub use persister::{
     PersisterError, ShareState, StateBatch, StateSummary, StateWrite, UNINITIALIZED_OFFSET,
     UNKNOWN_COUNT,
 };
-pub use record::{AcknowledgeType, Lock, MemberId, NO_MEMBER, OffsetRange, Record, RecordState};
+pub use record::{Lock, MemberId, NO_MEMBER, OffsetRange, Record, RecordState};
 pub use rules::{AcquireMode, ShareDefects, ShareRules, ShareSettings};

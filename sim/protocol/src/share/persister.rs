@@ -52,7 +52,7 @@ pub enum PersisterError {
 
 impl PersisterError {
     /// Kafka's error code.
-    pub fn code(self) -> i16 {
+    pub(crate) fn code(self) -> i16 {
         match self {
             PersisterError::FencedLeaderEpoch => 74,
             PersisterError::FencedStateEpoch => 124,

@@ -49,7 +49,7 @@ impl RecordState {
 
 /// How a member acknowledges a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum AcknowledgeType {
+pub(crate) enum AcknowledgeType {
     /// The offset holds no record.
     Gap,
     /// Processed.
@@ -62,7 +62,7 @@ pub enum AcknowledgeType {
 
 impl AcknowledgeType {
     /// The type with Kafka's number `id` (0 gap, 1 accept, 2 release, 3 reject), if there is one.
-    pub fn of_id(id: i8) -> Option<AcknowledgeType> {
+    pub(crate) fn of_id(id: i8) -> Option<AcknowledgeType> {
         match id {
             0 => Some(AcknowledgeType::Gap),
             1 => Some(AcknowledgeType::Accept),
@@ -73,7 +73,7 @@ impl AcknowledgeType {
     }
 
     /// Returns the state that the record gets.
-    pub fn target(self) -> RecordState {
+    pub(crate) fn target(self) -> RecordState {
         match self {
             AcknowledgeType::Gap | AcknowledgeType::Reject => RecordState::Archived,
             AcknowledgeType::Accept => RecordState::Acknowledged,
@@ -118,7 +118,7 @@ impl Record {
         }
     }
 
-    pub fn acquired(member: MemberId, delivery_count: u16, lock: Lock) -> Record {
+    pub(crate) fn acquired(member: MemberId, delivery_count: u16, lock: Lock) -> Record {
         Record {
             state: RecordState::Acquired,
             delivery_count,
@@ -196,7 +196,7 @@ impl OffsetRange {
     }
 
     #[inline]
-    pub fn contains(&self, offset: Offset) -> bool {
+    pub(crate) fn contains(&self, offset: Offset) -> bool {
         (self.first..=self.last).contains(&offset)
     }
 }

@@ -27,7 +27,7 @@ named_enum! {
 }
 
 impl Compression {
-    pub fn is_compressed(self) -> bool {
+    pub(crate) fn is_compressed(self) -> bool {
         self != Compression::None
     }
 }

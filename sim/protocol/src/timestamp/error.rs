@@ -29,7 +29,7 @@ pub struct RejectedRecord {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TimestampError {
     /// The rules that rejected it.
-    pub rules: TimestampRules,
+    pub(crate) rules: TimestampRules,
     /// The offending records by rising index, at least one. Rules before 2.5 stop at the
     /// first; later ones list all that are out of range or wrongly marked.
     pub records: Vec<RejectedRecord>,
@@ -39,7 +39,7 @@ pub struct TimestampError {
 
 impl TimestampError {
     /// Returns the fault of the first invalid record.
-    pub fn fault(&self) -> RecordFault {
+    fn fault(&self) -> RecordFault {
         self.records[0].fault
     }
 

@@ -57,7 +57,7 @@ impl TimestampRules {
     }
 
     /// Whether a record without a timestamp (−1) passes any limit.
-    pub fn exempts_no_timestamp(self) -> bool {
+    pub(crate) fn exempts_no_timestamp(self) -> bool {
         self >= Self::V0_11
     }
 
@@ -94,7 +94,7 @@ pub struct TimestampLimits {
 
 impl TimestampLimits {
     /// The default of both until 4.0, where `message.timestamp.after.max.ms` became an hour.
-    pub const NONE: TimestampLimits = TimestampLimits {
+    const NONE: TimestampLimits = TimestampLimits {
         before_max: TimeMs::MAX,
         after_max: TimeMs::MAX,
     };

@@ -136,7 +136,7 @@ impl<'a> PartitionAccess<'a> {
 }
 
 impl LagActors {
-    pub fn new(spec: &ClusterSpec, config: &Config) -> Self {
+    pub(crate) fn new(spec: &ClusterSpec, config: &Config) -> Self {
         let (index, samples) = (
             |partition| spec.partition_index(partition).index(),
             SampleTimes::of(spec),
@@ -164,7 +164,7 @@ impl LagActors {
     }
 
     /// Schedules an event for each new step.
-    pub fn schedule(&mut self, scheduler: &mut Scheduler<Event>) {
+    pub(crate) fn schedule(&mut self, scheduler: &mut Scheduler<Event>) {
         for (index, mirror) in self.mirrors.iter_mut().enumerate() {
             mirror.schedule(index, scheduler);
         }
@@ -178,7 +178,7 @@ impl LagActors {
     }
 
     /// Takes or postpones a share group's next step. Returns whether it sampled the lag.
-    pub fn step_share_group(
+    pub(crate) fn step_share_group(
         &mut self,
         index: u32,
         view: &View<'_>,
@@ -232,7 +232,7 @@ impl LagActors {
     }
 
     /// Keeps the batch sizes of a partition that a mirror or share group may still read.
-    pub fn keep_batch_sizes(&self, partition: usize, records: &mut Records) {
+    pub(crate) fn keep_batch_sizes(&self, partition: usize, records: &mut Records) {
         let mirrors = self
             .mirrors
             .iter()
@@ -248,7 +248,7 @@ impl LagActors {
     }
 
     /// Copies the counters of all actors to the summary.
-    pub fn copy_counters(&self, summary: &mut LagSummary) {
+    pub(crate) fn copy_counters(&self, summary: &mut LagSummary) {
         summary.groups = Default::default();
         self.share_groups
             .iter()
@@ -256,7 +256,7 @@ impl LagActors {
     }
 
     /// A fault of a share group's writes to its share coordinator begins or ends.
-    pub fn set_write_fault(&mut self, fault: &FaultSpec, is_active: bool) {
+    pub(crate) fn set_write_fault(&mut self, fault: &FaultSpec, is_active: bool) {
         if let Some(group) = fault.share_group {
             self.share_groups[group]
                 .faults

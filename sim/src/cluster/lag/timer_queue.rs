@@ -25,24 +25,24 @@ impl<S> Default for TimerQueue<S> {
 }
 
 impl<S> TimerQueue<S> {
-    pub fn add(&mut self, at: SimTime, step: S) {
+    pub(crate) fn add(&mut self, at: SimTime, step: S) {
         self.inserted += 1;
         self.steps.insert((at, self.inserted), step);
         self.unscheduled.push(at);
     }
 
     /// Moves the next step to a later time.
-    pub fn postpone(&mut self, until: SimTime) {
+    pub(crate) fn postpone(&mut self, until: SimTime) {
         if let Some(step) = self.next() {
             self.add(until, step);
         }
     }
 
-    pub fn peek(&self) -> Option<&S> {
+    pub(crate) fn peek(&self) -> Option<&S> {
         self.steps.first_key_value().map(|(_, step)| step)
     }
 
-    pub fn next(&mut self) -> Option<S> {
+    pub(crate) fn next(&mut self) -> Option<S> {
         self.steps.pop_first().map(|(_, step)| step)
     }
 }

@@ -39,7 +39,7 @@ impl Monitor {
     }
 
     /// A fault of the network begins or ends.
-    pub fn on_network_fault(&mut self, kind: FaultKind) {
+    pub(crate) fn on_network_fault(&mut self, kind: FaultKind) {
         if matches!(kind, FaultKind::Partition | FaultKind::LinkStall) {
             self.changed_partitions
                 .extend((0..self.partitions.len() as u32).map(PartitionIndex));
@@ -72,7 +72,7 @@ impl Monitor {
     }
 
     /// The leader that clients can reach, or the reason why there is none.
-    pub fn reachable_leader(
+    pub(crate) fn reachable_leader(
         &self,
         view: &View<'_>,
         partition: PartitionIndex,

@@ -22,7 +22,7 @@ pub(super) struct BacklogReadings {
 }
 
 impl BacklogReadings {
-    pub fn new(duration: SimDuration) -> Self {
+    pub(crate) fn new(duration: SimDuration) -> Self {
         BacklogReadings {
             interval: (duration / READINGS).max(SimDuration::from_millis(1)),
             ..BacklogReadings::default()
@@ -32,18 +32,18 @@ impl BacklogReadings {
 
 impl Monitor {
     /// Forgets the readings, because a fault starts or ends.
-    pub fn restart_trend(&mut self) {
+    pub(crate) fn restart_trend(&mut self) {
         self.backlog.readings.clear();
     }
 
     #[inline(always)]
-    pub fn is_backlog_due(&self, now: SimTime) -> bool {
+    pub(crate) fn is_backlog_due(&self, now: SimTime) -> bool {
         now >= self.backlog.due
     }
 
     /// Adds a reading, and stores it in the summary. `pending` has the moves that have not begun.
     #[cold]
-    pub fn read_backlog<'a>(
+    pub(crate) fn read_backlog<'a>(
         &mut self,
         view: &View<'_>,
         records: &Records,

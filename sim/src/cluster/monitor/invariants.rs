@@ -62,14 +62,14 @@ impl Bounds {
 
 /// The groups of quantities that an event can change, as bits.
 mod group {
-    pub const LEADER_LOG: u8 = 1;
-    pub const FETCH: u8 = 2;
-    pub const FOLLOWER_LOG: u8 = 4;
-    pub const AVAILABILITY: u8 = 8;
-    pub const ALL: u8 = u8::MAX;
+    pub(crate) const LEADER_LOG: u8 = 1;
+    pub(crate) const FETCH: u8 = 2;
+    pub(crate) const FOLLOWER_LOG: u8 = 4;
+    pub(crate) const AVAILABILITY: u8 = 8;
+    pub(crate) const ALL: u8 = u8::MAX;
 
     /// Returns the groups whose events change a quantity. Those of [`ALL`] change every quantity.
-    pub fn of(quantity: super::StateQuantity) -> u8 {
+    pub(crate) fn of(quantity: super::StateQuantity) -> u8 {
         use super::StateQuantity::*;
         match quantity {
             Leo | HighWatermark => LEADER_LOG,
@@ -502,7 +502,7 @@ pub(super) struct InvariantChecker {
 
 impl InvariantChecker {
     /// Returns `None` if the cluster has no invariants.
-    pub fn new(spec: &ClusterSpec, partitions: usize) -> Option<Box<Self>> {
+    pub(crate) fn new(spec: &ClusterSpec, partitions: usize) -> Option<Box<Self>> {
         use StateQuantity::{SinceCaughtUp, Time, Writable};
         let checks = Vec::from_iter(spec.invariants.iter().map(|invariant| Check {
             groups: quantities(invariant).fold(0, |all, it| all | group::of(it)),
@@ -620,7 +620,7 @@ impl InvariantChecker {
 
 impl Monitor {
     #[inline(always)]
-    pub fn has_invariants(&self) -> bool {
+    pub(crate) fn has_invariants(&self) -> bool {
         self.invariants.is_some()
     }
 
@@ -682,7 +682,7 @@ impl Monitor {
     }
 
     /// Records that a fault has begun. It is active until it ends and all `stopped` have started again.
-    pub fn on_fault_started(&mut self, index: u32, stopped: &[BrokerId]) {
+    pub(crate) fn on_fault_started(&mut self, index: u32, stopped: &[BrokerId]) {
         if let Some(checker) = &mut self.invariants {
             let fault = &mut checker.faults[index as usize];
             fault.occurrences += 1;
@@ -691,7 +691,7 @@ impl Monitor {
         }
     }
 
-    pub fn on_fault_ended(&mut self, index: u32) {
+    pub(crate) fn on_fault_ended(&mut self, index: u32) {
         if let Some(checker) = &mut self.invariants {
             checker.faults[index as usize].occurrences -= 1;
             checker.touch_all(Change::FaultEnded(index));
@@ -700,7 +700,7 @@ impl Monitor {
 
     /// Evaluates the touched partitions. Call it after each event.
     #[inline(never)]
-    pub fn check_touched(&mut self, view: &View<'_>, now: SimTime) {
+    pub(crate) fn check_touched(&mut self, view: &View<'_>, now: SimTime) {
         let has_work = |it: &mut Box<InvariantChecker>| {
             let has_fetched =
                 std::mem::replace(&mut it.fetches, self.stats.fetches) != self.stats.fetches;
@@ -722,7 +722,7 @@ impl Monitor {
 
     /// Evaluates the partitions that are due before `time`. Call it before each event.
     #[inline(never)]
-    pub fn check_due(&mut self, view: &View<'_>, time: SimTime) {
+    pub(crate) fn check_due(&mut self, view: &View<'_>, time: SimTime) {
         let has_work =
             |it: &mut Box<InvariantChecker>| it.queue.first().is_some_and(|it| it.0 < time);
         while let Some(mut checker) = self.invariants.take_if(has_work) {

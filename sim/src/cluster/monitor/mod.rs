@@ -52,11 +52,11 @@ pub(super) struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    pub fn replica(&self, partition: PartitionIndex, slot: ReplicaSlot) -> &'a Replica {
+    pub(crate) fn replica(&self, partition: PartitionIndex, slot: ReplicaSlot) -> &'a Replica {
         self.replica_on(self.config.partitions[partition].hosts[slot])
     }
 
-    pub fn replica_on(&self, host: Host) -> &'a Replica {
+    pub(crate) fn replica_on(&self, host: Host) -> &'a Replica {
         self.brokers[host.broker.index()].replica(host.replica)
     }
 
@@ -139,7 +139,7 @@ fn records_of(batch: &ProduceBatch) -> Batch {
 }
 
 impl Monitor {
-    pub fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker]) -> Self {
+    pub(crate) fn new(spec: &ClusterSpec, config: &Config, brokers: &[Broker]) -> Self {
         let leaders = config.partitions.iter().map(|partition| {
             brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica)
         });
@@ -178,7 +178,7 @@ impl Monitor {
         }
     }
 
-    pub fn begin(&mut self, observer: &dyn Observer) {
+    pub(crate) fn begin(&mut self, observer: &dyn Observer) {
         self.stats.events = 0;
         self.interest = observer.interest();
     }
@@ -194,7 +194,7 @@ impl Monitor {
     }
 
     /// Reports for properties whose premises hold whether each is kept.
-    pub fn judge(
+    pub(crate) fn judge(
         &mut self,
         PartitionIndex(partition): PartitionIndex,
         results: impl IntoIterator<Item = (Property, bool)>,
@@ -251,7 +251,7 @@ impl Monitor {
         }
     }
 
-    pub fn emit_initial_state(&mut self, view: &View<'_>, observer: &mut dyn Observer) {
+    pub(crate) fn emit_initial_state(&mut self, view: &View<'_>, observer: &mut dyn Observer) {
         let out = &mut Reporter {
             config: view.config,
             now: SimTime::ZERO,
@@ -296,7 +296,7 @@ impl Monitor {
     /// Counts the frequent events that no observer gets. Returns whether [`Self::on_event`]
     /// must get the event.
     #[inline(always)]
-    pub fn tally(&mut self, event: &Event<'_>) -> bool {
+    pub(crate) fn tally(&mut self, event: &Event<'_>) -> bool {
         match event {
             Event::Verified => self.stats.exercised.invariant_checks += 1,
             Event::FetchServed => self.stats.fetches += 1,
@@ -308,7 +308,7 @@ impl Monitor {
 
     /// Handles an event after [`Self::tally`]. `broker` is the node that emits it, if that is a
     /// broker.
-    pub fn on_event(&mut self, event: Event<'_>, broker: BrokerId, out: &mut Reporter<'_>) {
+    pub(crate) fn on_event(&mut self, event: Event<'_>, broker: BrokerId, out: &mut Reporter<'_>) {
         if self.interest.states {
             self.record_state_change(event, out.now);
         }
@@ -736,7 +736,7 @@ impl Monitor {
     }
 
     /// Records a message that is sent at `now` and will arrive at `arrives`, if that is known yet.
-    pub fn on_sent(
+    pub(crate) fn on_sent(
         &mut self,
         envelope: &Envelope,
         network: &Network,
@@ -762,7 +762,7 @@ impl Monitor {
 
     /// Reports the changes that need the state of the brokers. Call it after each handler.
     #[inline(always)]
-    pub fn flush(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
+    pub(crate) fn flush(&mut self, view: &View<'_>, now: SimTime, observer: &mut dyn Observer) {
         if !(self.changed_partitions.is_empty()
             && self.changed_brokers.is_empty()
             && self.changed_states.is_empty())
@@ -823,7 +823,7 @@ impl Monitor {
     }
 
     /// Closes all open periods, and returns the summary of the run.
-    pub fn finish(
+    pub(crate) fn finish(
         &mut self,
         view: &View<'_>,
         consumers: &[Consumer],

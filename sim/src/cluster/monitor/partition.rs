@@ -109,7 +109,7 @@ pub(super) struct IsrUpdate {
 }
 
 impl PartitionRecord {
-    pub fn new(leader: &Replica, config: &Config) -> Self {
+    pub(crate) fn new(leader: &Replica, config: &Config) -> Self {
         let (state, min_isr) = (leader.state(), leader.settings(config).min_insync_replicas);
         let mut record = PartitionRecord {
             epochs: [-1; REPLICAS_MAX],
@@ -142,12 +142,12 @@ impl PartitionRecord {
     }
 
     /// Whether it can be written with `acks=all` at `time`, if nothing happens until then.
-    pub fn is_writable(&self, time: SimTime) -> bool {
+    pub(crate) fn is_writable(&self, time: SimTime) -> bool {
         self.outage.is_none_or(|outage| outage.ends <= time)
     }
 
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
-    pub fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
+    pub(crate) fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
         let length = self.behind_since[slot]
             .take()
             .map_or(0, |since| (now - since).as_nanos());
@@ -169,7 +169,11 @@ pub(super) fn lag_ms(follower: FollowerState, now: SimTime) -> Option<TimeMs> {
 
 impl Monitor {
     /// The replica that began to lead in the highest epoch, and its log as a leader.
-    pub fn latest_leader(&self, view: &View<'_>, partition: PartitionIndex) -> (Host, FollowerLog) {
+    pub(crate) fn latest_leader(
+        &self,
+        view: &View<'_>,
+        partition: PartitionIndex,
+    ) -> (Host, FollowerLog) {
         let record = &self.partitions[partition];
         let log = record
             .final_log
@@ -535,7 +539,7 @@ impl Monitor {
         self.stats.properties[partition].record(at, &state);
     }
 
-    pub fn sample(&mut self, view: &View<'_>, at: SimTime, observer: &mut dyn Observer) {
+    pub(crate) fn sample(&mut self, view: &View<'_>, at: SimTime, observer: &mut dyn Observer) {
         let mut replicas = smallvec::SmallVec::<[ReplicaSample; REPLICAS_MAX]>::new();
         for partition in view.partitions() {
             if self.checks_properties {

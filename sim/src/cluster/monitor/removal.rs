@@ -35,7 +35,7 @@ pub(super) struct Progress {
 
 impl Progress {
     /// Starts a leader epoch, in which every follower gets the full lag time.
-    pub fn new(leader: &Leader, now: SimTime) -> Self {
+    pub(crate) fn new(leader: &Leader, now: SimTime) -> Self {
         Progress {
             leader: leader.slot(),
             appended_at: now,
@@ -45,12 +45,12 @@ impl Progress {
     }
 
     #[inline]
-    pub fn on_append(&mut self, now: SimTime) {
+    pub(crate) fn on_append(&mut self, now: SimTime) {
         self.appended_at = now;
     }
 
     #[inline]
-    pub fn on_fetch(&mut self, follower: ReplicaSlot, offset: Offset) {
+    pub(crate) fn on_fetch(&mut self, follower: ReplicaSlot, offset: Offset) {
         self.fetched[follower] = self.fetched[follower].max(offset);
     }
 
@@ -93,7 +93,12 @@ impl Monitor {
     }
 
     /// Notes the followers that a broker's ISR check must remove. Returns whether there are any.
-    pub fn before_isr_check(&mut self, broker: &Broker, config: &Config, now: SimTime) -> bool {
+    pub(crate) fn before_isr_check(
+        &mut self,
+        broker: &Broker,
+        config: &Config,
+        now: SimTime,
+    ) -> bool {
         let is_removing = |it: &Replica| !it.state().isr().is_subset_of(it.state().replicas());
         let may_fail = config.profile.defects.contains(Defect::Kafka9672)
             && broker.replicas().iter().any(is_removing);
@@ -124,7 +129,12 @@ impl Monitor {
     }
 
     /// Checks that the broker has removed those followers, or has asked the controller to.
-    pub fn after_isr_check(&mut self, broker: &Broker, now: SimTime, observer: &mut dyn Observer) {
+    pub(crate) fn after_isr_check(
+        &mut self,
+        broker: &Broker,
+        now: SimTime,
+        observer: &mut dyn Observer,
+    ) {
         for replica in broker.replicas() {
             let (state, partition) = (replica.state(), replica.partition());
             let due = std::mem::take(&mut self.progress[partition].due);

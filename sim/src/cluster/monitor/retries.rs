@@ -42,7 +42,7 @@ pub(super) struct Retries {
 }
 
 impl Retries {
-    pub fn new(spec: &ClusterSpec) -> Self {
+    pub(crate) fn new(spec: &ClusterSpec) -> Self {
         let producers = spec.producers.iter().map(|producer| {
             let partitions = spec.partitions_written_by(producer);
             let is_promised =
@@ -63,7 +63,7 @@ impl Retries {
 
     /// Records an append whose last record has this term and offset.
     #[inline]
-    pub fn on_append(&mut self, batch: &ProduceBatch, term: TermId, offset: Offset) {
+    pub(crate) fn on_append(&mut self, batch: &ProduceBatch, term: TermId, offset: Offset) {
         if let Some(sequence) = batch.sequence
             && let Some(latest) = self.latest(batch)
         {
@@ -80,7 +80,11 @@ impl Retries {
     }
 
     /// Records that a leader handles a retry. `is_in_log` tests whether it has a record.
-    pub fn on_retry(&mut self, batch: &ProduceBatch, is_in_log: impl Fn(TermId, Offset) -> bool) {
+    pub(crate) fn on_retry(
+        &mut self,
+        batch: &ProduceBatch,
+        is_in_log: impl Fn(TermId, Offset) -> bool,
+    ) {
         let mut appends = self.latest(batch).into_iter().flatten().flatten();
         let is_stored =
             appends.any(|it| Some(it.sequence) == batch.sequence && is_in_log(it.term, it.offset));
@@ -89,7 +93,7 @@ impl Retries {
 
     /// Whether the leader that handles this batch must recognise it.
     #[inline]
-    pub fn is_duplicate(&self, batch: &ProduceBatch) -> bool {
+    pub(crate) fn is_duplicate(&self, batch: &ProduceBatch) -> bool {
         self.duplicate == Some(attempt(batch))
     }
 }

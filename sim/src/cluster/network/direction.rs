@@ -44,7 +44,7 @@ pub(super) struct Window {
 
 impl Window {
     /// Each buffer is its size in bytes, and the name of its setting.
-    pub fn new(buffers: [(u64, &'static str); 2], round_trip: SimDuration) -> Self {
+    pub(crate) fn new(buffers: [(u64, &'static str); 2], round_trip: SimDuration) -> Self {
         let (bytes, setting) = buffers[0].min(buffers[1]);
         Window {
             // Linux doubles the setting, and uses a part for bookkeeping (socket(7)). We measured this factor.
@@ -88,7 +88,7 @@ pub(super) struct Loss {
 }
 
 impl Direction {
-    pub fn new(latency: Sampler, bandwidth: Option<u64>) -> Self {
+    pub(crate) fn new(latency: Sampler, bandwidth: Option<u64>) -> Self {
         Direction {
             latency,
             bandwidth,
@@ -103,14 +103,14 @@ impl Direction {
 
     /// Transmits a message of `bytes` at `now`, and returns its arrival time.
     #[inline(always)]
-    pub fn arrival(&mut self, now: SimTime, bytes: u64) -> SimTime {
+    pub(crate) fn arrival(&mut self, now: SimTime, bytes: u64) -> SimTime {
         let sent = self.transmit(now, bytes);
         self.propagate(sent)
     }
 
     /// Returns when the last byte of a message leaves, by the limits of this connection alone.
     #[inline(always)]
-    pub fn transmit(&mut self, now: SimTime, bytes: u64) -> SimTime {
+    pub(crate) fn transmit(&mut self, now: SimTime, bytes: u64) -> SimTime {
         let mut sent = now;
         if let Some(bandwidth) = self.bandwidth {
             let nanos =
@@ -126,7 +126,7 @@ impl Direction {
 
     /// Returns the arrival time of a message whose last byte leaves at `sent`.
     #[inline(always)]
-    pub fn propagate(&mut self, mut sent: SimTime) -> SimTime {
+    pub(crate) fn propagate(&mut self, mut sent: SimTime) -> SimTime {
         for Loss { one_in, stream, .. } in &mut self.losses {
             while stream.below(u64::from(*one_in)) == 0 {
                 sent += RETRANSMISSION;
@@ -138,19 +138,19 @@ impl Direction {
     }
 
     /// A new connection does not wait for the messages of a closed one.
-    pub fn reconnect(&mut self) {
+    pub(crate) fn reconnect(&mut self) {
         (self.wire_free, self.last_arrival) = (SimTime::ZERO, SimTime::ZERO);
         if let Some(window) = &mut self.window {
             window.empty_at = SimTime::ZERO;
         }
     }
 
-    pub fn window_bytes(&self) -> u64 {
+    pub(crate) fn window_bytes(&self) -> u64 {
         self.window.as_ref().map_or(0, |window| window.bytes)
     }
 
     /// Returns the use of the window in a run that ends at `end`; `None` if it never delayed a message.
-    pub fn usage(&self, from: &Node, to: &Node, end: SimTime) -> Option<ResourceUsage> {
+    pub(crate) fn usage(&self, from: &Node, to: &Node, end: SimTime) -> Option<ResourceUsage> {
         let Window { setting, meter, .. } = self.window.as_ref()?;
         let meter = meter.clone()?;
         let (from, to) = (from.clone(), to.clone());

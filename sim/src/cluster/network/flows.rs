@@ -90,7 +90,7 @@ pub(super) struct Flows<K> {
 }
 
 impl<K: Copy + PartialEq> Flows<K> {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Flows {
             resources: Vec::new(),
             busy: Vec::new(),
@@ -102,7 +102,7 @@ impl<K: Copy + PartialEq> Flows<K> {
     }
 
     /// Adds a resource with a limit in bytes per second, or with none so far.
-    pub fn add_resource(&mut self, resource: Resource, limit: Option<u64>) -> ResourceId {
+    pub(crate) fn add_resource(&mut self, resource: Resource, limit: Option<u64>) -> ResourceId {
         self.resources.push(Shared {
             resource,
             limits: Vec::new(),
@@ -120,7 +120,7 @@ impl<K: Copy + PartialEq> Flows<K> {
     }
 
     /// Adds a limit in bytes per second to those of a resource, or removes it.
-    pub fn set_limit(&mut self, id: ResourceId, limit: u64, applies: bool) {
+    pub(crate) fn set_limit(&mut self, id: ResourceId, limit: u64, applies: bool) {
         let Shared {
             limits, capacity, ..
         } = &mut self.resources[id];
@@ -133,19 +133,19 @@ impl<K: Copy + PartialEq> Flows<K> {
         self.has_changed = true;
     }
 
-    pub fn is_limited(&self, id: ResourceId) -> bool {
+    pub(crate) fn is_limited(&self, id: ResourceId) -> bool {
         self.resources[id].capacity.is_finite()
     }
 
     /// Returns how long a packet waits in the queues of a route.
-    pub fn queueing_delay(&self, route: &[ResourceId]) -> SimDuration {
+    pub(crate) fn queueing_delay(&self, route: &[ResourceId]) -> SimDuration {
         let queues = route.iter().map(|&id| &self.resources[id]);
         let nanos = queues.map(|it| (it.queued / it.capacity).min(QUEUE_MAX_NS));
         let nanos: f64 = nanos.sum();
         SimDuration::from_nanos(nanos as u64)
     }
 
-    pub fn start(&mut self, key: K, transfer: &Transfer<'_>) {
+    pub(crate) fn start(&mut self, key: K, transfer: &Transfer<'_>) {
         let bytes = transfer.bytes as f64;
         let (mut costs, mut queues) = (SmallVec::new(), 0.0f64);
         for &id in transfer.route {
@@ -174,13 +174,13 @@ impl<K: Copy + PartialEq> Flows<K> {
         self.has_changed = true;
     }
 
-    pub fn cancel(&mut self, key: K) {
+    pub(crate) fn cancel(&mut self, key: K) {
         self.flows.retain(|flow| flow.key != key);
         self.has_changed = true;
     }
 
     /// Lets all flows run until `now` at their current rates.
-    pub fn progress(&mut self, now: SimTime) {
+    pub(crate) fn progress(&mut self, now: SimTime) {
         if now <= self.now {
             return;
         }
@@ -199,7 +199,7 @@ impl<K: Copy + PartialEq> Flows<K> {
     }
 
     /// Removes a flow that has no bytes left, and returns its key.
-    pub fn pop_complete(&mut self) -> Option<K> {
+    pub(crate) fn pop_complete(&mut self) -> Option<K> {
         let is_complete = |flow: &Flow<K>| flow.bytes_left < BYTES_MIN;
         let index = self.flows.iter().position(is_complete)?;
         self.has_changed = true;
@@ -207,7 +207,7 @@ impl<K: Copy + PartialEq> Flows<K> {
     }
 
     /// Updates the rates, and returns when the next flow completes.
-    pub fn next_completion(&mut self) -> Option<SimTime> {
+    pub(crate) fn next_completion(&mut self) -> Option<SimTime> {
         if std::mem::take(&mut self.has_changed) {
             self.share_out();
         }
@@ -275,7 +275,7 @@ impl<K: Copy + PartialEq> Flows<K> {
     }
 
     /// Reports the use of each resource since the previous call.
-    pub fn sample(&mut self, at: SimTime, mut report: impl FnMut(&Utilisation<'_>)) {
+    pub(crate) fn sample(&mut self, at: SimTime, mut report: impl FnMut(&Utilisation<'_>)) {
         // Calling `progress` here would round the flows differently, and so change the run.
         let ahead = (at - self.now).as_nanos() as f64;
         let nanos = (at - std::mem::replace(&mut self.sampled_at, at)).as_nanos();
@@ -292,7 +292,7 @@ impl<K: Copy + PartialEq> Flows<K> {
         }
     }
 
-    pub fn usage(mut self, end: SimTime) -> impl Iterator<Item = ResourceUsage> {
+    pub(crate) fn usage(mut self, end: SimTime) -> impl Iterator<Item = ResourceUsage> {
         self.progress(end);
         let all = self.resources.into_iter();
         all.map(move |it| it.meter.usage(it.resource, end))

@@ -33,7 +33,7 @@ pub(in crate::cluster) enum HoldOutcome {
 
 impl Network {
     /// Lets a fault wait for the next message of a kind that `broker` sends or receives.
-    pub fn await_message(
+    pub(crate) fn await_message(
         &mut self,
         fault: u32,
         kind: MessageKind,
@@ -50,12 +50,12 @@ impl Network {
     }
 
     #[inline]
-    pub fn has_holds(&self) -> bool {
+    pub(crate) fn has_holds(&self) -> bool {
         !self.holds.is_empty()
     }
 
     /// Offers a message that is due at `now` to the holds.
-    pub fn hold(&mut self, id: MessageId, now: SimTime) -> HoldOutcome {
+    pub(crate) fn hold(&mut self, id: MessageId, now: SimTime) -> HoldOutcome {
         let envelope = self.peek(id);
         let link = self.link(envelope.connection);
         let kind = kind_of(envelope, link).filter(|_| !self.is_lost(envelope));
@@ -103,7 +103,7 @@ impl Network {
     }
 
     /// Ends a hold. Returns its messages in the order in which they arrive.
-    pub fn release(&mut self, fault: u32) -> Vec<MessageId> {
+    pub(crate) fn release(&mut self, fault: u32) -> Vec<MessageId> {
         self.holds
             .extract_if(.., |hold| hold.fault == fault)
             .flat_map(|hold| hold.messages)

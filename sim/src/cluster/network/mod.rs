@@ -103,7 +103,7 @@ pub(super) struct Network {
 impl Network {
     /// Links each broker to the controller. Then each producer and each consumer gets a link to
     /// every broker.
-    pub fn new(spec: &ClusterSpec, streams: Streams) -> Self {
+    pub(crate) fn new(spec: &ClusterSpec, streams: Streams) -> Self {
         let mut network = Network {
             links: Vec::new(),
             fetchers: BTreeMap::new(),
@@ -258,20 +258,20 @@ impl Network {
 
     /// Returns the link of a client to the first broker. Its links to the other brokers follow.
     /// `client` counts the producers first, and then the consumers.
-    pub fn first_link(&self, client: usize) -> ConnectionId {
+    pub(crate) fn first_link(&self, client: usize) -> ConnectionId {
         ConnectionId(((1 + client) * self.brokers.len()) as u32)
     }
 
-    pub fn link(&self, connection: ConnectionId) -> &Link {
+    pub(crate) fn link(&self, connection: ConnectionId) -> &Link {
         &self.links[connection]
     }
 
-    pub fn links(&self) -> impl Iterator<Item = (ConnectionId, &Link)> {
+    pub(crate) fn links(&self) -> impl Iterator<Item = (ConnectionId, &Link)> {
         (0..).map(ConnectionId).zip(&self.links)
     }
 
     /// Opens a new connection of a fetcher. The first call creates its link.
-    pub fn connect(
+    pub(crate) fn connect(
         &mut self,
         follower: BrokerId,
         leader: BrokerId,
@@ -316,14 +316,14 @@ impl Network {
 
     /// Closes a fetcher's connection and drops its messages in flight. Returns its generation if it
     /// was open.
-    pub fn reset(&mut self, connection: ConnectionId) -> Option<Generation> {
+    pub(crate) fn reset(&mut self, connection: ConnectionId) -> Option<Generation> {
         let link = &mut self.links[connection];
         (!std::mem::replace(&mut link.is_reset, true)).then_some(link.generation)
     }
 
     /// Returns when the next fetch may be sent: `now`, or the next scripted time. `None` if the
     /// script has ended.
-    pub fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
+    pub(crate) fn fetch_time(&mut self, connection: ConnectionId, now: SimTime) -> Option<SimTime> {
         self.links[connection]
             .script
             .as_mut()
@@ -336,7 +336,7 @@ impl Network {
     /// Transmits a message at `now`, and returns its arrival time. Returns `None` if that depends on
     /// other messages; pass it to [`Self::enqueue`] then.
     #[inline]
-    pub fn arrival(&mut self, envelope: &Envelope, now: SimTime) -> Option<SimTime> {
+    pub(crate) fn arrival(&mut self, envelope: &Envelope, now: SimTime) -> Option<SimTime> {
         let (link, body) = (&mut self.links[envelope.connection], &envelope.message.body);
         let scripted = link
             .script
@@ -354,12 +354,12 @@ impl Network {
     }
 
     /// The number of messages that have not been delivered.
-    pub fn backlog(&self) -> usize {
+    pub(crate) fn backlog(&self) -> usize {
         self.in_flight.len() - self.free.len()
     }
 
     /// The end of the faults that separate a broker from the controller, if there are any.
-    pub fn stalled_until(&self, broker: BrokerId) -> Option<SimTime> {
+    pub(crate) fn stalled_until(&self, broker: BrokerId) -> Option<SimTime> {
         let ends = &self.links[ConnectionId::to_controller(broker)].ends;
         self.faults
             .iter()
@@ -369,13 +369,13 @@ impl Network {
     }
 
     /// When a write of a broker would reach ZooKeeper.
-    pub fn zookeeper_arrival(&mut self, broker: BrokerId, now: SimTime) -> SimTime {
+    pub(crate) fn zookeeper_arrival(&mut self, broker: BrokerId, now: SimTime) -> SimTime {
         self.links[ConnectionId::to_controller(broker)].directions[0].arrival(now, 0)
     }
 
     /// Keeps a message in flight until [`Self::take`] removes it.
     #[inline(always)]
-    pub fn store(&mut self, envelope: Envelope) -> MessageId {
+    pub(crate) fn store(&mut self, envelope: Envelope) -> MessageId {
         let id = self.free.pop().unwrap_or_else(|| {
             self.in_flight.push(None);
             MessageId(self.in_flight.len() as u32 - 1)
@@ -384,19 +384,19 @@ impl Network {
         id
     }
 
-    pub fn peek(&self, id: MessageId) -> &Envelope {
+    pub(crate) fn peek(&self, id: MessageId) -> &Envelope {
         self.in_flight[id.0 as usize]
             .as_ref()
             .expect("a message is delivered once")
     }
 
     /// Describes a message in flight for an observer.
-    pub fn describe(&self, id: MessageId) -> SentMessage<'_> {
+    pub(crate) fn describe(&self, id: MessageId) -> SentMessage<'_> {
         self.describe_as(id.0, self.peek(id))
     }
 
     /// Describes a message that need not be in flight.
-    pub fn describe_as<'a>(&'a self, id: u32, envelope: &'a Envelope) -> SentMessage<'a> {
+    pub(crate) fn describe_as<'a>(&'a self, id: u32, envelope: &'a Envelope) -> SentMessage<'a> {
         let ends = &self.links[envelope.connection].ends;
         SentMessage {
             id,
@@ -408,14 +408,14 @@ impl Network {
 
     /// Removes a message. Returns `None` if it was lost with its connection.
     #[inline(always)]
-    pub fn take(&mut self, id: MessageId) -> Option<Envelope> {
+    pub(crate) fn take(&mut self, id: MessageId) -> Option<Envelope> {
         self.free.push(id);
         let is_lost = self.is_lost(self.peek(id));
         self.in_flight[id.0 as usize].take().filter(|_| !is_lost)
     }
 
     /// Whether a message belongs to a fetcher's connection that has been closed.
-    pub fn is_lost(
+    fn is_lost(
         &self,
         Envelope {
             connection,
@@ -429,7 +429,7 @@ impl Network {
         !is_open && matches!(link.peer, Peer::Fetcher(..))
     }
 
-    pub fn in_flight(&mut self) -> impl Iterator<Item = (&Link, &mut Envelope)> {
+    pub(crate) fn in_flight(&mut self) -> impl Iterator<Item = (&Link, &mut Envelope)> {
         self.in_flight
             .iter_mut()
             .flatten()
@@ -437,7 +437,7 @@ impl Network {
     }
 
     /// Applies a fault until `end`. Returns whether it affects any link.
-    pub fn start_fault(&mut self, spec: &FaultSpec, end: SimTime) -> bool {
+    pub(crate) fn start_fault(&mut self, spec: &FaultSpec, end: SimTime) -> bool {
         let fault = self.faults.push_mut(ActiveFault {
             spec: spec.clone(),
             end,
@@ -458,7 +458,7 @@ impl Network {
         !links.is_empty()
     }
 
-    pub fn end_fault(&mut self, spec: &FaultSpec) {
+    pub(crate) fn end_fault(&mut self, spec: &FaultSpec) {
         let index = self
             .faults
             .iter()
@@ -487,19 +487,19 @@ impl Network {
         })
     }
 
-    pub fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
+    pub(crate) fn cannot_fetch(&self, follower: BrokerId, leader: BrokerId) -> bool {
         let ends = [follower, leader].map(|broker| Node::Broker(self.brokers[broker].id));
         self.is_stalled(&ends, &[FaultKind::Partition, FaultKind::LinkStall])
     }
 
     /// Whether a network partition separates a broker from the controller.
-    pub fn is_cut_from_controller(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_cut_from_controller(&self, broker: BrokerId) -> bool {
         let ends = [Node::Broker(self.brokers[broker].id), Node::Controller];
         self.is_stalled(&ends, &[FaultKind::Partition])
     }
 
     /// Whether network partitions separate a broker from all of the first `producers` clients.
-    pub fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
+    pub(crate) fn is_cut_off(&self, broker: BrokerId, producers: usize) -> bool {
         let is_separated = |producer| {
             let link = &self.links[self.first_link(producer).index() + broker.index()];
             self.is_stalled(&link.ends, &[FaultKind::Partition])

@@ -56,7 +56,7 @@ pub(super) struct Transfers {
 }
 
 impl Transfers {
-    pub fn new(spec: &ClusterSpec) -> Self {
+    pub(crate) fn new(spec: &ClusterSpec) -> Self {
         let mut flows = Flows::new();
         let [slow_card, slow_disk] = [FaultKind::SlowNetwork, FaultKind::SlowDisk].map(|kind| {
             spec.faults
@@ -85,7 +85,7 @@ impl Transfers {
     }
 
     /// Adds a client. Only the direction of its card that carries records is a resource.
-    pub fn add_client(&mut self, peer: Peer, name: &str, spec: &super::ClientHost) -> Host {
+    pub(crate) fn add_client(&mut self, peer: Peer, name: &str, spec: &super::ClientHost) -> Host {
         let mut host = Host {
             rack: spec.rack.clone(),
             ..Host::default()
@@ -101,7 +101,12 @@ impl Transfers {
 
     /// Returns the route from one host to another; `None` if nothing on it is shared. `capacity` is
     /// that between their racks.
-    pub fn route(&mut self, from: &Host, to: &Host, capacity: Option<u64>) -> Option<Box<Route>> {
+    pub(crate) fn route(
+        &mut self,
+        from: &Host,
+        to: &Host,
+        capacity: Option<u64>,
+    ) -> Option<Box<Route>> {
         let racks = capacity.and_then(|_| from.rack.clone().zip(to.rack.clone()));
         let rack_link = racks.map(|(from, to)| {
             let entry = self.rack_links.entry([from.clone(), to.clone()]);
@@ -122,7 +127,7 @@ impl Transfers {
 
     /// Returns when a message that is sent at `now` has passed the queues of a route; `None` if it
     /// becomes a flow, or must wait for one.
-    pub fn passes_at(&self, route: &Route, body: &Body, now: SimTime) -> Option<SimTime> {
+    pub(crate) fn passes_at(&self, route: &Route, body: &Body, now: SimTime) -> Option<SimTime> {
         let mut resources = route.resources.iter().chain(&route.sender_disk);
         let is_flow = has_records(body) && resources.any(|&id| self.flows.is_limited(id));
         (route.queue.is_empty() && !is_flow)
@@ -140,7 +145,7 @@ fn has_records(body: &Body) -> bool {
 
 impl Network {
     /// Queues a message for which [`Self::arrival`] has returned `None`. Call [`Self::advance`] next.
-    pub fn enqueue(&mut self, id: MessageId, at: SimTime) {
+    pub(crate) fn enqueue(&mut self, id: MessageId, at: SimTime) {
         let envelope = self.peek(id);
         let path = (envelope.connection, usize::from(!envelope.is_request));
         let route = self.links[path.0].routes[path.1].as_mut();
@@ -152,7 +157,7 @@ impl Network {
     ///
     /// Requests with acks=0 stay, because their producer counts them as sent. So does the message
     /// that closes the connection.
-    pub fn abort(&mut self, connection: ConnectionId, generation: Generation) {
+    pub(crate) fn abort(&mut self, connection: ConnectionId, generation: Generation) {
         for (index, route) in self.links[connection].routes.iter_mut().enumerate() {
             let Some(route) = route else { continue };
             let first = route.queue.front().copied();
@@ -175,7 +180,7 @@ impl Network {
     }
 
     /// Starts or ends a fault that limits a disk or a card to `limit` bytes per second. Call [`Self::advance`] next.
-    pub fn degrade(&mut self, broker: BrokerId, kind: FaultKind, limit: u64, applies: bool) {
+    pub(crate) fn degrade(&mut self, broker: BrokerId, kind: FaultKind, limit: u64, applies: bool) {
         let Transfers { brokers, flows, .. } = &mut self.transfers;
         let resources = match kind {
             FaultKind::SlowDisk => [brokers[broker].disk, None],
@@ -188,7 +193,7 @@ impl Network {
 
     /// Completes and starts the transmissions that are due, and passes each transmitted message to
     /// `deliver` with its arrival time. Returns when to call it again, unless an earlier result covers that.
-    pub fn advance(
+    pub(crate) fn advance(
         &mut self,
         now: SimTime,
         mut deliver: impl FnMut(MessageId, SimTime),
@@ -240,14 +245,14 @@ impl Network {
         })
     }
 
-    pub fn sample(&mut self, at: SimTime, observer: &mut dyn Observer) {
+    pub(crate) fn sample(&mut self, at: SimTime, observer: &mut dyn Observer) {
         self.transfers
             .flows
             .sample(at, |it| observer.emit(at, Event::Utilisation(*it)));
     }
 
     /// Returns the use of all shared resources, and of the socket buffers that were ever full.
-    pub fn usage(&self, end: SimTime) -> Vec<ResourceUsage> {
+    pub(crate) fn usage(&self, end: SimTime) -> Vec<ResourceUsage> {
         let windows = self.links.iter().flat_map(|link| {
             let ([client, server], [requests, responses]) = (&*link.ends, &link.directions);
             [

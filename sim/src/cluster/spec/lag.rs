@@ -22,14 +22,14 @@ pub struct LagSpec {
 
 impl LagSpec {
     /// Returns the index of the mirror that owns a producer, if any.
-    pub fn mirror_of_producer(&self, producer: u32) -> Option<usize> {
+    pub(crate) fn mirror_of_producer(&self, producer: u32) -> Option<usize> {
         self.mirrors
             .binary_search_by_key(&producer, |mirror| mirror.producer)
             .ok()
     }
 
     /// Returns the index of the mirror that owns a consumer, if any.
-    pub fn mirror_of_consumer(&self, consumer: u32) -> Option<usize> {
+    pub(crate) fn mirror_of_consumer(&self, consumer: u32) -> Option<usize> {
         self.mirrors
             .binary_search_by_key(&consumer, |mirror| mirror.consumer)
             .ok()

@@ -38,7 +38,7 @@ pub enum Outlook {
 impl Outlook {
     /// Returns when the backlog was or will be gone, apart from records in flight. `None` if
     /// no end is in sight.
-    pub fn gone_at(self) -> Option<SimTime> {
+    pub(crate) fn gone_at(self) -> Option<SimTime> {
         match self {
             Outlook::Gone(at) | Outlook::Shrinks(at) => Some(at),
             Outlook::KeepsUp(since) => Some(since.unwrap_or(SimTime::ZERO)),
@@ -67,15 +67,15 @@ struct Peak {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backlog {
     /// The time of the last sample.
-    pub at: SimTime,
+    pub(crate) at: SimTime,
     /// The records that are still to be processed.
     pub records: i64,
     pub records_max: i64,
     /// See [`LagSample::processed`].
-    pub processed: u64,
+    pub(crate) processed: u64,
     /// The position of the oldest unprocessed record: a share partition's start offset, or the
     /// number of records that a mirror has copied.
-    pub oldest: Offset,
+    pub(crate) oldest: Offset,
     /// The position at which the reader began.
     first: Offset,
     /// The position after the newest record.

@@ -32,9 +32,9 @@ pub enum Forecast {
 pub struct CatchUp {
     pub replicas: u64,
     /// The backlog: the bytes that their leaders have and that they lack.
-    pub bytes: u64,
+    pub(crate) bytes: u64,
     /// The largest backlog of all readings.
-    pub bytes_max: u64,
+    pub(crate) bytes_max: u64,
     /// The change of the backlog at the end of the run. It is 0 without a trend.
     pub growth_bytes_per_s: i64,
     pub forecast: Forecast,

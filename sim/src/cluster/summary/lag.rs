@@ -16,9 +16,9 @@ pub struct LagCounts {
     /// Samples in which the rule reported nothing.
     pub unknown: u64,
     /// Samples that differed from the true lag only because their inputs were old.
-    pub stale: u64,
+    pub(crate) stale: u64,
     /// Samples that differed by more than that.
-    pub wrong: u64,
+    pub(crate) wrong: u64,
     /// The largest difference that the age of the inputs does not explain.
     pub wrong_by_max: i64,
     /// The last reported lag; `None` if it was unknown.
@@ -35,7 +35,7 @@ pub struct LagCounts {
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct LagSummary {
     /// By rule, in the order of [`LagRule::ALL`].
-    pub mirror: [LagCounts; LagRule::ALL.len()],
+    pub(crate) mirror: [LagCounts; LagRule::ALL.len()],
     /// The lags that the group coordinator reported for share groups.
     pub share: LagCounts,
     /// Each mirror and share group, by name.
@@ -43,13 +43,13 @@ pub struct LagSummary {
     /// The counters of all share groups together.
     pub groups: ShareCounts,
     /// The records in all [unread](ReaderSummary::unread) partitions.
-    pub records_unread: i64,
+    pub(crate) records_unread: i64,
 }
 
 /// The backlog and the reported lags of one mirror or share group.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct ReaderSummary {
-    pub is_mirror: bool,
+    is_mirror: bool,
     pub backlog: Backlog,
     /// The name and the counts of each of its lag rules.
     pub rules: Vec<(String, LagCounts)>,
@@ -115,7 +115,7 @@ pub struct ShareCounts {
     /// Times the reported lag rose without new records or an altered offset.
     pub quiet_rises: u64,
     /// The largest such rise, in records.
-    pub quiet_rise_max: i64,
+    pub(crate) quiet_rise_max: i64,
 }
 
 impl ShareCounts {

@@ -230,7 +230,7 @@ impl TimestampStats {
     }
 
     /// Sums the counts, and keeps the larger of each maximum.
-    pub fn add(&mut self, other: &TimestampStats) {
+    fn add(&mut self, other: &TimestampStats) {
         self.records_accepted += other.records_accepted;
         self.records_overwritten += other.records_overwritten;
         self.sent_ahead_max_ms = self.sent_ahead_max_ms.max(other.sent_ahead_max_ms);
@@ -310,7 +310,7 @@ pub struct ConsumerStats {
     /// in nanoseconds.
     pub gap_max_ns: u64,
     /// Whether the run ended in such a gap, after more than a second or during an outage.
-    pub ends_in_gap: bool,
+    pub(crate) ends_in_gap: bool,
     /// The longest time from a consumer's start until it had caught up, in nanoseconds. `None`
     /// without consumers, or if one never caught up.
     pub caught_up_ns: Option<u64>,

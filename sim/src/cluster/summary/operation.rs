@@ -13,7 +13,7 @@ pub struct OperationSummary {
     pub steps_completed: usize,
     /// The partitions that a reassignment left out, because they had a replica on the added broker.
     pub skipped: usize,
-    pub started: SimTime,
+    pub(crate) started: SimTime,
     /// When the last step completed; `None` if some step did not.
     pub finished: Option<SimTime>,
 }

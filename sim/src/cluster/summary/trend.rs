@@ -13,7 +13,7 @@ pub(crate) struct Trend {
 }
 
 impl Trend {
-    pub fn add(&mut self, at: SimTime, value: i64) {
+    pub(crate) fn add(&mut self, at: SimTime, value: i64) {
         let sample = Bucket {
             first: at,
             last: at,
@@ -35,16 +35,16 @@ impl Trend {
         self.buckets.push(sample);
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.buckets.clear();
     }
 
-    pub fn buckets(&self) -> &[Bucket] {
+    pub(crate) fn buckets(&self) -> &[Bucket] {
         &self.buckets
     }
 
     /// Returns the buckets that begin at most `period` before `end`.
-    pub fn recent(&self, end: SimTime, period: SimDuration) -> &[Bucket] {
+    pub(crate) fn recent(&self, end: SimTime, period: SimDuration) -> &[Bucket] {
         &self.buckets[self.buckets.partition_point(|it| end - it.first > period)..]
     }
 }
@@ -75,18 +75,18 @@ impl Bucket {
     }
 
     /// Merges `buckets`, which must not be empty.
-    pub fn of(buckets: &[Bucket]) -> Bucket {
+    pub(crate) fn of(buckets: &[Bucket]) -> Bucket {
         let rest = buckets[1..].iter().copied();
         rest.fold(buckets[0], Bucket::merge)
     }
 
     /// Compares dips with dips and peaks with peaks, so that batches do not look like a trend.
-    pub fn is_below(self, other: Bucket) -> bool {
+    pub(crate) fn is_below(self, other: Bucket) -> bool {
         self.min < other.min && self.max < other.max
     }
 
     /// Returns the change per second from its mean to that of `later`.
-    pub fn growth_per_s(self, later: Bucket) -> f64 {
+    pub(crate) fn growth_per_s(self, later: Bucket) -> f64 {
         let change = |from: i128, to: i128| {
             to as f64 / later.samples as f64 - from as f64 / self.samples as f64
         };

@@ -63,7 +63,7 @@ pub(crate) struct MirrorTimestamps {
 }
 
 impl MirrorTimestamps {
-    pub fn new(source: usize, producer: u32) -> Self {
+    pub(crate) fn new(source: usize, producer: u32) -> Self {
         MirrorTimestamps {
             source,
             producer,
@@ -77,7 +77,7 @@ impl MirrorTimestamps {
     }
 
     /// The mirror sends the records at `offsets`, with numbers from `first` on.
-    pub fn forward(&mut self, first: u64, offsets: Range<Offset>) {
+    pub(crate) fn forward(&mut self, first: u64, offsets: Range<Offset>) {
         self.sent.write(
             first,
             offsets.map_while(|offset| self.stored.get(offset as u64)),
@@ -91,7 +91,7 @@ impl MirrorTimestamps {
 
     /// Frees the timestamps below the source offset `offset` and below the record number `record`.
     /// The mirror must not read or send those records again.
-    pub fn release(&mut self, offset: Offset, record: u64) {
+    pub(crate) fn release(&mut self, offset: Offset, record: u64) {
         self.stored.drop_below(offset as u64);
         self.sent.drop_below(record);
     }

@@ -39,7 +39,7 @@ pub(super) struct Fault {
 }
 
 impl Fault {
-    pub fn new(spec: &FaultSpec, streams: &Streams) -> Self {
+    pub(crate) fn new(spec: &FaultSpec, streams: &Streams) -> Self {
         let mut fault = Fault {
             spec: spec.clone(),
             next: None,
@@ -68,7 +68,7 @@ impl Fault {
     }
 
     /// Schedules the next occurrence, if there is one and it needs no trigger.
-    pub fn schedule(&self, index: u32, scheduler: &mut Scheduler<Event>) {
+    pub(crate) fn schedule(&self, index: u32, scheduler: &mut Scheduler<Event>) {
         let Some(at) = self.next.map(|at| (at + self.delay).max(scheduler.now())) else {
             return;
         };
@@ -130,7 +130,7 @@ impl Fault {
     }
 
     /// Records the end of every log. This power loss drops all later appends.
-    pub fn flush(&mut self, brokers: &[Broker]) {
+    pub(crate) fn flush(&mut self, brokers: &[Broker]) {
         let ends = |broker: &Broker| {
             broker
                 .replicas()

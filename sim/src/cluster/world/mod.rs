@@ -69,13 +69,13 @@ pub enum RunEnd {
      producers, larger batches, shorter faults, or acks=1 or all in place of 0"
 )]
 pub struct Overload {
-    pub at: SimTime,
-    pub node: OverloadedNode,
+    at: SimTime,
+    node: OverloadedNode,
 }
 
 /// The node with the largest backlog.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum OverloadedNode {
+pub(crate) enum OverloadedNode {
     #[error("for broker {0}")]
     Broker(i32),
     #[error("for paused broker {0}")]

@@ -29,7 +29,7 @@ pub(super) struct Operator {
 
 impl Operator {
     /// Returns the moves that have not begun, with their new replicas.
-    pub fn pending_moves(&self) -> &[(PartitionIndex, Vec<BrokerId>)] {
+    pub(crate) fn pending_moves(&self) -> &[(PartitionIndex, Vec<BrokerId>)] {
         match &self.work {
             Work::Restarts(_) => &[],
             Work::Moves(work) => &work.pending,
@@ -37,7 +37,7 @@ impl Operator {
     }
 
     /// Whether another broker follows the current one.
-    pub fn has_pending_brokers(&self) -> bool {
+    pub(crate) fn has_pending_brokers(&self) -> bool {
         matches!(&self.work, Work::Restarts(work) if work.brokers.len() > 1)
     }
 }

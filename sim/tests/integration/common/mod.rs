@@ -1,6 +1,6 @@
 //! Specifications that the tests start from, and an observer that records a run.
 
-pub mod vectors;
+pub(crate) mod vectors;
 
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::spec::*;
@@ -12,16 +12,16 @@ use isrlab_sim::engine::{Distribution, SimDuration, SimTime};
 use isrlab_sim::history::{Cause, RecordEvent};
 use isrlab_sim::protocol::Profile;
 
-pub fn ms(millis: u64) -> SimDuration {
+pub(crate) fn ms(millis: u64) -> SimDuration {
     SimDuration::from_millis(millis)
 }
 
-pub fn at_ms(millis: u64) -> SimTime {
+pub(crate) fn at_ms(millis: u64) -> SimTime {
     SimTime::from_millis(millis)
 }
 
 /// A link on which a request takes no time and a response takes the whole round trip.
-pub fn round_trip(round_trip: SimDuration) -> LinkSpec {
+pub(crate) fn round_trip(round_trip: SimDuration) -> LinkSpec {
     LinkSpec {
         request_latency: Distribution::Constant(SimDuration::ZERO),
         response_latency: Distribution::Constant(round_trip),
@@ -29,7 +29,7 @@ pub fn round_trip(round_trip: SimDuration) -> LinkSpec {
     }
 }
 
-pub fn every_ms(first: u64, interval: u64) -> Arrivals {
+pub(crate) fn every_ms(first: u64, interval: u64) -> Arrivals {
     Arrivals::Constant {
         first: at_ms(first),
         interval: ms(interval),
@@ -38,7 +38,7 @@ pub fn every_ms(first: u64, interval: u64) -> Arrivals {
 }
 
 /// A fault that happens once, at `at` milliseconds.
-pub fn named_fault(name: &str, at: u64, effect: FaultSpec) -> FaultSpec {
+pub(crate) fn named_fault(name: &str, at: u64, effect: FaultSpec) -> FaultSpec {
     FaultSpec {
         name: name.into(),
         at: at_ms(at),
@@ -46,7 +46,7 @@ pub fn named_fault(name: &str, at: u64, effect: FaultSpec) -> FaultSpec {
     }
 }
 
-pub fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
+pub(crate) fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
     let effect = FaultSpec {
         kind: FaultKind::Pause,
         broker: Some(broker.into()),
@@ -58,7 +58,7 @@ pub fn pause(broker: i32, at: u64, length: u64) -> FaultSpec {
 
 /// One partition on brokers 1 to `replicas`. A producer sends one record every 10 ms from 5 ms on.
 /// Followers first fetch at 1 ms, and their round trip is 5 ms.
-pub fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterSpec {
+pub(crate) fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterSpec {
     let profile: Profile = profile.parse().unwrap();
     let brokers: Vec<i32> = (1..=replicas).collect();
     ClusterSpec {
@@ -99,7 +99,7 @@ pub fn one_partition(profile: &str, replicas: i32, duration_ms: u64) -> ClusterS
 }
 
 /// Overrides the round trip of one broker's fetches.
-pub fn with_round_trip(mut spec: ClusterSpec, broker: i32, millis: u64) -> ClusterSpec {
+pub(crate) fn with_round_trip(mut spec: ClusterSpec, broker: i32, millis: u64) -> ClusterSpec {
     spec.links.overrides.push(LinkOverride {
         name: format!("of {broker}"),
         client: LinkEnd::Broker(broker),
@@ -111,7 +111,7 @@ pub fn with_round_trip(mut spec: ClusterSpec, broker: i32, millis: u64) -> Clust
 
 /// Records a run. ISR changes are (broker, milliseconds).
 #[derive(Default, Debug)]
-pub struct Log {
+pub(crate) struct Log {
     /// When each record was sent. Latencies are right for one producer and one partition.
     sent: Vec<SimTime>,
     pub shrinks: Vec<(i32, u64)>,
@@ -123,7 +123,7 @@ pub struct Log {
 
 /// One partition at a sampling time.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Snapshot {
+pub(crate) struct Snapshot {
     pub at_ms: u64,
     pub leader: i32,
     pub leo: i64,
@@ -182,7 +182,7 @@ impl Observer for Log {
 }
 
 /// Asserts that every violation has a known cause.
-pub fn assert_explained(summary: &RunSummary) {
+pub(crate) fn assert_explained(summary: &RunSummary) {
     assert_eq!(
         summary
             .history
@@ -193,7 +193,7 @@ pub fn assert_explained(summary: &RunSummary) {
 }
 
 /// Runs to the end without samples, and returns the observer and the summary.
-pub fn observe<O: Observer + Default>(spec: &ClusterSpec, seed: u64) -> (O, RunSummary) {
+pub(crate) fn observe<O: Observer + Default>(spec: &ClusterSpec, seed: u64) -> (O, RunSummary) {
     let mut observer = O::default();
     let mut simulation = Simulation::new(spec, seed).unwrap();
     let result = simulation.run(&RunOptions::default(), &mut observer, &mut |_| true);
@@ -203,7 +203,7 @@ pub fn observe<O: Observer + Default>(spec: &ClusterSpec, seed: u64) -> (O, RunS
 }
 
 /// Runs to the end, with a sample every `sample_ms`, or without samples if that is 0.
-pub fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSummary) {
+pub(crate) fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSummary) {
     let mut log = Log::default();
     let options = RunOptions {
         sample_every: (sample_ms > 0).then(|| ms(sample_ms)),

@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use serde::de::DeserializeOwned;
 
 /// The folder of the project's own recordings of this name.
-pub fn project_folder(name: &str) -> PathBuf {
+pub(crate) fn project_folder(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/vectors")
         .join(name)
@@ -16,7 +16,7 @@ pub fn project_folder(name: &str) -> PathBuf {
 
 /// Calls `act` for every recording in a folder, in order of file name and line. Returns the number
 /// of files.
-pub fn for_each<T: DeserializeOwned>(folder: &Path, mut act: impl FnMut(&Path, T)) -> usize {
+pub(crate) fn for_each<T: DeserializeOwned>(folder: &Path, mut act: impl FnMut(&Path, T)) -> usize {
     let mut files: Vec<PathBuf> = std::fs::read_dir(folder)
         .unwrap_or_else(|error| panic!("cannot read {}: {error}", folder.display()))
         .map(|entry| entry.unwrap().path())
@@ -35,7 +35,7 @@ pub fn for_each<T: DeserializeOwned>(folder: &Path, mut act: impl FnMut(&Path, T
 
 /// Runs the recordings of a folder that an environment variable names. `run` returns the number
 /// of files first.
-pub fn run_named_by(variable: &str, run: impl FnOnce(&Path) -> (usize, usize, usize)) {
+pub(crate) fn run_named_by(variable: &str, run: impl FnOnce(&Path) -> (usize, usize, usize)) {
     let folder = std::env::var_os(variable).unwrap_or_else(|| panic!("{variable} is not set"));
     let folder = Path::new(&folder);
     let (files, recordings, more) = run(folder);

@@ -75,7 +75,7 @@ impl PartitionQueue {
 
     /// Marks a batch as in flight. A first attempt gets its sequence number.
     #[inline]
-    pub fn mark_sent(&mut self, batch: &mut ProducerBatch, broker: usize, now: SimTime) {
+    pub(crate) fn mark_sent(&mut self, batch: &mut ProducerBatch, broker: usize, now: SimTime) {
         if batch.attempts == 0 {
             batch.sequence = self.next_sequence;
             batch.is_first_of_epoch = std::mem::take(&mut self.begins_epoch);
@@ -94,7 +94,7 @@ pub(super) struct PartitionQueues {
 }
 
 impl PartitionQueues {
-    pub fn new(partitions: Range<u32>) -> Self {
+    pub(crate) fn new(partitions: Range<u32>) -> Self {
         PartitionQueues {
             all: smallvec![PartitionQueue::NEW; partitions.len()],
             partitions,
@@ -130,12 +130,12 @@ pub(super) struct ReadyList {
 
 impl ReadyList {
     #[inline]
-    pub fn front(&self) -> Option<u32> {
+    pub(crate) fn front(&self) -> Option<u32> {
         (self.len > 0).then_some(self.first)
     }
 
     #[inline]
-    pub fn push_back(&mut self, queues: &mut PartitionQueues, partition: u32) {
+    pub(crate) fn push_back(&mut self, queues: &mut PartitionQueues, partition: u32) {
         let link = if self.len == 0 {
             &mut self.first
         } else {
@@ -150,7 +150,7 @@ impl ReadyList {
 
     /// Removes the first partition, whose queue is `queue`.
     #[inline]
-    pub fn pop_front(&mut self, queue: &PartitionQueue) {
+    pub(crate) fn pop_front(&mut self, queue: &PartitionQueue) {
         self.first = queue.next_ready;
         self.len -= 1;
         self.full -= u32::from(queue.is_full);

@@ -24,21 +24,21 @@ pub(super) struct BrokerPartitions {
 
 impl Index {
     /// Adds a broker. The other methods panic if a broker was not added.
-    pub fn add_broker(&mut self, broker: BrokerId) {
+    pub(crate) fn add_broker(&mut self, broker: BrokerId) {
         let count = self.brokers.len().max(broker.index() + 1);
         self.brokers.resize_with(count, BrokerPartitions::default);
     }
 
     /// Returns the index entry of a broker.
-    pub fn of(&mut self, broker: BrokerId) -> &mut BrokerPartitions {
+    pub(crate) fn of(&mut self, broker: BrokerId) -> &mut BrokerPartitions {
         &mut self.brokers[broker]
     }
 
-    pub fn leads(&self, broker: BrokerId) -> bool {
+    pub(crate) fn leads(&self, broker: BrokerId) -> bool {
         self.brokers[broker].leaderships > 0
     }
 
-    pub fn update(
+    pub(crate) fn update(
         &mut self,
         partition: PartitionIndex,
         old: &PartitionState,
@@ -66,7 +66,7 @@ impl Index {
     }
 
     /// Removes a deleted partition from the indexes. `old` is its last state.
-    pub fn forget(&mut self, partition: PartitionIndex, old: &PartitionState) {
+    pub(crate) fn forget(&mut self, partition: PartitionIndex, old: &PartitionState) {
         self.update(partition, old, &PartitionState::default());
         self.leaderless.remove(partition);
     }

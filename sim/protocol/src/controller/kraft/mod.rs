@@ -136,7 +136,7 @@ impl KraftController {
     }
 
     /// Returns the first property that the state of a partition violates.
-    pub fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
+    pub(crate) fn violated_invariant(&self, partition: PartitionIndex) -> Option<Property> {
         let state = self.partition(partition)?;
         let is_fenced = |member: &BrokerId| self.broker(*member).is_none_or(|broker| broker.fenced);
         let has_elr = self.rules.eligible_leader_replicas;

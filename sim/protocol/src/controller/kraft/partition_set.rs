@@ -14,7 +14,7 @@ pub(super) struct PartitionSet {
 }
 
 impl PartitionSet {
-    pub fn insert(&mut self, partition: PartitionIndex) {
+    fn insert(&mut self, partition: PartitionIndex) {
         let (word, bit) = position(partition);
         if word >= self.words.len() {
             self.words.resize(word + 1, 0);
@@ -22,7 +22,7 @@ impl PartitionSet {
         self.words[word] |= bit;
     }
 
-    pub fn remove(&mut self, partition: PartitionIndex) {
+    pub(crate) fn remove(&mut self, partition: PartitionIndex) {
         let (word, bit) = position(partition);
         if let Some(bits) = self.words.get_mut(word) {
             *bits &= !bit;
@@ -32,7 +32,7 @@ impl PartitionSet {
         }
     }
 
-    pub fn set(&mut self, partition: PartitionIndex, member: bool) {
+    pub(crate) fn set(&mut self, partition: PartitionIndex, member: bool) {
         if member {
             self.insert(partition)
         } else {
@@ -40,12 +40,12 @@ impl PartitionSet {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.words.is_empty()
     }
 
     /// Returns the first member at or above `from`. The set may change between two calls.
-    pub fn next(&self, from: u32) -> Option<PartitionIndex> {
+    pub(crate) fn next(&self, from: u32) -> Option<PartitionIndex> {
         let (first, bit) = position(PartitionIndex(from));
         let mut bits = self.words.get(first)? & !(bit - 1);
         let mut word = first;
@@ -58,7 +58,7 @@ impl PartitionSet {
         ))
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = PartitionIndex> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = PartitionIndex> {
         std::iter::successors(self.next(0), |last| self.next(last.0 + 1))
     }
 }

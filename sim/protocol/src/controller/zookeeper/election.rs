@@ -104,7 +104,7 @@ impl ZooKeeperController {
     ///
     /// # Errors
     /// If the partition needs no election or has no candidate, or for an unclean election before 2.4.
-    pub fn elect_leader(
+    pub(crate) fn elect_leader(
         &mut self,
         partition: PartitionIndex,
         election: ManualElection,
@@ -210,7 +210,7 @@ impl ZooKeeperController {
 
     /// Makes a member of the ISR the preferred leader and elects it, even if it leads already.
     /// Returns whether it was elected.
-    pub fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerId) -> bool {
+    pub(crate) fn prefer_leader(&mut self, partition: PartitionIndex, leader: BrokerId) -> bool {
         let live = self.is_live(leader);
         let state = &mut self.partitions[partition].state;
         let may_lead = live && state.isr.contains(&leader);

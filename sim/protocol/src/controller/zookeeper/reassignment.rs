@@ -20,7 +20,7 @@ impl ZooKeeperController {
     /// # Errors
     /// If the partition is unknown. From 2.4 on, if an added replica is not live. Before, if a
     /// reassignment is in progress; up to 0.10.0 also if any of `replicas` is not live.
-    pub fn reassign(
+    pub(crate) fn reassign(
         &mut self,
         partition: PartitionIndex,
         replicas: &[BrokerId],
@@ -48,7 +48,7 @@ impl ZooKeeperController {
     ///
     /// # Errors
     /// Before 2.4, or if no reassignment is in progress.
-    pub fn cancel_reassignment(
+    pub(crate) fn cancel_reassignment(
         &mut self,
         partition: PartitionIndex,
     ) -> Result<(), ControllerError> {

@@ -39,7 +39,7 @@ pub struct ControllerRules {
 
 impl ControllerRules {
     /// The rules of a version, such as `(0, 10)` for 0.10.0 or `(3, 9)`.
-    pub const fn of(major: u8, minor: u8) -> ControllerRules {
+    pub(crate) const fn of(major: u8, minor: u8) -> ControllerRules {
         // 2.6 becomes 206, and 0.10 becomes 10.
         let version = 100 * major as u32 + minor as u32;
         ControllerRules {

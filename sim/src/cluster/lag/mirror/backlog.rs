@@ -16,7 +16,7 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    pub fn new(spec: &MirrorSpec) -> Self {
+    pub(crate) fn new(spec: &MirrorSpec) -> Self {
         Backlog {
             gap_every: spec.gap_every,
             copied_end: 0,
@@ -25,7 +25,7 @@ impl Backlog {
     }
 
     /// Whether an offset holds no record.
-    pub fn is_gap(&self, offset: Offset) -> bool {
+    pub(crate) fn is_gap(&self, offset: Offset) -> bool {
         is_every_nth(self.gap_every, offset)
     }
 
@@ -34,25 +34,25 @@ impl Backlog {
     }
 
     /// Counts the records from `start` up to `end`.
-    pub fn records(&self, start: Offset, end: Offset) -> Offset {
+    pub(crate) fn records(&self, start: Offset, end: Offset) -> Offset {
         self.records_below(end) - self.records_below(start.min(end))
     }
 
     /// Counts the records from `start` up to `end` that are not in the target.
-    pub fn missing(&self, start: Offset, end: Offset) -> Offset {
+    pub(crate) fn missing(&self, start: Offset, end: Offset) -> Offset {
         let start = start.max(self.copied_end).min(end);
         self.records(start, end)
     }
 
     /// Marks the record at `offset` as copied. Earlier records that were not copied count as
     /// skipped, and leave the backlog.
-    pub fn add(&mut self, offset: Offset) {
+    pub(crate) fn add(&mut self, offset: Offset) {
         self.copied += u64::from(offset >= self.copied_end);
         self.copied_end = self.copied_end.max(offset + 1);
     }
 
     /// Forgets the copies from `offset` on, because the source has replaced those records.
-    pub fn truncate(&mut self, offset: Offset) {
+    pub(crate) fn truncate(&mut self, offset: Offset) {
         self.copied_end = self.copied_end.min(offset);
     }
 }

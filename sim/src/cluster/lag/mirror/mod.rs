@@ -80,7 +80,7 @@ pub(in crate::cluster) struct SourceLog {
 }
 
 impl SourceLog {
-    pub fn of(partition: PartitionIndex, view: &View<'_>, monitor: &Monitor) -> Self {
+    pub(crate) fn of(partition: PartitionIndex, view: &View<'_>, monitor: &Monitor) -> Self {
         let (leader, log) = monitor.latest_leader(view, partition);
         SourceLog {
             start: view.replica_on(leader).log_start_offset(),
@@ -185,7 +185,7 @@ impl Mirror {
     }
 
     /// Schedules an event for each new step. `index` is the mirror's.
-    pub fn schedule(&mut self, index: usize, scheduler: &mut Scheduler<Event>) {
+    pub(crate) fn schedule(&mut self, index: usize, scheduler: &mut Scheduler<Event>) {
         for at in self.timers.unscheduled.drain(..) {
             scheduler.schedule(at, Event::MirrorStep(index as u32));
         }
@@ -202,7 +202,7 @@ impl Mirror {
 
     /// Returns the lowest simulated offset that this task or a restarted one may read;
     /// `Offset::MAX` if the consumer will not read again.
-    pub fn first_needed(&self) -> Offset {
+    pub(crate) fn first_needed(&self) -> Offset {
         let has_ended = matches!(self.phase, Phase::Failed(_)) && !self.may_restart;
         if has_ended {
             return Offset::MAX;
@@ -216,7 +216,7 @@ impl Mirror {
     }
 
     /// Takes the next step. Returns whether it sampled the lag.
-    pub fn step(&mut self, source: SourceLog, clients: &mut MirrorClients<'_>) -> bool {
+    pub(crate) fn step(&mut self, source: SourceLog, clients: &mut MirrorClients<'_>) -> bool {
         let (now, Some(step)) = (clients.now(), self.timers.next()) else {
             return false;
         };
@@ -284,7 +284,7 @@ impl Mirror {
     }
 
     /// Sends the records of a poll to the target.
-    pub fn on_polled(&mut self, polled: PollResult, clients: &mut MirrorClients<'_>) {
+    pub(crate) fn on_polled(&mut self, polled: PollResult, clients: &mut MirrorClients<'_>) {
         if self.phase != Phase::Polling {
             return;
         }
@@ -389,7 +389,7 @@ impl Mirror {
     /// Handles the producer's acknowledgements and errors. An error ends the task. Otherwise a
     /// blocked task resumes polling once the producer has buffer memory, and a stopping task stops
     /// once no records are in flight.
-    pub fn run_callbacks(&mut self, clients: &mut MirrorClients<'_>) {
+    pub(crate) fn run_callbacks(&mut self, clients: &mut MirrorClients<'_>) {
         let (now, callbacks) = (clients.now(), clients.producer.take_callbacks());
         for callback in callbacks {
             if let Some(error) = callback.error {
@@ -429,7 +429,11 @@ impl Mirror {
     }
 
     /// Stops the task until the fault ends. Returns whether that has an effect.
-    pub fn start_fault(&mut self, fault: FaultKind, clients: &mut MirrorClients<'_>) -> bool {
+    pub(crate) fn start_fault(
+        &mut self,
+        fault: FaultKind,
+        clients: &mut MirrorClients<'_>,
+    ) -> bool {
         self.faults += 1;
         let applies = self.phase != Phase::Stopped;
         if applies {
@@ -438,7 +442,7 @@ impl Mirror {
         applies
     }
 
-    pub fn end_fault(&mut self, clients: &mut MirrorClients<'_>) {
+    pub(crate) fn end_fault(&mut self, clients: &mut MirrorClients<'_>) {
         self.faults -= 1;
         self.start_if_stopped(clients);
     }

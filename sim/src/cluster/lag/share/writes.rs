@@ -19,7 +19,7 @@ pub(crate) struct WriteFaults {
 
 impl WriteFaults {
     /// Starts or ends a fault.
-    pub fn set(&mut self, fault: (FaultKind, SimDuration), is_active: bool) {
+    pub(crate) fn set(&mut self, fault: (FaultKind, SimDuration), is_active: bool) {
         if is_active {
             self.active.push(fault);
         } else if let Some(at) = self.active.iter().position(|active| *active == fault) {
@@ -29,7 +29,7 @@ impl WriteFaults {
 
     /// Returns the outcome of a write that is sent now. A lost write takes precedence over a lost
     /// response.
-    pub fn outcome(&self) -> WriteOutcome {
+    pub(crate) fn outcome(&self) -> WriteOutcome {
         let has = |kind| self.active.iter().any(|fault| fault.0 == kind);
         match (
             has(FaultKind::ShareWriteFails),
@@ -42,7 +42,7 @@ impl WriteFaults {
     }
 
     /// Returns the extra latency of a write that is sent now.
-    pub fn extra(&self) -> SimDuration {
+    pub(crate) fn extra(&self) -> SimDuration {
         self.active
             .iter()
             .fold(SimDuration::ZERO, |all, &(_, extra)| all + extra)
