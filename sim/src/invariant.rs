@@ -35,6 +35,7 @@ impl StateQuantity {
 /// A name in an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Observed {
+    /// A quantity of the run, the partition or a follower.
     State(StateQuantity),
     /// `fault("NAME")`: whether the fault with this index is active.
     Fault(usize),
@@ -52,11 +53,13 @@ impl Quantity for Observed {
 /// A condition that must hold for each partition while its premise holds. Times are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Invariant {
+    /// Its name in the scenario and in reports.
     pub name: String,
     /// The invariant as the user wrote it, on one line.
     pub text: String,
     /// `None` always holds.
     pub premise: Option<Expression<Observed>>,
+    /// An unknown quantity can leave it undecided, which is no violation.
     pub condition: Expression<Observed>,
     /// How long the premise may hold while the condition does not; `None` for not at all. It reads
     /// only `lag_time_max`.

@@ -21,6 +21,7 @@ pub struct Simulation {
 pub struct SelfCheckFailure {
     /// The first self-check that failed.
     violation: Violation,
+    /// The totals of the run or repetition in which it failed.
     pub summary: RunSummary,
 }
 

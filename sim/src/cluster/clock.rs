@@ -42,10 +42,14 @@ crate::protocol::named_enum! {
     pub enum TimestampUnit: "timestamp unit" {
         /// The producer writes no timestamp (−1).
         None = "none",
+        /// Kafka reads such a timestamp as a time in January 1970.
         Seconds = "s",
+        /// The correct unit.
         #[default]
         Milliseconds = "ms",
+        /// The timestamp is 1,000 times too large.
         Microseconds = "us",
+        /// The timestamp is a million times too large.
         Nanoseconds = "ns",
     }
 }

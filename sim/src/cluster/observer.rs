@@ -22,6 +22,7 @@ pub trait Observer {
         Interest::default()
     }
 
+    /// Handles an event at the virtual time `at`.
     fn event(&mut self, at: SimTime, event: &Event<'_>);
 }
 
@@ -54,6 +55,7 @@ pub struct Interest {
 }
 
 impl Interest {
+    /// Every event, and samples from time 0.
     pub const ALL: Self = Interest {
         records: true,
         leaders: true,
@@ -81,40 +83,57 @@ pub enum Event<'a> {
     Utilisation(Utilisation<'a>),
     /// The time since the controller last heard from a broker, as often as `Utilisation`.
     Session {
+        /// The `broker.id`.
         broker: i32,
+        /// The age of its last contact.
         silent_ms: TimeMs,
     },
+    /// One rule's lag of a mirror or share group, at each lag sample.
     Lag(&'a LagSample<'a>),
     /// A member of a share group has fetched records, which one poll will return.
     SharePolled {
+        /// The group's name in the scenario.
         group: &'a str,
+        /// The number of records in the poll.
         records: i64,
     },
     /// A leader appended or rejected a batch of a topic with a timestamp policy.
     Timestamps(TimestampCheck<'a>),
     /// The periodic ISR check of the leader `broker` evaluated a follower in the ISR.
     IsrCheck {
+        /// The index of the partition, counted across all topics.
         partition: usize,
+        /// The leader's `broker.id`.
         broker: i32,
+        /// The follower's `broker.id`.
         follower: i32,
+        /// The records that the follower lacks, as far as the leader knows.
         lag_messages: Offset,
         /// As in [`StepKind::Fetched`].
         lag_ms: Option<TimeMs>,
         /// `replica.lag.time.max.ms`; `None` under a custom ISR rule.
         limit_ms: Option<TimeMs>,
+        /// The check wants to remove it from the ISR.
         out_of_sync: bool,
     },
     /// A mirror takes a step.
     Mirror {
+        /// The name of the step, such as `poll` or `offset-flush`.
         kind: &'static str,
+        /// Its name in the scenario and in reports.
         actor: &'a str,
+        /// The index of its source, counted across all topics.
         partition: usize,
     },
     /// A share group takes a step.
     Share {
+        /// The name of the step, such as `fetch` or `acknowledge`.
         kind: &'static str,
+        /// Its name in the scenario and in reports.
         actor: &'a str,
+        /// The index of the partition, counted across all topics.
         partition: usize,
+        /// The member that fetches or acknowledges, counted from 1.
         #[serde(skip_serializing_if = "Option::is_none")]
         member: Option<u32>,
         /// The first and the last offset of an acknowledgement.
@@ -124,32 +143,42 @@ pub enum Event<'a> {
     /// The state of each replica, by slot, after a step that may have changed a role, an ISR or a
     /// broker, or that truncated a log.
     States {
+        /// The index of the partition, counted across all topics.
         partition: usize,
+        /// One for each broker that has a replica at some time of the run.
         replicas: &'a [AbstractState],
     },
     /// A node passed a message to the network. It leaves the node at `departs`.
     MessageSent {
+        /// Its id is the same when it is sent and when it arrives.
         message: SentMessage<'a>,
+        /// Later than the event if the broker needs time for the request.
         departs: SimTime,
     },
     /// A message reached its destination, which may be stopped. Some messages never arrive.
     ///
     /// A message that bypasses the network, such as a client's `Closed`, arrives when it is sent.
     MessageArrived {
+        /// Its id is the same when it is sent and when it arrives.
         message: SentMessage<'a>,
         /// The broker is paused. The message arrives again when the pause ends.
         is_deferred: bool,
     },
     /// The scheduler runs its next event. They are numbered from 1.
     Scheduled {
+        /// Its position in the run.
         number: u64,
     },
+    /// A rare change of a partition, a broker or a fault.
     #[serde(untagged)]
     Change(Change),
+    /// A step in the life of records; see [`Interest::records`].
     #[serde(untagged)]
     Record(RecordEvent),
+    /// A detail for the history checker.
     #[serde(untagged)]
     Evidence(Evidence),
+    /// A leader handled an append, a fetch or an ISR check; see [`Interest::leaders`].
     #[serde(untagged)]
     Step(Step<'a>),
 }
@@ -244,8 +273,11 @@ impl<A: Observer> Observer for Tee<'_, A> {
 pub struct SentMessage<'a> {
     /// Unique among the messages in flight.
     pub id: u32,
+    /// The sender: the client for a request, the server for a response.
     pub from: &'a Node,
+    /// The receiver.
     pub to: &'a Node,
+    /// The request, the response or the change of the connection.
     pub body: &'a Body,
 }
 
@@ -276,6 +308,7 @@ pub struct LagSample<'a> {
     /// The age of the mirror's last replicated offset (LRO) or of the share group's state summary,
     /// in milliseconds.
     pub progress_age_ms: Option<TimeMs>,
+    /// The offsets behind the reported lag.
     #[serde(skip)]
     pub parts: LagParts<'a>,
 }
@@ -298,6 +331,7 @@ impl LagSample<'_> {
 /// How a reported lag compares with the true lag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Accuracy {
+    /// It equals the true lag.
     Exact,
     /// It differs, but only because its inputs are old.
     Stale,
@@ -308,6 +342,7 @@ pub enum Accuracy {
 }
 
 impl Accuracy {
+    /// Returns its name in reports, in lower case.
     pub fn name(self) -> &'static str {
         match self {
             Accuracy::Exact => "exact",
@@ -330,6 +365,7 @@ pub enum LagParts<'a> {
         /// The number of unreplicated records below that end offset. `None` if the offset was read
         /// before the topic was recreated.
         truth_at_read: Option<i64>,
+        /// The state of the task at the time of the sample.
         task: TaskState,
     },
     /// A share group.
@@ -352,6 +388,7 @@ pub enum LagParts<'a> {
 /// The state of a mirror's Connect task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TaskState {
+    /// It polls, waits for its producer, or is stopping in an orderly way.
     #[default]
     Running,
     /// A fault has stopped the task.
@@ -373,19 +410,29 @@ impl Observer for NoObserver {
 #[serde(rename_all = "kebab-case")]
 pub enum StepKind {
     /// It appended records.
-    Appended { records: Offset },
+    Appended {
+        /// The number of records in the batch.
+        records: Offset,
+    },
     /// The leader `broker` read a partition for a fetch. `leo` and `hw` are its own, before the fetch.
     #[serde(rename = "fetch-read")]
     Fetched {
+        /// The index of the partition, counted across all topics.
         partition: usize,
+        /// The leader's `broker.id`.
         broker: i32,
+        /// The follower's `broker.id`.
         follower: i32,
+        /// The follower's index in the assignment.
         #[serde(skip)]
         slot: ReplicaSlot,
+        /// The fetch offset, which is the follower's log end offset.
         offset: Offset,
         /// The number of records available when the fetch was first read, before any wait.
         records: Offset,
+        /// The leader's log end offset.
         leo: Offset,
+        /// The leader's high watermark.
         hw: Offset,
         /// The follower's last caught-up time advanced, or is the present.
         caught_up: bool,
@@ -404,6 +451,7 @@ pub struct Step<'a> {
     /// The broker's clock, in milliseconds since the Unix epoch.
     #[serde(skip)]
     pub clock_ms: TimeMs,
+    /// The input that caused the step.
     pub kind: StepKind,
     /// The leader after the step.
     #[serde(skip)]
@@ -413,6 +461,7 @@ pub struct Step<'a> {
 /// One partition at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Sample<'a> {
+    /// The index of the partition, counted across all topics.
     pub partition: usize,
     /// The leader's `broker.id`; −1 if the partition has no leader.
     pub leader: i32,
@@ -423,6 +472,7 @@ pub struct Sample<'a> {
     pub leo: Offset,
     /// The leader's high watermark.
     pub high_watermark: Offset,
+    /// The size of the controller's ISR, including the leader.
     pub isr_size: usize,
     /// Each replica in the order of the assignment, the leader included.
     pub replicas: &'a [ReplicaSample],
@@ -431,6 +481,7 @@ pub struct Sample<'a> {
 /// One replica at a sampling time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct ReplicaSample {
+    /// The `broker.id`.
     pub broker: i32,
     /// The log end offset of its own log.
     pub leo: Offset,
@@ -445,6 +496,7 @@ pub struct ReplicaSample {
     /// Milliseconds since it was last caught up; 0 for the leader. `None` if it never was under
     /// this leader, or if no broker leads.
     pub lag_ms: Option<TimeMs>,
+    /// It is in the controller's ISR. The leader's may differ.
     pub in_isr: bool,
     /// False while the broker has no replica: before a reassignment has added it, or after one has
     /// removed it.
@@ -458,6 +510,7 @@ pub struct ReplicaSample {
 /// A batch whose timestamps were checked.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct TimestampCheck<'a> {
+    /// The index of the partition, counted across all topics.
     pub partition: usize,
     /// The policy of its topic.
     #[serde(skip)]
@@ -470,6 +523,7 @@ pub struct TimestampCheck<'a> {
     /// The batch as sent.
     #[serde(skip)]
     pub batch: SentBatch<'a>,
+    /// It is serialised as the error of the response, or as null.
     #[serde(rename = "error", serialize_with = "error_of")]
     pub outcome: BatchOutcome<'a>,
 }

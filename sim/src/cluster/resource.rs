@@ -17,16 +17,22 @@ const SECOND_NS: u64 = 1_000_000_000;
 pub enum Resource {
     /// The receiving side of a network card.
     Inbound(Node),
+    /// The sending side of a network card.
     Outbound(Node),
     /// The disk of the broker with this id.
     Disk(i32),
+    /// One direction of the link between two racks.
     RackLink {
+        /// The name of the sending rack.
         from: String,
+        /// The name of the receiving rack.
         to: String,
     },
     /// The window of a connection that carries records from one node to another.
     SocketBuffer {
+        /// The node that sends the records.
         from: Node,
+        /// The node that receives them.
         to: Node,
         /// The Kafka setting of the smaller buffer.
         setting: &'static str,
@@ -75,6 +81,7 @@ impl fmt::Display for Resource {
 /// The use of a resource over a whole run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResourceUsage {
+    /// The measured resource. It displays as a noun phrase.
     pub resource: Resource,
     /// The bytes that it carried, including headers. A socket buffer counts only those that it delayed.
     pub bytes: u64,
@@ -91,7 +98,9 @@ pub struct ResourceUsage {
 /// The mean use of a card, a disk or a link between racks since the previous sample.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Utilisation<'a> {
+    /// The measured resource. It displays as a noun phrase.
     pub resource: &'a Resource,
+    /// The mean rate. On the network it includes headers.
     pub bytes_per_s: f64,
     /// Bytes per second at the time of the sample; `None` while it has no limit.
     pub capacity: Option<u64>,

@@ -15,6 +15,7 @@ macro_rules! conditions {
         }
 
         impl Condition {
+            /// All conditions, in the order of their bits in an [`AbstractState`].
             pub const ALL: &[Condition] = &[$(Condition::$variant),*];
 
             /// Returns its name in reports.
@@ -66,6 +67,7 @@ conditions! {
 pub struct AbstractState(pub u32);
 
 impl AbstractState {
+    /// Whether the condition holds for this replica.
     pub fn contains(self, condition: Condition) -> bool {
         self.0 & 1 << condition as u32 != 0
     }

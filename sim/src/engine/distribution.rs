@@ -14,6 +14,7 @@ pub enum Distribution {
     Constant(SimDuration),
     /// Every whole number of nanoseconds from `min` to `max`, both included.
     Uniform {
+        /// The shortest possible sample.
         min: SimDuration,
         /// A value below `min` counts as `min`.
         max: SimDuration,
@@ -36,8 +37,15 @@ pub enum Distribution {
 /// Invalid parameters of a distribution.
 #[derive(Clone, Copy, Debug, PartialEq, thiserror::Error)]
 pub enum DistributionError {
+    /// A uniform distribution ends before it starts.
     #[error("the maximum {max} is below the minimum {min}; expected max ≥ min")]
-    EmptyRange { min: SimDuration, max: SimDuration },
+    EmptyRange {
+        /// The given minimum.
+        min: SimDuration,
+        /// The given maximum, which is lower.
+        max: SimDuration,
+    },
+    /// The sigma of a log-normal distribution is negative or not finite.
     #[error("sigma is {0}; expected a finite number of 0 or more")]
     BadSigma(f64),
 }
@@ -57,6 +65,7 @@ impl Distribution {
         }
     }
 
+    /// Returns the expected value, computed from the parameters.
     pub fn mean(&self) -> SimDuration {
         match *self {
             Self::Constant(mean) | Self::Exponential { mean } => mean,

@@ -31,6 +31,7 @@ pub struct Streams {
 }
 
 impl Streams {
+    /// Any seed is valid, including 0.
     pub const fn new(seed: u64) -> Self {
         Self { seed }
     }
@@ -52,6 +53,7 @@ pub struct Stream {
 }
 
 impl Stream {
+    /// Draws 64 uniform bits.
     #[inline]
     pub fn next_u64(&mut self) -> u64 {
         self.generator.next_u64()

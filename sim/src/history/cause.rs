@@ -7,13 +7,21 @@ use crate::protocol::profile::Defect;
 /// The reason for a violation. The events suggest it, and [`crate::Simulation::run`] confirms a defect with its fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
+    /// The producer did not wait for a response.
     AcksZero,
+    /// The producer waited only for the leader.
     AcksOne,
+    /// The controller elected a replica from outside the ISR.
     UncleanElection,
+    /// A broker led without the records that it had not flushed.
     PowerLoss,
+    /// A broker led without the records of its lost disk.
     DiskLoss,
+    /// A follower joined a new leader's ISR without all committed records (KAFKA-7128).
     JoinedEarly,
+    /// A known bug that the profile has.
     Defect(Defect),
+    /// It may be a new bug in Kafka, in a custom ISR rule, or in isrlab.
     Unknown,
 }
 
@@ -35,6 +43,7 @@ impl Cause {
         Cause::Unknown,
     ];
 
+    /// Returns [`Self::GENERAL`], followed by every defect.
     pub fn all() -> impl Iterator<Item = Cause> {
         Cause::GENERAL
             .into_iter()
@@ -87,7 +96,9 @@ impl Cause {
 /// A setting under which Kafka does not promise to keep a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Allowance {
+    /// The record was sent with `acks=0`.
     AcksZero,
+    /// The record was sent with `acks=1`.
     AcksOne,
     /// The election that dropped the record needed `unclean.leader.election.enable`.
     UncleanElection,

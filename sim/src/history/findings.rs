@@ -11,8 +11,11 @@ use crate::protocol::Acks;
 /// The result of checking one history. Every report takes its numbers from here.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Findings {
+    /// The outcomes of all records.
     pub records: RecordCounts,
+    /// What consumers read, read again or missed.
     pub reads: ReadCounts,
+    /// What mirrors duplicated or skipped.
     pub mirrors: MirrorCounts,
     /// In order of time; one for each partition, property, cause and allowance.
     pub violations: Vec<Violation>,
@@ -32,13 +35,16 @@ pub struct Findings {
     pub stalls: Vec<Stall>,
     /// The elapsed time in which any delayed record was waiting.
     pub stalled: SimDuration,
+    /// How long partitions lacked in-sync replicas.
     pub health: Health,
+    /// Whether the cluster recovered after the last fault, or why that was not tested.
     pub recovery: Recovery,
     /// When the last fault ended. `None` without a fault, or while one is active.
     pub quiet_since: Option<SimTime>,
     /// The time from the end of the last fault until all partitions stayed healthy. `None` without
     /// a fault, while one is active, or if a partition was unhealthy at the end.
     pub recovery_time: Option<SimDuration>,
+    /// The totals of the cluster over time, for plots.
     pub overview: Overview,
     /// Whether a leader appended any record of an idempotent producer.
     pub has_idempotence: bool,
@@ -78,6 +84,7 @@ pub struct RecordCounts {
 /// Counts of records, summed over all consumers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReadCounts {
+    /// All records received, including `again`.
     pub read: u64,
     /// The same consumer had read them before.
     pub again: u64,
@@ -101,12 +108,15 @@ pub struct MirrorCounts {
 /// A property did not hold in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Violation {
+    /// The guarantee or self-check that failed.
     pub property: Property,
+    /// [`Cause::Unknown`] if nothing explains it.
     pub cause: Cause,
     /// The setting under which Kafka does not promise the property for these records.
     pub allowed_by: Option<Allowance>,
     /// When it first happened.
     pub at: SimTime,
+    /// The index of the partition, counted across all topics.
     pub partition: usize,
     /// The number of affected records; 0 if the property is not about records.
     pub records: u64,
@@ -149,20 +159,28 @@ impl std::fmt::Display for Violation {
 pub struct Loss {
     /// When the partition dropped them. A replaced leader can acknowledge records after this time.
     pub at: SimTime,
+    /// The index of the partition, counted across all topics.
     pub partition: usize,
     /// The broker that was elected without them; `None` if no election was involved.
     pub leader: Option<i32>,
+    /// The number of records with this explanation.
     pub records: u64,
+    /// The setting with which they were sent.
     pub acks: Acks,
+    /// [`Cause::Unknown`] if nothing explains it.
     pub cause: Cause,
+    /// The setting that allows the loss; `None` if it breaks a guarantee.
     pub allowed_by: Option<Allowance>,
 }
 
 /// Records that a leader appended although its log had them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Duplicate {
+    /// The time of the first append. Those of the next 10 s belong to the same entry.
     pub at: SimTime,
+    /// The index of the partition, counted across all topics.
     pub partition: usize,
+    /// The number of extra copies.
     pub records: u64,
 }
 

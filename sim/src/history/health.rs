@@ -32,6 +32,7 @@ pub struct TimeInState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Health {
     pub(crate) counts: PartitionCounts,
+    /// With fewer in-sync replicas than the replication factor.
     pub under_replicated: TimeInState,
     /// With fewer in-sync replicas than `min.insync.replicas`.
     pub under_min_isr: TimeInState,

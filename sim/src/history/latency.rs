@@ -11,12 +11,19 @@ const PAGE_BUCKETS: usize = 32;
 pub struct LatencyQuantiles {
     /// The number of records. If it is 0, so is everything else.
     pub count: u64,
+    /// The shortest latency.
     pub min_ns: u64,
+    /// The mean, rounded to the nearest nanosecond.
     pub mean_ns: u64,
+    /// The median.
     pub p50_ns: u64,
+    /// The 90th percentile.
     pub p90_ns: u64,
+    /// The 99th percentile.
     pub p99_ns: u64,
+    /// The 99.9th percentile.
     pub p999_ns: u64,
+    /// The longest latency.
     pub max_ns: u64,
 }
 

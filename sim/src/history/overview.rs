@@ -5,6 +5,7 @@ use crate::engine::{SimDuration, SimTime};
 
 const INTERVALS_MAX: u64 = 300;
 
+/// The whole cluster over time, in at most 300 intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overview {
     /// The length of an interval: 1, 2 or 5 times a power of ten nanoseconds. The last interval can
@@ -24,8 +25,11 @@ pub struct Overview {
 pub struct Interval {
     /// Records that applications passed to producers.
     pub offered: u64,
+    /// Records for which producers reported success.
     pub acknowledged: u64,
+    /// Records for which producers reported an error.
     pub failed: u64,
+    /// Records that consumers received.
     pub read: u64,
     /// Acknowledged records that were lost in this interval, in all partitions.
     pub lost: u64,

@@ -15,8 +15,11 @@ const STALLS_MAX: usize = 64;
 /// A period in which at least one delayed record of a partition was waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stall {
+    /// The index of the partition, counted across all topics.
     pub partition: usize,
+    /// When the oldest of the records was passed to its producer.
     pub from: SimTime,
+    /// When the last of them got its outcome, or the run ended.
     pub until: SimTime,
     /// The longest wait of one record.
     pub wait_max: SimDuration,

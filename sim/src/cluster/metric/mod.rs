@@ -15,6 +15,7 @@ use crate::engine::SimTime;
 use crate::history::LatencyQuantiles;
 use crate::protocol::{ProduceError, TimeMs};
 
+/// The unit of a [`Metric`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Unit {
     /// A whole number.
@@ -88,14 +89,17 @@ impl fmt::Display for MetricValue {
 pub struct Premise {
     /// The premise as a sentence without a full stop.
     pub sentence: &'static str,
+    /// Returns whether a run met it.
     pub holds: fn(&RunSummary) -> bool,
 }
 
 impl Premise {
+    /// The weakest premise: the run handled any event.
     pub const RAN: Premise = Premise {
         sentence: "the run handled events",
         holds: |summary| summary.events > 0,
     };
+    /// A periodic ISR check had a follower to check.
     pub const ISR_CHECKED: Premise = Premise {
         sentence: "at least one ISR check had a follower to check",
         holds: |summary| summary.exercised.isr_checks > 0,
@@ -104,6 +108,7 @@ impl Premise {
         sentence: "an ISR check had a follower to check, or a replica outside the ISR fetched",
         holds: |summary| summary.exercised.isr_checks + summary.exercised.join_attempts > 0,
     };
+    /// A replica outside the ISR fetched.
     pub const JOIN_ATTEMPTED: Premise = Premise {
         sentence: "a replica outside the ISR fetched",
         holds: |summary| summary.exercised.join_attempts > 0,
@@ -143,6 +148,7 @@ impl Premise {
         sentence: "the lag of a share group was checked",
         holds: |summary| summary.lag.share.samples > 0,
     };
+    /// The lag of a mirror or share group was sampled.
     pub const LAG: Premise = Premise {
         sentence: "the lag of a mirror or share group was checked",
         holds: |summary| summary.lag.mirror[0].samples + summary.lag.share.samples > 0,
@@ -162,6 +168,7 @@ impl Premise {
 pub struct Metric {
     /// Its name in scenarios and as a column of `summary.csv`.
     pub name: &'static str,
+    /// The unit in which its values are written and compared.
     pub unit: Unit,
     /// The description for users, in whole sentences.
     pub doc: &'static str,
@@ -175,6 +182,7 @@ pub struct Metric {
 }
 
 impl Metric {
+    /// Looks up an exact name in [`METRICS`].
     pub fn find(name: &str) -> Option<&'static Metric> {
         METRICS.iter().find(|metric| metric.name == name)
     }

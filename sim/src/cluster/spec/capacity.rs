@@ -7,6 +7,7 @@ use super::{ClusterSpec, LinkSpec};
 pub struct MachineSpec {
     /// What its network card receives, including the headers of Ethernet, IP and TCP.
     pub inbound: Option<u64>,
+    /// What its network card sends, with the same headers.
     pub outbound: Option<u64>,
     /// The throughput of its disk, for reads and writes together.
     pub disk: Option<u64>,
@@ -28,6 +29,7 @@ impl Default for MachineSpec {
 /// The machine of a producer or consumer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientHost {
+    /// Selects the [`RackLink`] to brokers in other racks. With `None`, none applies.
     pub rack: Option<String>,
     /// The capacity of its network card in each direction; `None` for no limit.
     pub bandwidth: Option<u64>,
@@ -38,6 +40,7 @@ pub struct ClientHost {
 pub struct RackLink {
     /// The two racks, in any order; `None` for every pair.
     pub racks: Option<[String; 2]>,
+    /// For the fetchers of brokers.
     pub follower: LinkSpec,
     /// For producers and consumers.
     pub producer: LinkSpec,

@@ -445,6 +445,7 @@ scalar! {
 /// The event that starts a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trigger {
+    /// Only its first occurrence counts.
     pub event: FaultTrigger,
     /// The time from the event to the fault.
     pub delay: SimDuration,
@@ -468,8 +469,11 @@ named_enum! {
         Truncation = "truncation",
         /// The subject appends records as a leader.
         Append = "append",
+        /// The controller fences the subject, or its ZooKeeper session ends.
         BrokerFenced = "broker-fenced",
+        /// The controller counts the subject as live again.
         BrokerUnfenced = "broker-unfenced",
+        /// The controller accepts a registration of the subject.
         BrokerRegistered = "broker-registered",
         /// A partition has other replicas than before its reassignment. The subject is an added
         /// replica, or else a removed one.
@@ -480,19 +484,27 @@ named_enum! {
 named_enum! {
     /// A kind of message that a fault can hold back.
     pub enum MessageKind: "kind of message" {
+        /// A leader's request to the controller for another ISR.
         AlterPartition = "alter-partition",
+        /// The controller's decision on a proposed ISR.
         AlterPartitionResponse = "alter-partition-response",
         /// A follower's fetch.
         Fetch = "fetch",
+        /// A leader's response to a follower, not to a consumer.
         FetchResponse = "fetch-response",
+        /// A request for the end offset of a leader epoch (KIP-101).
         OffsetForLeaderEpoch = "offset-for-leader-epoch",
+        /// The end offset of a leader epoch, from the leader.
         OffsetForLeaderEpochResponse = "offset-for-leader-epoch-response",
         /// LeaderAndIsr or metadata records, from the controller to a broker.
         Metadata = "metadata",
         /// With ZooKeeper, the ping of a session.
         Heartbeat = "heartbeat",
+        /// The response to a heartbeat or ping.
         HeartbeatResponse = "heartbeat-response",
+        /// A producer's request with at least one batch.
         Produce = "produce",
+        /// A broker's response for at least one batch.
         ProduceResponse = "produce-response",
     }
 }
@@ -500,11 +512,13 @@ named_enum! {
 /// The broker that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerRef {
+    /// The broker with this `broker.id`.
     Id(i32),
-    /// The leader of this partition when the fault starts. `topic` is an index into
-    /// the cluster's topics.
+    /// The leader of this partition when the fault starts.
     LeaderOf {
+        /// An index into the cluster's topics.
         topic: usize,
+        /// The number within that topic.
         partition: usize,
     },
     /// The subject of the event in [`FaultSpec::after`].

@@ -17,6 +17,7 @@ pub struct LagSpec {
     pub last_sample: SimTime,
     /// MirrorMaker 2's source tasks.
     pub mirrors: Vec<MirrorSpec>,
+    /// One entry for each group and partition (KIP-932).
     pub share_groups: Vec<ShareGroupSpec>,
 }
 
@@ -43,8 +44,11 @@ pub type PartitionRef = (usize, usize);
 /// One source task: it reads a partition and writes another.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct MirrorSpec {
+    /// Its name in the scenario and in reports.
     pub name: String,
+    /// The partition that it copies.
     pub source: PartitionRef,
+    /// The partition that gets the copies.
     pub target: PartitionRef,
     /// The index of its consumer in [`ClusterSpec::consumers`](super::ClusterSpec::consumers). It
     /// reads only `source`. The consumers of mirrors come last, in the order of the mirrors.
@@ -74,7 +78,9 @@ pub struct MirrorSpec {
 /// One share group on one partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ShareGroupSpec {
+    /// Its name in the scenario and in reports.
     pub name: String,
+    /// The partition that its members read.
     pub partition: PartitionRef,
     /// The number of members; at least 1.
     pub members: u32,

@@ -33,7 +33,7 @@ use crate::protocol::{Acks, Offset, Profile, ReplicaSet, TimeMs};
 /// The input of a run, except for the seed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterSpec {
-    /// The rules and defaults that all brokers use: those of a Kafka version or of one ISR
+    /// The rules and defaults that all brokers use: those of a Kafka version or of one
     /// ISR profile.
     pub profile: Profile,
     /// The brokers' settings, the same on all of them.
@@ -48,7 +48,9 @@ pub struct ClusterSpec {
     pub producers: Vec<ProducerSpec>,
     /// The consumers; their names are unique among all clients.
     pub consumers: Vec<ConsumerSpec>,
+    /// The links from followers and clients to brokers.
     pub links: LinksSpec,
+    /// Events identify a fault by its index here.
     pub faults: Vec<FaultSpec>,
     /// Mirrors and share groups.
     pub lag: LagSpec,
@@ -164,12 +166,14 @@ pub fn replicas_ever(
     ids
 }
 
+/// One broker: its machine and its timing. Kafka's settings are in [`ClusterSpec::replication`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct BrokerSpec {
     /// The broker's id; 0 or more.
     pub id: i32,
     /// `broker.rack`. Either all brokers have a rack, or none.
     pub rack: Option<String>,
+    /// The limits of its network card, disk and page cache.
     pub machine: MachineSpec,
     /// How long a request handler is busy with one request.
     pub service_time: Distribution,
@@ -232,6 +236,7 @@ impl BrokerSpec {
 /// One broker's entry in a topic's `leader.` or `follower.replication.throttled.replicas`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThrottledReplica {
+    /// Whether it limits the broker as a leader or as a follower.
     pub side: ThrottleSide,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
@@ -239,13 +244,16 @@ pub struct ThrottledReplica {
     pub partition: Option<usize>,
 }
 
+/// One topic as it is when the run starts.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicSpec {
+    /// Its name, which also decides the fetcher of each partition.
     pub name: String,
     /// Its partitions, from 0.
     pub partitions: Vec<PartitionSpec>,
     /// How its leaders validate timestamps. With `None`, timestamps are not simulated.
     pub timestamps: Option<TimestampPolicy>,
+    /// Its records at time 0, and its retention.
     pub storage: StorageSpec,
 }
 
@@ -255,6 +263,7 @@ pub struct PartitionSpec {
     /// Broker ids of the replicas, the leader first; unique; at most
     /// [`crate::cluster::spec::REPLICAS_MAX`].
     pub replicas: Vec<i32>,
+    /// What the leader knows of its followers at time 0.
     pub start: PartitionStart,
     /// Overrides the broker's `min.insync.replicas`.
     pub min_insync_replicas: Option<u32>,
@@ -299,12 +308,14 @@ pub struct EarlierFollower {
     pub fetched_at_log_end: Option<Offset>,
 }
 
+/// One producer, and the application that passes records to it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerSpec {
     /// Its name, which also names its random streams.
     pub name: String,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
+    /// How it spreads records over the topic's partitions.
     pub partitioner: Partitioner,
     /// When the application passes records to it.
     pub arrivals: Arrivals,
@@ -314,7 +325,9 @@ pub struct ProducerSpec {
     pub record_bytes: u32,
     /// How many of the application's arrivals each of `arrivals` stands for; 1 in an exact run.
     pub scale: u32,
+    /// The client's settings, such as `acks` and `linger.ms`.
     pub settings: ProducerSettings,
+    /// Its rack and its network card.
     pub host: ClientHost,
     /// Matters only for topics with a timestamp policy.
     pub timestamps: ProducerTimestamps,
@@ -325,6 +338,7 @@ pub struct ProducerSpec {
 pub struct ProducerTimestamps {
     /// The clock that it uses for CreateTime.
     pub clock: ClockSpec,
+    /// Any unit but milliseconds models a mistake in the application.
     pub unit: TimestampUnit,
     /// The time between the records of a batch. The last record is created with the batch.
     pub spacing: SimDuration,
@@ -358,6 +372,7 @@ impl ProducerSpec {
 /// One consumer, without a group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConsumerSpec {
+    /// Its name, by which links and faults refer to it.
     pub name: String,
     /// Index into [`ClusterSpec::topics`].
     pub topic: usize,
@@ -369,6 +384,7 @@ pub struct ConsumerSpec {
     pub record_time: SimDuration,
     /// The client's settings.
     pub client: ClientProfile,
+    /// Its rack and its network card.
     pub host: ClientHost,
 }
 
@@ -388,6 +404,7 @@ pub enum Partitioner {
 pub enum Arrivals {
     /// A fixed interval.
     Constant {
+        /// The time of the first arrival.
         first: SimTime,
         /// Time from one to the next; above 0.
         interval: SimDuration,
@@ -443,11 +460,16 @@ pub enum Arrivals {
         until: Option<SimTime>,
     },
     /// At recorded times, in ascending order.
-    Recorded { arrivals: Vec<RecordedArrival> },
+    Recorded {
+        /// Several may have the same time. Empty for the producer of a mirror.
+        arrivals: Vec<RecordedArrival>,
+    },
 }
 
+/// One entry of [`Arrivals::Recorded`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordedArrival {
+    /// When the application passes the records to its producer.
     pub at: SimTime,
     /// Overrides [`ProducerSpec::records_per_arrival`]; at least 1.
     pub records: Option<u32>,
@@ -460,6 +482,7 @@ pub struct LinksSpec {
     pub follower: LinkSpec,
     /// From a producer or consumer to a broker, and back.
     pub producer: LinkSpec,
+    /// They take precedence over `racks`.
     pub overrides: Vec<LinkOverride>,
     /// The first that matches replaces the default between two racks.
     pub racks: Vec<RackLink>,
@@ -470,9 +493,11 @@ pub struct LinksSpec {
 pub struct LinkOverride {
     /// Its name in the scenario.
     pub name: String,
+    /// The end that sends the requests.
     pub client: LinkEnd,
     /// The broker that receives the requests; `None` for any.
     pub broker: Option<i32>,
+    /// It replaces all settings of the default.
     pub link: LinkSpec,
 }
 
@@ -488,7 +513,9 @@ pub enum LinkEnd {
 /// The latency and bandwidth of a link. Each connection delivers its messages in order.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LinkSpec {
+    /// The one-way time from the client to the server, drawn for each message.
     pub request_latency: Distribution,
+    /// The one-way time back.
     pub response_latency: Distribution,
     /// Bytes per second for each connection and direction; `None` for no limit.
     pub bandwidth: Option<u64>,
@@ -510,8 +537,10 @@ impl LinkSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Node {
+    /// The broker with this `broker.id`.
     Broker(i32),
     /// The producer or consumer of this name.
     Client(String),
+    /// The active controller. It also stands for ZooKeeper.
     Controller,
 }

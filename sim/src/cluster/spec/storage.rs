@@ -12,6 +12,7 @@ pub struct StorageSpec {
     pub records: u64,
     /// The size of each of those records; at least 1 if there are any.
     pub record_bytes: u32,
+    /// When old records are deleted; `None` for never.
     pub retention: Option<Retention>,
 }
 

@@ -28,6 +28,7 @@ pub enum Outlook {
     Shrinks(SimTime),
     /// Records are processed, but the reader stays behind.
     Steady,
+    /// Records arrive faster than they are processed.
     Grows,
     /// The oldest record has not changed since this time.
     Stuck(SimTime),
@@ -46,6 +47,7 @@ impl Outlook {
         }
     }
 
+    /// Whether more than the records in flight is left, or the task has failed.
     pub fn is_behind(self) -> bool {
         !matches!(self, Outlook::Gone(_) | Outlook::KeepsUp(_))
     }
@@ -70,6 +72,7 @@ pub struct Backlog {
     pub(crate) at: SimTime,
     /// The records that are still to be processed.
     pub records: i64,
+    /// The highest value of `records` in any sample.
     pub records_max: i64,
     /// See [`LagSample::processed`].
     pub(crate) processed: u64,
@@ -249,6 +252,7 @@ impl Backlog {
         (has_direction && is_even && is_clear).then_some(slope)
     }
 
+    /// Predicts its future from the trend, and from how long records wait.
     pub fn outlook(&self) -> Outlook {
         let growth = self.growth_per_s();
         let is_empty = self.records == 0;

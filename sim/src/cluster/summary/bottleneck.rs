@@ -9,12 +9,16 @@ use crate::engine::SimDuration;
 /// A shorter time at the limit is no bottleneck, because one large response can cause it.
 const TIME_MIN: SimDuration = SimDuration::from_secs(2);
 
+/// The type of a [`Bottleneck`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum LimitKind {
     /// A network card, or a link between racks.
     Network,
+    /// The throughput of a broker's disk.
     Disk,
+    /// The TCP window of one connection.
     SocketBuffer,
+    /// A replication throttle (KIP-73).
     Throttle,
 }
 
@@ -23,6 +27,7 @@ pub enum LimitKind {
 pub struct Bottleneck {
     /// A noun phrase, such as `the inbound network of broker 3`.
     pub name: String,
+    /// The type of the resource or throttle.
     pub kind: LimitKind,
     /// The total time for which it was the limit.
     pub time: SimDuration,

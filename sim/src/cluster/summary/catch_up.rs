@@ -30,6 +30,7 @@ pub enum Forecast {
 /// operation has yet to add count too.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CatchUp {
+    /// Their number, over all partitions.
     pub replicas: u64,
     /// The backlog: the bytes that their leaders have and that they lack.
     pub(crate) bytes: u64,
@@ -37,6 +38,7 @@ pub struct CatchUp {
     pub(crate) bytes_max: u64,
     /// The change of the backlog at the end of the run. It is 0 without a trend.
     pub growth_bytes_per_s: i64,
+    /// When the backlog will be gone.
     pub forecast: Forecast,
     /// By partition: whether it ever lacked a replica in its ISR, or was reassigned.
     pub was_out_of_sync: Vec<bool>,

@@ -5,7 +5,9 @@ use crate::engine::SimTime;
 /// The result of one [`Invariant`](crate::invariant::Invariant) in one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InvariantResult {
+    /// Its name in the scenario and in reports.
     pub name: String,
+    /// The invariant as the user wrote it, on one line.
     pub text: String,
     /// Whether the premise ever held while the condition could be decided.
     pub is_tested: bool,
@@ -19,6 +21,7 @@ pub struct InvariantResult {
     pub partitions: u64,
 }
 
+/// The time and the state in which an invariant failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvariantViolation {
     /// With `within`, the end of that time.

@@ -12,6 +12,7 @@ use crate::protocol::share::ShareOffset;
 /// records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct LagCounts {
+    /// All samples, including those without a report.
     pub samples: u64,
     /// Samples in which the rule reported nothing.
     pub unknown: u64,
@@ -23,7 +24,9 @@ pub struct LagCounts {
     pub wrong_by_max: i64,
     /// The last reported lag; `None` if it was unknown.
     pub last: Option<i64>,
+    /// The lowest reported lag, which can be negative; `None` if none was reported.
     pub min: Option<i64>,
+    /// The highest reported lag; `None` if none was reported.
     pub max: Option<i64>,
     /// The largest amount by which a report was too low, or 0.
     pub below_max: i64,
@@ -50,6 +53,7 @@ pub struct LagSummary {
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct ReaderSummary {
     is_mirror: bool,
+    /// The true backlog, whatever the rules report.
     pub backlog: Backlog,
     /// The name and the counts of each of its lag rules.
     pub rules: Vec<(String, LagCounts)>,

@@ -65,6 +65,7 @@ pub struct RunSummary {
     pub ends_stalled: bool,
     /// The longest stall of a high watermark that blocked `acks=all` writes. Deposed leaders do not count.
     pub commit_stall_max_ns: u64,
+    /// The replicas that are still copying at the end.
     pub catch_up: CatchUp,
     /// When the first replica was removed.
     pub first_shrink: Option<SimTime>,
@@ -130,16 +131,20 @@ pub struct RunSummary {
     pub topic_timestamps: Vec<TimestampStats>,
     /// The same by producer.
     pub producer_timestamps: Vec<TimestampStats>,
+    /// The lags and waits of consumers.
     pub consumers: ConsumerStats,
     /// The lags of mirrors and share groups.
     pub lag: LagSummary,
+    /// Whether the faults had an effect, and the checks anything to test.
     pub exercised: Exercised,
 }
 
 /// The effect of one broker's replication throttle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThrottleUsage {
+    /// The `broker.id`.
     pub broker: i32,
+    /// Whether it limits the broker as a leader or as a follower.
     pub side: ThrottleSide,
     /// Nanoseconds in which the quota was exceeded while a throttled replica was not in sync.
     pub limited_ns: u64,
@@ -154,6 +159,7 @@ impl ProduceErrors {
         self.0[error as usize] += 1;
     }
 
+    /// Returns the number of attempts that failed with this error.
     pub fn of(&self, error: ProduceError) -> u64 {
         self.0[error as usize]
     }
@@ -162,6 +168,7 @@ impl ProduceErrors {
 /// Statistics of the topics that have a timestamp policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct TimestampStats {
+    /// Batches that passed the check and were appended.
     pub batches_accepted: u64,
     /// Batches rejected for their timestamps.
     pub batches_rejected: u64,

@@ -2,14 +2,16 @@
 
 use crate::engine::{SimDuration, SimTime};
 
-/// How far an [`Operation`](crate::cluster::spec::Operation) got.
+/// How far an [operation](crate::cluster::spec::FaultSpec::is_operation) got.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperationSummary {
     /// The name of its fault.
     pub name: String,
     /// What one step handles: `broker` or `partition`.
     pub unit: &'static str,
+    /// The number of brokers to restart, or of partitions to move.
     pub steps: usize,
+    /// At most `steps`. A cancelled move does not count.
     pub steps_completed: usize,
     /// The partitions that a reassignment left out, because they had a replica on the added broker.
     pub skipped: usize,

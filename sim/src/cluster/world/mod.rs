@@ -44,6 +44,7 @@ pub(crate) struct Cluster {
     environment: Environment,
 }
 
+/// How a run is observed. It does not change what the cluster does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct RunOptions {
     /// The sampling interval. `None` takes no samples. The first is at
