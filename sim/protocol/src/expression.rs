@@ -8,9 +8,11 @@ use std::fmt;
 /// The type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Unit {
+    /// 1 for true, 0 for false.
     Condition,
     /// A constant without a unit. It takes the unit of what it is combined with.
     Number,
+    /// A duration, in units of [`Quantity::TICK_NS`].
     Time,
     /// A position in a log; −1 if it is unknown.
     Offset,
@@ -41,6 +43,7 @@ pub trait Quantity: Copy {
     /// The unit of its times, in nanoseconds.
     const TICK_NS: u64 = 1_000_000;
 
+    /// Returns its type, which decides the operators that accept it.
     fn unit(self) -> Unit;
 }
 
@@ -79,19 +82,33 @@ macro_rules! quantities {
 named_enum! {
     /// An operator or function with two operands. Its name is its spelling.
     pub enum Operator: "operator" {
+        /// Both conditions hold.
         And = "&&",
+        /// At least one condition holds.
         Or = "||",
+        /// Compares two values of one unit, or two conditions.
         Equal = "==",
+        /// The negation of [`Self::Equal`].
         NotEqual = "!=",
+        /// The left value is below the right one.
         Less = "<",
+        /// The left value is not above the right one.
         AtMost = "<=",
+        /// The left value is above the right one.
         Greater = ">",
+        /// The left value is not below the right one.
         AtLeast = ">=",
+        /// An offset plus records is an offset. Two offsets cannot be added.
         Add = "+",
+        /// The difference of two offsets is a number of records.
         Subtract = "-",
+        /// One factor must have no unit.
         Multiply = "*",
+        /// The divisor must have no unit.
         Divide = "/",
+        /// The smaller of two values of one unit.
         Min = "min",
+        /// The larger of two values of one unit.
         Max = "max",
     }
 }
@@ -142,9 +159,13 @@ impl Operator {
 /// An expression over the quantities `Q`. The loader has replaced parameters by constants.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Expression<Q> {
+    /// A literal, or the value of a parameter.
     Constant(i64, Unit),
+    /// A value that the caller supplies at each evaluation.
     Quantity(Q),
+    /// The negation of a condition.
     Not(Box<Self>),
+    /// An operator with its left and right operand.
     Binary(Operator, Box<[Self; 2]>),
 }
 

@@ -109,6 +109,7 @@ macro_rules! inline_schema {
 macro_rules! index_types {
     ($($name:ident),*) => {$(
         impl $name {
+            /// Returns it as a position in a slice.
             #[inline]
             pub fn index(self) -> usize {
                 self.0 as usize

@@ -25,6 +25,7 @@ named_enum! {
         InvalidTimestamp = "INVALID_TIMESTAMP",
         /// The error that KAFKA-3026 proposes. No release has it.
         TimestampExceededThreshold = "TIMESTAMP_EXCEEDED_THRESHOLD",
+        /// The broker failed to rebuild a batch with a timestamp below −1.
         UnknownServerError = "UNKNOWN_SERVER_ERROR",
         /// The request timed out, or the batch reached its delivery timeout.
         RequestTimedOut = "REQUEST_TIMED_OUT",

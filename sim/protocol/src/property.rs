@@ -10,6 +10,7 @@ macro_rules! properties {
         }
 
         impl Property {
+            /// Kafka's guarantees, followed by the self-checks.
             pub const ALL: &[Property] = &[$(Property::$variant),*];
 
             /// Returns its name in scenarios and reports.
@@ -78,10 +79,12 @@ properties! {
 pub struct PropertySet(u64);
 
 impl PropertySet {
+    /// Adds a property, unless the set has it.
     pub fn insert(&mut self, property: Property) {
         self.0 |= 1 << property as u32;
     }
 
+    /// Whether the property was inserted.
     pub fn contains(self, property: Property) -> bool {
         self.0 & (1 << property as u32) != 0
     }

@@ -14,12 +14,13 @@ impl ReplicaSet {
     /// The maximum number of slots.
     const CAPACITY: usize = u32::BITS as usize;
 
+    /// The set without members, such as the ISR that a follower stores.
     pub const EMPTY: ReplicaSet = ReplicaSet(0);
 
     /// The set of slots `0 .. count`.
     ///
     /// # Panics
-    /// If `count` is above [`ReplicaSet::CAPACITY`].
+    /// If `count` is above 32.
     pub fn first(count: usize) -> Self {
         assert!(count <= Self::CAPACITY, "at most 32 replicas, not {count}");
         ReplicaSet(if count == Self::CAPACITY {
@@ -29,6 +30,7 @@ impl ReplicaSet {
         })
     }
 
+    /// Returns the set with one member. As in all methods, `slot` must be below 32.
     #[inline]
     pub fn only(slot: ReplicaSlot) -> Self {
         ReplicaSet(1 << slot)
@@ -46,16 +48,19 @@ impl ReplicaSet {
         self.0
     }
 
+    /// Whether `slot` is a member.
     #[inline]
     pub fn contains(self, slot: ReplicaSlot) -> bool {
         self.0 & (1 << slot) != 0
     }
 
+    /// Adds `slot`, unless it is a member.
     #[inline]
     pub fn insert(&mut self, slot: ReplicaSlot) {
         self.0 |= 1 << slot;
     }
 
+    /// Removes `slot`, if it is a member.
     #[inline]
     pub fn remove(&mut self, slot: ReplicaSlot) {
         self.0 &= !(1 << slot);
@@ -67,26 +72,31 @@ impl ReplicaSet {
         ReplicaSet(self.0 & !other.0)
     }
 
+    /// The members of either set.
     #[inline]
     pub fn union(self, other: ReplicaSet) -> Self {
         ReplicaSet(self.0 | other.0)
     }
 
+    /// The members of both sets.
     #[inline]
     pub fn intersection(self, other: ReplicaSet) -> Self {
         ReplicaSet(self.0 & other.0)
     }
 
+    /// Whether `other` has every member. That includes equal sets.
     #[inline]
     pub fn is_subset_of(self, other: ReplicaSet) -> bool {
         self.0 & !other.0 == 0
     }
 
+    /// The number of members, at most 32.
     #[inline]
     pub fn len(self) -> usize {
         self.0.count_ones() as usize
     }
 
+    /// Whether it equals [`Self::EMPTY`].
     #[inline]
     pub fn is_empty(self) -> bool {
         self.0 == 0

@@ -27,29 +27,36 @@ pub struct SimDuration(u64);
 macro_rules! units {
     ($name:ident) => {
         impl $name {
+            /// The start of the run, or no time.
             pub const ZERO: Self = Self(0);
+            /// About 584 years. It stands for "never" or "no limit".
             pub const MAX: Self = Self(u64::MAX);
 
+            /// Converts exactly.
             #[inline]
             pub const fn from_nanos(nanos: u64) -> Self {
                 Self(nanos)
             }
 
+            /// Saturates at [`Self::MAX`].
             #[inline]
             pub const fn from_micros(micros: u64) -> Self {
                 Self(micros.saturating_mul(NANOS_PER_MICRO))
             }
 
+            /// Saturates at [`Self::MAX`].
             #[inline]
             pub const fn from_millis(millis: u64) -> Self {
                 Self(millis.saturating_mul(NANOS_PER_MILLI))
             }
 
+            /// Saturates at [`Self::MAX`].
             #[inline]
             pub const fn from_secs(secs: u64) -> Self {
                 Self(secs.saturating_mul(NANOS_PER_SEC))
             }
 
+            /// Returns the exact value.
             #[inline]
             pub const fn as_nanos(self) -> u64 {
                 self.0
@@ -79,6 +86,7 @@ pub(crate) const fn millis(millis: u64) -> SimDuration {
 }
 
 impl SimDuration {
+    /// Whether it equals [`Self::ZERO`].
     #[inline]
     pub const fn is_zero(self) -> bool {
         self.0 == 0

@@ -17,6 +17,7 @@ pub trait EpochLog {
     /// one. The last epoch ends at the log end offset.
     fn end_of_epoch(&self, epoch: i32) -> EndOfEpoch;
 
+    /// Returns the log's largest epoch, or [`NO_EPOCH`] if it has none.
     #[inline]
     fn latest_epoch(&self) -> i32 {
         self.end_of_epoch(i32::MAX).epoch

@@ -187,6 +187,8 @@ pub const UNKNOWN_OFFSET: Offset = -1;
 pub struct UnknownName {
     /// The name of the enum in messages.
     pub kind: &'static str,
+    /// The text that was parsed.
     pub name: String,
+    /// The valid names, without aliases.
     pub expected: &'static [&'static str],
 }

@@ -67,10 +67,18 @@ impl Visitor<'_> for ValueVisitor {
 /// Why a value is refused. The message continues a sentence that starts with the key.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ValueError {
+    /// This number is outside the setting's limits.
     #[error("is {0}")]
     OutOfRange(i64),
+    /// A string does not parse, or its value is not allowed.
     #[error("is \"{}\", which {reason}", excerpt(.text))]
-    Invalid { text: String, reason: String },
+    Invalid {
+        /// The string as it was written. The message shows at most 60 bytes of it.
+        text: String,
+        /// A clause that follows "which", such as "has no unit".
+        reason: String,
+    },
+    /// An integer where only a string is accepted, or the reverse.
     #[error("has the wrong type")]
     WrongType,
 }
@@ -101,7 +109,7 @@ pub struct Duration<const MAY_BE_ZERO: bool = true>(pub SimDuration);
 pub type NonZeroDuration = Duration<false>;
 
 impl<const MAY_BE_ZERO: bool> Duration<MAY_BE_ZERO> {
-    /// Saturates at [`MILLIS_MAX`].
+    /// Saturates at [`SimDuration::MAX`].
     pub fn from_millis(millis: u64) -> Self {
         Self(SimDuration::from_millis(millis))
     }

@@ -10,6 +10,7 @@ use super::NONE;
 pub struct Leader {
     /// Index of its broker.
     pub broker: u32,
+    /// The leader epoch, from 0.
     pub epoch: i32,
 }
 
@@ -36,7 +37,7 @@ pub struct VersionedLeaders {
 
 impl VersionedLeaders {
     /// Returns metadata version `version` (at least 1), in which these brokers lead partitions 0,
-    /// 1, … in epoch 0. [`NONE`] stands for no leader.
+    /// 1, … in epoch 0. `u32::MAX` stands for no leader.
     pub fn new(version: u32, leaders: impl IntoIterator<Item = u32>) -> Self {
         let change = |broker| Change {
             leader: Leader { broker, epoch: 0 },
@@ -56,7 +57,7 @@ impl VersionedLeaders {
         self.version
     }
 
-    /// Records a new leader, or [`NONE`]. `version` must not be below the newest one.
+    /// Records a new leader; broker `u32::MAX` for none. `version` must not be below the newest one.
     pub fn change_at(&mut self, version: u32, partition: u32, leader: Leader) {
         debug_assert!(
             version >= self.version,

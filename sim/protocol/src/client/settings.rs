@@ -126,19 +126,29 @@ pub struct ProducerSettings {
 /// A combination of settings that Kafka's producer rejects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProducerSettingsError {
+    /// A limit or a time is 0, so the producer could make no progress.
     #[error("{key} must be above 0")]
-    Zero { key: &'static str },
+    Zero {
+        /// Kafka's name of the setting.
+        key: &'static str,
+    },
+    /// A batch could expire before its first attempt has ended.
     #[error(
         "delivery.timeout.ms is {timeout}; it must be at least linger.ms + request.timeout.ms, which is {min}"
     )]
     DeliveryTimeoutTooShort {
+        /// `delivery.timeout.ms`.
         timeout: SimDuration,
+        /// The shortest timeout that the other settings allow.
         min: SimDuration,
     },
+    /// An idempotent producer has this value of `acks`.
     #[error("enable.idempotence needs acks = \"all\", not {0}")]
     IdempotenceWithoutAcksAll(Acks),
+    /// An idempotent producer allows this many requests, but a leader remembers only five batches.
     #[error("enable.idempotence allows at most 5 max.in.flight.requests.per.connection, not {0}")]
     IdempotenceWithTooManyInFlight(u32),
+    /// An idempotent producer has `retries` = 0.
     #[error("enable.idempotence needs retries above 0")]
     IdempotenceWithoutRetries,
 }
@@ -239,7 +249,9 @@ fn exponential(first: SimDuration, max: SimDuration, attempts: u32) -> SimDurati
 named_enum! {
     /// Where a consumer continues if its offset is out of range.
     pub enum OffsetReset: "auto.offset.reset" {
+        /// At the high watermark.
         Latest = "latest",
+        /// At the log start offset.
         Earliest = "earliest",
     }
 }

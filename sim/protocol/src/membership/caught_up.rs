@@ -21,9 +21,11 @@ pub enum CaughtUpRule {
 /// The time at which a fetch shows its follower to have been caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CaughtUp {
+    /// Its last caught-up time stays as it is.
     No,
     /// It was caught up at the time of its previous fetch.
     AtPreviousFetch,
+    /// It is caught up at the time of this fetch.
     Now,
 }
 

@@ -23,6 +23,7 @@ pub struct FollowerView {
     pub leo: Offset,
     /// The leader's log end offset at the follower's previous fetch; −1 if there was none.
     pub previous_leo: Offset,
+    /// The leader's first offset that is not committed.
     pub high_watermark: Offset,
     /// The leader's log end offset when its epoch began.
     pub epoch_start: Offset,
@@ -42,7 +43,9 @@ pub struct FollowerView {
     pub isr_size: usize,
     /// `min.insync.replicas`. From Kafka 3.7 on it is at most `replicas`.
     pub min_isr: usize,
+    /// The number of assigned replicas, including the leader.
     pub replicas: usize,
+    /// The configured limits of a follower's lag.
     pub limits: LagLimits,
 }
 
@@ -58,6 +61,7 @@ impl FollowerView {
 /// Each method gets the decision of the built-in rule as `base`, and returns it by default. The
 /// methods must be pure functions, or runs are not repeatable.
 pub trait IsrRule: Any + Debug + Send + Sync + RefUnwindSafe {
+    /// Returns a short name for reports, such as `hybrid`.
     fn name(&self) -> &str;
 
     /// Decides at each fetch when the follower was last caught up.

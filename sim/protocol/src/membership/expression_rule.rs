@@ -35,17 +35,25 @@ crate::quantities! {
 named_enum! {
     /// A part of a rule. Its name is its key in a rule file.
     pub enum Clause: "clause" {
+        /// At a fetch: the follower is caught up now.
         CaughtUpNow = "caught.up.now",
+        /// Otherwise: it was caught up at the time of its previous fetch.
         CaughtUpAtPreviousFetch = "caught.up.at.previous.fetch",
+        /// At a fetch: the follower's timer starts again at 0.
         TimerRestarts = "timer.restarts",
+        /// At a fetch from outside the ISR: the follower joins.
         Joins = "joins",
+        /// At an ISR check: the member leaves.
         Leaves = "leaves",
+        /// The high watermark must not pass the follower's offset.
         HighWatermarkWaits = "high.watermark.waits",
+        /// The time between two ISR checks.
         CheckPeriod = "check.period",
     }
 }
 
 impl Clause {
+    /// Returns the unit that its expression must have.
     pub fn unit(self) -> Unit {
         match self {
             Clause::CheckPeriod => Unit::Time,
@@ -95,6 +103,7 @@ impl ExpressionRule {
         }
     }
 
+    /// Returns the rule below this one if no Kafka version is.
     pub fn base(&self) -> IsrProfile {
         self.base
     }

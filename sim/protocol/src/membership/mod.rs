@@ -1,7 +1,7 @@
 //! The ISR profiles for ISR membership.
 //!
-//! An ISR profile consists of a check period and four rules: [`CaughtUpRule`], [`OutOfSyncRule`],
-//! [`JoinRule`] and [`HighWatermarkRule`]. To add an ISR profile, add a row to
+//! An ISR profile consists of a check period and four rules: [`CaughtUpRule`], `OutOfSyncRule`,
+//! [`JoinRule`] and `HighWatermarkRule`. To add an ISR profile, add a row to
 //! [`IsrProfile::rules`]. An [`IsrRule`] changes the decisions of an ISR profile from outside.
 //!
 //! The "lag time" is
@@ -50,8 +50,10 @@ named_enum! {
 /// The rules that make up an ISR profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrRules<'a> {
+    /// How a fetch updates a follower's last caught-up time.
     pub caught_up: CaughtUpRule,
     pub(crate) out_of_sync: OutOfSyncRule,
+    /// When a fetch adds its follower to the ISR.
     pub join: JoinRule,
     pub(crate) high_watermark: HighWatermarkRule,
     /// The check period is `replica.lag.time.max.ms` divided by this.
@@ -73,6 +75,7 @@ impl IsrProfile {
         }
     }
 
+    /// Returns its built-in rules, without a custom one.
     pub const fn rules(self) -> IsrRules<'static> {
         use CaughtUpRule as C;
         use HighWatermarkRule as H;

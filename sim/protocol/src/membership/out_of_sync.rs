@@ -5,7 +5,7 @@
 use crate::follower_state::FollowerState;
 use crate::types::{Offset, TimeMs};
 
-/// The settings that an [`OutOfSyncRule`] compares with.
+/// The settings that decide when a follower is out of sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LagLimits {
     /// `replica.lag.time.max.ms`, in the unit of the clock.

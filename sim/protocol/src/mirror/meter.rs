@@ -34,6 +34,7 @@ impl LagRule {
 /// An offset and the time at which it was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Reading {
+    /// An offset of the source partition.
     pub offset: Offset,
     /// For an end offset, the time at the source. For the LRO, the time of the producer's callback.
     pub at: TimeMs,
@@ -82,10 +83,12 @@ impl LagMeter {
         }
     }
 
+    /// Returns the formula that it applies.
     pub fn rule(&self) -> LagRule {
         self.rule
     }
 
+    /// Returns its latest readings, and the lag that it reports.
     pub fn state(&self) -> &MeterState {
         &self.state
     }

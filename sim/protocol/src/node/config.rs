@@ -9,9 +9,12 @@ use crate::settings::ReplicationSettings;
 use crate::time::SimDuration;
 use crate::{FollowerTruncation, LeaderSettings, Profile, ReplicaSet, ReplicaSlot};
 
+/// The layout and settings of a cluster. No node can change them.
 #[derive(Clone, Debug)]
 pub struct Config {
+    /// The Kafka version of all brokers and the controller.
     pub profile: Profile,
+    /// The same for all brokers.
     pub settings: ReplicationSettings,
     /// The number of brokers.
     pub brokers: usize,
@@ -29,6 +32,7 @@ impl ReplicationSettings {
     }
 }
 
+/// The placement of a partition, and the settings of its topic.
 #[derive(Clone, Debug)]
 pub struct PartitionConfig {
     /// All brokers that have a replica at some time, indexed by slot.
@@ -46,11 +50,14 @@ pub struct PartitionConfig {
 /// The location of a replica.
 #[derive(Clone, Copy, Debug)]
 pub struct Host {
+    /// The broker that stores it.
     pub broker: BrokerId,
+    /// Its index among the replicas of that broker.
     pub replica: ReplicaIndex,
 }
 
 impl PartitionConfig {
+    /// Returns `None` if the broker never hosts this partition.
     pub fn slot_of(&self, broker: BrokerId) -> Option<ReplicaSlot> {
         self.hosts.iter().position(|host| host.broker == broker)
     }
@@ -59,6 +66,7 @@ impl PartitionConfig {
         self.slot_of(broker).map(|slot| self.hosts[slot].replica)
     }
 
+    /// Returns the slots of these brokers, and skips any that never host this partition.
     pub fn slots(&self, brokers: &[BrokerId]) -> ReplicaSet {
         brokers
             .iter()

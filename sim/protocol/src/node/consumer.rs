@@ -18,8 +18,10 @@ use crate::profile::ClientProfile;
 use crate::time::{SimDuration, SimTime};
 use crate::{Offset, TermId, UNKNOWN_OFFSET};
 
+/// A timer for [`Consumer::on_timer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConsumerTimer {
+    /// The next fetch from a broker is due, or the next attempt to connect.
     Poll,
     /// A request to a broker, or the attempt to connect, may have timed out.
     Timeout,
@@ -44,6 +46,7 @@ pub struct PollResult {
     pub offsets: Range<Offset>,
     /// The term of the last record.
     pub term: TermId,
+    /// The leader's, at the time of its response.
     pub high_watermark: Offset,
     /// The mean size of the records; 0 if there are none.
     pub record_bytes: u32,
@@ -116,6 +119,7 @@ impl Position {
     }
 }
 
+/// Kafka's Java consumer with a fixed assignment. It has no group, and commits no offsets.
 #[derive(Clone, Debug)]
 pub struct Consumer {
     id: u32,
@@ -224,6 +228,7 @@ impl Consumer {
         })
     }
 
+    /// Handles a [`Timer::Consumer`]. One that is no longer due has no effect.
     pub fn on_timer(&mut self, broker: BrokerId, timer: ConsumerTimer, cx: &mut Context<'_>) {
         if self.deadline(broker, timer).fire(cx.now) {
             match timer {

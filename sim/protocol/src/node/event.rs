@@ -16,11 +16,13 @@ use crate::{FollowerLog, FollowerState, Offset, PartitionLeader, ReplicaSet, Rep
 /// An event of a node. A `replica` shows the state after the event. Events change no state.
 #[derive(Clone, Copy, Debug)]
 pub enum Event<'a> {
+    /// A broker's process or registration has changed.
     Process(BrokerId, BrokerChangeKind),
     /// A broker crashed, or lost the disk that recorded its clean shutdown.
     StoppedUncleanly(BrokerId),
     /// A broker has restarted. Not emitted if it is already shutting down again.
     LogsLoaded(BrokerId),
+    /// A starting broker begins to accept connections.
     PortsOpened(BrokerId),
     /// A broker writes its high watermark checkpoints.
     Checkpointed(BrokerId),
@@ -29,41 +31,57 @@ pub enum Event<'a> {
     ProduceHandled(&'a ProduceRequest, Option<SimTime>),
     /// The connection closed before the broker read the request.
     ProduceDropped(&'a ProduceRequest),
+    /// A batch has failed with its `error`. It may be in the log nevertheless.
     BatchRejected(&'a ProduceBatch),
     /// The high watermark has passed a batch with `acks=all`.
     BatchCommitted(&'a ProduceBatch),
+    /// A leader has written a producer's batch to its log.
     Appended {
+        /// The leader.
         replica: &'a Replica,
+        /// The number of new records, which end at the log end offset.
         records: Offset,
+        /// Their total size.
         bytes: u64,
+        /// The batch as its producer sent it.
         batch: &'a ProduceBatch,
     },
     /// A leader is about to check the sequence number of a batch that was sent before.
     Retried {
+        /// The leader.
         replica: &'a Replica,
+        /// Resolves the terms of the leader's log.
         history: &'a History,
+        /// The batch as its producer sent it.
         batch: &'a ProduceBatch,
     },
     /// The leader had no state of the producer, so it appended the batch without its predecessors.
     SequenceUnchecked(&'a ProduceBatch),
 
+    /// A replica has begun a leader epoch. It may have led before.
     BecameLeader(&'a Replica),
+    /// A replica has stopped leading.
     Resigned(&'a Replica),
     /// A follower has begun to follow in a new epoch, or a leader has applied a committed ISR or a
     /// new `min.insync.replicas`.
     RoleChanged(PartitionIndex),
     /// A leader has evaluated its high watermark, which was `from`.
     HighWatermark {
+        /// The leader.
         replica: &'a Replica,
+        /// The previous high watermark. It can equal the new one.
         from: Offset,
     },
     /// A leader has checked its properties after a step.
     Verified,
     /// A leader runs its periodic ISR check. `late` has the out-of-sync followers, if any.
     IsrChecking {
+        /// The leader.
         replica: &'a Replica,
+        /// The members that it is about to remove.
         late: ReplicaSet,
     },
+    /// Follows [`Self::IsrChecking`], after the leader has begun or made any removal.
     IsrChecked(&'a Replica),
     /// A leader asks the controller or ZooKeeper to add or remove these followers.
     IsrProposed(PartitionIndex, ReplicaSet),
@@ -73,10 +91,15 @@ pub enum Event<'a> {
     IsrRefused(&'a Replica, ControllerError),
     /// A leader assumes that a follower has the offsets `from..to`, which it may lack.
     AssumedReplicated {
+        /// The leader.
         replica: &'a Replica,
+        /// The follower.
         slot: ReplicaSlot,
+        /// The first offset in doubt.
         from: Offset,
+        /// The offset after the last one in doubt.
         to: Offset,
+        /// Why the assumption can be wrong.
         known_cause: KnownCause,
     },
 
@@ -84,12 +107,19 @@ pub enum Event<'a> {
     FetchServed,
     /// A leader has processed a follower's fetch. `log` and `before` are the states before it.
     FetchRead {
+        /// The partition that was read. A fetch has one event for each.
         partition: PartitionIndex,
+        /// The leader after the fetch.
         state: &'a PartitionLeader<REPLICAS_MAX>,
+        /// The follower.
         slot: ReplicaSlot,
+        /// The number of records that the first read found.
         records: Offset,
+        /// The leader's offsets before the fetch.
         log: FollowerLog,
+        /// The leader's view of the follower before the fetch.
         before: FollowerState,
+        /// The follower was in the committed ISR before the fetch.
         was_in_isr: bool,
         /// The fetch skipped this partition, because nothing had changed. Such events are only
         /// emitted if [`super::Effects::emits_unchanged`] is true.
@@ -105,12 +135,18 @@ pub enum Event<'a> {
     StaleCheckpoint(&'a Replica),
     /// A follower has processed a response, or restarted. Its log was `before`.
     FollowerLog {
+        /// The follower.
         replica: &'a Replica,
+        /// Its previous offsets.
         before: FollowerLog,
     },
+    /// A log has lost records at its end.
     Truncated {
+        /// The replica with the shorter log.
         replica: &'a Replica,
+        /// Its previous offsets.
         before: FollowerLog,
+        /// Tells a step of the protocol from a fault of the disk.
         reason: Removal,
     },
     /// A leader deletes these records because of its retention settings.
@@ -121,15 +157,21 @@ pub enum Event<'a> {
     /// A follower assumes that its log is a prefix of its leader's. `rule` is the defect of the
     /// truncation rule that can make this assumption wrong.
     Reconciled {
+        /// The follower.
         replica: &'a Replica,
+        /// The broker that it follows.
         leader: BrokerId,
+        /// The defect that explains it if the logs differ.
         rule: Defect,
     },
 
     /// The controller has changed a partition.
     PartitionChanged {
+        /// The partition in the metadata record.
         partition: PartitionIndex,
+        /// The whole new state.
         state: &'a PartitionState,
+        /// Who caused the change.
         author: IsrAuthor,
         /// The offset of the metadata record.
         offset: Offset,
@@ -139,14 +181,19 @@ pub enum Event<'a> {
 
     /// A consumer has read these records.
     Read {
+        /// The id given to [`super::Consumer::new`].
         consumer: u32,
+        /// The partition that has the records.
         partition: PartitionIndex,
+        /// Records of one term. A response with several terms has an event for each.
         span: Span,
     },
     /// A consumer got a fetch result. `lag` is the high watermark minus its fetch offset. `gap` is
     /// the time since it last got records or was at the log end; zero if the result is empty.
     ConsumerLag {
+        /// In records, including those of this result.
         lag: Offset,
+        /// How long it was not up to date.
         gap: SimDuration,
     },
     /// A consumer continues at an earlier offset.
@@ -156,8 +203,11 @@ pub enum Event<'a> {
     Stalled(PartitionIndex, Defect),
     /// A property check has failed. `known_cause` is `None` if no known defect explains it.
     Violated {
+        /// The partition whose state is wrong.
         partition: PartitionIndex,
+        /// The first property that the check found violated.
         property: Property,
+        /// The explanation, if the node has one.
         known_cause: Option<KnownCause>,
     },
 }
@@ -165,6 +215,7 @@ pub enum Event<'a> {
 /// The known reason for a node's wrong assumption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KnownCause {
+    /// A defect of the simulated version.
     Defect(Defect),
     /// A follower joined the ISR below the start of the leader's epoch.
     JoinedEarly,
@@ -179,7 +230,9 @@ pub enum Removal {
     Reassignment,
     /// A reassignment removed the replica, although it was the whole ISR (KAFKA-14424).
     LastIsrMember,
+    /// The records were not flushed when the machine stopped.
     PowerLoss,
+    /// The broker got an empty disk.
     DiskLoss,
 }
 
@@ -196,6 +249,7 @@ pub enum IsrAuthor {
 impl IsrAuthor {
     /// An operator starts or cancels a reassignment, or the controller completes it.
     pub const REASSIGNMENT: Self = Self::Controller("reassign");
+    /// An operator moves the leadership to the first replica.
     pub const PREFERRED_ELECTION: Self = Self::Controller("preferred-election");
     /// An operator requests an unclean election.
     pub const UNCLEAN_ELECTION: Self = Self::Controller("unclean-election");
@@ -220,13 +274,17 @@ named_enum! {
         Started = "started",
         /// The controller refused it, because the previous process still has a session.
         RegistrationRefused = "registration-refused",
+        /// The controller or ZooKeeper accepted the process.
         Registered = "registered",
         /// It may not lead or be in an ISR.
         Fenced = "fenced",
+        /// It may lead and join ISRs.
         Unfenced = "unfenced",
         /// It began a controlled shutdown.
         ShuttingDown = "shutting-down",
+        /// The process stands still, as in a long garbage collection.
         Paused = "paused",
+        /// The process continues after a pause.
         Resumed = "resumed",
     }
 }

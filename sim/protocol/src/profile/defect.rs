@@ -231,6 +231,7 @@ pub struct Defects(u64);
 impl Defects {
     pub(crate) const NONE: Defects = Defects(0);
 
+    /// Whether the defect is switched on.
     pub const fn contains(self, defect: Defect) -> bool {
         self.0 & 1 << defect as u8 != 0
     }
@@ -248,6 +249,7 @@ impl Defects {
         Defects(self.0 & !Defects::NONE.with(fixed).0)
     }
 
+    /// Iterates in the order of [`Defect::ALL`].
     pub fn iter(self) -> impl Iterator<Item = Defect> {
         Defect::ALL
             .into_iter()

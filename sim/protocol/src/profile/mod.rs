@@ -85,16 +85,20 @@ pub struct Profile {
     name: &'static str,
     /// Changes since the version before, in full sentences; empty for a bare ISR profile.
     pub changes: &'static str,
+    /// The built-in rules for joining and leaving the ISR.
     pub isr_profile: IsrProfile,
     /// A rule on top of `isr_profile`; see [`Profile::with_rule`].
     pub custom: Option<CustomRule>,
+    /// KRaft or ZooKeeper, with the rules of this version.
     pub controller: ControllerRules,
     pub(crate) new_leader_reset: NewLeaderReset,
     pub(crate) high_watermark_on_fetch: HighWatermarkOnFetch,
     /// A fetch that finds no data completes immediately if the high watermark is new to the
     /// follower (Kafka 2.4 and 2.5 only).
     pub(crate) responds_on_new_high_watermark: bool,
+    /// How a follower finds the records that its new leader lacks.
     pub follower_truncation: FollowerTruncation,
+    /// How the size limits cut a fetch response.
     pub fetch_size_rule: FetchSizeRule,
     /// Fetches and their responses carry only the partitions that have changed (KIP-227, 1.1 and
     /// later).
@@ -121,7 +125,9 @@ pub struct Profile {
     /// A broker that refuses a request as NOT_LEADER_OR_FOLLOWER names the new leader (KIP-951, 3.7 and
     /// later). Clients from 3.7 on understand it.
     pub(crate) sends_leader_hints: bool,
+    /// Change them with [`Profile::with_defects`], which also adjusts the rules.
     pub defects: Defects,
+    /// The values of the broker settings that a scenario leaves out.
     pub defaults: ReplicationSettings,
     /// `None` before share groups (KIP-932, 4.0).
     pub share: Option<ShareRules>,

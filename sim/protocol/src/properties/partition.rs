@@ -28,6 +28,7 @@ pub struct ReplicaView {
 /// One partition on all brokers and in the controller.
 #[derive(Debug)]
 pub struct PartitionView<'a> {
+    /// Resolves the terms of the replicas' logs.
     pub history: &'a History,
     /// Indexed by slot.
     pub replicas: SmallVec<[ReplicaView; 4]>,

@@ -11,13 +11,14 @@ use crate::{Offset, TimeMs};
 /// A member's acknowledgement of offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcknowledgeBatch {
+    /// The member must hold those of them that are not below the start offset.
     pub range: OffsetRange,
-    /// The ids of the [`AcknowledgeType`]s: one for all offsets, or one for each.
+    /// Kafka's types (0 gap, 1 accept, 2 release, 3 reject): one for all offsets, or one for each.
     pub types: Vec<i8>,
 }
 
 impl AcknowledgeBatch {
-    /// Acknowledges `first..=last` with one type. `id` is as in [`AcknowledgeType::of_id`].
+    /// Acknowledges `first..=last` with one type. `id` is as in [`Self::types`].
     pub fn all(first: Offset, last: Offset, id: i8) -> AcknowledgeBatch {
         AcknowledgeBatch {
             range: OffsetRange::new(first, last),

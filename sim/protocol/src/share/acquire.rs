@@ -10,6 +10,7 @@ use crate::{Offset, TimeMs};
 /// Acquired records with the same delivery count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcquiredRange {
+    /// Their offsets, which the member must acknowledge before the lock expires.
     pub range: OffsetRange,
     /// Their delivery count, this delivery included.
     pub delivery_count: u16,

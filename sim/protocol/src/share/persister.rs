@@ -16,8 +16,11 @@ pub const UNKNOWN_COUNT: Offset = -1;
 /// Persisted records with the same state and delivery count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StateBatch {
+    /// Their offsets in the log.
     pub range: OffsetRange,
+    /// A leader never writes Acquired.
     pub state: RecordState,
+    /// How often each was delivered.
     pub delivery_count: u16,
 }
 
@@ -26,6 +29,7 @@ pub struct StateBatch {
 pub struct StateWrite {
     /// Identifies the write within one leader epoch.
     pub number: u64,
+    /// The writer's epoch. The write is fenced if the coordinator has seen a later one.
     pub leader_epoch: i32,
     /// The state epoch that the leader read at its initialization.
     pub state_epoch: i32,
@@ -65,6 +69,7 @@ impl PersisterError {
 /// A [`ShareState`] without its batches (ReadShareGroupStateSummary).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct StateSummary {
+    /// Rises whenever the group's offset is altered or deleted.
     pub state_epoch: i32,
     /// Epoch of the last leader that read or wrote.
     pub leader_epoch: i32,
@@ -116,10 +121,12 @@ impl ShareState {
         }
     }
 
+    /// Returns the offset at which a new leader begins, or [`UNINITIALIZED_OFFSET`].
     pub fn start_offset(&self) -> Offset {
         self.start_offset
     }
 
+    /// Returns the epoch below which writes are fenced. [`Self::alter`] raises it.
     pub fn state_epoch(&self) -> i32 {
         self.state_epoch
     }
@@ -141,6 +148,7 @@ impl ShareState {
         Ok(self)
     }
 
+    /// Returns the values that the lag is computed from. Unlike [`Self::read`], it fences nobody.
     pub fn summary(&self) -> StateSummary {
         StateSummary {
             state_epoch: self.state_epoch,

@@ -14,6 +14,7 @@ pub const NO_MEMBER: MemberId = 0;
 named_enum! {
     /// The state of an in-flight record (KIP-932), with Kafka's name.
     pub enum RecordState: "record state" {
+        /// It waits for its first or next delivery.
         Available = "AVAILABLE",
         /// A member holds it under a lock.
         Acquired = "ACQUIRED",
@@ -85,6 +86,7 @@ impl AcknowledgeType {
 /// An acquisition lock. Locks that end at the same time expire in the order of their numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Lock {
+    /// The time of the acquisition plus `group.share.record.lock.duration.ms`.
     pub deadline: TimeMs,
     /// The lock's sequence number within its partition.
     pub number: u64,
@@ -180,16 +182,19 @@ impl Record {
 /// Offsets from `first` to `last`, both included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct OffsetRange {
+    /// The lowest offset in the range.
     pub first: Offset,
     /// Not below `first`.
     pub last: Offset,
 }
 
 impl OffsetRange {
+    /// Returns `first..=last`, without a check of their order.
     pub fn new(first: Offset, last: Offset) -> OffsetRange {
         OffsetRange { first, last }
     }
 
+    /// Returns the number of offsets.
     #[allow(clippy::len_without_is_empty, reason = "a range is never empty")]
     pub fn len(&self) -> Offset {
         self.last - self.first + 1

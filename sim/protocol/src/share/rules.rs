@@ -75,8 +75,11 @@ named_enum! {
         Kafka40 = "4.0",
         /// Preview.
         Kafka41 = "4.1",
+        /// Adds the lag (KIP-1226), acquire modes and throttled redeliveries.
         Kafka42 = "4.2",
+        /// A group can have its own delivery limit and lock limit.
         Kafka43 = "4.3",
+        /// A write cannot lower the persisted start offset.
         Kafka44 = "4.4",
     }
 }

@@ -9,47 +9,60 @@ use super::coordinator::{ShareOffset, UNKNOWN_LAG};
 /// One partition of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedPartition {
+    /// Its number within the topic, from 0.
     pub index: i32,
     /// Version 0 has no lag, so it decodes as −1.
     pub offset: ShareOffset,
+    /// Explains the error code; `None` is null on the wire.
     pub error_message: Option<String>,
 }
 
 /// One topic of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedTopic {
+    /// `TopicName`.
     pub name: String,
+    /// The topic's UUID.
     pub id: [u8; 16],
+    /// In the order on the wire.
     pub partitions: Vec<DescribedPartition>,
 }
 
 /// One group of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedGroup {
+    /// `group.id`.
     pub id: String,
+    /// In the order on the wire.
     pub topics: Vec<DescribedTopic>,
     /// Error code of the whole group; 0: none.
     pub error_code: i16,
+    /// Explains the error code; `None` is null on the wire.
     pub error_message: Option<String>,
 }
 
 /// The response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeShareGroupOffsets {
+    /// How long a quota has delayed the request; 0 if none did.
     pub throttle_time_ms: i32,
+    /// In the order on the wire.
     pub groups: Vec<DescribedGroup>,
 }
 
 /// An error in encoding or decoding a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
+    /// The caller asked for this version.
     #[error("DescribeShareGroupOffsets has versions 0 and 1, not {0}")]
     UnknownVersion(i16),
+    /// The bytes end within a field.
     #[error("the response ends too early")]
     TooShort,
     /// A length is out of range, a string is not UTF-8, or a required field is null.
     #[error("the response is malformed")]
     Malformed,
+    /// The bytes continue after the last field.
     #[error("bytes are left over after the response")]
     TooLong,
 }

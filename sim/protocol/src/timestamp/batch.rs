@@ -18,10 +18,15 @@ named_enum! {
 named_enum! {
     /// The codec of a batch. The rules only compare codecs with each other and with `None`.
     pub enum Compression: "compression.type" {
+        /// The producer's default. In message format 1 the messages then have no wrapper.
         None = "none",
+        /// Kafka's codec 1.
         Gzip = "gzip",
+        /// Kafka's codec 2.
         Snappy = "snappy",
+        /// Kafka's codec 3.
         Lz4 = "lz4",
+        /// Kafka's codec 4 (KIP-110).
         Zstd = "zstd",
     }
 }

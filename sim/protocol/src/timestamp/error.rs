@@ -22,6 +22,7 @@ pub struct RejectedRecord {
     pub index: usize,
     /// Its time as the broker read it, milliseconds.
     pub timestamp: TimeMs,
+    /// The first check that it failed.
     pub fault: RecordFault,
 }
 

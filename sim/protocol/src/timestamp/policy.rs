@@ -36,11 +36,15 @@ named_enum! {
 named_enum! {
     /// A topic setting about timestamps. The brokers' setting has the prefix `log.`.
     pub enum TimestampKey: "timestamp setting" {
+        /// Selects the producer's or the leader's clock.
         Type = "message.timestamp.type",
         /// The name that KAFKA-3026 proposed for [`Self::Difference`]. No release has it.
         ProposedDifference = "max.message.time.difference.ms",
+        /// One limit for the past and the future, from 0.10 to 3.9.
         Difference = "message.timestamp.difference.max.ms",
+        /// The limit for the past, from 3.6 on.
         Before = "message.timestamp.before.max.ms",
+        /// The limit for the future, from 3.6 on.
         After = "message.timestamp.after.max.ms",
     }
 }
@@ -127,15 +131,20 @@ impl std::fmt::Display for AllowedTimes {
 /// The values that the brokers or one topic set explicitly. Limits are in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimestampConfig {
+    /// `message.timestamp.type`.
     pub timestamp_type: Option<TimestampType>,
+    /// `message.timestamp.difference.max.ms`, up to Kafka 3.9.
     pub difference_max: Option<TimeMs>,
+    /// `message.timestamp.before.max.ms`, from Kafka 3.6 on.
     pub before_max: Option<TimeMs>,
+    /// `message.timestamp.after.max.ms`, from Kafka 3.6 on.
     pub after_max: Option<TimeMs>,
 }
 
 /// The timestamp settings of a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TimestampPolicy {
+    /// The version of the checks.
     pub rules: TimestampRules,
     /// `message.timestamp.type`.
     pub timestamp_type: TimestampType,

@@ -12,6 +12,7 @@ pub struct StoredHeader {
     pub base_timestamp: TimeMs,
     /// With LogAppendTime, the time of the append.
     pub max_timestamp: TimeMs,
+    /// The topic's `message.timestamp.type` at the append.
     pub timestamp_type: TimestampType,
 }
 

@@ -47,6 +47,7 @@ pub enum Timer {
 
 /// The environment of a producer: its clock, network and timers, and callbacks that report its progress.
 pub trait ProducerEffects {
+    /// Returns the virtual time, which stands still during one call of the producer.
     fn now(&self) -> SimTime;
 
     /// Sends a request on the current connection to a broker. The response must repeat `correlation`.

@@ -20,6 +20,7 @@ pub struct StickyPartitioner {
 }
 
 impl StickyPartitioner {
+    /// Returns a partitioner that draws its first partition with the first record.
     pub fn new(stickiness: Stickiness) -> Self {
         StickyPartitioner {
             stickiness,

@@ -10,19 +10,26 @@ pub struct IsrChange<'a> {
     /// Version of the request, 0 to 3; brokers of the controller's version send
     /// [`super::ControllerRules::alter_partition_version`].
     pub version: u8,
+    /// The broker that takes itself for the leader.
     pub sender: BrokerId,
+    /// Must be the epoch of the sender's current registration.
     pub sender_epoch: BrokerEpoch,
+    /// The partition whose ISR is to change.
     pub partition: PartitionIndex,
+    /// The leader epoch in the sender's metadata.
     pub leader_epoch: i32,
     /// The partition epoch that the change is based on.
     pub partition_epoch: i32,
     /// The proposed ISR.
     pub isr: &'a [IsrMember],
+    /// A leader can end a recovery, but not begin one.
     pub recovery: LeaderRecovery,
 }
 
+/// A member of a proposed ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrMember {
+    /// Must be a replica of the partition.
     pub broker: BrokerId,
     /// The broker epoch that the leader has seen (KIP-903); `None` skips the check.
     pub epoch: Option<BrokerEpoch>,

@@ -93,6 +93,7 @@ impl BrokerTransition {
 }
 
 impl KraftController {
+    /// Returns a controller without brokers or topics.
     pub fn new(rules: ControllerRules, settings: ControllerSettings) -> KraftController {
         KraftController {
             rules,
@@ -111,6 +112,7 @@ impl KraftController {
         }
     }
 
+    /// Returns the rules that it was created with.
     pub fn rules(&self) -> &ControllerRules {
         &self.rules
     }
@@ -125,6 +127,7 @@ impl KraftController {
         self.records.drain(..)
     }
 
+    /// Returns `None` if the broker is not registered.
     pub fn broker(&self, broker: BrokerId) -> Option<&BrokerState> {
         self.brokers.get(broker.index())?.as_ref()
     }

@@ -8,23 +8,35 @@ use crate::controller::{BrokerId, PartitionIndex, TopicIndex};
 /// A record of the metadata log. Brokers act on it when they have read up to its offset.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MetadataRecord {
+    /// Its position in the metadata log, from 1.
     pub offset: Offset,
+    /// The controller's decision.
     pub change: MetadataChange,
 }
 
+/// The content of a [`MetadataRecord`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum MetadataChange {
+    /// A process has registered. A new one starts fenced.
     BrokerRegistered(BrokerId),
+    /// The broker may no longer lead or join ISRs.
     BrokerFenced(BrokerId),
+    /// The broker may lead and join ISRs.
     BrokerUnfenced(BrokerId),
+    /// The broker has begun a controlled shutdown.
     BrokerShuttingDown(BrokerId),
+    /// An operator has removed the broker.
     BrokerUnregistered(BrokerId),
+    /// Its settings and partitions follow in later records.
     TopicCreated(TopicIndex),
+    /// Its partitions are deleted too, without records of their own.
     TopicDeleted(TopicIndex),
     /// For one topic, or with `None` for the cluster default.
     SettingChanged(Option<TopicIndex>, TopicSetting),
     /// For one topic, or with `None` for all. The changed partitions follow at the same offset.
     ElrCleared(Option<TopicIndex>),
+    /// Has the first state, in which both epochs are 0.
     PartitionCreated(PartitionIndex, PartitionState),
+    /// Has the whole new state, unlike Kafka's `PartitionChangeRecord`.
     PartitionChanged(PartitionIndex, PartitionState),
 }

@@ -53,6 +53,7 @@ pub enum SessionRule {
 pub struct ControllerRules {
     /// Eligible leader replicas (KIP-966).
     pub eligible_leader_replicas: bool,
+    /// Which memberships a broker loses when it registers again.
     pub restart: RestartRule,
     /// The last known leader is elected without being alive (KAFKA-19522).
     pub elects_dead_last_known_leader: bool,
@@ -70,7 +71,9 @@ pub struct ControllerRules {
     /// With ELR, it also raises the partition epochs, and brokers apply a higher value before the
     /// partition changes that arrive with it. This is the proposed fix for `stale-min-isr`.
     pub min_isr_change_fences_leaders: bool,
+    /// Whether a smaller ISR raises the leader epoch.
     pub shrink: ShrinkRule,
+    /// When a reassignment is complete.
     pub reassignment: ReassignmentRule,
     /// A reassignment also waits until `min.insync.replicas` of the target replicas, or all of them,
     /// are in the ISR. This is the proposed fix for `reassigned-below-min-isr`.
@@ -78,6 +81,7 @@ pub struct ControllerRules {
     /// A reassignment that adds or removes no replica keeps that list from the one that it replaces
     /// (the defect `stuck-reassignment`).
     pub keeps_replaced_lists: bool,
+    /// Which brokers have a session, and how soon its end is noticed.
     pub sessions: SessionRule,
     /// `unclean.leader.election.enable` has an effect. Before 3.9 only a manual election was unclean.
     pub unclean_election_setting: bool,

@@ -15,7 +15,9 @@ pub struct TopicSettings {
 /// One setting and its new value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TopicSetting {
+    /// `min.insync.replicas`; `None` restores the default.
     MinInsyncReplicas(Option<u32>),
+    /// `unclean.leader.election.enable`; `None` restores the default.
     UncleanLeaderElection(Option<bool>),
 }
 

@@ -1,5 +1,6 @@
 //! The differences between the versions of the ZooKeeper controller.
 
+/// The rules in which ZooKeeper controllers of different versions differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ControllerRules {
     /// The version of AlterPartition requests (KIP-497). `None` up to 2.6, where leaders write their
