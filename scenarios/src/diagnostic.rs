@@ -21,8 +21,11 @@ pub struct Diagnostic {
     pub key: String,
     /// A lower-case phrase that follows the key.
     pub message: String,
+    /// The values or keys that would be valid, as a phrase.
     pub accepted: Option<String>,
+    /// A likely correction, such as a similar name.
     pub help: Option<String>,
+    /// The line with the mistake; `None` if there is no such line, or if it may hold a secret.
     pub snippet: Option<Snippet>,
 }
 

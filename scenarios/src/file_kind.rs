@@ -13,13 +13,17 @@ const HEAD_BYTES: u64 = 64 * 1024;
 /// A kind of input that one of the commands reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
+    /// TOML with a `title`, a `[[topic]]` or `[settings]`.
     Scenario,
+    /// TOML with the keys of one `[[rule]]`, for `--rule`.
     Rule,
+    /// TOML with `[[invariant]]` tables, for `--invariants`.
     Invariants,
     /// Java properties, environment variables or YAML.
     Settings,
     /// A plan for `kafka-reassign-partitions`.
     Reassignment,
+    /// A broker's log messages, as text or JSON.
     Log,
 }
 
@@ -90,7 +94,7 @@ impl FileKind {
         Err(LoadError::in_file(&file, message, Some(found.usage(&file))))
     }
 
-    /// Like [`FileKind::check`], but one file that passes is enough.
+    /// Checks that at least one file is of this kind, or of no known kind. An empty list passes.
     ///
     /// # Errors
     /// For the first file, if all are of other kinds.

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 pub struct LibraryEntry {
     /// Its name on the command line.
     pub name: &'static str,
+    /// The TOML, with its comments.
     pub text: &'static str,
 }
 

@@ -87,7 +87,9 @@ impl RuleFile {
 #[derive(Clone, Debug)]
 pub struct InvariantFile {
     pub(crate) layer: Layer,
+    /// The tables as written; at least one.
     pub tables: Vec<file::Invariant>,
+    /// The parsed form of each of the `tables`.
     pub invariants: Vec<Invariant>,
 }
 

@@ -16,10 +16,12 @@ const SNIPPET_CHARS_BEFORE: usize = 40;
 /// A line with one of these words is not quoted. Its value may be a secret.
 const SECRET_WORDS: [&str; 5] = ["password", "secret", "token", "jaas", "ssl."];
 
-/// A line and a column, both starting at 1. Columns count characters, not bytes.
+/// A place in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
+    /// From 1. Only a line feed ends a line.
     pub line: usize,
+    /// From 1, in characters. A tab counts as one.
     pub column: usize,
 }
 

@@ -30,6 +30,7 @@ const ACCEPTED: &str = "a CSV file with a header: a column time_ns, time_us, tim
 pub struct InputFile {
     /// The path as the scenario has it.
     pub name: String,
+    /// The whole content, as it was first read.
     pub text: Arc<str>,
 }
 

@@ -189,8 +189,10 @@ pub(super) fn check_invariant_names(
 /// Why a name is not that of a profile. The message is a complete phrase.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProfileError {
+    /// The name, or its part before `+`, is not a built-in profile.
     #[error(transparent)]
     NoSuchProfile(#[from] isrlab_sim::protocol::profile::UnknownProfile),
+    /// No rule has this name, which is the part after `+`.
     #[error("the scenario has no rule \"{}\"; --rule FILE or a [[rule]] table adds one", excerpt(.0))]
     NoSuchRule(String),
 }

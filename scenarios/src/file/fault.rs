@@ -3,6 +3,7 @@
 pub use isrlab_sim::cluster::spec::FaultKind;
 use isrlab_sim::cluster::spec::{FaultTrigger, MessageKind, REPLICAS_MAX};
 use isrlab_sim::engine::SimDuration;
+use isrlab_sim::protocol::named_enum;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -163,10 +164,12 @@ impl Fault {
     }
 }
 
-/// The reason for a controller failover.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum FailoverCause {
-    Crash,
-    Pause,
+named_enum! {
+    /// The reason for a controller failover.
+    pub enum FailoverCause: "cause" {
+        /// The controller dies.
+        Crash = "crash",
+        /// The controller stops for a while, and then continues.
+        Pause = "pause",
+    }
 }

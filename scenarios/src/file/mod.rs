@@ -45,8 +45,8 @@ pub use expect::*;
 pub use fault::*;
 pub use fuzz::*;
 use indexmap::IndexMap;
-use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
+use isrlab_sim::protocol::{Profile, named_enum};
 pub use link::*;
 pub use mirror::*;
 pub use producer::*;
@@ -229,12 +229,14 @@ impl ScenarioFile {
     }
 }
 
-/// The runs that an expectation applies to by default.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum ExpectationScope {
-    EveryRun,
-    AsWritten,
+named_enum! {
+    /// The runs that an expectation applies to by default.
+    pub enum ExpectationScope: "scope" {
+        /// Also the runs whose cluster `--set` or a sweep has changed.
+        EveryRun = "every-run",
+        /// Only the runs whose cluster is the same as in the file.
+        AsWritten = "as-written",
+    }
 }
 
 /// The default axes and seeds of `isrlab sweep`. The command line can replace them, and `isrlab replay`

@@ -2,6 +2,7 @@
 
 use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
 use isrlab_sim::protocol::client::ProducerSettings;
+use isrlab_sim::protocol::named_enum;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -86,12 +87,14 @@ pub struct Producer {
     pub clock_drift_ppm: Option<i64>,
 }
 
-/// The implementation of a producer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum ClientLibrary {
-    Java,
-    Librdkafka,
+named_enum! {
+    /// The implementation of a producer.
+    pub enum ClientLibrary: "library" {
+        /// Kafka's own client, with the defaults of `client.version`.
+        Java = "java",
+        /// The C library below the clients for Python, Go and .NET.
+        Librdkafka = "librdkafka",
+    }
 }
 
 /// The times at which a producer sends.

@@ -62,6 +62,7 @@ pub struct Rule {
 pub(super) const INVARIANTS_MAX: u32 = 100;
 
 impl Rule {
+    /// Returns its name in results; `custom` if the table has none.
     pub fn name(&self) -> &str {
         self.name.as_deref().unwrap_or("custom")
     }

@@ -3,6 +3,7 @@
 //! A "write" is a `WriteShareGroupState` request from the share-partition leader to the share
 //! coordinator. The "summary" is the persisted start offset and delivery complete count.
 
+use isrlab_sim::protocol::named_enum;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -127,20 +128,24 @@ pub struct ShareGroup {
     pub defect: Option<ShareDefect>,
 }
 
-/// Selects the rules of a share group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum GroupRules {
-    Profile,
-    #[serde(rename = "2024")]
-    Draft2024,
+named_enum! {
+    /// Selects the rules of a share group.
+    pub enum GroupRules: "rules" {
+        /// Those of the simulated version, which must have share groups.
+        Profile = "profile",
+        /// Those of Kafka's development branch in October 2024, with the lag of KIP-1226.
+        Draft2024 = "2024",
+    }
 }
 
-/// A bug in Kafka's share-partition leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum ShareDefect {
-    None,
-    StartOffsetMovesBack,
-    LosesAcquired,
+named_enum! {
+    /// A bug in Kafka's share-partition leader.
+    pub enum ShareDefect: "defect" {
+        /// Neither bug, whatever the profile has.
+        None = "none",
+        /// The start offset moves back after the log start has passed acquired records (4.0 and 4.1).
+        StartOffsetMovesBack = "start-offset-moves-back",
+        /// Acquired records are lost when another leader takes over (4.0).
+        LosesAcquired = "loses-acquired",
+    }
 }

@@ -4,6 +4,7 @@
 //! epoch in which the same broker was the leader.
 
 use isrlab_sim::cluster::spec::REPLICAS_MAX;
+use isrlab_sim::protocol::named_enum;
 use isrlab_sim::protocol::timestamp::{TimestampRules, TimestampType};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -136,10 +137,12 @@ pub struct Topic {
     pub compression_type: Option<TopicCompression>,
 }
 
-/// The state of a topic at time 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum TopicStart {
-    Established,
-    Elected,
+named_enum! {
+    /// The state of a topic at time 0.
+    pub enum TopicStart: "start" {
+        /// The leader has led for a long time, and every replica is caught up.
+        Established = "established",
+        /// The leader has just been elected. The `earlier.` keys describe what it finds.
+        Elected = "elected",
+    }
 }

@@ -21,6 +21,7 @@ pub(crate) const NAME_PATTERN: &str = "^[A-Za-z0-9._-]{1,249}$";
 /// A duration that may have a minus sign.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SignedDuration {
+    /// Nanoseconds. As the offset of a clock, a negative value means that it is behind.
     pub nanos: i64,
 }
 
@@ -142,10 +143,13 @@ scalar! {
 /// The broker that a fault affects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BrokerRef {
+    /// Always the broker with this id.
     Id(i32),
     /// `"leader of orders-0"`: the broker that leads the partition when the fault begins.
     LeaderOf {
+        /// The name of a `[[topic]]`.
         topic: String,
+        /// The number within that topic, from 0.
         partition: usize,
     },
     /// `"subject"`: the broker that the event in `after` is about.
@@ -182,11 +186,13 @@ scalar! {
 /// A member of one side of a network partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Node {
+    /// The broker with this id.
     Broker(i32),
     /// The name of a consumer, of a producer, or of one clone (a copy made by `count`).
     Client(String),
     /// `"rack a"`: the brokers and clients in this rack.
     Rack(String),
+    /// `"controller"`: the other end of `[link.controller]`.
     Controller,
 }
 
@@ -215,7 +221,9 @@ scalar! {
 /// An element of a fault's `brokers`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListedBroker {
+    /// The broker with this id.
     Id(i32),
+    /// `"all"`: every broker, in the order of the ids.
     All,
 }
 
@@ -238,7 +246,9 @@ scalar! {
 pub enum Partitioner {
     /// Always the partition with this number.
     Fixed(usize),
+    /// Each partition in turn, starting with 0.
     RoundRobin,
+    /// One random partition at a time. The client's version decides for how long.
     Sticky,
     /// Clone `i` writes to partition `i`, modulo the number of partitions.
     ByClone,
@@ -273,6 +283,7 @@ scalar! {
 pub enum LoadScale {
     /// As many as a run of this length needs.
     Auto,
+    /// At most this many; 1 keeps the load exact.
     Factor(u32),
 }
 
@@ -319,6 +330,7 @@ scalar! {
 /// The value of a rule's parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Parameter {
+    /// An integer without a unit.
     Number(i64),
     /// Whole milliseconds.
     Duration(SimDuration),

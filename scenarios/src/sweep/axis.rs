@@ -43,6 +43,7 @@ impl AxisValue {
 }
 
 impl Axis {
+    /// Returns the varied key, as `--set` accepts it.
     pub fn key(&self) -> &str {
         &self.key
     }
