@@ -14,7 +14,9 @@ type Covering = fn(Profile) -> Option<&'static str>;
 /// The declaration of a parameter.
 #[derive(Debug)]
 pub struct Parameter {
+    /// The option without its dashes, such as `max-leader-epoch`.
     pub name: &'static str,
+    /// The values that it takes.
     pub kind: ParameterKind,
     /// The help text.
     pub about: &'static str,
@@ -27,13 +29,17 @@ pub struct Parameter {
     covering: Covering,
 }
 
+/// The type of a parameter's values.
 #[derive(Debug)]
 pub enum ParameterKind {
+    /// A whole number. The model checks its range.
     Number {
+        /// `None` if the model derives it from other parameters, or does without.
         default: Option<u32>,
     },
     /// Any number of these names. No name means all.
     Names(fn() -> Vec<&'static str>),
+    /// A switch that is off by default.
     Flag,
 }
 
@@ -108,8 +114,11 @@ impl Parameter {
 /// A value that the user gave for a parameter.
 #[derive(Clone, Debug)]
 pub enum Argument {
+    /// Of several numbers, the last one counts.
     Number(u32),
+    /// A name or a free text. Several add up.
     Name(String),
+    /// The switch is on.
     Flag,
 }
 

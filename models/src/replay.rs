@@ -19,11 +19,13 @@ pub(crate) trait Replay {
 /// The reason why a counterexample cannot become a scenario.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplayError {
+    /// The counterexample is from another model.
     #[error("the model does not allow the steps of this counterexample")]
     InvalidTrace,
     /// The counterexample needs a feature that the simulator lacks.
     #[error("{0}")]
     Unsupported(&'static str),
+    /// No profile of the simulator has the rules of this setting.
     #[error("the simulator does not have the rules of {0}")]
     NoProfile(String),
     /// The scenario is invalid, or its run failed.

@@ -69,7 +69,7 @@ pub trait Describe: Searchable + Clone {
         Evaluator::new(self).evaluate(self, state)
     }
 
-    /// Returns the names of the kinds of action, up to [`MAX_ACTION_KINDS`](crate::MAX_ACTION_KINDS).
+    /// Returns the names of the kinds of action, up to 32.
     fn action_kinds(&self) -> Vec<String>;
 
     /// Returns the index of an action's kind in [`Describe::action_kinds`].

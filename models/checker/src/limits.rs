@@ -52,17 +52,22 @@ impl Limits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, strum::Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum StopReason {
+    /// [`Limits::max_states`], or the model's own limit.
     #[strum(to_string = "the limit on states")]
     MaxStates,
+    /// [`Limits::timeout`] has passed.
     #[strum(to_string = "the time limit")]
     Timeout,
+    /// [`Limits::max_memory`], or the free memory.
     #[strum(to_string = "the memory limit")]
     Memory,
+    /// The flag of [`Limits::interrupt`] was set.
     #[strum(to_string = "an interrupt")]
     Interrupt,
 }
 
 impl StopReason {
+    /// Returns its name in JSON, such as `max-states`.
     pub fn name(self) -> &'static str {
         match self {
             Self::MaxStates => "max-states",

@@ -30,10 +30,12 @@ pub struct PropertyInfo {
     /// The name of the premise: a `sometimes` property that is true in the states that test this
     /// property. Empty if every state tests it.
     pub premise: &'static str,
+    /// Decides whether a violation fails the check.
     pub kind: PropertyKind,
 }
 
 impl PropertyInfo {
+    /// Describes a property whose violation fails the check.
     pub const fn guarantee(
         name: &'static str,
         statement: &'static str,
@@ -47,6 +49,7 @@ impl PropertyInfo {
         }
     }
 
+    /// Describes a property whose violation is only reported.
     pub const fn probe(name: &'static str, statement: &'static str, premise: &'static str) -> Self {
         Self {
             name,
@@ -62,8 +65,11 @@ pub(crate) type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
 /// One row of a model's table of properties. Rows with the same [`PropertyInfo::premise`] need the same `premise`.
 pub struct PropertyDef<M: Model> {
+    /// Its texts in reports.
     pub info: PropertyInfo,
+    /// Whether a state really tests the property.
     pub premise: Condition<M>,
+    /// False in a violating state. It is also evaluated where the premise is false.
     pub holds: Condition<M>,
 }
 
@@ -89,6 +95,7 @@ pub fn properties_of<M: Model>(rows: impl IntoIterator<Item = PropertyDef<M>>) -
 
 /// A model whose conditions are selected by an index. stateright only takes function pointers.
 pub trait Indexed: Model {
+    /// Evaluates one condition. The model chooses what `index` means.
     fn condition(&self, index: usize, state: &Self::State) -> bool;
 
     /// Returns a function that calls [`Indexed::condition`] with `index`.

@@ -31,10 +31,12 @@ pub enum Verdict {
     Holds,
     /// True in every visited state, but the search ended early.
     Inconclusive,
+    /// False in some reachable state.
     Violated,
 }
 
 impl Verdict {
+    /// Returns its name in JSON and CSV, such as `not-tested`.
     pub fn name(self) -> &'static str {
         self.into()
     }
@@ -58,7 +60,9 @@ pub(super) struct Counts {
 /// The number of transitions with one kind of action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ActionCount {
+    /// One of [`Describe::action_kinds`].
     pub kind: String,
+    /// Includes transitions to states that were already known.
     pub taken: u64,
 }
 
@@ -74,10 +78,15 @@ impl ActionCount {
 /// The result for one property. It starts with the fields of [`PropertyInfo`](crate::PropertyInfo).
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PropertyReport {
+    /// Unique in its report.
     pub name: String,
+    /// The property as a sentence, without a full stop.
     pub statement: String,
+    /// Describes the states that test it; empty if all do.
     pub premise: &'static str,
+    /// As the model declares it.
     pub kind: PropertyKind,
+    /// Valid only within [`Report::bound`].
     pub verdict: Verdict,
     /// Distinct states visited in which the premise was true.
     pub premise_states: u64,
@@ -103,14 +112,18 @@ pub struct Report {
     pub bound: String,
     /// Distinct states visited.
     pub distinct_states: u64,
+    /// Steps taken, including those to states that were already known.
     pub transitions: u64,
     /// States on the longest of the shortest paths, the initial one included. `None` if unknown.
     pub depth: Option<u32>,
+    /// `None` if the search is complete.
     pub stopped: Option<StopReason>,
     /// An upper bound on the probability that two of the n states had the same 64-bit
     /// fingerprint: n² / 2⁶⁵.
     pub collision_chance: f64,
+    /// The transitions by kind of action.
     pub actions: Vec<ActionCount>,
+    /// In the order in which the model lists them.
     pub properties: Vec<PropertyReport>,
 }
 
@@ -158,6 +171,7 @@ impl Report {
         self.stopped.is_none()
     }
 
+    /// Returns `None` if the model has no property with this name.
     pub fn property(&self, name: &str) -> Option<&PropertyReport> {
         self.properties
             .iter()

@@ -21,7 +21,9 @@ pub struct Expectation {
     pub distinct_states: u64,
     /// The depth of the complete search: see [`Report::depth`].
     pub depth: u32,
+    /// See [`PropertyReport::name`].
     pub property: String,
+    /// The verdict of a complete search.
     pub verdict: Verdict,
     /// The number of states of a shortest counterexample, if it is violated.
     pub counterexample_states: Option<usize>,
@@ -30,6 +32,7 @@ pub struct Expectation {
 /// How a result compares with the table.
 #[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
 pub enum Comparison {
+    /// The search is complete, and agrees with the table.
     #[strum(to_string = "as expected")]
     AsExpected,
     /// The result differs, as described.

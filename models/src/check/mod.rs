@@ -23,6 +23,7 @@ use crate::replay::Replay;
 /// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
 #[derive(Debug)]
 pub struct Check {
+    /// The subcommand of `isrlab check`.
     pub name: &'static str,
     /// The help text.
     pub about: &'static str,
@@ -48,6 +49,7 @@ pub(crate) const ALL: &str = "all";
 /// The input of [`Check::run`].
 #[derive(Clone, Debug, Default)]
 pub struct Request {
+    /// The values of [`Check::parameters`].
     pub values: Values,
     /// `None` uses all cores. No result depends on it.
     pub threads: Option<usize>,

@@ -57,12 +57,17 @@ pub struct Results {
 /// The result for one property of one model.
 #[derive(Serialize)]
 pub struct Cell {
+    /// Such as `kip-320`; in the survey of `check cluster`, the name of the search.
     pub profile: String,
+    /// `None` if the check has no `--condition`.
     pub condition: Option<String>,
     /// [`Report::model`] of its search.
     pub model: String,
+    /// The name that `--property` takes.
     pub property: String,
+    /// The kind after `--require` and `--strict`.
     pub kind: PropertyKind,
+    /// The result of the search, whether or not it was expected.
     pub verdict: Verdict,
     /// Whether this result fails the check.
     pub fails: bool,
@@ -70,6 +75,7 @@ pub struct Cell {
     pub value: Option<String>,
     /// The unit of a finite `value`: `ms` or `removals`.
     pub unit: Option<&'static str>,
+    /// See [`PropertyReport::counterexample_states`].
     pub counterexample_states: Option<usize>,
     /// How the result compares with the expected one.
     pub comparison: Comparison,
@@ -131,21 +137,28 @@ impl Cell {
 /// A property as a sentence, with its result under each profile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Sentence {
+    /// A full sentence, or the text of the user's invariant.
     pub sentence: String,
+    /// The name that `--property` takes.
     pub property: String,
+    /// The kind after `--require` and `--strict`.
     pub kind: PropertyKind,
     /// Whether it is an allowed loss, or a guarantee that [`Request::allowed`] excuses.
     pub allowed: bool,
+    /// One for each profile and condition, in display order.
     pub results: Vec<ProfileResult>,
 }
 
 /// The worst result of one profile over all its searches under one condition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ProfileResult {
+    /// See [`Cell::profile`].
     pub profile: String,
+    /// See [`Cell::condition`].
     pub condition: Option<String>,
     /// Its index in [`Results::matrix`]; `None` if no model has the property.
     pub cell: Option<usize>,
+    /// [`Verdict::NotTested`] if no model has the property.
     pub verdict: Verdict,
     /// A few words beside the mark, such as the exact bound. May be empty.
     pub detail: String,

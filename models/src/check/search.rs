@@ -17,9 +17,11 @@ const MEMORY_PER_SEARCH: u64 = 512 << 20;
 pub struct Progress {
     /// The number of `searches` that have ended. Only the last report counts all of them.
     pub finished: usize,
+    /// The total number. While searches that ran out of memory are repeated, only those count.
     pub searches: usize,
     /// Distinct states, summed over the searches.
     pub states: u64,
+    /// Wall-clock time since these searches started.
     pub elapsed: Duration,
 }
 

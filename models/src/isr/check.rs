@@ -50,6 +50,7 @@ const BEHAVIOUR: &str = "\
 How broker 2 fetches; repeatable. diligent: it keeps up. any: it may stop. returning: it may stop, and then keep up. \
 Broker 3 may stop, or with --reads behaves like broker 2 [default: diligent and returning]";
 
+/// The parameters and the searches of `isrlab check isr`.
 pub static CHECK: Check = Check {
     name: "isr",
     about: "The guarantees of each ISR profile, and the promises of KAFKA-4485",

@@ -18,7 +18,7 @@ use super::setting::{Behaviour, Setting, Start};
 use super::state::State;
 use super::step::{Action, Effect};
 
-/// The counter of a property. The built-in ones are about the first follower. [`Measure::info`] has the sentences.
+/// The counter of a property. The built-in ones are about the first follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Measure {
     /// 1 if an established leader removes a follower that has always kept up.

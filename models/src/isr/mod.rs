@@ -5,7 +5,7 @@
 //! 2. A [`Graph`] holds all reachable states.
 //! 3. A [`Measure`] is the counter of a property along a run. [`exact_bound`] finds its largest value in the graph, or a cycle that
 //!    makes it grow forever.
-//! 4. [`verify`](verify()) confirms these bounds with stateright's search of an [`IsrModel`].
+//! 4. [`verify`](verify()) confirms these bounds with a search by stateright.
 //! 5. A [`Witness`] of a bound becomes a story, or a [`Schedule`] and then a [`scenario`](scenario()).
 //!
 //! A setting can have the user's own rule and invariants: see [`Custom`]. Their expressions decide what the state keeps.

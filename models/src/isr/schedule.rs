@@ -15,8 +15,10 @@ pub struct TimedEvent {
     /// The time in microseconds. It lies in the first millisecond of the tick. Every ISR check is at `CHECK_AT`
     /// there, so that checks are whole periods apart.
     pub micros: u64,
+    /// Never [`Action::Tick`].
     pub action: Action,
     pub(crate) before: Snapshot,
+    /// The state that the action leads to.
     pub after: Snapshot,
 }
 
@@ -32,7 +34,9 @@ pub(crate) const EVENT_SPACING: u64 = 100;
 pub struct Snapshot {
     /// Counted from 0 at the start of the path.
     pub tick: u32,
+    /// The leader's, in records.
     pub log_end_offset: Offset,
+    /// The leader's, in records.
     pub high_watermark: Offset,
     /// The ISR, as slots.
     pub isr: ReplicaSet,
@@ -76,10 +80,12 @@ impl Snapshot {
 /// The timed events of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
+    /// The model that the path belongs to.
     pub setting: Setting,
     pub(crate) start: State,
     /// The state before each action, and the one after the last.
     pub(crate) states: Vec<Snapshot>,
+    /// In the order of their times.
     pub events: Vec<TimedEvent>,
 }
 

@@ -85,6 +85,7 @@ impl State {
 /// A state in the protocol's own types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Expanded {
+    /// Its offsets are in records, and its times in milliseconds.
     pub leader: Leader,
     /// The log end offset of each follower.
     pub actual_leo: [Offset; 2],

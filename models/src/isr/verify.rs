@@ -16,10 +16,13 @@ use super::witness::Witness;
 /// A disagreement with the graph analysis. It indicates a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Mismatch {
+    /// Some bound is too low.
     #[error("stateright found a run that exceeds a bound")]
     Exceeded,
+    /// No run reaches the bound of this measure, or the searches disagree about its premise.
     #[error("stateright does not confirm the bound of {0}")]
     NotConfirmed(Measure),
+    /// Repeating its cycle does not increase this measure.
     #[error("{0} does not grow in its cycle")]
     NoGrowth(Measure),
 }

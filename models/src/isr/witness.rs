@@ -19,6 +19,7 @@ use crate::text::{capitalize, or_unknown};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Witness {
     pub(crate) setting: Setting,
+    /// The measure whose bound the run reaches.
     pub measure: Measure,
     /// The value of the measure at the end.
     pub(crate) value: u16,

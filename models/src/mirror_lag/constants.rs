@@ -25,6 +25,7 @@ pub enum MirrorProfile {
 }
 
 impl MirrorProfile {
+    /// In the order of the results.
     pub const ALL: [Self; 6] = [
         Self::Plain(LagRule::Jira),
         Self::Plain(LagRule::JiraCorrected),
@@ -41,6 +42,7 @@ impl MirrorProfile {
         }
     }
 
+    /// Returns the name that `--profile` takes.
     pub fn name(self) -> &'static str {
         match self {
             Self::Plain(rule) => rule.name(),

@@ -19,7 +19,6 @@ mod state;
 
 pub use constants::{MirrorConstants, MirrorProfile};
 pub use model::MirrorLag;
-pub use state::MirrorState;
 
 const NO_FAULT: MirrorConstants = MirrorConstants::no_fault(0);
 

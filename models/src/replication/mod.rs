@@ -24,9 +24,8 @@ mod properties;
 mod steps;
 mod view;
 
-pub use action::Action;
 pub use constants::Constants;
-pub use model::{Replication, State};
+pub use model::Replication;
 pub use profile::{Fencing, ReplicationProfile, Rules, TruncateWhen};
 pub use properties::{STRONG_ISR, WEAK_ISR};
 

@@ -18,6 +18,7 @@ pub enum Fencing {
 /// The moment at which a follower truncates its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TruncateWhen {
+    /// On the LeaderAndIsr request that names another leader, whatever that leader's epoch is.
     BecomingFollower,
     /// On becoming follower, and only if the leader is in the same epoch.
     BecomingFollowerOfSameEpoch,
@@ -30,6 +31,7 @@ pub enum TruncateWhen {
 pub struct Rules {
     /// The rule that chooses the offset to truncate to.
     pub truncation: FollowerTruncation,
+    /// The moment at which `truncation` applies.
     pub truncate_when: TruncateWhen,
     /// Applies to fetches that copy records.
     pub fetch: Fencing,
@@ -67,6 +69,7 @@ pub enum ReplicationProfile {
 }
 
 impl ReplicationProfile {
+    /// Oldest first.
     pub const ALL: [Self; 5] = [
         Self::TruncateToHw,
         Self::Kip101,
@@ -88,10 +91,12 @@ impl ReplicationProfile {
         Some(covering.name())
     }
 
+    /// Returns the name that `--profile` takes.
     pub fn name(self) -> &'static str {
         self.into()
     }
 
+    /// Returns the rules as in the specification, so without [`Rules::handles_out_of_range`].
     pub fn rules(self) -> Rules {
         let unfenced = |truncation| Rules {
             truncation,

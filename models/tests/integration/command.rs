@@ -5,7 +5,7 @@ use isrlab_models::check::{Request, Results};
 use isrlab_models::parameter::{ParameterKind, Values};
 
 /// Runs a check. `line` is its name, then its parameters and some options of the search.
-pub(crate)(crate)(crate) fn results(line: &str) -> Results {
+pub(crate) fn results(line: &str) -> Results {
     let mut words = line.split_whitespace();
     let name = words.next().expect("the name of a check");
     let check = CHECKS

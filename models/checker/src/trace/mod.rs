@@ -13,7 +13,9 @@ pub const COMMAND_MARK: &str = "$ ";
 /// One state on a path, and the action that led to it (`None` for the initial state).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PathStep<S, A> {
+    /// `None` for the initial state.
     pub action: Option<A>,
+    /// The state after the action.
     pub state: S,
 }
 
@@ -22,10 +24,12 @@ pub struct PathStep<S, A> {
 pub struct Variable {
     /// Unique in the state. Related variables share a prefix, as in `replica 1: log`.
     pub name: String,
+    /// Its value in this state.
     pub value: Value,
 }
 
 impl Variable {
+    /// Takes a number, a boolean, a text or a [`Value`].
     pub fn new(name: impl Into<String>, value: impl Into<Value>) -> Self {
         Self {
             name: name.into(),
@@ -37,8 +41,11 @@ impl Variable {
 /// A variable that a step has changed.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Change {
+    /// See [`Variable::name`].
     pub name: String,
+    /// The value in the previous step.
     pub before: Value,
+    /// Differs from `before`.
     pub after: Value,
 }
 
@@ -73,34 +80,42 @@ pub struct Message {
     pub from: String,
     /// The receiver, one of [`Trace::participants`].
     pub to: String,
+    /// The label of the arrow.
     pub text: String,
 }
 
 /// The name and statement of a [`PropertyInfo`](crate::PropertyInfo).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ViolatedProperty {
+    /// Such as `strong-isr`.
     pub name: String,
+    /// The sentence that should have been true.
     pub statement: String,
 }
 
 /// The value of a property and of its premise in one state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct PropertyValue {
+    /// See [`PropertyInfo::name`](crate::PropertyInfo::name).
     pub name: &'static str,
     /// Whether this state really tests the property.
     pub premise: bool,
+    /// False if this state violates it.
     pub holds: bool,
 }
 
 /// One step of a trace; step 0 is the initial state.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Step {
+    /// Its index in [`Trace::steps`].
     pub number: usize,
+    /// Says what happens; in step 0, how the run starts.
     pub action: String,
     /// The kind of action; `None` for the initial state.
     pub kind: Option<String>,
     /// The message that the action stands for, if it is one.
     pub message: Option<Message>,
+    /// The differences from the previous step; empty in step 0.
     pub changed: Vec<Change>,
     /// The properties in `state`.
     pub properties: Vec<PropertyValue>,
@@ -111,6 +126,7 @@ pub struct Step {
 /// A counterexample: a path from an initial state to one that violates a property.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Trace {
+    /// The model and its constants in one line.
     pub model: String,
     /// The property that the last state violates.
     pub violated: ViolatedProperty,

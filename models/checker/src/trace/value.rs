@@ -9,9 +9,13 @@ use serde::Serialize;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum Value {
+    /// Such as an offset, an epoch or a count.
     Int(i64),
+    /// Shown as `true` or `false`.
     Bool(bool),
+    /// Shown without quotes.
     Text(String),
+    /// An ordered list, such as a log.
     Seq(Vec<Value>),
     /// A set, in display order.
     Set(Vec<Value>),

@@ -7,7 +7,7 @@ use strum::VariantNames;
 
 /// Walks right or up from the origin, within `side` by `side` points.
 #[derive(Clone, Debug)]
-pub(crate)(crate) struct Grid {
+pub(crate) struct Grid {
     pub side: u32,
     /// Points with at least this sum of coordinates violate the property `near`.
     pub near: u32,
