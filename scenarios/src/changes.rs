@@ -1,11 +1,11 @@
 //! The options that change a scenario. The commands and the Rust library share them.
 
-use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::membership::IsrRule;
+use itertools::Itertools;
 
 use crate::build::rules::OwnRule;
 use crate::diagnostic::LoadError;
@@ -88,16 +88,17 @@ impl Changes {
     ) -> Result<Vec<Profile>, LoadError> {
         let has_rule = |profile: &&Profile| rules.iter().any(|own| own.is_in(profile));
         let named = self.profiles.iter().map(|name| resolve(scenario, name));
-        let mut profiles: Vec<Profile> = named.collect::<Result<_, _>>()?;
+        let mut profiles: Vec<Profile> = named.try_collect()?;
         if profiles.is_empty() && default != ByDefault::Compared {
             profiles.extend(scenario.profiles().iter().filter(has_rule).cloned());
         } else if !rules.is_empty() && profiles.iter().all(|profile| profile.custom.is_none()) {
             let on_top = |profile| rules.iter().map(move |own| own.on(profile));
             profiles = profiles.iter().flat_map(on_top).collect();
         }
-        let mut seen = HashSet::new();
-        profiles.retain(|profile| seen.insert(profile.name().to_owned()));
-        Ok(profiles)
+        Ok(profiles
+            .into_iter()
+            .unique_by(|it| it.name().to_owned())
+            .collect())
     }
 
     fn add_rust_rules(

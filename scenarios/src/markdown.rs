@@ -1,5 +1,7 @@
 //! Writes the tables of all reference pages.
 
+use itertools::Itertools;
+
 /// Returns a Markdown table with an empty line before it; nothing if it has no rows.
 pub fn table<const N: usize>(
     header: [&str; N],
@@ -29,5 +31,5 @@ pub fn code(text: &str) -> String {
 
 /// Formats each name as inline code, with commas between them.
 pub(crate) fn code_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
-    Vec::from_iter(names.into_iter().map(code)).join(", ")
+    names.into_iter().map(code).join(", ")
 }

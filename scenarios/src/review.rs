@@ -2,11 +2,11 @@
 //!
 //! Loading does none of this work, so the cells of a sweep do not pay for it.
 
-use std::collections::HashSet;
-
 use isrlab_sim::protocol::Profile;
+use itertools::Itertools;
 
-use crate::build::{has_effect, has_setting, range_notes};
+use crate::build::range_notes;
+use crate::build::settings::{has_effect, has_setting};
 use crate::layer::{Layer, LayerKind};
 use crate::properties::{
     CLIENTS, UnusedSetting, client_names, concerns_replication, profile_names,
@@ -41,9 +41,7 @@ impl Scenario {
             )
         }));
         notes.extend(self.file_notes());
-        let mut seen = HashSet::new();
-        notes.retain(|note| seen.insert(note.clone()));
-        notes
+        notes.into_iter().unique().collect()
     }
 
     /// Returns the user's settings that could change the result and do not take effect, so that
@@ -65,9 +63,10 @@ impl Scenario {
                 }
             }
         }
-        let mut seen = HashSet::new();
-        unused.retain(|it| seen.insert((it.name.clone(), it.place.clone())));
         unused
+            .into_iter()
+            .unique_by(|it| (it.name.clone(), it.place.clone()))
+            .collect()
     }
 
     /// Returns enough cells of a sweep to find all notes; without axes, the scenario itself.

@@ -4,9 +4,10 @@ use std::path::Path;
 
 use isrlab_sim::cluster::spec::FaultSpec;
 use isrlab_sim::invariant::Invariant;
+use itertools::Itertools;
 use serde::de::DeserializeOwned;
 
-use crate::build::rules::{self, OwnRule};
+use crate::build::rules;
 use crate::diagnostic::{LoadError, Problem};
 use crate::document::{Document, Location, rule_name};
 use crate::file::{self, Rule, ScenarioFile};
@@ -23,7 +24,6 @@ use crate::suggest::did_you_mean;
 pub struct RuleFile {
     pub(crate) layer: Layer,
     table: Rule,
-    own: OwnRule,
 }
 
 impl RuleFile {
@@ -36,12 +36,7 @@ impl RuleFile {
         let text = match rule_library().iter().find(|entry| entry.name == reference) {
             Some(entry) => Ok(entry.text.to_owned()),
             None => read_file(Path::new(reference), "a rule file", |name| {
-                let all = || {
-                    format!(
-                        "the built-in rules are {}",
-                        Vec::from_iter(names()).join(", ")
-                    )
-                };
+                let all = || format!("the built-in rules are {}", names().join(", "));
                 let file = format!("{reference}.toml");
                 let near = Path::new(&file)
                     .is_file()
@@ -66,8 +61,8 @@ impl RuleFile {
             SchemaNode::section("rule"),
             |mut table: Rule, root| {
                 table.name = rule_name(table.name.as_deref(), origin);
-                let own = rules::rule(&table, &root, &[])?;
-                Ok(RuleFile { layer, table, own })
+                rules::rule(&table, &root, &[])?;
+                Ok(RuleFile { layer, table })
             },
         )
     }
@@ -75,11 +70,6 @@ impl RuleFile {
     /// Returns the values of the file.
     pub fn table(&self) -> &Rule {
         &self.table
-    }
-
-    /// Returns the rule with the file's values of its parameters.
-    pub fn rule(&self) -> &OwnRule {
-        &self.own
     }
 }
 

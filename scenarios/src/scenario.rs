@@ -41,12 +41,9 @@ const RUN_KEYS: [&str; 5] = [
 ];
 
 /// The profiles that will run. Overrides are checked only under these.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub enum Selection {
-    /// All [profiles](Scenario::profiles) of the scenario.
-    #[default]
-    Compared,
-    /// Its first profile.
+    /// The first of the [profiles](Scenario::profiles) of the scenario.
     First,
     /// These profiles; all of the scenario if there are none.
     Given(Vec<Profile>),
@@ -565,7 +562,7 @@ fn load_text(origin: &str, text: &str, recordings: Recordings) -> Result<Scenari
     let input = Input {
         sources: Sources(vec![Layer::scenario(origin, text)]),
         recordings,
-        selection: Selection::Compared,
+        selection: Selection::Given(Vec::new()),
         properties: Arc::default(),
     };
     input.load(Scope::FILE)

@@ -161,9 +161,14 @@ impl SchemaNode {
         let schema = Self::root()
             .key(name)
             .expect("the section is a top-level key");
-        (schema.subschema("items"))
-            .or(schema.subschema("additionalProperties"))
-            .unwrap_or(schema)
+        schema.element()
+    }
+
+    /// Returns the schema of an element of an array or a map; for other values, their own.
+    fn element(self) -> Self {
+        (self.subschema("items"))
+            .or(self.subschema("additionalProperties"))
+            .unwrap_or(self)
     }
 
     /// Returns the top level, and then the tables of `TABLES`.
@@ -308,22 +313,13 @@ impl SchemaNode {
     /// Describes the accepted values as a phrase.
     pub(crate) fn accepts(self) -> String {
         let range = match (self.get("minimum").as_f64(), self.get("maximum").as_f64()) {
-            (Some(min), Some(max))
-                if self
-                    .get("maximum")
-                    .as_i64()
-                    .is_none_or(|max| max != i64::MAX) =>
-            {
+            (Some(min), Some(max)) if *self.get("maximum") != i64::MAX => {
                 format!(" from {min} to {max}")
             }
             (Some(min), _) => format!(" of {min} or more"),
             _ => String::new(),
         };
-        let title = self
-            .subschema("items")
-            .or(self.subschema("additionalProperties"))
-            .unwrap_or(self)
-            .text("title");
+        let title = self.element().text("title");
         match self.text("type") {
             _ if !self.text("x-accepts").is_empty() => format!("{}{range}", self.text("x-accepts")),
             _ if !self.choices().is_empty() => quoted_list(self.choices()),

@@ -17,7 +17,7 @@ const SNIPPET_CHARS_BEFORE: usize = 40;
 const SECRET_WORDS: [&str; 5] = ["password", "secret", "token", "jaas", "ssl."];
 
 /// A place in a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
     /// From 1. Only a line feed ends a line.
     pub line: usize,

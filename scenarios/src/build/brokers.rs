@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use isrlab_sim::cluster::spec::{BrokerSpec, MachineSpec};
+use itertools::Itertools;
 
-use super::{check_order, clock, first_duplicate, set};
+use super::{check_order, clock, set};
 use crate::diagnostic::Problem;
 use crate::document::Location;
 use crate::file::{Broker, Duration, Machine, ScenarioFile};
@@ -65,7 +66,7 @@ fn assign_racks(
     racks: &[String],
     root: &Location,
 ) -> Result<(), Problem> {
-    if let Some(rack) = first_duplicate(racks) {
+    if let Some(rack) = racks.iter().duplicates().next() {
         return root.refuse("racks", format!("names \"{rack}\" twice"), "each name once");
     }
     if racks.len() > brokers.len() {

@@ -8,6 +8,7 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Quantity, Unit};
 use isrlab_sim::protocol::mirror::LagRule;
+use itertools::Itertools;
 
 use super::{Blueprint, check_order, check_replica, find};
 use crate::diagnostic::Problem;
@@ -96,8 +97,8 @@ impl CheckBuilder<'_> {
         let under = super::rules::profiles(&self.table.under, rules, self.at.entry("under"))?;
         match under.iter().find(|profile| !compare.contains(profile)) {
             Some(profile) if !root.entry("compare").span.is_override() => {
-                let names: Vec<&str> = compare.iter().map(|profile| profile.name()).collect();
-                let accepted = format!("a name in `compare`: {}", names.join(", "));
+                let names = compare.iter().map(Profile::name).join(", ");
+                let accepted = format!("a name in `compare`: {names}");
                 self.at.refuse(
                     "under",
                     format!("\"{}\" is not compared", profile.name()),
@@ -266,17 +267,16 @@ impl CheckBuilder<'_> {
         let (blueprint, at) = (self.blueprint, self.at.entry("of"));
         match Vec::from_iter(self.table.of.iter().flat_map(|it| it.split_whitespace()))[..] {
             ["mirror", name, "by", rule] => {
-                let names = Vec::from_iter(blueprint.lag.mirrors.iter().map(|it| it.name.as_str()));
-                find("mirror", name, &names, at)?;
+                let names = blueprint.lag.mirrors.iter().map(|it| &it.name);
+                find("mirror", name, names, at)?;
                 Ok(Subject::Mirror(
                     name.to_owned(),
                     choose(rule, LagRule::NAMES, |name| name, at)?,
                 ))
             }
             ["share-group", name] => {
-                let names =
-                    Vec::from_iter(blueprint.lag.share_groups.iter().map(|it| it.name.as_str()));
-                find("share-group", name, &names, at).map(|_| Subject::ShareGroup(name.to_owned()))
+                let names = blueprint.lag.share_groups.iter().map(|it| &it.name);
+                find("share-group", name, names, at).map(|_| Subject::ShareGroup(name.to_owned()))
             }
             _ => {
                 let partition = self.partition()?;
@@ -343,7 +343,7 @@ impl CheckBuilder<'_> {
                 format!("a multiple of sample.every, {every}; or set sample.every"),
             );
         }
-        Ok(SimTime::ZERO + time.0)
+        Ok(time.time())
     }
 
     /// Checks that the times under the key `at` of a table are sorted and within the run.
@@ -413,7 +413,7 @@ fn condition<Q: Quantity>(
             .problem("does not depend on the run")
             .accepted("a condition such as isr_shrinks == 0"));
     }
-    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    let text = text.split_whitespace().join(" ");
     Ok(Condition { text, expression })
 }
 
@@ -436,18 +436,16 @@ fn choose<T: Copy>(
     name_of: fn(T) -> &'static str,
     at: &Location,
 ) -> Result<T, Problem> {
-    let (names, choices): (Vec<&str>, Vec<T>) = choices
-        .into_iter()
-        .map(|choice| (name_of(choice), choice))
-        .unzip();
-    names
+    let choices = Vec::from_iter(choices);
+    choices
         .iter()
-        .position(|candidate| *candidate == name)
-        .map(|index| choices[index])
+        .copied()
+        .find(|&it| name_of(it) == name)
         .ok_or_else(|| {
+            let names = choices.into_iter().map(name_of);
             let problem = at
                 .problem(format!("\"{}\" is not known here", excerpt(name)))
-                .accepted(names.join(", "));
-            problem.help(did_you_mean(name, names.into_iter()))
+                .accepted(names.clone().join(", "));
+            problem.help(did_you_mean(name, names))
         })
 }

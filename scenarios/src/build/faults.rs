@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use isrlab_sim::cluster::spec::{self, FaultSpec, LinkEnd, ThrottleSide, Trigger};
+use itertools::Itertools;
 
 use super::mirror::client_names;
 use super::{
@@ -121,10 +122,9 @@ impl FaultBuilder<'_> {
         &self,
         key: &str,
         name: Option<&str>,
-        names: impl Iterator<Item = &'a String>,
+        names: impl ExactSizeIterator<Item = &'a String>,
     ) -> Result<Option<usize>, Problem> {
-        let names = Vec::from_iter(names.map(String::as_str));
-        let find = || find_or_only(key, name, &names, self.at, key);
+        let find = || find_or_only(key, name, names, self.at, key);
         self.table.kind.accepts(key).then(find).transpose()
     }
 
@@ -259,14 +259,14 @@ impl FaultBuilder<'_> {
     /// Resolves one side of a network partition. The name of a producer with `count` stands for
     /// all its clones (the `count` copies of it).
     fn nodes(&self, key: &str, nodes: &[Node]) -> Result<Vec<spec::Node>, Problem> {
+        let Blueprint {
+            producers, file, ..
+        } = self.blueprint;
         let mut resolved = Vec::new();
         for (node, at) in self.at.zip(key, nodes) {
             match node {
                 Node::Controller => resolved.push(spec::Node::Controller),
                 Node::Rack(rack) => {
-                    let Blueprint {
-                        producers, file, ..
-                    } = self.blueprint;
                     let ids = self.blueprint.brokers_in(rack, at)?;
                     resolved.extend(ids.into_iter().map(spec::Node::Broker));
                     let producers = producers.iter().map(|it| (&it.name, &it.host.rack));
@@ -280,22 +280,10 @@ impl FaultBuilder<'_> {
                     self.blueprint.check_brokers(&[*id], at)?;
                     resolved.push(spec::Node::Broker(*id));
                 }
-                Node::Client(name)
-                    if self
-                        .blueprint
-                        .consumer_names()
-                        .any(|consumer| consumer == *name) =>
-                {
+                Node::Client(name) if self.blueprint.consumer_names().contains(name) => {
                     resolved.push(spec::Node::Client(name.clone()));
                 }
-                Node::Client(name)
-                    if self
-                        .blueprint
-                        .file
-                        .mirrors
-                        .iter()
-                        .any(|mirror| mirror.name == *name) =>
-                {
+                Node::Client(name) if file.mirrors.iter().any(|mirror| mirror.name == *name) => {
                     resolved.extend(client_names(name).map(spec::Node::Client));
                 }
                 Node::Client(name) => {

@@ -125,11 +125,11 @@ fn between_racks(
     for (rack, at) in at.zip("racks", &racks) {
         blueprint.rack(Some(rack), at)?;
     }
-    if racks.first() == racks.last() {
+    if racks[0] == racks[1] {
         return at.refuse("racks", "names one rack twice", "two different racks");
     }
     Ok(RackLink {
-        racks: racks.try_into().ok(),
+        racks: Some(racks),
         follower: link(Some(table), default.follower),
         producer: link(Some(table), default.producer),
         capacity: table.capacity.map(Into::into).or(default.capacity),
@@ -147,10 +147,7 @@ fn link(table: Option<&Link>, mut link: LinkSpec) -> LinkSpec {
             &mut link.response_latency,
             table.response_latency.or(table.latency),
         );
-        set(
-            &mut link.bandwidth,
-            table.bandwidth.map(|bandwidth| bandwidth.0),
-        );
+        set(&mut link.bandwidth, table.bandwidth.map(u64::from));
     }
     link
 }

@@ -36,11 +36,10 @@ use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
+use itertools::Itertools;
 pub use recorded::InputFile;
 pub(crate) use recorded::Recordings;
 use rules::OwnRule;
-pub(crate) use settings::has_effect;
-pub(crate) use settings::has_setting;
 pub(crate) use share::range_notes;
 
 use crate::diagnostic::Problem;
@@ -223,7 +222,7 @@ impl Blueprint {
     fn listed_profiles(&self) -> Result<Vec<Profile>, Problem> {
         let profiles =
             rules::profiles(&self.file.compare, &self.rules, self.root.entry("compare"))?;
-        if let Some(name) = first_duplicate(profiles.iter().map(|profile| profile.name())) {
+        if let Some(name) = profiles.iter().map(Profile::name).duplicates().next() {
             return self.root.refuse(
                 "compare",
                 format!("names \"{name}\" twice"),
@@ -300,9 +299,8 @@ impl Blueprint {
 
     /// Checks that a broker is in the rack with this name, if there is a name.
     fn rack(&self, name: Option<&str>, at: &Location) -> Result<Option<String>, Problem> {
-        let racks = self.brokers.iter().filter_map(|it| it.rack.as_deref());
-        let racks = Vec::from_iter(BTreeSet::from_iter(racks));
-        name.map(|name| find("rack", name, &racks, at).map(|_| name.to_owned()))
+        let racks = BTreeSet::from_iter(self.brokers.iter().flat_map(|it| &it.rack));
+        name.map(|name| find("rack", name, racks, at).map(|_| name.to_owned()))
             .transpose()
     }
 
@@ -319,7 +317,7 @@ impl Blueprint {
     /// Checks that brokers exist and are different, as in a replica assignment.
     fn check_assignment(&self, ids: &[i32], at: &Location) -> Result<(), Problem> {
         self.check_brokers(ids, at)?;
-        match first_duplicate(ids) {
+        match ids.iter().duplicates().next() {
             Some(id) => Err(at
                 .problem(format!("names broker {id} twice"))
                 .accepted("ids of different brokers")),
@@ -329,12 +327,8 @@ impl Blueprint {
 
     /// Returns the index of the topic that `key` names, or of the only topic if the key is absent.
     fn topic(&self, name: Option<&str>, at: &Location, key: &str) -> Result<usize, Problem> {
-        let names: Vec<&str> = self
-            .topics
-            .iter()
-            .map(|topic| topic.name.as_str())
-            .collect();
-        find_or_only("topic", name, &names, at, key)
+        let names = self.topics.iter().map(|topic| &topic.name);
+        find_or_only("topic", name, names, at, key)
     }
 
     /// Checks that a topic has the partition that `key` names; partition 0 if the key is absent.
@@ -408,20 +402,21 @@ impl Blueprint {
         if self.producers.iter().any(|producer| producer.name == name) {
             return Ok(vec![name.to_owned()]);
         }
-        let names: Vec<&str> = self
-            .file
-            .producers
-            .iter()
-            .map(|producer| producer.name.as_str())
-            .collect();
+        let names = self.file.producers.iter().map(|producer| &producer.name);
         Ok(clients::producer_names(
-            &self.file.producers[find("producer", name, &names, at)?],
+            &self.file.producers[find("producer", name, names, at)?],
         ))
     }
 }
 
 /// Returns the index of a name among the `names` of a section's tables.
-fn find(section: &str, name: &str, names: &[&str], at: &Location) -> Result<usize, Problem> {
+fn find<'a>(
+    section: &str,
+    name: &str,
+    names: impl IntoIterator<Item = &'a String>,
+    at: &Location,
+) -> Result<usize, Problem> {
+    let names = Vec::from_iter(names.into_iter().map(String::as_str));
     names
         .iter()
         .position(|candidate| *candidate == name)
@@ -430,16 +425,16 @@ fn find(section: &str, name: &str, names: &[&str], at: &Location) -> Result<usiz
                 .accepted(format!("the name of a {section}"))
                 .help(
                     did_you_mean(name, names.iter().copied())
-                        .unwrap_or_else(|| list_names(section, names)),
+                        .unwrap_or_else(|| list_names(section, &names)),
                 )
         })
 }
 
 /// Like [`find`] for the value of `key`, which may be absent if the section has only one table.
-fn find_or_only(
+fn find_or_only<'a>(
     section: &str,
     name: Option<&str>,
-    names: &[&str],
+    mut names: impl ExactSizeIterator<Item = &'a String>,
     at: &Location,
     key: &str,
 ) -> Result<usize, Problem> {
@@ -467,13 +462,12 @@ fn check_replica(id: i32, replicas: &[i32], at: &Location, key: &str) -> Result<
     if replicas.contains(&id) {
         return Ok(());
     }
-    let ids: Vec<String> = replicas.iter().map(i32::to_string).collect();
     at.refuse(
         key,
         format!("is {id}"),
         format!(
             "a broker with a replica of the partition: {}",
-            ids.join(", ")
+            replicas.iter().join(", ")
         ),
     )
 }
@@ -519,13 +513,6 @@ fn check_order<T>(
 
 fn rising_times(times: &[NonZeroDuration], at: &Location) -> Result<Vec<SimTime>, Problem> {
     check_order(times, PartialOrd::lt, at).map(|()| Duration::times(times))
-}
-
-fn first_duplicate<T: Copy + Eq + std::hash::Hash>(
-    values: impl IntoIterator<Item = T>,
-) -> Option<T> {
-    let mut seen = HashSet::new();
-    values.into_iter().find(|value| !seen.insert(*value))
 }
 
 /// Replaces a default by the value in the file, if there is one.

@@ -106,13 +106,12 @@ impl Recordings {
         if table.records.is_some() {
             at.require_length("records", times.len())?;
         }
-        let records = |index: usize| table.records.as_ref().map(|records| records[index]);
         Ok(times
             .iter()
             .enumerate()
             .map(|(index, at)| RecordedArrival {
                 at: at.time(),
-                records: records(index),
+                records: table.records.as_ref().map(|records| records[index]),
             })
             .collect())
     }

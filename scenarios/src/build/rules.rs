@@ -10,6 +10,7 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::expression::{Expression, Unit};
 use isrlab_sim::protocol::membership::{Clause, ExpressionRule, IsrRule, RuleQuantity};
 use isrlab_sim::protocol::{IsrProfile, Profile};
+use itertools::Itertools;
 
 use super::claim_name;
 use crate::diagnostic::Problem;
@@ -162,7 +163,7 @@ pub(crate) fn invariants(
         );
         Ok(Invariant {
             name: table.name.clone(),
-            text: Vec::from_iter(text.split_whitespace()).join(" "),
+            text: text.split_whitespace().join(" "),
             premise: premise.map(|text| condition(text, "premise")).transpose()?,
             condition: condition(&table.condition, "condition")?,
             within: within.map(time).transpose()?,

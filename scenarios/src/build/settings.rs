@@ -12,7 +12,7 @@ use crate::file::{ClusterSettings, Settings};
 
 /// Returns false for a broker setting that the profile ignores, and true for all other keys.
 pub(crate) fn has_effect(key: &str, profile: &Profile) -> bool {
-    match key.strip_prefix("settings.").unwrap_or(key) {
+    match key {
         "replica.lag.max.messages" => {
             profile.isr_profile == IsrProfile::MaxMessages || profile.custom.is_some()
         }

@@ -6,6 +6,7 @@ use isrlab_sim::protocol::timestamp::{
     TimestampConfig, TimestampKey, TimestampPolicy, TimestampRules,
 };
 use isrlab_sim::protocol::{Profile, TimeMs};
+use itertools::Itertools;
 
 use super::Blueprint;
 use crate::diagnostic::Problem;
@@ -95,14 +96,14 @@ fn check_keys(
     });
     let owners = versions_with(|version| has(version.timestamp_rules, key))
         .unwrap_or_else(|| format!("timestamp.rules = \"{}\"", TimestampRules::Kafka3026));
-    let valid: Vec<String> = (TimestampKey::ALL.into_iter())
+    let valid = (TimestampKey::ALL.into_iter())
         .filter(|&key| has(rules, key))
         .map(|key| format!("{prefix}{key}"))
-        .collect();
+        .join(", ");
     let accepted = if valid.is_empty() {
         "a later version; the records of this one have no timestamps".to_owned()
     } else {
-        valid.join(", ")
+        valid
     };
     let message = format!("does not exist under {under}; it exists under {owners}");
     at.refuse(name, message, accepted)

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use itertools::Itertools;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
@@ -205,11 +206,10 @@ fn find_target<'t, 'a>(
     targets
         .min_by_key(|target| target.key.len())
         .ok_or_else(|| {
-            let listed: Vec<String> = names
+            let mut listed = names
                 .iter()
                 .take(10)
-                .map(|name| format!("{section}.{name}"))
-                .collect();
+                .map(|name| format!("{section}.{name}"));
             did_you_mean(rest.split('.').next()?, names.iter().map(String::as_str)).or(Some(
                 match listed.join(", ") {
                     none if none.is_empty() => format!("the scenario has no [[{section}]]"),
@@ -274,7 +274,7 @@ fn suggest_full_path(root: &mut DeTable<'_>, key: &str) -> Option<String> {
     let mut paths = Vec::new();
     for &section in &sections {
         let names: Vec<String> = match section {
-            "link" => DEFAULT_LINKS.iter().map(|&name| name.to_owned()).collect(),
+            "link" => DEFAULT_LINKS.map(String::from).into(),
             _ => named_tables(root, section)
                 .into_iter()
                 .map(|(name, _)| name)

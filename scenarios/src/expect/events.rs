@@ -3,6 +3,7 @@
 use isrlab_sim::cluster::metric::{Metric, Premise};
 use isrlab_sim::cluster::{Change, IsrChangeKind};
 use isrlab_sim::engine::{SimDuration, SimTime};
+use itertools::Itertools;
 
 use super::{Run, Status, failure};
 use crate::file::PartitionChange::{Election, IsrExpand, IsrShrink};
@@ -78,7 +79,7 @@ impl EventCheck {
     /// `is_as_written` says that it lists the changes up to the end of the file's run, and no later ones.
     pub(super) fn evaluate(&self, run: Run<'_>, is_as_written: bool) -> (Status, String) {
         let all = || self.series.iter();
-        let got = Vec::from_iter(all().map(Series::describe_observed)).join("; ");
+        let got = all().map(Series::describe_observed).join("; ");
         let unchanged = Run {
             written: run.actual,
             ..run
@@ -93,7 +94,7 @@ impl EventCheck {
         } else if all().all(|it| it.fits(self.within, run)) {
             return run.undecided();
         }
-        let mut wanted = Vec::from_iter(all().map(|it| describe(&it.expected))).join("; ");
+        let mut wanted = all().map(|it| describe(&it.expected)).join("; ");
         if !self.within.is_zero() {
             wanted += &format!(" (within {})", self.within);
         }
@@ -193,9 +194,9 @@ fn describe(events: &ExpectedEvents) -> String {
     match events.at.as_deref() {
         None => subject,
         Some([]) => format!("{subject} never {verb}"),
-        Some(times) => {
-            let times = Vec::from_iter(times.iter().map(|it| it.0.to_string()));
-            format!("{subject} {verb} at {}", times.join(", "))
-        }
+        Some(times) => format!(
+            "{subject} {verb} at {}",
+            times.iter().map(|it| it.0).join(", ")
+        ),
     }
 }

@@ -6,6 +6,7 @@
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::metric::{self, Metric, MetricValue};
 use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
+use itertools::Itertools;
 
 use super::interval::{ENDLESS, Interval, scaled};
 use super::{Condition, Run, Status, failure, never_happened};
@@ -43,13 +44,8 @@ impl RunQuantity {
 impl Condition<RunQuantity> {
     /// Returns the metrics that it reads, each once.
     pub(crate) fn metrics(&self) -> Vec<&'static Metric> {
-        let mut metrics: Vec<&Metric> = Vec::new();
-        for metric in self.expression.quantities().filter_map(RunQuantity::metric) {
-            if metrics.iter().all(|it| it.name != metric.name) {
-                metrics.push(metric);
-            }
-        }
-        metrics
+        let metrics = self.expression.quantities().filter_map(RunQuantity::metric);
+        metrics.unique_by(|it| it.name).collect()
     }
 
     fn truth(
@@ -90,7 +86,10 @@ impl Condition<RunQuantity> {
     pub(super) fn evaluate(&self, run: Run<'_>) -> (Status, String) {
         let (summary, metrics) = (run.summary, self.metrics());
         let values = |shows_waits| {
-            Vec::from_iter(metrics.iter().map(|it| describe(it, summary, shows_waits))).join(", ")
+            metrics
+                .iter()
+                .map(|it| describe(it, summary, shows_waits))
+                .join(", ")
         };
         if self.is_false(summary) {
             let read = |metric: &Metric, _: &_| {

@@ -14,6 +14,7 @@ use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::expression::{Expression, Operator};
+use itertools::Itertools;
 pub(crate) use metrics::RunQuantity;
 pub use observer::ExpectationObserver;
 pub(crate) use sample::{SampleCheck, SampleQuantity, Subject};
@@ -216,8 +217,10 @@ impl Expectation {
     pub fn skip_reason(&self, profiles: &[Profile]) -> String {
         match &self.under {
             Some(under) if !profiles.iter().any(|profile| self.is_under(profile)) => {
-                let names: Vec<&str> = under.iter().map(|profile| profile.name()).collect();
-                format!("no run uses {}", names.join(" or "))
+                format!(
+                    "no run uses {}",
+                    under.iter().map(Profile::name).join(" or ")
+                )
             }
             _ => "no run has the cluster as written in the scenario file".to_owned(),
         }

@@ -5,6 +5,7 @@ use std::fmt;
 use isrlab_sim::cluster::{Event, LagParts, LagSample, Sample};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::expression::{Quantity, Unit};
+use itertools::Itertools;
 
 use self::SampleQuantity::*;
 use super::interval::Interval;
@@ -107,25 +108,20 @@ impl SampleCheck {
             _ => return None,
         };
         let expression = &self.condition.expression;
-        let mut values = Vec::new();
-        for it in expression.quantities() {
-            let value = match (read(it), it.unit()) {
-                (None, _) => format!("{it} = unknown"),
-                (Some(value), Unit::Condition) => format!("{it} = {}", value != 0),
-                (Some(value), Unit::Time) => format!("{it} = {value} ms"),
-                (Some(value), _) => format!("{it} = {value}"),
-            };
-            if !values.contains(&value) {
-                values.push(value);
-            }
-        }
+        let describe = |it: Sampled| match (read(it), it.unit()) {
+            (None, _) => format!("{it} = unknown"),
+            (Some(value), Unit::Condition) => format!("{it} = {}", value != 0),
+            (Some(value), Unit::Time) => format!("{it} = {value} ms"),
+            (Some(value), _) => format!("{it} = {value}"),
+        };
+        let values = expression.quantities().map(describe).unique().join(", ");
         let range = |it| read(it).map_or(Interval::UNKNOWN, Interval::exactly);
         let fails = |part: &_| Interval::of(part, &range) != Interval::TRUE;
         if !fails(expression) {
-            return Some((Status::Held, values.join(", ")));
+            return Some((Status::Held, values));
         }
         let wanted = format!("{} at {}", self.condition.failed_clause(fails), self.at);
-        Some(failure(&values.join(", "), &wanted))
+        Some(failure(&values, &wanted))
     }
 }
 

@@ -16,7 +16,7 @@ use super::Duration;
 pub struct Delay(pub Distribution);
 
 /// A random duration. A plain duration such as `"2ms"` is constant.
-#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[derive(Default, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "a distribution")]
 struct DistributionTable {
@@ -37,7 +37,7 @@ struct DistributionTable {
 }
 
 /// The shape of a distribution.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[derive(Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum DistributionKind {
     /// Every duration from `min` to `max` is equally likely.

@@ -37,8 +37,7 @@ pub struct Link {
     /// share. Default: no limit; in other tables, as `[link.rack]`.
     pub capacity: Option<Bandwidth>,
     /// Only links between these two racks. Default: any racks.
-    #[schemars(length(min = 2, max = 2))]
-    pub racks: Option<Vec<String>>,
+    pub racks: Option<[String; 2]>,
     /// Only links over which the fetchers of this broker send requests. Default: any client.
     #[serde(rename = "client.broker")]
     pub client_broker: Option<i32>,

@@ -12,6 +12,7 @@ use std::path::Path;
 
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::Profile;
+use itertools::Itertools;
 use java::Entry;
 pub(crate) use yaml::looks_like_yaml;
 
@@ -529,7 +530,7 @@ fn list<'a>(
 ) -> Option<String> {
     const NAMES_MAX: usize = 8;
     let mut names = names.into_iter().map(AsRef::as_ref);
-    let shown = Vec::from_iter(names.by_ref().take(NAMES_MAX)).join(", ");
+    let shown = names.by_ref().take(NAMES_MAX).join(", ");
     (!shown.is_empty()).then(|| match names.count() {
         0 => format!("{title}: {shown}"),
         more => format!("{title}: {shown} and {more} more"),
@@ -541,13 +542,12 @@ pub(crate) fn profile_names(
     profiles: &[Profile],
     condition: impl Fn(&Profile) -> bool,
 ) -> Option<String> {
-    let names = Vec::from_iter(
-        profiles
-            .iter()
-            .filter(|it| condition(it))
-            .map(|it| it.name()),
-    );
-    (!names.is_empty()).then(|| names.join(", "))
+    let names = profiles
+        .iter()
+        .filter(|it| condition(it))
+        .map(Profile::name)
+        .join(", ");
+    (!names.is_empty()).then_some(names)
 }
 
 /// Whether a text, read as Java properties, has a setting of Kafka.

@@ -74,10 +74,8 @@ impl Quantity {
         match self {
             Quantity::Nanos(nanos) => Some(signed(nanos, SimDuration::from_nanos)),
             Quantity::Bytes(bytes) => Some(format!("{bytes}B")),
-            Quantity::Whole(whole) => Some(whole.to_string()),
-            Quantity::Real(real) => Some(real.to_string()),
             Quantity::PerSecond(rate) => Some(format!("{rate}/s")),
-            Quantity::Text => None,
+            _ => self.in_column(),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use isrlab_scenarios::{RuleFile, Scenario, rule_library};
+use isrlab_scenarios::{OwnRule, RuleFile, Scenario, rule_library};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::{Change, Event, IsrChangeKind, Observer, RunOptions, RunSummary};
 use isrlab_sim::engine::SimTime;
@@ -73,6 +73,11 @@ fn pause_with(rule: &str) -> Scenario {
         .unwrap()
 }
 
+fn own_rule(file: &RuleFile) -> OwnRule {
+    let scenario = Scenario::parse(PAUSE, "s.toml").unwrap();
+    scenario.with_rule(file).unwrap().rules()[0].clone()
+}
+
 fn run_last(scenario: &Scenario) -> (Changes, RunSummary) {
     run(scenario, scenario.profiles().last().unwrap())
 }
@@ -108,7 +113,7 @@ fn each_printed_rule_gives_the_results_of_the_built_in_one() {
         let mut shrinks = 0;
         for scenario in &scenarios {
             let built_in = run(scenario, &Profile::of_isr(isr_profile));
-            let mut printed = run(scenario, &file.rule().alone());
+            let mut printed = run(scenario, &own_rule(&file).alone());
             // A rule from a file does not promise `leaves-in-time`.
             printed.1.exercised.premises = built_in.1.exercised.premises;
             printed.1.exercised.suspended = built_in.1.exercised.suspended.clone();
@@ -128,7 +133,11 @@ fn the_examples_for_kip_501_and_kafka_19996_do_what_the_fixes_do() {
         ("kafka-19996", "kafka-19996-fix", "KAFKA-19996"),
     ] {
         let scenario = Scenario::from_library(name).unwrap();
-        let by_rule = run(&scenario, &RuleFile::load(rule).unwrap().rule().on(&kafka)).0;
+        let by_rule = run(
+            &scenario,
+            &own_rule(&RuleFile::load(rule).unwrap()).on(&kafka),
+        )
+        .0;
         assert_eq!(by_rule, run(&with(&scenario, "fixed", defect), &kafka).0);
         assert_ne!(by_rule, run(&scenario, &kafka).0);
     }
@@ -277,7 +286,7 @@ fn a_rule_joins_the_compared_profiles() {
 fn operators_have_their_usual_precedence() {
     let period = |text: &str| {
         let file = RuleFile::parse(&format!("check.period = '{text}'"), "r.toml").unwrap();
-        file.rule()
+        own_rule(&file)
             .rule
             .clause(Clause::CheckPeriod)
             .cloned()
