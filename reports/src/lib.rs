@@ -12,7 +12,6 @@
 //! | [`human`] | numbers and lists formatted for people |
 //! | [`narrator`] | the steps of a run in words, with their causes |
 //! | [`story`] | how a scenario fails, as sentences and as a sequence diagram |
-//! | [`fields`] | any event as a kind and named fields |
 //! | [`trace`] | every event in a part of one run |
 //!
 //! The same scenario, seed and version give the same bytes on every machine and with any number of
@@ -24,7 +23,7 @@
 
 pub mod ci;
 pub mod document;
-pub mod fields;
+mod fields;
 pub mod figure;
 mod grid;
 mod group;

@@ -24,6 +24,7 @@ const COLUMN_CHARS: usize = 6;
 /// Selects events. An empty list matches every event.
 #[derive(Clone, Debug)]
 pub struct Filter {
+    /// The range of virtual time, including both ends.
     pub window: RangeInclusive<SimTime>,
     /// Select only a [`Change`] or a violation.
     pub only_changes: bool,
@@ -31,11 +32,13 @@ pub struct Filter {
     pub partitions: Vec<usize>,
     /// A change that names no broker matches every broker.
     pub brokers: Vec<i32>,
+    /// Kinds as the lines show them, such as `isr-shrink` or `Fetch`.
     pub kinds: Vec<String>,
 }
 
 /// One selected event.
 pub struct Line {
+    /// The virtual time of the event.
     pub at: SimTime,
     place: Place,
     description: Description,
@@ -65,6 +68,7 @@ pub struct Tracer<'a> {
 }
 
 impl<'a> Tracer<'a> {
+    /// Creates an observer for a run of `spec`. The partition indexes of `filter` must exist in it.
     pub fn new(
         spec: &'a ClusterSpec,
         filter: &'a Filter,
@@ -319,6 +323,7 @@ pub struct Diagram {
 }
 
 impl Diagram {
+    /// Chooses the nodes that get a column. The partition indexes of `filter` must exist in `spec`.
     pub fn new(spec: &ClusterSpec, filter: &Filter) -> Self {
         let (layout, shown) = (Layout::of(spec), &filter.partitions);
         let has_replica = |id: &i32| {
@@ -362,6 +367,7 @@ impl Diagram {
         format!("● happens, ○┄▷ a message is sent, ├─▶ it arrives\n\n{headings}")
     }
 
+    /// Formats one event, without a line break.
     pub fn line(&self, line: Line) -> String {
         let time = format!(
             "{}.{:09}",

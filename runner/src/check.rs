@@ -54,15 +54,20 @@ impl CheckKind {
 pub enum Outcome {
     /// A built-in property had nothing to test.
     NotApplicable,
+    /// The check held, or is a probe with an answer.
     #[default]
     Passed,
     /// An expected or allowed violation, or harm to clients.
     Tolerated,
     /// It would be `Incomplete` with `--strict`.
     Skipped,
+    /// Runs are missing or could not have failed. With `--strict`, also an untested or undecided check.
     Incomplete,
+    /// There was no event or no check, so a pass would mean nothing.
     NothingRan,
+    /// A violation that is neither expected nor tolerated.
     Failed,
+    /// A self-check failed, so the other results cannot be trusted.
     Bug,
 }
 
@@ -73,6 +78,7 @@ impl Outcome {
         worst.map_or(Outcome::NothingRan, |worst| worst.max(Outcome::Passed))
     }
 
+    /// Returns the exit code of a command with this outcome. It is 0 up to `Skipped`.
     pub fn exit_code(self) -> ExitCode {
         match self {
             Outcome::NotApplicable | Outcome::Passed | Outcome::Tolerated | Outcome::Skipped => {
@@ -89,9 +95,11 @@ impl Outcome {
 /// One statement about one run, one model, or a whole command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
+    /// Together with `status`, it decides the [`Outcome`].
     pub kind: CheckKind,
     /// The name of a property, invariant, fault, setting or metric, or else a sentence.
     pub name: String,
+    /// The result, which does not depend on `--strict`.
     pub status: Status,
     /// The name of a [`Cause`], if a built-in property is violated; otherwise empty.
     pub cause: String,
@@ -99,6 +107,7 @@ pub struct Check {
     pub evidence: String,
     /// Where the user wrote it, as `file:line`; may be empty.
     pub place: String,
+    /// The details, if the history of a run violates a property or an invariant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<Box<Violation>>,
 }
@@ -108,27 +117,34 @@ pub struct Check {
 pub struct Violation {
     /// The setting that allows it, such as `acks=1`.
     pub allowed_by: Option<String>,
-    /// The virtual time and the partition of the first occurrence. `no-divergence` and `recovers` have the time at
+    /// The virtual time of the first occurrence. `no-divergence` and `recovers` have the time at
     /// which they were found.
     pub at_ns: u64,
+    /// The name of the partition of the first occurrence, such as `orders-0`.
     pub partition: String,
     /// The number of affected partitions.
     pub partitions: u64,
     /// The number of affected records; 0 if the property is not about records.
     pub records: u64,
+    /// `None` for a built-in property.
     pub invariant: Option<InvariantFacts>,
 }
 
 /// The details of an [`InvariantViolation`](isrlab_sim::cluster::InvariantViolation).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InvariantFacts {
+    /// The statement of the invariant.
     pub text: String,
+    /// The broker id, if the invariant is about a follower.
     pub follower: Option<i32>,
+    /// The event at which it was violated, in words.
     pub event: String,
+    /// The values at that moment, in words.
     pub state: String,
 }
 
 impl Check {
+    /// Creates a check without a cause, a place or a violation.
     pub fn new(
         kind: CheckKind,
         name: impl Into<String>,
@@ -200,6 +216,7 @@ pub struct CheckTotal {
     pub profile: String,
     /// The varied values of the cell, or the name of the model; may be empty.
     pub settings: String,
+    /// The effect of `check` on the command, after `--strict` is applied.
     pub outcome: Outcome,
     /// The check in the first run with the worst result.
     pub check: Check,

@@ -11,6 +11,7 @@ const THREADS_MAX: usize = 1_024;
 /// The progress of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Progress {
+    /// The number of runs in the whole plan.
     pub runs: usize,
     /// Includes the runs of an earlier, interrupted command.
     pub runs_done: usize,
@@ -18,6 +19,7 @@ pub struct Progress {
     pub budget: Option<Duration>,
     /// Total virtual time of the runs that this process has to do; 0 if it is unknown.
     pub virtual_ns: u64,
+    /// The part of `virtual_ns` that has been simulated.
     pub virtual_ns_done: u64,
 }
 
@@ -31,6 +33,7 @@ pub struct Control<'a> {
 }
 
 impl Control<'_> {
+    /// Whether an interrupt was requested.
     pub fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }

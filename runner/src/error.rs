@@ -8,19 +8,26 @@ use crate::exit::ExitCode;
 /// Each variant maps to an [exit code](Self::exit_code). The message follows `error: `.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// `action` is a verb. `advice` is empty or starts with `; `.
+    /// A file operation failed.
     #[error("failed to {action} {}: {source}{advice}", path.display())]
     Io {
+        /// A verb, such as `write`.
         action: &'static str,
+        /// The file or folder.
         path: PathBuf,
+        /// The error of the operating system.
         source: io::Error,
+        /// Empty, or a remedy that starts with `; `.
         advice: &'static str,
     },
     /// A file has invalid content.
     #[error("{}{}: {problem}", path.display(), line.map(|line| format!(", line {line}")).unwrap_or_default())]
     Input {
+        /// The invalid file.
         path: PathBuf,
+        /// Counted from 1; `None` for the whole file.
         line: Option<u64>,
+        /// A clause that follows the path.
         problem: String,
     },
     /// The request is invalid, so a retry would fail again.
@@ -29,13 +36,21 @@ pub enum RunError {
     /// Work on Dask ended early. A retry may succeed.
     #[error("{0}")]
     Incomplete(String),
+    /// The stop flag of [`Control`](crate::Control) was set.
     #[error("interrupted before there was a result")]
     Interrupted,
+    /// A panic in a run was caught.
     #[error("the simulator panicked at {location}: {message}; this is a bug in isrlab")]
-    Panicked { location: String, message: String },
+    Panicked {
+        /// The place in the source code, as `FILE:LINE`.
+        location: String,
+        /// The text of the panic; may be empty.
+        message: String,
+    },
 }
 
 impl RunError {
+    /// Creates an I/O error without advice. `action` is a verb.
     pub fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
         RunError::Io {
             action,
@@ -73,10 +88,12 @@ impl RunError {
         }
     }
 
+    /// Creates the error of an invalid request, which exits with 2.
     pub fn refused(message: impl Into<String>) -> Self {
         RunError::Refused(message.into())
     }
 
+    /// Returns 2 for invalid input, 5 for a panic, and 3 if a retry may succeed.
     pub fn exit_code(&self) -> ExitCode {
         match self {
             RunError::Input { .. } | RunError::Refused(_) => ExitCode::BadInput,

@@ -12,6 +12,7 @@ pub const EXPECTATION: &str = "expectation";
 /// A way to fail. Two runs fail in the same way if they have an equal finding.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Finding {
+    /// One of `SelfCheck` to `AllowedLoss`. It sorts the most serious findings first.
     pub kind: CheckKind,
     /// The name of a property or an invariant, or [`EXPECTATION`].
     pub property: String,

@@ -6,6 +6,7 @@ pub struct Headline {
     pub metric: &'static str,
     /// Its only name in tables and figures.
     pub label: &'static str,
+    /// `None` if no value of the metric counts as harm.
     pub harm: Option<Harm>,
 }
 
@@ -18,6 +19,7 @@ pub struct Harm {
 }
 
 impl Headline {
+    /// Looks up a metric by name; `None` if it is not in [`HEADLINES`].
     pub fn find(metric: &str) -> Option<&'static Headline> {
         HEADLINES.iter().find(|headline| headline.metric == metric)
     }

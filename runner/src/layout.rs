@@ -5,6 +5,7 @@ use isrlab_sim::cluster::ClusterSpec;
 /// One partition: its topic, its number, its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionName {
+    /// The name of the topic.
     pub topic: String,
     /// The partition's number within the topic.
     pub number: usize,

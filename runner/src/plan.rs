@@ -27,16 +27,19 @@ const RUNS_MAX: usize = 1_000_000_000;
 /// with one seed. All three are numbered from 0.
 #[derive(Clone, Debug)]
 pub struct Plan {
+    /// `Replay`, `Sweep` or `Fuzz`.
     pub kind: FolderKind,
     /// Overrides are already applied.
     pub scenario: Scenario,
     /// The library name or path of the scenario, for commands that repeat a run; empty for random clusters.
     pub reference: String,
+    /// Each point runs under each of these. There must be at least one.
     pub profiles: Vec<Profile>,
     /// The varied keys; the last varies fastest.
     pub axes: Vec<Axis>,
     /// The seeds of each cell.
     pub seeds: Seeds,
+    /// The most runs at the same time. Results do not depend on it.
     pub threads: usize,
     /// The names of the metrics and of the fractions of runs ([`SHARES`]) to plot.
     pub plots: Vec<&'static str>,
@@ -53,7 +56,9 @@ pub struct Plan {
 /// Consecutive seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seeds {
+    /// The lowest seed.
     pub first: u64,
+    /// At least 1. The last seed must fit into a `u64`.
     pub count: u64,
 }
 
@@ -74,10 +79,13 @@ struct StoredPlan {
 
 /// One combination of values under one profile, ready to run.
 pub struct Cell {
+    /// Its position in the plan, from 0.
     pub number: usize,
     /// The scenario with the cell's values set. Only the expectations about this cell apply.
     pub scenario: Scenario,
+    /// The cluster of `scenario` under the cell's profile.
     pub spec: ClusterSpec,
+    /// The names of the partitions of `spec`.
     pub layout: Arc<Layout>,
 }
 
@@ -158,10 +166,12 @@ impl Plan {
             .fold(1, usize::saturating_mul)
     }
 
+    /// The number of points times the number of profiles. It saturates.
     pub fn cells(&self) -> usize {
         self.points().saturating_mul(self.profiles.len())
     }
 
+    /// The number of cells times the number of seeds. It saturates.
     pub fn runs(&self) -> usize {
         self.cells().saturating_mul(self.seeds.count as usize)
     }

@@ -23,8 +23,10 @@ const DROPPED_BY_SEARCH: &str = "random runs drop the expectations about other p
 /// All runs of a plan, added up. Its memory grows with the cells, but not with the seeds.
 #[derive(Clone, Debug, Serialize)]
 pub struct Results {
+    /// If a budget ended a search, this has the seeds that were run, and no budget.
     #[serde(skip)]
     pub plan: Plan,
+    /// The sum over all cells, including resumed runs.
     pub runs_finished: u64,
     /// The cells with a finished run, in order.
     pub cells: Vec<CellResult>,
@@ -37,13 +39,17 @@ pub struct Results {
 /// All runs with the same profile and the same varied values.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct CellResult {
+    /// The number of the cell in its plan.
     pub cell: usize,
+    /// The name of the profile.
     pub profile: String,
     /// The value of each varied key.
     pub settings: BTreeMap<String, String>,
     /// The outcome of its checks. It is at least `Incomplete` if runs are missing.
     pub outcome: Outcome,
+    /// The number of finished runs.
     pub runs: u64,
+    /// The number of these whose outcome is `Failed` or `Bug`.
     pub runs_failed: u64,
     /// The seed with the worst outcome, then the most failed checks, and then the most serious harm.
     pub worst_seed: u64,
@@ -294,10 +300,12 @@ impl Results {
         self
     }
 
+    /// Whether every run of the plan has finished.
     pub fn is_complete(&self) -> bool {
         self.runs_finished == self.plan.runs() as u64
     }
 
+    /// Returns the worst outcome of all checks, which decides the exit code.
     pub fn outcome(&self) -> Outcome {
         Outcome::of(&self.checks)
     }

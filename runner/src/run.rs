@@ -12,7 +12,9 @@ use crate::{Cell, Check, Outcome, RunError, SHARES, evaluate};
 
 /// A run that reached its end.
 pub struct Run {
+    /// The metrics and the checks.
     pub record: RunRecord,
+    /// The simulator's totals, and the findings of the history checker.
     pub summary: RunSummary,
 }
 
@@ -44,10 +46,13 @@ impl Run {
 pub struct RunRecord {
     /// The number of the cell in its plan.
     pub cell: usize,
+    /// The seed of the simulation.
     pub seed: u64,
+    /// The virtual length of the run.
     pub duration_ns: u64,
     /// In the order of [`METRICS`].
     metrics: Vec<Option<ExactValue>>,
+    /// Its properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
     /// The name and the size in bytes of each file that the run wrote beside its part.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -80,6 +85,7 @@ impl RunRecord {
         )
     }
 
+    /// Returns the worst outcome of its checks, and at least `Passed`. `strict` is the option `--strict`.
     pub fn outcome(&self, strict: bool) -> Outcome {
         self.checks
             .iter()

@@ -2,6 +2,7 @@
 
 /// The fraction of runs in which something happened, that is, in which a metric is above 0.
 pub struct Share {
+    /// Its name in `--plot` and in `cells.csv`.
     pub name: &'static str,
     /// The event that is counted, as a clause.
     pub doc: &'static str,

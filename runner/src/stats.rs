@@ -13,7 +13,9 @@ use crate::SHARES;
 /// An interval that covers the true value with 95 % confidence.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Interval {
+    /// The lower end, in the unit of the estimate.
     pub low: f64,
+    /// The upper end. The estimate need not be in the middle.
     pub high: f64,
 }
 
@@ -31,6 +33,7 @@ pub struct Moments {
 }
 
 impl Moments {
+    /// Adds an observation, which must be finite.
     pub fn add(&mut self, value: f64) {
         if self.count == 0 {
             (self.min, self.max) = (value, value);
@@ -43,18 +46,22 @@ impl Moments {
         self.squares += from_mean * (value - self.mean);
     }
 
+    /// The number of observations.
     pub fn count(&self) -> u64 {
         self.count
     }
 
+    /// The arithmetic mean.
     pub fn mean(&self) -> Option<f64> {
         (self.count > 0).then_some(self.mean)
     }
 
+    /// The smallest observation.
     pub fn min(&self) -> Option<f64> {
         (self.count > 0).then_some(self.min)
     }
 
+    /// The largest observation.
     pub fn max(&self) -> Option<f64> {
         (self.count > 0).then_some(self.max)
     }

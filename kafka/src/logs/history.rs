@@ -26,6 +26,7 @@ pub enum Status {
     Written,
     /// The leader requested it, and no line shows the outcome.
     Proposed,
+    /// A line shows that the controller or ZooKeeper rejected it.
     Refused,
 }
 
@@ -41,15 +42,21 @@ impl Status {
 pub struct IsrChange {
     /// The time of the confirmation, or else of the proposal; `None` if the line has no time.
     pub at: Option<i64>,
+    /// The time of the leader's proposal; `None` if no line with a time shows one.
     pub proposed_at: Option<i64>,
     /// An index into [`History::partitions`].
     pub partition: usize,
     /// The last known leader before the change.
     pub leader: Option<i32>,
+    /// The members before the change.
     pub old_isr: Ids,
+    /// The members after the change, or the proposed ones.
     pub new_isr: Ids,
+    /// The node that made or proposed the change.
     pub author: Author,
+    /// Whether it took effect.
     pub status: Status,
+    /// Empty unless the line of the proposal has offsets.
     pub offsets: Offsets,
     /// Whether the line about it is missing. It then happened at some time before `at`.
     pub is_implied: bool,
@@ -79,9 +86,13 @@ pub struct Election {
     pub at: Option<i64>,
     /// An index into [`History::partitions`].
     pub partition: usize,
+    /// The broker id of the old leader.
     pub from: Option<i32>,
+    /// The broker id of the new leader.
     pub to: Option<i32>,
+    /// The epoch in which the new leader starts; `None` if no line shows it.
     pub leader_epoch: Option<i32>,
+    /// The partition epoch after the election; `None` if no line shows it.
     pub partition_epoch: Option<i32>,
     /// `false` only means that no line shows it.
     pub is_unclean: bool,
@@ -110,17 +121,24 @@ impl Election {
 /// A change in the life cycle of a broker. With ZooKeeper, a broker is fenced while it has no session.
 #[derive(Clone, Copy, Debug)]
 pub struct BrokerChange {
+    /// The time of the first line about it; `None` if that has no time.
     pub at: Option<i64>,
+    /// The id of the affected broker, which need not be the writer of the line.
     pub broker: i32,
+    /// The state that the broker entered.
     pub kind: BrokerChangeKind,
 }
 
 /// The last known state of a partition. A field is `None` if no line shows it.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Partition {
+    /// It is not unique if the topic was created again.
     pub name: Name,
+    /// A broker id, or [`NO_LEADER`].
     pub leader: Option<i32>,
+    /// The highest leader epoch of any line.
     pub leader_epoch: Option<i32>,
+    /// The committed members, without an open proposal.
     pub isr: Option<Ids>,
     /// The time of the line that last changed or confirmed `isr`.
     pub isr_time_ms: Option<i64>,
@@ -167,9 +185,13 @@ struct Cursor {
 /// The ISR changes, elections and broker events in the logs, each in order of time.
 #[derive(Debug, Default)]
 pub struct History {
+    /// In order of their first line. A topic that is created again gets new entries.
     pub partitions: Vec<Partition>,
+    /// Includes open and refused proposals.
     pub changes: Vec<IsrChange>,
+    /// Includes the changes to no leader.
     pub elections: Vec<Election>,
+    /// An event that both the controller and the broker logged is listed once.
     pub brokers: Vec<BrokerChange>,
     /// The versions that nodes logged when they started.
     pub versions: BTreeSet<String>,

@@ -50,6 +50,7 @@ impl Entry {
 /// The lines of all files. A line that is in several files of one broker gives one event or message.
 #[derive(Debug, Default)]
 pub struct Input {
+    /// In the order in which they were read. Folders are replaced by their logs.
     pub files: Vec<PathBuf>,
     /// The number of lines that are not empty.
     pub lines: u64,
@@ -57,6 +58,7 @@ pub struct Input {
     pub lines_not_understood: u64,
     /// The number of lines that have an event, but no date and time.
     pub lines_without_time: u64,
+    /// The time that the logs cover; `None` if no line has a time.
     pub period: Option<Period>,
     /// All warnings, errors and malformed lines, and some notable lines of lower levels. The most serious come first.
     pub messages: Vec<Message>,

@@ -38,7 +38,9 @@ pub(crate) struct Proposal {
 /// The offsets that a leader logs with a removal, from Kafka 2.2 on.
 #[derive(Clone, Debug, Default)]
 pub struct Offsets {
+    /// The leader's high watermark; `None` if it is not logged.
     pub high_watermark: Option<i64>,
+    /// The leader's log end offset; `None` if it is not logged.
     pub leo: Option<i64>,
     /// The broker id and the log end offset of each removed follower.
     pub followers: Vec<(i32, i64)>,
@@ -48,7 +50,9 @@ pub struct Offsets {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Author {
+    /// The partition's leader, because a follower fell behind or caught up.
     Leader,
+    /// The controller, for example when it fences a broker.
     Controller,
     /// A line shows the new ISR, but not its author. The change may be older than that line.
     #[default]

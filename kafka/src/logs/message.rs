@@ -20,7 +20,9 @@ const QUOTE_BYTES_MAX: usize = 360;
 pub struct Message {
     /// Such as `WARN`; `None` if the line has no level.
     pub level: Option<&'static str>,
+    /// The number of lines in the group.
     pub count: u64,
+    /// From the earliest line to the latest; `None` if none has a time.
     pub period: Option<Period>,
     /// The brokers that wrote the lines, as far as the lines name them.
     pub brokers: BTreeSet<i32>,

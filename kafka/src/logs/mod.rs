@@ -27,20 +27,27 @@ pub use truncation::Truncation;
 /// A log file cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    /// Opening, listing or decompressing failed, or the input exceeds a limit.
     #[error("failed to read {}: {source}", path.display())]
     Read {
+        /// The file or folder.
         path: PathBuf,
+        /// The reason.
         source: std::io::Error,
     },
+    /// Neither this folder nor its subfolders have a log.
     #[error("{}: is a folder without logs; accepted are names such as server.log and controller.log.1.gz", .0.display())]
     Folder(PathBuf),
+    /// This file is in the format of xz, bzip2 or zip.
     #[error("{}: is compressed in a way that cannot be read (accepted: gzip, zstd); decompress it first", .0.display())]
     UnknownCompression(PathBuf),
 }
 
 /// The content of a set of log files.
 pub struct Logs {
+    /// The files, the counts of their lines, and their warnings.
     pub input: Input,
+    /// The ISR changes, elections and broker events.
     pub history: History,
     /// In order of time.
     pub truncations: Vec<Truncation>,

@@ -12,7 +12,9 @@ pub type Ids = Vec<i32>;
 /// The name of a partition. It is shown and serialised as `topic-0`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name {
+    /// The topic's name, or its id in a dump of the metadata log.
     pub topic: String,
+    /// The partition's number within the topic, from 0.
     pub number: u32,
 }
 
@@ -31,7 +33,9 @@ impl Serialize for Name {
 /// The first and the last of some times, in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Period {
+    /// The earliest time.
     pub first_ms: i64,
+    /// The latest time. It is part of the period.
     pub last_ms: i64,
 }
 

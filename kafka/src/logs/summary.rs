@@ -15,12 +15,15 @@ const TOGETHER_MS: i64 = 1_000;
 /// Numbers of replicas. A line that removes two replicas counts twice.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Counts {
+    /// Removals that took effect.
     pub left: u64,
+    /// Additions that took effect.
     pub joined: u64,
     /// The part of `left` and `joined` that is [`Status::Written`].
     pub written: u64,
     /// Removals and additions that are [`Status::Proposed`].
     pub proposed: u64,
+    /// Removals and additions that are [`Status::Refused`].
     pub refused: u64,
     /// The longest time from a removal to the replica's return.
     pub absence_ms_max: Option<i64>,
@@ -29,38 +32,50 @@ pub struct Counts {
 /// The changes that one author made under one leader.
 #[derive(Serialize)]
 pub struct LeaderCounts {
+    /// The broker id of the leader before the changes; `None` if it is unknown.
     pub leader: Option<i32>,
+    /// The node that made or proposed the changes.
     pub author: Author,
+    /// Summed over all partitions.
     pub counts: Counts,
 }
 
 /// The changes of one broker's replicas.
 #[derive(Serialize)]
 pub struct FollowerCounts {
+    /// The id of the broker that left or joined.
     pub broker: i32,
+    /// Summed over all partitions.
     pub counts: Counts,
 }
 
 /// A replica that left more than once, or whose removal was proposed more than once without effect.
 #[derive(Serialize)]
 pub struct Repeated {
+    /// The partition of the replica.
     pub partition: Name,
+    /// The id of the replica's broker.
     pub broker: i32,
     /// From the first removal to the last.
     pub period: Option<Period>,
+    /// All changes of this replica, including its returns.
     pub counts: Counts,
 }
 
 /// Two or more removals, or additions, with at most a second between them. A proposal gives the time.
 #[derive(Serialize)]
 pub struct Burst {
+    /// From the first change to the last.
     pub period: Option<Period>,
+    /// Whether the replicas joined. Otherwise they left.
     pub is_expansion: bool,
     /// `Confirmed` includes `Written`.
     pub status: Status,
+    /// The broker ids of the partitions' leaders; `None` stands for an unknown one.
     pub leaders: BTreeSet<Option<i32>>,
     /// The number of changes of each broker.
     pub replicas: BTreeMap<i32, u64>,
+    /// The number of different partitions.
     pub partitions: usize,
     /// The number of these partitions in which only the leader remained.
     pub leader_alone: usize,
@@ -69,22 +84,34 @@ pub struct Burst {
 /// The elections that have the same old and new leader.
 #[derive(Serialize)]
 pub struct ElectionGroup {
+    /// The old leader, as in [`Election`](super::Election).
     pub from: Option<i32>,
+    /// The new leader, as in [`Election`](super::Election).
     pub to: Option<i32>,
+    /// Unclean elections form their own groups.
     pub is_unclean: bool,
+    /// The number of elections. A partition can have several.
     pub count: usize,
+    /// From the first election to the last; `None` if none has a time.
     pub period: Option<Period>,
+    /// The partitions with at least one of these elections.
     pub partitions: BTreeSet<Name>,
 }
 
 /// Each list begins with its largest entry. Unclean elections come first, the others are in order of time.
 #[derive(Serialize)]
 pub struct Summary {
+    /// The totals of the whole cluster.
     pub isr_changes: Counts,
+    /// One entry for each pair of a leader and an author.
     pub by_leader: Vec<LeaderCounts>,
+    /// One entry for each broker that an ISR change names.
     pub by_follower: Vec<FollowerCounts>,
+    /// Changes that closely followed each other.
     pub together: Vec<Burst>,
+    /// Replicas with more than one removal.
     pub left_repeatedly: Vec<Repeated>,
+    /// Leader changes, by old and new leader.
     pub elections: Vec<ElectionGroup>,
 }
 
@@ -108,6 +135,7 @@ fn group_by<T, K: Ord>(items: &[T], key: impl Fn(&T) -> K) -> impl Iterator<Item
 }
 
 impl Summary {
+    /// Counts all changes, including proposals that had no effect.
     pub fn of(history: &History) -> Self {
         let rows = rows(history);
         let name = |index: usize| history.partitions[index].name.clone();

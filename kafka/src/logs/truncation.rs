@@ -20,11 +20,15 @@ const REPLICAS_MAX: usize = 32;
 /// A broker removed the end of its log. A field is `None` if the logs do not show it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Truncation {
+    /// The time of the first line about it, in milliseconds since 1970.
     pub time_ms: Option<i64>,
+    /// The partition whose replica was truncated.
     pub partition: Name,
+    /// The broker id in the lines, or else that of the only writer of their file.
     pub broker: Option<i32>,
     /// The log end offset with which the broker became a follower, or that of its previous truncation.
     pub old_leo: Option<i64>,
+    /// The log end offset after the truncation.
     pub new_leo: i64,
     /// The number of removed offsets. Compaction and transaction markers can make it differ from the number of records.
     pub records: Option<i64>,

@@ -31,6 +31,7 @@ pub struct Cluster<'a> {
     /// The jars of MirrorMaker 2, if the plan has a mirror.
     mirror_maker: Option<Kafka>,
     pub(crate) plan: &'a Plan,
+    /// Holds the settings, data and logs of all nodes.
     pub folder: PathBuf,
     ports: BTreeMap<i32, u16>,
     /// One socket for each node, on the port after the node's. It keeps other clusters from choosing that pair.

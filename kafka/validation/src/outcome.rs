@@ -32,6 +32,7 @@ pub struct OutcomeRecording {
     pub(crate) controller_active_ms: Vec<i64>,
     /// The signs that the machine was too slow for this run.
     pub disturbances: Vec<String>,
+    /// The result on the real cluster.
     pub outcome: Outcome,
 }
 
@@ -41,8 +42,11 @@ pub struct OutcomeRecording {
 pub struct Outcome {
     /// The properties that are violated although no setting allows it, each with a cause.
     pub violated: BTreeMap<String, String>,
+    /// Records that applications passed to producers.
     pub sent: u64,
+    /// Records that were acknowledged, including those that were lost later.
     pub acknowledged: u64,
+    /// Records for which a producer gave up.
     pub failed: u64,
     /// Acknowledged records that are not in the final log, whether the settings allow that or not.
     pub lost: u64,
@@ -56,6 +60,7 @@ pub struct Outcome {
     pub partitions: BTreeMap<String, PartitionOutcome>,
 }
 
+/// The leaders and the final state of one partition, as broker ids.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct PartitionOutcome {

@@ -18,6 +18,7 @@ pub struct Recording {
     pub kafka: Option<String>,
     /// Counts the runs of this scenario on this release, from 1.
     pub repetition: u32,
+    /// The operations on processes that caused the faults.
     pub actions: Vec<RecordedAction>,
     /// The time of each broker's first ISR check.
     #[serde(default)]
@@ -36,6 +37,7 @@ pub struct Recording {
     pub(crate) share_lag: Vec<(i64, i64)>,
     /// `None` without a share group, and in older recordings.
     pub share: Option<ShareStats>,
+    /// `None` without a mirror.
     pub mirror: Option<MirrorStats>,
     pub(crate) timestamps: Option<TimestampStats>,
     /// `None` without limited cards, throttles and stored data.
@@ -108,10 +110,13 @@ pub(crate) struct FaultStart {
     pub effect: String,
 }
 
+/// An [`Action`] that was applied during a run.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RecordedAction {
+    /// Milliseconds since the start of the scenario.
     pub at_ms: i64,
+    /// The operation on the process of `target`.
     pub action: Action,
     /// `controller`, `mirror`, or `broker` and an id.
     pub target: String,
@@ -128,11 +133,14 @@ impl RecordedAction {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Event {
+    /// Milliseconds since the start of the scenario.
     pub at_ms: i64,
+    /// In JSON, its fields are beside `atMs`.
     #[serde(flatten)]
     pub kind: EventKind,
 }
 
+/// The content of an [`Event`]. The JSON field `event` names the variant.
 #[derive(PartialEq, Serialize, Deserialize)]
 #[serde(
     tag = "event",
@@ -140,36 +148,54 @@ pub struct Event {
     rename_all_fields = "camelCase"
 )]
 pub enum EventKind {
+    /// A broker may no longer lead or join an ISR.
     Fenced {
+        /// Its id.
         broker: i32,
     },
+    /// A broker may lead and join ISRs again.
     Unfenced {
+        /// Its id.
         broker: i32,
     },
+    /// The controller accepted a new process of a broker.
     Registered {
+        /// Its id.
         broker: i32,
     },
+    /// The controller refused a new process of a broker.
     RegistrationRefused {
+        /// Its id.
         broker: i32,
     },
+    /// A broker began to hand over its partitions before it stops.
     ControlledShutdown {
+        /// Its id.
         broker: i32,
     },
-    /// `by` is `controller`, or `leader` and an id.
+    /// Partitions got the same new ISR.
     Isr {
+        /// The numbers of the affected partitions.
         partitions: BTreeSet<usize>,
+        /// The broker ids in the new ISR.
         to: BTreeSet<i32>,
+        /// `controller`, or `leader` and an id.
         by: String,
     },
-    /// `to` is -1 if the partitions have no leader.
+    /// Partitions got the same new leader.
     Leader {
+        /// The numbers of the affected partitions.
         partitions: BTreeSet<usize>,
+        /// The broker id of the new leader; -1 for none.
         to: i32,
+        /// The epoch after the change.
         leader_epoch: i32,
     },
     /// A follower deleted `records` from each of the partitions.
     Truncated {
+        /// The numbers of the affected partitions.
         partitions: BTreeSet<usize>,
+        /// The number of records for each partition.
         records: i64,
     },
     /// A controller became active.
@@ -266,6 +292,7 @@ pub struct ShareStats {
 pub struct MirrorStats {
     /// The number of records, including duplicates.
     pub(crate) copied: i64,
+    /// The number of records that are further copies of an original.
     pub duplicated: i64,
     /// The number of records that have the timestamp of their original.
     pub(crate) timestamps_kept: i64,

@@ -71,12 +71,15 @@ impl Verdict {
 pub struct PageTemplate<'a> {
     /// The name of the command, shown after "isrlab" in the header.
     pub kind: &'a str,
+    /// The title of the browser's tab, as plain text.
     pub title: String,
     /// The content of the header, after the name.
     pub header: Markup,
+    /// The content between the header and the footer.
     pub main: Markup,
     /// CSS rules in addition to `page.css`.
     pub style: &'a str,
+    /// JavaScript sources, in the order in which they run. The page allows no others.
     pub scripts: &'a [&'a str],
     /// Text appended to the Content Security Policy, whose last directive is `script-src`.
     /// Start a new directive with `;`.

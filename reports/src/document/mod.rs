@@ -31,12 +31,15 @@ use table::{Cell, Table, TableBuilder};
 pub struct Document {
     /// The command: `replay`, `sweep`, `fuzz`, `shrink`, `check` or `logs`.
     kind: &'static str,
+    /// The heading: the name of the scenario, or else the command.
     pub name: String,
     /// The scenario's title; may be empty.
     title: String,
     /// The size of the input or the run, such as `120 s of virtual time, seed 1`.
     scope: String,
+    /// The answer, which comes before all sections.
     pub verdict: Verdict,
+    /// In the order in which they are shown.
     pub sections: Vec<Section>,
     /// The JSON output.
     pub data: Value,
@@ -45,10 +48,13 @@ pub struct Document {
 /// The status symbol in front of a verdict, list item or table cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
+    /// `✓`: it passed.
     Ok,
     /// The cluster had a problem, but no check failed.
     Warning,
+    /// `✗`: a check failed.
     Failed,
+    /// `?`: something did not finish, or was not tested.
     Inconclusive,
     /// A fact that is not judged.
     Unmarked,
@@ -79,7 +85,9 @@ impl From<Outcome> for Status {
 
 /// The summary at the top of a document.
 pub struct Verdict {
+    /// The symbol in front of the headline.
     pub status: Status,
+    /// The main result, as plain text.
     pub headline: String,
     /// Further sentences, shown below the headline.
     pub findings: Vec<String>,

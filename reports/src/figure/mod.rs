@@ -19,7 +19,6 @@ pub use chart::Drawing;
 use isrlab_runner::Results;
 pub use model::{Data, Figure, Marker, Panel, Point, Row, Series, Span};
 pub use overview::slider;
-pub(crate) use scale::Scale;
 pub use timeline::observed;
 
 use crate::grid::Grid;

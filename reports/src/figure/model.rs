@@ -31,6 +31,7 @@ pub type Point = (f64, f64);
 /// The start and the end of a range.
 pub type Span = (f64, f64);
 
+/// Panels with the same x axis, a legend and a caption.
 #[derive(Default)]
 pub struct Figure {
     /// The stem of its file.
@@ -38,12 +39,15 @@ pub struct Figure {
     /// A figure without a title is a compact strip for a page.
     pub title: String,
     pub(crate) x: Scale,
+    /// The label below the x axis.
     pub x_title: String,
+    /// The ends of the whole x axis, in data units.
     pub x_range: Span,
     /// Entries in addition to those of the named series. Only the kind of their data matters.
     pub legend: Vec<Series>,
     /// The maximum number of panels side by side; 0 is like 1.
     pub(crate) columns: usize,
+    /// From left to right, and then from top to bottom.
     pub panels: Vec<Panel>,
     /// Sentences.
     pub(crate) caption: Vec<String>,
@@ -52,14 +56,17 @@ pub struct Figure {
 /// One run, partition or profile.
 #[derive(Default, PartialEq)]
 pub struct Panel {
+    /// The heading; empty for none.
     pub title: String,
     /// The result in a few words.
     pub(crate) summary: String,
     /// The name and the times of each fault. They are shaded in all rows.
     pub(crate) faults: Vec<(String, Vec<Span>)>,
+    /// From top to bottom. They share the x axis.
     pub rows: Vec<Row>,
 }
 
+/// One plot with its own y axis.
 #[derive(PartialEq)]
 pub struct Row {
     /// The quantity. All rows of a figure with the same title have the same y axis.
@@ -76,25 +83,32 @@ pub struct Row {
     pub series: Vec<Series>,
 }
 
+/// Data with one colour and at most one entry in a legend.
 #[derive(Clone, PartialEq)]
 pub struct Series {
     /// Empty if it has no entry in a legend.
     pub name: String,
     /// `#rrggbb`.
     pub(crate) colour: String,
+    /// The shape and its coordinates.
     pub data: Data,
 }
 
+/// The shapes that a series can have. Coordinates are in data units.
 #[derive(Clone, PartialEq)]
 pub enum Data {
-    /// The unbroken parts of a line, in ascending order of x. `dash` is an SVG dash array, or empty.
+    /// The unbroken parts of a line, in ascending order of x.
     Line {
+        /// There is a gap between two parts.
         parts: Vec<Vec<Point>>,
+        /// The width of the stroke, in pixels.
         width: f64,
+        /// An SVG dash array; empty for a solid line.
         dash: &'static str,
     },
     /// Error bars: x, low and high.
     Intervals(Vec<(f64, f64, f64)>),
+    /// Unconnected points with the same symbol.
     Points(Marker, Vec<Point>),
     /// Rectangles: their range of y, and each one's range of x in ascending order.
     Spans(Span, Vec<Span>),
@@ -102,18 +116,27 @@ pub enum Data {
     Limit(f64),
     /// A cell of a heat map.
     Cell {
+        /// The column and the row, from 0 at the top left.
         at: Point,
+        /// `None` if no run has a value.
         value: Option<f64>,
+        /// The label. A final `*` marks a value beyond an expected limit.
         text: String,
+        /// Whether the label must be white to be readable.
         is_dark: bool,
     },
 }
 
+/// The symbol of a point.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Marker {
+    /// A small circle, for ordinary values.
     Dot,
+    /// A cross, for lost or rejected records.
     Cross,
+    /// A triangle that points down, for a replica that leaves the ISR.
     Down,
+    /// A triangle that points up, for a replica that joins the ISR.
     Up,
 }
 

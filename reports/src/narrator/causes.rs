@@ -19,10 +19,13 @@ use crate::run_log::{Burst, PartitionHistory, RunLog};
 /// A finished run.
 #[derive(Clone, Copy)]
 pub struct LoggedRun<'a> {
+    /// Steps about single batches need [`RunLog::with_writes`].
     pub log: &'a RunLog,
+    /// The cluster that was simulated.
     pub spec: &'a ClusterSpec,
     /// The faults of `spec`, as the scenario wrote them.
     pub faults: &'a [Fault],
+    /// The source of the run's length, losses and violations.
     pub summary: &'a RunSummary,
 }
 

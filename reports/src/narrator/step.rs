@@ -7,6 +7,7 @@ use serde::Serialize;
 /// An event of a run, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
+    /// The virtual time of the event, or of the first of several merged ones.
     pub at: SimTime,
     /// A sender and a receiver, one node, or none for the whole cluster.
     pub actors: Vec<Actor>,
@@ -14,13 +15,18 @@ pub struct Step {
     pub text: String,
     /// Sentences. The immediate cause comes first.
     pub causes: Vec<String>,
+    /// Its importance for a story.
     pub weight: Weight,
+    /// Decides its colour.
     pub tone: Tone,
 }
 
+/// A participant in a sequence diagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Actor {
+    /// The active controller, whichever node that is.
     Controller,
+    /// The broker with this id.
     Broker(i32),
 }
 
@@ -31,6 +37,7 @@ pub enum Weight {
     Background,
     /// A broker stops, starts or continues.
     Process,
+    /// Context that only a full story has, such as the fencing of a broker.
     Minor,
     /// It changes who leads, who may lead, or who has the records.
     Major,
@@ -38,11 +45,15 @@ pub enum Weight {
     Key,
 }
 
+/// The meaning of a step for the health of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tone {
+    /// Something recovers.
     Good,
+    /// Clients or redundancy are harmed.
     Bad,
+    /// Neither harm nor recovery.
     Neutral,
     /// The start of a fault.
     #[serde(rename = "neutral")]

@@ -10,10 +10,15 @@ use super::partition::PartitionHistory;
 
 /// One finished run, its log, and the views that several readers need.
 pub struct RunDetails {
+    /// The metrics and the checks.
     pub record: RunRecord,
+    /// The simulator's totals, and the findings of the history checker.
     pub summary: RunSummary,
+    /// The cluster that was simulated.
     pub spec: ClusterSpec,
+    /// The changes and the samples.
     pub log: RunLog,
+    /// In the order of [`RunLog::layout`].
     pub partitions: Vec<PartitionHistory>,
     pub(crate) incidents: Vec<Incident>,
     /// By fault: the start and end of each occurrence, in nanoseconds.
@@ -21,6 +26,7 @@ pub struct RunDetails {
 }
 
 impl RunDetails {
+    /// Derives the histories and incidents. `log` must have observed this run of `cell`.
     pub fn new(cell: &Cell, Run { record, summary }: Run, log: RunLog) -> Self {
         let partitions = log.partitions(summary.duration_ns);
         let faults = log.fault_periods(cell.spec.faults.len(), summary.duration_ns);
@@ -39,6 +45,7 @@ impl RunDetails {
 /// The runs of one seed under each profile, with samples. A sweep and a search have none.
 #[derive(Default)]
 pub struct Details {
+    /// In the order of the plan's profiles.
     pub runs: Vec<RunDetails>,
 }
 

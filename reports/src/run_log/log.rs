@@ -24,7 +24,9 @@ pub(super) const BURST_GAP: SimDuration = SimDuration::from_secs(1);
 /// The changes and samples of one run. Lists are sorted by time.
 #[derive(Default)]
 pub struct RunLog {
+    /// The names behind the partition indexes and slots of all other fields.
     pub layout: Arc<Layout>,
+    /// The changes of partitions, brokers and faults, up to [`EVENTS_MAX`].
     pub changes: Vec<(SimTime, Change)>,
     pub(crate) bursts: Vec<Burst>,
     /// The time of the first event that did not fit; see [`EVENTS_MAX`].
@@ -35,6 +37,7 @@ pub struct RunLog {
     runs: usize,
     /// By partition. Downsampling keeps the highest lags.
     pub samples: Vec<Downsampler<PartitionSample, 2>>,
+    /// Empty without [`RunLog::with_samples`].
     pub series: Series,
     /// By broker id: the milliseconds since the controller last heard from it.
     pub sessions: BTreeMap<i32, Downsampler<(SimTime, TimeMs), 1>>,
@@ -56,6 +59,7 @@ pub struct RunLog {
 
 /// A part of a run that is recorded in detail. Sampling starts with it.
 pub struct Window {
+    /// Only the messages that leave their node in this range are kept.
     pub time: Range<SimTime>,
     /// Returns the kind of a message that leaves its node at this time, or `None` to skip it.
     pub messages: MessageFilter,
@@ -67,20 +71,28 @@ type MessageFilter =
 /// A message in a [`Window`].
 #[derive(Clone, Debug)]
 pub struct Message {
+    /// When it left its node.
     pub sent: SimTime,
+    /// `None` if it was dropped, or was still in flight at the end.
     pub arrived: Option<SimTime>,
+    /// The sender.
     pub from: Node,
+    /// The receiver.
     pub to: Node,
+    /// The label that [`Window::messages`] returned.
     pub kind: &'static str,
 }
 
 /// The part of a [`Sample`] that is kept.
 #[derive(Clone, Debug)]
 pub struct PartitionSample {
+    /// The virtual time of the sample.
     pub at: SimTime,
     /// −1 if the partition has no leader.
     pub(crate) leader: i32,
+    /// The leader's high watermark.
     pub high_watermark: Offset,
+    /// By slot, including the leader.
     pub replicas: Vec<ReplicaSample>,
 }
 

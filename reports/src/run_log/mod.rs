@@ -11,12 +11,10 @@ mod writes;
 
 pub use details::{Details, RunDetails};
 pub use downsampler::Downsampler;
-pub(crate) use incidents::DURING_FAULT;
-pub(crate) use incidents::{BrokerEvent, Episode, Impact, Incident};
+pub(crate) use incidents::{DURING_FAULT, Episode, Impact, Incident};
 pub(crate) use log::Burst;
 pub use log::{EVENTS_MAX, Message, PartitionSample, RunLog, Window};
 pub use partition::PartitionHistory;
-pub(crate) use series::{LagPoint, LagSeries, TimestampPoint, TimestampSeries};
+pub(crate) use series::LagSeries;
 pub use series::{Series, UtilisationSeries};
-pub use writes::Append;
-pub(crate) use writes::Write;
+pub(crate) use writes::{Append, Write};

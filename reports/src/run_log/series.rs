@@ -66,6 +66,7 @@ pub(crate) struct TimestampPoint {
 /// The utilisation of one resource over time.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UtilisationSeries {
+    /// The network card, disk or link that was measured.
     pub resource: Resource,
     /// The end of each interval in nanoseconds, and the mean share of the capacity that was used in it.
     pub(crate) points: Vec<(u64, f64)>,

@@ -13,10 +13,10 @@ const PENDING_MAX: usize = 32;
 
 /// Records that one replica appended.
 #[derive(Clone, Copy, Debug)]
-pub struct Append {
+pub(crate) struct Append {
     pub at: SimTime,
     pub broker: i32,
-    pub(crate) span: Span,
+    pub span: Span,
 }
 
 /// A notable event about the records of a partition.

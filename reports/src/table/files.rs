@@ -69,6 +69,7 @@ impl CsvFile {
 
 /// The event tables of a replay. Each run writes its rows beside its part, so they survive an interrupt.
 pub struct EventFiles<'a> {
+    /// Gives the leading columns of each row.
     pub plan: &'a Plan,
     /// The folder of the plan's parts.
     pub parts: &'a Path,
@@ -253,6 +254,7 @@ impl<'a> RunTables<'a> {
             .try_for_each(|(name, stats)| file.push((&identity, CellRow::new(name, stats))))
     }
 
+    /// Writes the statistics of the last cell, and gives all files their names.
     pub fn commit(mut self) -> Result<(), RunError> {
         self.start_cell(0)?;
         self.events

@@ -23,7 +23,7 @@ use isrlab_sim::properties::Property;
 use isrlab_sim::protocol::{Acks, TimeMs};
 
 /// A cluster of three brokers with one topic.
-pub(crate)(crate) const DEMO: &str = r#"
+pub(crate) const DEMO: &str = r#"
 title = "three brokers"
 duration = "30s"
 brokers = 3
@@ -325,9 +325,6 @@ pub(crate) fn summary() -> RunSummary {
             faults: vec![("broker 3 paused".to_owned(), 0)],
             isr_checks: 3,
             join_attempts: 1,
-            invariant_checks: 9_000,
-            hw_within_isr_premise: 8_000,
-            acks_all_acknowledged: 1,
             ..Exercised::default()
         },
         ..RunSummary::default()

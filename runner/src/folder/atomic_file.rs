@@ -67,6 +67,7 @@ impl AtomicFile {
         }
     }
 
+    /// Creates or replaces a whole file. It fails like [`create`](Self::create), or if writing fails.
     pub fn write(path: &Path, content: &[u8]) -> Result<(), RunError> {
         let mut file = AtomicFile::create(path)?;
         file.write_all(content)

@@ -27,14 +27,20 @@ const TEMPORARY_PREFIX: &str = ".isrlab-";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FolderKind {
+    /// One scenario under each profile and seed.
     Replay,
+    /// A scenario with each combination of varied values.
     Sweep,
+    /// A search with random scenarios.
     Fuzz,
+    /// An exhaustive search of models.
     Check,
+    /// The logs of real brokers.
     Logs,
 }
 
 impl FolderKind {
+    /// Returns the subcommand of `isrlab`.
     pub fn name(self) -> &'static str {
         ["replay", "sweep", "fuzz", "check", "logs"][self as usize]
     }
@@ -45,6 +51,7 @@ impl FolderKind {
 pub struct Manifest {
     made_by: String,
     version: String,
+    /// [`Folder::claim`] replaces results of another kind only with `force`.
     pub kind: FolderKind,
     /// The scenario or the model.
     name: String,
@@ -59,6 +66,7 @@ pub struct Manifest {
 }
 
 impl Manifest {
+    /// Creates the manifest of an unfinished command without a plan. `name` is its scenario or model.
     pub fn new(kind: FolderKind, name: &str, command: String) -> Self {
         Manifest {
             made_by: MADE_BY.to_owned(),
@@ -72,6 +80,7 @@ impl Manifest {
         }
     }
 
+    /// Creates the manifest of an unfinished plan, with the digest that lets it resume.
     pub fn of(plan: &Plan) -> Self {
         Manifest {
             plan_sha256: Some(digest(plan.to_json().as_bytes())),
@@ -91,6 +100,7 @@ impl Manifest {
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
+    /// It is saved whenever a file is added, and at the end.
     pub manifest: Manifest,
     /// The folder's own handle, which holds the lock. `None` if the system cannot open a folder.
     _lock: Option<File>,
@@ -170,10 +180,12 @@ impl Folder {
         Ok(folder)
     }
 
+    /// Returns the path that was given to [`claim`](Self::claim).
     pub fn path(&self) -> &Path {
         &self.path
     }
 
+    /// Returns the path of a file in the folder, without creating or listing it.
     pub fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }

@@ -58,8 +58,11 @@ fn describe(error: &LoadError) -> String {
 /// A run with a finding.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Example {
+    /// A run with several findings is an example of each.
     pub finding: Finding,
+    /// The name of the profile under which it ran.
     pub profile: String,
+    /// The seed of the search. A mutated scenario has another seed for its simulation.
     pub seed: u64,
     /// The scenario as it was drawn, in TOML.
     pub text: String,

@@ -14,6 +14,7 @@ use crate::{CellResult, Check, CheckKind, CheckTotal, Plan, Results, RunError, S
 pub struct Search {
     /// The number of different combinations of conditions that runs reached.
     pub states: usize,
+    /// The name of each [`Condition`] that was false in all runs.
     pub conditions_never_reached: Vec<&'static str>,
     /// For each finding, the runs with the lowest seeds. The most serious finding comes first.
     pub examples: Vec<Example>,

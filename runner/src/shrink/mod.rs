@@ -60,26 +60,32 @@ const PASSES: [Pass; 14] = [
 pub struct Shrunk {
     /// It compares only `profile`, and has `finding` with its own seed.
     pub scenario: Scenario,
+    /// The profile of all runs.
     pub profile: Profile,
+    /// The failure that every accepted change kept.
     pub finding: Finding,
     /// The result of running `scenario`.
     pub checks: Vec<Check>,
     /// The number of simulations that shrinking took.
     pub runs: usize,
+    /// The size of the input.
     pub before: Size,
+    /// The size of `scenario`.
     pub after: Size,
     /// `None` after an interrupt.
     pub other_seeds: Option<SeedCount>,
     /// Whether the finding is an expectation or invariant that the input also fails without its faults.
     pub fails_without_faults: bool,
-    /// False if an interrupt or [`RUNS_MAX`] ended the search.
+    /// False if an interrupt or the limit of 4,000 runs ended the search.
     pub is_complete: bool,
 }
 
 /// How many seeds give the same finding. A low count means that the failure needs lucky timing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeedCount {
+    /// The number of seeds with the finding.
     pub failed: usize,
+    /// The number of seeds that were run.
     pub tried: usize,
 }
 
@@ -95,7 +101,9 @@ impl SeedCount {
 pub struct Size {
     /// `[[fault]]` tables. A fault that repeats counts once.
     pub faults: usize,
+    /// Includes brokers without a replica.
     pub brokers: usize,
+    /// Summed over all topics.
     pub partitions: usize,
     /// Producers, consumers, mirrors and share groups.
     pub clients: usize,
@@ -103,6 +111,7 @@ pub struct Size {
     pub settings: usize,
     /// Records that applications passed to producers.
     pub records: u64,
+    /// The virtual length of the run.
     pub duration_ms: u64,
 }
 
@@ -150,7 +159,7 @@ pub fn shrink(
     shrink_with(scenario, profile, finding, Control { stop, progress })
 }
 
-/// Like [`shrink`], and reports its progress towards [`RUNS_MAX`].
+/// Like [`shrink`], and reports its progress towards the limit of 4,000 runs.
 ///
 /// # Errors
 /// As for [`shrink`].

@@ -19,8 +19,11 @@ use crate::recording::Recording;
 
 /// A recorded run and its simulation. `Display` prints them side by side.
 pub struct Comparison {
+    /// The run on the real cluster.
     pub recording: Recording,
+    /// The events and totals of `recording`.
     pub observed: Timeline,
+    /// The events and totals of a simulation with the scenario's seed.
     pub simulated: Timeline,
     /// Present only for a scenario with Poisson arrivals, whose single events cannot be predicted.
     pub spread: Option<Spread>,

@@ -38,9 +38,12 @@ const OBSERVABLE: [Property; 5] = [
     Property::Recovers,
 ];
 
+/// Whether the simulator reproduces a recorded outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
+    /// Every aspect agrees.
     Agrees,
+    /// At least one aspect does not agree.
     Differs,
     /// The machine was too slow, so the run shows neither.
     TooSlow,
@@ -48,17 +51,20 @@ pub enum Verdict {
 
 /// One compared value.
 pub struct Aspect {
+    /// A label such as `lost records` or `final ISR of orders-0`.
     pub name: String,
     recorded: String,
     /// The distinct simulated values, or their range.
     simulated: String,
     /// Whether the simulations differ from each other. Counts must differ by more than the tolerance.
     varies: bool,
+    /// Whether a simulation has the recorded value. A count must be in their range, within the tolerance.
     pub agrees: bool,
 }
 
 /// A recorded outcome and its simulations. `Display` prints every aspect.
 pub struct OutcomeComparison {
+    /// The run on the real cluster.
     pub recording: OutcomeRecording,
     /// The first five are the columns of the table.
     pub aspects: Vec<Aspect>,
@@ -82,6 +88,7 @@ impl OutcomeComparison {
         Ok(OutcomeComparison { recording, aspects })
     }
 
+    /// A run with any disturbance is [`Verdict::TooSlow`], whatever its aspects.
     pub fn verdict(&self) -> Verdict {
         if !self.recording.disturbances.is_empty() {
             Verdict::TooSlow

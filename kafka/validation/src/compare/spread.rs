@@ -21,12 +21,15 @@ const TOTALS: [&str; 4] = [
 
 /// The recorded totals beside their ranges over [`SEEDS`] simulated runs.
 pub struct Spread {
+    /// ISR shrinks, ISR expands, seconds under-replicated, and records lost or read twice.
     pub rows: Vec<Row>,
 }
 
+/// One total, summed over all partitions.
 pub struct Row {
     /// The name of the total.
     total: &'static str,
+    /// The value on the real cluster.
     pub recorded: i64,
     /// The lowest, the median and the highest value of the seeds.
     pub simulated: [i64; 3],

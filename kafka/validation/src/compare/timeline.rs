@@ -9,6 +9,7 @@ use crate::recording::{
 /// The events and totals of one run.
 #[derive(Clone, Debug, Default)]
 pub struct Timeline {
+    /// By partition number.
     pub partitions: Vec<PartitionTimeline>,
     pub(crate) brokers: Vec<BrokerEvent>,
     /// The number of records that replicas deleted by truncating their logs.
@@ -21,13 +22,17 @@ pub struct Timeline {
     pub(crate) share_lags: Vec<(i64, i64)>,
     pub(crate) share: Option<ShareStats>,
     pub(crate) mirror: Option<MirrorStats>,
+    /// `None` unless the topic limits timestamps.
     pub timestamps: Option<TimestampStats>,
     pub(crate) capacity: Option<CapacityStats>,
 }
 
+/// The changes of one partition, and their effects on clients.
 #[derive(Clone, Debug, Default)]
 pub struct PartitionTimeline {
+    /// In order of time, without the first ISR.
     pub isr: Vec<IsrEvent>,
+    /// In order of time, without the first leader.
     pub leaders: Vec<LeaderEvent>,
     /// The longest time between two acknowledgements.
     pub longest_gap_ms: i64,
@@ -37,41 +42,58 @@ pub struct PartitionTimeline {
     pub(crate) errors: BTreeSet<String>,
 }
 
+/// A committed change of an ISR.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IsrEvent {
+    /// Milliseconds since the start.
     pub at_ms: i64,
     /// The ISR after the change.
     pub isr: BTreeSet<i32>,
+    /// The node that began the change.
     pub by: ChangedBy,
 }
 
+/// The author of an ISR change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangedBy {
+    /// The controller decided it without a proposal.
     Controller,
+    /// The leader with this broker id proposed it.
     Leader(i32),
 }
 
+/// A partition got another leader, or lost its leader.
 #[derive(Clone, Debug)]
 pub struct LeaderEvent {
+    /// Milliseconds since the start.
     pub at_ms: i64,
     pub(crate) leader: Option<i32>,
     /// The leader epoch after the change.
     pub(crate) epoch: i32,
 }
 
+/// A change in the controller's view of a broker.
 #[derive(Clone, Copy, Debug)]
 pub struct BrokerEvent {
+    /// Milliseconds since the start.
     pub at_ms: i64,
+    /// The id of the affected broker.
     pub broker: i32,
     pub(crate) kind: BrokerEventKind,
 }
 
+/// The steps in the life cycle of a broker that are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BrokerEventKind {
+    /// It may no longer lead or join an ISR.
     Fenced,
+    /// It may lead and join ISRs again.
     Unfenced,
+    /// The controller accepted a new process of the broker.
     Registered,
+    /// The controller refused a new process of the broker.
     RegistrationRefused,
+    /// Its controlled shutdown began.
     ShuttingDown,
 }
 
@@ -162,6 +184,7 @@ impl Timeline {
         }
     }
 
+    /// Returns the events of this kind for all brokers, in order of time.
     pub fn broker_events(&self, kind: BrokerEventKind) -> impl Iterator<Item = &BrokerEvent> {
         self.brokers.iter().filter(move |event| event.kind == kind)
     }
