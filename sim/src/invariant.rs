@@ -67,9 +67,14 @@ pub struct Invariant {
 }
 
 impl Invariant {
+    pub(crate) fn expressions(&self) -> impl Iterator<Item = &Expression<Observed>> {
+        self.premise.iter().chain([&self.condition])
+    }
+
     /// Whether it reads `fault("NAME")`, and so needs the faults of its scenario.
     pub fn names_a_fault(&self) -> bool {
-        let expressions = self.premise.iter().chain([&self.condition]);
-        (expressions.flat_map(Expression::quantities)).any(|it| matches!(it, Observed::Fault(_)))
+        self.expressions()
+            .flat_map(Expression::quantities)
+            .any(|it| matches!(it, Observed::Fault(_)))
     }
 }

@@ -74,7 +74,7 @@ impl Simulation {
         if end != RunEnd::Finished {
             return Ok((end, summary));
         }
-        let spec = self.cluster.spec();
+        let spec = &self.cluster.spec;
         let confirmed = confirm_causes(&mut summary.history, &spec.profile, |profile| {
             let fixed = ClusterSpec {
                 profile: profile.clone(),

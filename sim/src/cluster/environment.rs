@@ -36,6 +36,22 @@ pub(super) struct Environment {
 }
 
 impl Environment {
+    /// Returns the effects of a node that does not write to ZooKeeper.
+    pub(crate) fn effects<'a>(
+        &'a mut self,
+        node: NodeId,
+        config: &'a Config,
+        observer: &'a mut dyn Observer,
+    ) -> NodeEffects<'a> {
+        NodeEffects {
+            node,
+            config,
+            environment: self,
+            zookeeper: None,
+            observer,
+        }
+    }
+
     pub(crate) fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
         let arrives = self.network.arrival(&envelope, at);
         self.monitor.on_sent(&envelope, &self.network, at, arrives);

@@ -14,7 +14,6 @@ use crate::engine::{self, SimTime, Streams};
 use crate::history::{Batch, Evidence, RecordEvent, Stream};
 use crate::protocol::client::{
     self, Leader, ProducerBatch, ProducerEffects, RequestKind, StickyPartitioner, Timer,
-    VersionedLeaders,
 };
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
@@ -45,22 +44,6 @@ struct Sticky {
     random: engine::Stream,
 }
 
-impl Sticky {
-    /// See [`StickyPartitioner::assign`].
-    #[inline]
-    fn assign(
-        &mut self,
-        client: &client::Producer,
-        records: (u32, u32),
-        now: SimTime,
-        leaders: &VersionedLeaders,
-    ) -> (u32, u32) {
-        let below = |n| self.random.below(n);
-        self.partitioner
-            .assign(client, records, now, leaders, below)
-    }
-}
-
 /// A producer's identity on the network.
 #[derive(Clone, Debug)]
 struct Sockets {
@@ -72,6 +55,16 @@ struct Sockets {
     generations: Vec<Generation>,
     /// The outcomes that the application has not taken yet; `None` if it does not want them.
     callbacks: Option<Vec<Callback>>,
+}
+
+impl Sockets {
+    fn effects<'a, 'b>(&'a mut self, cx: &'a mut ProducerContext<'b>) -> ClientEffects<'a, 'b> {
+        ClientEffects {
+            sockets: self,
+            now: cx.environment.scheduler.now(),
+            cx,
+        }
+    }
 }
 
 /// The outcome of a batch.
@@ -155,11 +148,7 @@ impl Producer {
 
     pub(crate) fn start(&mut self, cx: &mut ProducerContext<'_>) {
         self.schedule_arrival(cx);
-        self.client.start(&mut ClientEffects {
-            sockets: &mut self.sockets,
-            now: SimTime::ZERO,
-            cx,
-        });
+        self.client.start(&mut self.sockets.effects(cx));
     }
 
     /// Returns the next partition in round-robin order.
@@ -179,12 +168,14 @@ impl Producer {
             let (partition, records) = match &mut self.sticky {
                 Some(sticky) => {
                     let records = (remaining, self.record_bytes);
-                    sticky.assign(&self.client, records, now, &cx.arena.metadata)
+                    let below = |n| sticky.random.below(n);
+                    sticky
+                        .partitioner
+                        .assign(&self.client, records, now, &cx.arena.metadata, below)
                 }
                 None => (self.take_turn(), remaining),
             };
-            let sockets = &mut self.sockets;
-            let effects = &mut ClientEffects { sockets, now, cx };
+            let effects = &mut self.sockets.effects(cx);
             self.client
                 .append(partition, records, self.record_bytes, effects);
             remaining -= records;
@@ -199,12 +190,11 @@ impl Producer {
 
     /// Passes records for its first partition to the client.
     pub(crate) fn send(&mut self, records: u32, record_bytes: u32, cx: &mut ProducerContext<'_>) {
-        let (now, sockets) = (cx.environment.scheduler.now(), &mut self.sockets);
         self.client.append(
             self.partitions.start,
             records,
             record_bytes,
-            &mut ClientEffects { sockets, now, cx },
+            &mut self.sockets.effects(cx),
         );
     }
 
@@ -223,8 +213,7 @@ impl Producer {
     /// Fails all records without an outcome, and drops their callbacks. Returns the number that the
     /// next record will have.
     pub(crate) fn abort(&mut self, cx: &mut ProducerContext<'_>) -> u64 {
-        let (now, sockets) = (cx.environment.scheduler.now(), &mut self.sockets);
-        self.client.abort(&mut ClientEffects { sockets, now, cx });
+        self.client.abort(&mut self.sockets.effects(cx));
         self.take_callbacks();
         self.client.records_accepted(self.partitions.start)
     }
@@ -233,38 +222,22 @@ impl Producer {
         &mut self,
         broker: BrokerId,
         timer: Timer,
-        now: SimTime,
         cx: &mut ProducerContext<'_>,
     ) {
-        self.client.on_timer(
-            timer,
-            broker.index(),
-            &mut ClientEffects {
-                sockets: &mut self.sockets,
-                now,
-                cx,
-            },
-        );
+        self.client
+            .on_timer(timer, broker.index(), &mut self.sockets.effects(cx));
     }
 
     pub(crate) fn on_message(
         &mut self,
         broker: BrokerId,
         message: Message,
-        now: SimTime,
         cx: &mut ProducerContext<'_>,
     ) {
         if self.sockets.generations[broker] != message.generation {
             return;
         }
-        let (broker, effects) = (
-            broker.index(),
-            &mut ClientEffects {
-                sockets: &mut self.sockets,
-                now,
-                cx,
-            },
-        );
+        let (broker, effects) = (broker.index(), &mut self.sockets.effects(cx));
         match message.body {
             Body::Connected => self.client.on_connected(broker, effects),
             Body::ProduceResponse(response) => {
@@ -445,17 +418,11 @@ impl ProducerEffects for ClientEffects<'_, '_> {
     }
 
     fn attempt_failed(&mut self, batch: &ProducerBatch, error: ProduceError) {
-        use ProduceError::{
-            NetworkException, NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut,
-        };
-        let stats = self.stats();
-        stats.produce_errors.count(error);
-        stats.request_timeouts += u64::from(error == RequestTimedOut);
-        stats.not_enough_replicas += u64::from(matches!(
+        self.stats().produce_errors.count(error);
+        let is_uncertain = matches!(
             error,
-            NotEnoughReplicas | NotEnoughReplicasAfterAppend
-        ));
-        let is_uncertain = matches!(error, RequestTimedOut | NetworkException);
+            ProduceError::RequestTimedOut | ProduceError::NetworkException
+        );
         self.cx.observer.emit(
             self.now,
             RecordEvent::AttemptFailed {

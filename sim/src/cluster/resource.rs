@@ -1,7 +1,5 @@
 //! The resources that limit a cluster, and how much they were used.
 
-use std::fmt;
-
 use serde::Serialize;
 
 use super::spec::{BrokerSpec, Node};
@@ -12,16 +10,20 @@ pub const FULL: f64 = 0.9;
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// Something that carries only a limited number of bytes per second.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, strum::Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum Resource {
     /// The receiving side of a network card.
+    #[strum(to_string = "the inbound network of {0}")]
     Inbound(Node),
     /// The sending side of a network card.
+    #[strum(to_string = "the outbound network of {0}")]
     Outbound(Node),
     /// The disk of the broker with this id.
+    #[strum(to_string = "the disk of broker {0}")]
     Disk(i32),
     /// One direction of the link between two racks.
+    #[strum(to_string = "the link from rack {from} to rack {to}")]
     RackLink {
         /// The name of the sending rack.
         from: String,
@@ -29,6 +31,7 @@ pub enum Resource {
         to: String,
     },
     /// The window of a connection that carries records from one node to another.
+    #[strum(to_string = "the socket buffer from {from} to {to}")]
     SocketBuffer {
         /// The node that sends the records.
         from: Node,
@@ -49,31 +52,6 @@ impl Resource {
             Resource::Disk(id) => has_node(&Node::Broker(*id)),
             Resource::RackLink { from, to } => has_rack(from) && has_rack(to),
             Resource::SocketBuffer { from, to, .. } => has_node(from) && has_node(to),
-        }
-    }
-}
-
-impl fmt::Display for Node {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Node::Broker(id) => write!(f, "broker {id}"),
-            Node::Client(name) => write!(f, "client {name}"),
-            Node::Controller => f.write_str("the controller"),
-        }
-    }
-}
-
-/// Writes a noun phrase, such as `the inbound network of broker 3`.
-impl fmt::Display for Resource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Resource::Inbound(node) => write!(f, "the inbound network of {node}"),
-            Resource::Outbound(node) => write!(f, "the outbound network of {node}"),
-            Resource::Disk(id) => write!(f, "the disk of broker {id}"),
-            Resource::RackLink { from, to } => write!(f, "the link from rack {from} to rack {to}"),
-            Resource::SocketBuffer { from, to, .. } => {
-                write!(f, "the socket buffer from {from} to {to}")
-            }
         }
     }
 }

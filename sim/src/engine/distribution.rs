@@ -91,9 +91,7 @@ impl Distribution {
     pub fn sample(&self, stream: &mut Stream) -> SimDuration {
         match *self {
             Self::Constant(duration) => duration,
-            Self::Uniform { min, max } => {
-                min + SimDuration::from_nanos(up_to(stream, (max - min).as_nanos()))
-            }
+            Self::Uniform { min, max } => min + stream.duration_up_to(max - min),
             Self::Exponential { mean } => scaled(mean, -libm::log(stream.unit_open())),
             Self::LogNormal { median, sigma } => {
                 scaled(median, libm::exp(sigma * standard_normal(stream)))
@@ -102,12 +100,14 @@ impl Distribution {
     }
 }
 
-/// Draws uniformly from `0..=max`.
-#[inline]
-fn up_to(stream: &mut Stream, max: u64) -> u64 {
-    match max.checked_add(1) {
-        Some(n) => stream.below(n),
-        None => stream.next_u64(),
+impl Stream {
+    /// Draws a whole number of nanoseconds from 0 to `max`, both included.
+    #[inline]
+    pub(crate) fn duration_up_to(&mut self, max: SimDuration) -> SimDuration {
+        SimDuration::from_nanos(match max.as_nanos().checked_add(1) {
+            Some(n) => self.below(n),
+            None => self.next_u64(),
+        })
     }
 }
 

@@ -14,10 +14,10 @@
 //! }
 //!
 //! let mut arrivals = Streams::new(42).stream("producer-1", "arrivals");
-//! let mut scheduler = Scheduler::new();
+//! let mut scheduler = Scheduler::default();
 //! scheduler.schedule(SimTime::from_secs(30), Event::Timeout);
 //! scheduler.schedule(SimTime::from_millis(1 + arrivals.below(9)), Event::Arrival);
-//! assert_eq!(scheduler.pop(), Some(Event::Arrival));
+//! assert_eq!(scheduler.pop_before(SimTime::MAX), Some(Event::Arrival));
 //! assert!(scheduler.now() < SimTime::from_millis(10));
 //! ```
 
@@ -26,6 +26,6 @@ mod random;
 mod scheduler;
 
 pub use distribution::{Distribution, DistributionError};
-pub use isrlab_protocol::time::{ParseDurationError, SimDuration, SimTime};
+pub use isrlab_protocol::time::{SimDuration, SimTime};
 pub use random::{Stream, Streams};
 pub use scheduler::Scheduler;

@@ -61,13 +61,6 @@ impl<E> Eq for Entry<E> {}
 
 impl<E> Default for Scheduler<E> {
     fn default() -> Self {
-        Self::new()
-    }
-}
-
-impl<E> Scheduler<E> {
-    /// Starts at time 0, without events.
-    pub fn new() -> Self {
         Scheduler {
             now: SimTime::ZERO,
             scheduled: 0,
@@ -75,7 +68,9 @@ impl<E> Scheduler<E> {
             later: BinaryHeap::new(),
         }
     }
+}
 
+impl<E> Scheduler<E> {
     /// The time of the last event that was popped.
     pub fn now(&self) -> SimTime {
         self.now
@@ -86,6 +81,8 @@ impl<E> Scheduler<E> {
         self.soon.len() + self.later.len()
     }
 
+    /// Adds an event. It runs after those that already have the time `at`.
+    ///
     /// # Panics
     /// If `at` is before now.
     pub fn schedule(&mut self, at: SimTime, event: E) {
@@ -111,13 +108,8 @@ impl<E> Scheduler<E> {
         }
     }
 
-    /// Takes the next event and moves the clock to its time.
-    pub fn pop(&mut self) -> Option<E> {
-        self.pop_before(SimTime::MAX)
-    }
-
-    /// Like [`Self::pop`], but returns `None` and keeps the clock if the next event is after
-    /// `limit`.
+    /// Takes the next event and moves the clock to its time. Returns `None` and keeps the clock if
+    /// there is no event up to and including `limit`.
     #[inline]
     pub fn pop_before(&mut self, limit: SimTime) -> Option<E> {
         if self.soon.is_empty() {

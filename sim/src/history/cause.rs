@@ -93,31 +93,24 @@ impl Cause {
     }
 }
 
-/// A setting under which Kafka does not promise to keep a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A setting under which Kafka does not promise to keep a record. It displays with its value, such
+/// as `acks=1`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 pub enum Allowance {
     /// The record was sent with `acks=0`.
+    #[strum(to_string = "acks=0")]
     AcksZero,
     /// The record was sent with `acks=1`.
+    #[strum(to_string = "acks=1")]
     AcksOne,
     /// The election that dropped the record needed `unclean.leader.election.enable`.
+    #[strum(to_string = "unclean.leader.election.enable=true")]
     UncleanElection,
     /// An operator requested the unclean election that dropped the record.
+    #[strum(to_string = "--election-type=unclean")]
     RequestedUncleanElection,
     /// Faults destroyed the record on at least this many brokers, the lowest effective
     /// `min.insync.replicas` since it was written.
+    #[strum(to_string = "min.insync.replicas={0}")]
     DestroyedCopies(u32),
-}
-
-/// The setting with its value, such as `acks=1`.
-impl std::fmt::Display for Allowance {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Allowance::AcksZero => f.write_str("acks=0"),
-            Allowance::AcksOne => f.write_str("acks=1"),
-            Allowance::UncleanElection => f.write_str("unclean.leader.election.enable=true"),
-            Allowance::RequestedUncleanElection => f.write_str("--election-type=unclean"),
-            Allowance::DestroyedCopies(copies) => write!(f, "min.insync.replicas={copies}"),
-        }
-    }
 }

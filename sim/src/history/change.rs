@@ -196,41 +196,36 @@ pub struct Unavailable {
 }
 
 /// Why a partition cannot be written with acks=all.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema, strum::Display,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum Unavailability {
     /// The controller found no replica that may lead.
+    #[strum(to_string = "no leader")]
     NoLeader,
     /// The leader's process has stopped, or has not finished starting.
+    #[strum(to_string = "leader stopped")]
     LeaderStopped,
     /// The leader's process is frozen.
+    #[strum(to_string = "leader paused")]
     LeaderPaused,
     /// No producer reaches the leader's broker over the network.
+    #[strum(to_string = "leader cut off")]
     LeaderCutOff,
     /// The new leader has not received its election yet.
+    #[strum(to_string = "new leader not ready")]
     LeaderNotReady,
     /// The leader takes more than a second to handle a produce request.
+    #[strum(to_string = "leader slow")]
     LeaderSlow,
     /// Fewer in-sync replicas than `min.insync.replicas`.
+    #[strum(to_string = "ISR below min.insync.replicas")]
     UnderMinIsr,
     /// The high watermark waits for the follower with this `broker.id`, which is stopped, paused,
     /// cut off from the leader, or copying the log that it has just lost.
+    #[strum(to_string = "waits for follower {0}")]
     WaitsForFollower(i32),
-}
-
-impl std::fmt::Display for Unavailability {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Unavailability::NoLeader => f.write_str("no leader"),
-            Unavailability::LeaderStopped => f.write_str("leader stopped"),
-            Unavailability::LeaderPaused => f.write_str("leader paused"),
-            Unavailability::LeaderCutOff => f.write_str("leader cut off"),
-            Unavailability::LeaderNotReady => f.write_str("new leader not ready"),
-            Unavailability::LeaderSlow => f.write_str("leader slow"),
-            Unavailability::UnderMinIsr => f.write_str("ISR below min.insync.replicas"),
-            Unavailability::WaitsForFollower(broker) => write!(f, "waits for follower {broker}"),
-        }
-    }
 }
 
 /// A log lost its last records.

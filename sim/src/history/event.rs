@@ -288,6 +288,17 @@ pub enum Evidence {
     DisturbanceEnded,
 }
 
+impl Evidence {
+    /// A violation without a known cause.
+    pub(crate) fn unexplained(partition: u32, property: Property) -> Self {
+        Self::Violated {
+            partition,
+            property,
+            cause: Cause::Unknown,
+        }
+    }
+}
+
 /// The records of one producer for one partition. They are numbered from 0, in the order in which
 /// they enter the producer's buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -8,8 +8,8 @@ use super::latency::{LatencyQuantiles, LatencyRecorder};
 use super::replicas::Explanation;
 use super::stream::{Copies, Outcome};
 use super::{
-    Cause, DELAY_THRESHOLD, Findings, HistoryChecker, Loss, PartitionHistory, ProducerInfo, Span,
-    Violation,
+    Allowance, Cause, DELAY_THRESHOLD, Duplicate, Findings, HistoryChecker, Loss, PartitionHistory,
+    ProducerInfo, Span, Violation,
 };
 use crate::engine::SimTime;
 use crate::properties::Property;
@@ -78,11 +78,6 @@ impl HistoryChecker {
             findings.records.lost += loss.records;
             findings.overview.at(loss.at).lost += loss.records;
         }
-        findings.records.duplicated = findings
-            .duplicates
-            .iter()
-            .map(|duplicate| duplicate.records)
-            .sum();
         findings.records.kept = self
             .acknowledged
             .saturating_sub(self.in_transit + findings.records.lost);
@@ -248,28 +243,23 @@ impl FinalCheck<'_> {
             self.check_irregular_batch(acks, batch);
         }
         // Batches with acks=0 that no broker appended are lost too.
-        for &Loss {
-            at,
-            leader,
-            cause,
-            allowed_by,
-            acks,
-            records,
-            ..
-        } in &history.discarded
-        {
-            self.add_loss(
-                Explanation {
-                    at,
-                    leader,
-                    cause,
-                    allowed_by,
-                },
-                acks,
-                records,
-            );
+        for &(at, records) in &history.discarded {
+            let explanation = Explanation {
+                at,
+                leader: None,
+                cause: Cause::AcksZero,
+                allowed_by: Some(Allowance::AcksZero),
+            };
+            self.add_loss(explanation, Acks::None, records);
         }
-        self.findings.duplicates.extend(&history.duplicates);
+        for &(at, records) in &history.duplicates {
+            self.findings.records.duplicated += records;
+            self.findings.duplicates.push(Duplicate {
+                at,
+                partition: self.partition,
+                records,
+            });
+        }
     }
 
     /// A record that was appended several times is lost only if every copy is lost.

@@ -66,7 +66,7 @@ pub(super) struct MirrorHistory {
     /// The offsets of the source that reached the target, or that hold no record.
     copied: Reader,
     /// The mirror has passed the offsets of the source below this one.
-    reached: Offset,
+    pub reached: Offset,
     /// A record number. The producer has given up on all unsent records below it.
     pub failed_end: u64,
 }
@@ -86,11 +86,6 @@ impl MirrorHistory {
             Some(first) => self.origins.add(first, span),
             None => _ = self.copied.read(span),
         }
-    }
-
-    /// The mirror has moved to `offset` without reading up to it.
-    pub(crate) fn move_to(&mut self, offset: Offset) {
-        self.reached = offset;
     }
 
     /// Records the first append of a batch to the target. Returns the number of duplicates: source

@@ -103,11 +103,11 @@ fn a_retry_uses_a_new_connection_and_is_rejected_immediately() {
     spec.producers[0].settings.request_timeout = SimDuration::from_secs(20);
     spec.faults = vec![pause(2, 10_000, 49_000)];
     let summary = simulate(&spec);
-    assert_eq!(summary.request_timeouts, 1);
+    assert_eq!(count_of(&summary, "request_timeouts"), 1);
     assert!(
-        summary.not_enough_replicas >= 10,
+        count_of(&summary, "not_enough_replicas") >= 10,
         "{}",
-        summary.not_enough_replicas
+        count_of(&summary, "not_enough_replicas")
     );
     // The producer is not idempotent, and the broker had appended the first attempt.
     assert_eq!(

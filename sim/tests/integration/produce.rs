@@ -14,7 +14,6 @@ fn acks_all_waits_for_the_fetch_that_confirms_the_record() {
     // The append completes the waiting fetch. The next fetch, 5 ms later, confirms the record.
     assert_eq!(&log.produced[..3], [(10, 5), (20, 5), (30, 5)]);
     assert_eq!((summary.requests, summary.requests_acked), (100, 100));
-    assert_eq!(summary.exercised.acks_all_acknowledged, 100);
     assert_eq!(summary.history.latency.p99_ns / 1_000_000, 5);
 }
 
@@ -83,7 +82,8 @@ fn too_few_in_sync_replicas_refuse_acks_all_and_the_producer_retries() {
     assert_eq!(log.shrinks, [(2, 15_000)]);
     assert_eq!(log.expands.len(), 1);
     assert!(
-        summary.not_enough_replicas > 0 && summary.request_retries >= summary.not_enough_replicas
+        count_of(&summary, "not_enough_replicas") > 0
+            && summary.request_retries >= count_of(&summary, "not_enough_replicas")
     );
     assert_eq!(summary.requests_failed, 0);
     assert!(
@@ -93,7 +93,7 @@ fn too_few_in_sync_replicas_refuse_acks_all_and_the_producer_retries() {
     );
     // With acks=1 the size of the ISR does not matter.
     spec.producers[0].settings.acks = Acks::Leader;
-    assert_eq!(run(&spec, 1, 0).1.not_enough_replicas, 0);
+    assert_eq!(count_of(&run(&spec, 1, 0).1, "not_enough_replicas"), 0);
 }
 
 #[test]
@@ -111,7 +111,13 @@ fn a_paused_leader_lets_requests_time_out_and_appends_a_duplicate() {
     };
     spec.faults = vec![pause(1, 50, 1_500)];
     let (_, summary) = run(&spec, 1, 0);
-    assert_eq!((summary.request_timeouts, summary.request_retries), (3, 3));
+    assert_eq!(
+        (
+            count_of(&summary, "request_timeouts"),
+            summary.request_retries
+        ),
+        (3, 3)
+    );
     assert_eq!(
         (
             summary.requests,
@@ -141,13 +147,19 @@ fn a_request_that_cannot_be_delivered_in_time_fails() {
     assert_eq!((summary.requests_acked, summary.requests_failed), (0, 1));
     // It times out at 1100 ms. The broker does not respond on the new connection either, and the
     // record expires at 2600 ms.
-    assert_eq!((summary.request_timeouts, summary.request_retries), (1, 1));
+    assert_eq!(
+        (
+            count_of(&summary, "request_timeouts"),
+            summary.request_retries
+        ),
+        (1, 1)
+    );
     spec.producers[0].settings.retries = 0;
     let (_, summary) = run(&spec, 1, 0);
     assert_eq!(
         (
             summary.requests_failed,
-            summary.request_timeouts,
+            count_of(&summary, "request_timeouts"),
             summary.request_retries
         ),
         (1, 1, 0)

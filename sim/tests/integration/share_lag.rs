@@ -243,7 +243,7 @@ fn unknown_is_minus_one() {
     assert_eq!(share_offset(Ok(known), Some(20)).lag, 10);
     // Deleted state counts as uninitialized.
     let mut state = ShareState::initialized(0, 10);
-    state.delete();
+    state.alter(UNINITIALIZED_OFFSET);
     assert_eq!(share_offset(Ok(state.summary()), Some(20)).lag, UNKNOWN_LAG);
 }
 
@@ -375,7 +375,7 @@ fn offsets_without_records_are_archived() {
     assert_eq!(harness.offsets(), (0, 15, 5));
     harness.acknowledge(0, 4, ACCEPT);
     assert_eq!(harness.offsets(), (10, 15, 0));
-    assert_eq!(harness.partition.undelivered(15), 5);
+    assert_eq!(harness.partition.undelivered_in(0..15), 5);
 }
 
 /// The start offset does not pass a record whose write is in flight. The count includes only
@@ -402,7 +402,7 @@ fn a_write_in_flight_holds_the_start_offset() {
         .unwrap();
     moved.partition.log_start_moved(3);
     assert_eq!(moved.offsets(), (3, 5, 2));
-    assert_eq!(moved.partition.undelivered(5), 2, "not lasting yet");
+    assert_eq!(moved.partition.undelivered_in(0..5), 2, "not lasting yet");
     moved.persist(write);
     assert_eq!(moved.offsets(), (5, 5, 0));
 }

@@ -9,7 +9,7 @@ use isrlab_sim::protocol::timestamp::{
     TimestampLimits, TimestampPolicy, TimestampRules, TimestampType,
 };
 
-use crate::common::{every_ms, ms, named_fault, observe, one_partition};
+use crate::common::{count_of, every_ms, ms, named_fault, observe, one_partition};
 
 const START: i64 = 1_600_000_000_000;
 
@@ -256,7 +256,7 @@ fn lost_responses(max_in_flight: u32) -> ClusterSpec {
 #[test]
 fn retries_reorder_create_time_only_with_several_in_flight() {
     let (timestamps, summary) = run(&lost_responses(5));
-    assert!(summary.request_timeouts > 0 && summary.request_retries > 0);
+    assert!(count_of(&summary, "request_timeouts") > 0 && summary.request_retries > 0);
     let offsets: Vec<i64> = timestamps
         .stored
         .iter()

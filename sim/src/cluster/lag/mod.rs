@@ -23,7 +23,6 @@ use crate::engine::{Scheduler, SimDuration, SimTime};
 use crate::protocol::Offset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::Config;
-use crate::protocol::node::broker::Replica;
 use crate::protocol::records::Records;
 
 /// The name of the lag rule of share groups.
@@ -108,33 +107,6 @@ struct Process {
     incarnation: u16,
 }
 
-/// The state of a partition as a client sees it.
-struct PartitionAccess<'a> {
-    high_watermark: Offset,
-    /// The leader and its process, if clients can reach it.
-    leader: Option<(Process, &'a Replica)>,
-}
-
-impl<'a> PartitionAccess<'a> {
-    fn at(partition: usize, view: &View<'a>, monitor: &Monitor) -> Self {
-        let partition = PartitionIndex(partition as u32);
-        let ((_, log), host) = (
-            monitor.latest_leader(view, partition),
-            monitor.reachable_leader(view, partition).ok(),
-        );
-        PartitionAccess {
-            high_watermark: log.high_watermark,
-            leader: host.map(|host| {
-                let process = Process {
-                    broker: host.broker,
-                    incarnation: view.brokers[host.broker.index()].incarnation().0,
-                };
-                (process, view.replica_on(host))
-            }),
-        }
-    }
-}
-
 impl LagActors {
     pub(crate) fn new(spec: &ClusterSpec, config: &Config) -> Self {
         let (index, samples) = (
@@ -177,7 +149,7 @@ impl LagActors {
         }
     }
 
-    /// Takes or postpones a share group's next step. Returns whether it sampled the lag.
+    /// Takes or postpones a share group's next step. Returns its partition if it sampled the lag.
     pub(crate) fn step_share_group(
         &mut self,
         index: u32,
@@ -186,15 +158,20 @@ impl LagActors {
         monitor: &mut Monitor,
         now: SimTime,
         observer: &mut dyn Observer,
-    ) -> bool {
+    ) -> Option<usize> {
         let group = &mut self.share_groups[index as usize];
         let partition = group.partition;
-        let access = PartitionAccess::at(partition, view, monitor);
-        if let Some((process, leader)) = access.leader {
-            group.set_leader(process, leader, records);
+        let source = PartitionIndex(partition as u32);
+        let (_, log) = monitor.latest_leader(view, source);
+        if let Ok(host) = monitor.reachable_leader(view, source) {
+            let process = Process {
+                broker: host.broker,
+                incarnation: view.brokers[host.broker.index()].incarnation().0,
+            };
+            group.set_leader(process, view.replica_on(host), records);
         } else if group.needs_leader() {
             group.timers.postpone(now + RETRY_BACKOFF);
-            return false;
+            return None;
         }
         if monitor.interest.messages
             && let Some(step) = group.timers.peek()
@@ -208,27 +185,22 @@ impl LagActors {
             };
             observer.emit(now, event);
         }
-        let is_sample = group.step(now, access.high_watermark, records, observer);
+        let is_sample = group.step(now, log.high_watermark, records, observer);
         monitor
             .stats
             .exercised
             .suspended
             .append(&mut group.suspended);
-        monitor.judge(
-            PartitionIndex(partition as u32),
-            group.results.drain(..),
-            now,
-            observer,
-        );
+        monitor.judge(source, group.results.drain(..), now, observer);
         if !is_sample {
-            return false;
+            return None;
         }
         group
             .timers
             .add(self.samples.after(now), share::Step::SampleLag);
-        group.report(access.high_watermark, now, &mut monitor.stats.lag, observer);
+        group.report(log.high_watermark, now, &mut monitor.stats.lag, observer);
         self.copy_counters(&mut monitor.stats.lag);
-        true
+        Some(partition)
     }
 
     /// Keeps the batch sizes of a partition that a mirror or share group may still read.

@@ -11,7 +11,6 @@ use std::fmt;
 pub use open::OpenWait;
 
 use crate::cluster::summary::RunSummary;
-use crate::engine::SimTime;
 use crate::history::LatencyQuantiles;
 use crate::protocol::{ProduceError, TimeMs};
 
@@ -252,10 +251,6 @@ fn millis(value: TimeMs) -> Option<MetricValue> {
     Some(MetricValue::Millis(value.as_millis()))
 }
 
-fn time(value: Option<SimTime>) -> Option<MetricValue> {
-    value.map(|at| MetricValue::Nanos(at.as_nanos()))
-}
-
 /// Divides `value` by the length of the run; `None` if that is 0.
 fn per_second(value: u64, summary: &RunSummary) -> Option<MetricValue> {
     let seconds = summary.duration_ns as f64 / 1e9;
@@ -316,9 +311,9 @@ const GENERAL: &[Metric] = {
             "Removed replicas that had not rejoined the ISR at the end. Those that a reassignment removed, or that left in the last second, do not count."),
         metric("isr_left_at_end", Count, P::ISR_CHECKED, |s| count(s.replicas_left_at_end),
             "Replicas that left an ISR in the last second of the run, and had no time to rejoin."),
-        metric("isr_shrink_first_ms", Ms, P::ISR_CHECKED, |s| time(s.first_shrink),
+        metric("isr_shrink_first_ms", Ms, P::ISR_CHECKED, |s| nanos(s.first_shrink?.as_nanos()),
             "When the first replica was removed from an ISR; no value if none was."),
-        metric("isr_change_last_ms", Ms, P::ISR_CHECKED, |s| time(s.last_isr_change),
+        metric("isr_change_last_ms", Ms, P::ISR_CHECKED, |s| nanos(s.last_isr_change?.as_nanos()),
             "When a replica last left or joined an ISR; no value if none did."),
         metric("under_replicated_ms", Ms, P::ISR_CHECKED, |s| nanos(s.history.health.under_replicated.sum_ns),
             "Time with fewer in-sync replicas than replicas, summed over partitions (`UnderReplicatedPartitions`)."),
@@ -366,9 +361,9 @@ const GENERAL: &[Metric] = {
             "Failed produce requests: `delivery.timeout.ms`, `retries` or `buffer.memory` was exhausted."),
         metric("request_retries", Count, P::REQUESTED, |s| count(s.request_retries),
             "Times a produce request was sent again."),
-        metric("request_timeouts", Count, P::REQUESTED, |s| count(s.request_timeouts),
+        metric("request_timeouts", Count, P::REQUESTED, |s| count(s.produce_errors.of(ProduceError::RequestTimedOut)),
             "Produce requests without a response within `request.timeout.ms`."),
-        metric("not_enough_replicas", Count, P::REQUESTED, |s| count(s.not_enough_replicas),
+        metric("not_enough_replicas", Count, P::REQUESTED, |s| count(s.produce_errors.of(ProduceError::NotEnoughReplicas) + s.produce_errors.of(ProduceError::NotEnoughReplicasAfterAppend)),
             "Responses with `NOT_ENOUGH_REPLICAS`, before or after the append."),
         metric("not_leader_errors", Count, P::REQUESTED, |s| count(s.produce_errors.of(ProduceError::NotLeaderOrFollower)),
             "Attempts to send a batch that failed because the broker did not lead the partition."),
@@ -474,6 +469,7 @@ const GENERAL: &[Metric] = {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::engine::SimTime;
 
     #[test]
     fn names_are_unique_and_end_in_their_unit() {

@@ -233,7 +233,8 @@ impl Reading<'_> {
             Observed::Fault(index) => return Bounds::exactly(self.faults[index].is_active()),
         };
         let leader = self.leader.map(|(_, replica)| replica.state());
-        let offset = || Some(leader?.follower(slot).log_end_offset).filter(is_known);
+        let offset =
+            || Some(leader?.follower(slot).log_end_offset).filter(|&it| it != UNKNOWN_OFFSET);
         let value = match quantity {
             Time => return self.growing(self.now.as_millis() as i64),
             SinceCaughtUp => return self.since_caught_up(),
@@ -320,7 +321,7 @@ impl Reading<'_> {
 
     /// Returns a time up to `span_ms` in which no comparison of the invariant changes its result.
     fn steady_span(&self, invariant: &Invariant, mut span_ms: i64) -> i64 {
-        let conditions = expressions(invariant).flat_map(Expression::parts);
+        let conditions = invariant.expressions().flat_map(Expression::parts);
         for part in conditions.filter(|part| part.unit() == Some(Unit::Condition)) {
             while (Reading { span_ms, ..*self }).bounds(part) != self.bounds(part) {
                 span_ms /= 2;
@@ -363,20 +364,12 @@ impl Reading<'_> {
     }
 }
 
-fn is_known(offset: &i64) -> bool {
-    *offset != UNKNOWN_OFFSET
-}
-
 fn joined(items: impl Iterator<Item = impl fmt::Display>) -> String {
     Vec::from_iter(items.map(|item| item.to_string())).join(", ")
 }
 
-fn expressions(invariant: &Invariant) -> impl Iterator<Item = &Expression<Observed>> {
-    invariant.premise.iter().chain([&invariant.condition])
-}
-
 fn quantities(invariant: &Invariant) -> impl Iterator<Item = StateQuantity> {
-    let all = expressions(invariant).flat_map(Expression::quantities);
+    let all = invariant.expressions().flat_map(Expression::quantities);
     all.filter_map(|quantity| match quantity {
         Observed::State(quantity) => Some(quantity),
         Observed::Fault(_) => None,

@@ -204,15 +204,7 @@ impl Monitor {
         for (property, holds) in results {
             self.stats.exercised.premises.insert(property);
             if !holds {
-                let cause = Cause::Unknown;
-                observer.emit(
-                    now,
-                    Evidence::Violated {
-                        partition,
-                        property,
-                        cause,
-                    },
-                );
+                observer.emit(now, Evidence::unexplained(partition, property));
             }
         }
     }
@@ -298,7 +290,6 @@ impl Monitor {
     #[inline(always)]
     pub(crate) fn tally(&mut self, event: &Event<'_>) -> bool {
         match event {
-            Event::Verified => self.stats.exercised.invariant_checks += 1,
             Event::FetchServed => self.stats.fetches += 1,
             Event::FetchWaits => self.stats.fetches_delayed += 1,
             _ => return true,
@@ -326,7 +317,6 @@ impl Monitor {
         };
         match event {
             Event::BatchCommitted(batch) => {
-                stats.exercised.acks_all_acknowledged += 1;
                 self.committed[batch.producer as usize] =
                     batch.first_record + u64::from(batch.records);
             }
@@ -376,14 +366,11 @@ impl Monitor {
                 slot,
                 log,
                 was_in_isr,
-                is_unchanged,
                 ..
             } => {
                 let offset = state.follower(slot).log_end_offset;
                 self.progress[partition].on_fetch(slot, offset);
                 stats.max_lag_messages = stats.max_lag_messages.max(log.log_end_offset - offset);
-                stats.exercised.hw_within_isr_premise +=
-                    u64::from(was_in_isr && !is_unchanged && state.high_watermark() > 0);
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;
                     self.changed_partitions
@@ -617,7 +604,7 @@ impl Monitor {
                 };
                 self.publish(proposal, out);
             }
-            Event::IsrChecked(_) | Event::Verified | Event::FetchServed | Event::FetchWaits => {}
+            Event::IsrChecked(_) | Event::FetchServed | Event::FetchWaits => {}
         }
     }
 
@@ -701,12 +688,10 @@ impl Monitor {
                 .zip(record.epochs)
                 .any(|(other, other_epoch)| other_epoch == epoch && other != slot)
             {
-                let (property, cause) = (Property::OneLeaderPerEpoch, Cause::Unknown);
-                out.emit(Evidence::Violated {
-                    partition: partition.0,
-                    property,
-                    cause,
-                });
+                out.emit(Evidence::unexplained(
+                    partition.0,
+                    Property::OneLeaderPerEpoch,
+                ));
             }
             if record.epochs[record.latest] <= epoch || record.latest == slot {
                 (record.latest, record.final_log) = (slot, None);

@@ -534,13 +534,16 @@ impl LinkSpec {
 }
 
 /// An end of a connection.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, strum::Display)]
 #[serde(rename_all = "kebab-case")]
 pub enum Node {
     /// The broker with this `broker.id`.
+    #[strum(to_string = "broker {0}")]
     Broker(i32),
     /// The producer or consumer of this name.
+    #[strum(to_string = "client {0}")]
     Client(String),
     /// The active controller. It also stands for ZooKeeper.
+    #[strum(to_string = "the controller")]
     Controller,
 }

@@ -6,7 +6,6 @@
 use crate::cluster::spec::{
     BrokerRef, ClusterSpec, FaultKind, FaultSpec, LinkEnd, LinkSpec, PartitionRef, REPLICAS_MAX,
 };
-use crate::engine::Distribution;
 use crate::protocol::profile::FetchSizeRule;
 
 /// A specification that the simulator cannot run.
@@ -98,8 +97,10 @@ impl ClusterSpec {
         } else {
             return Ok(());
         };
-        let has_no_latency =
-            |link: &LinkSpec| is_zero(&link.request_latency) && is_zero(&link.response_latency);
+        let has_no_latency = |link: &LinkSpec| {
+            link.request_latency.likely_max().is_zero()
+                && link.response_latency.likely_max().is_zero()
+        };
         let follower_overrides = self
             .links
             .overrides
@@ -112,7 +113,7 @@ impl ClusterSpec {
             || !self
                 .brokers
                 .iter()
-                .any(|broker| is_zero(&broker.service_time))
+                .any(|broker| broker.service_time.likely_max().is_zero())
         {
             return Ok(());
         }
@@ -161,15 +162,4 @@ fn missing_field(fault: &FaultSpec) -> Option<&'static str> {
         Reassignment if !moves.targets.is_empty() && moves.concurrency == Some(0) => "concurrency",
         _ => return None,
     })
-}
-
-/// Whether a distribution is always 0.
-fn is_zero(distribution: &Distribution) -> bool {
-    let longest = match *distribution {
-        Distribution::Constant(value) => value,
-        Distribution::Uniform { max, .. } => max,
-        Distribution::Exponential { mean } => mean,
-        Distribution::LogNormal { median, .. } => median,
-    };
-    longest.is_zero()
 }

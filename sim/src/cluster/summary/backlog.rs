@@ -186,9 +186,7 @@ impl Backlog {
     }
 
     fn in_flight_time(&self) -> SimDuration {
-        SimDuration::from_nanos(
-            (self.cycle.as_nanos().saturating_mul(2)).saturating_add(IN_FLIGHT_MIN.as_nanos()),
-        )
+        self.cycle * 2 + IN_FLIGHT_MIN
     }
 
     /// Whether a record that has waited for `wait` is no longer in flight. The limit is capped at
@@ -274,9 +272,7 @@ impl Backlog {
             _ if !self.is_overdue(self.wait) => Outlook::KeepsUp(self.caught_up_at),
             _ if growth < 0.0 => {
                 let left_ns = (self.records as f64 / -growth * 1e9) as u64;
-                Outlook::Shrinks(SimTime::from_nanos(
-                    self.at.as_nanos().saturating_add(left_ns),
-                ))
+                Outlook::Shrinks(self.at + SimDuration::from_nanos(left_ns))
             }
             _ => Outlook::Steady,
         }

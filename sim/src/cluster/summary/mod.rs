@@ -88,10 +88,6 @@ pub struct RunSummary {
     pub requests_failed: u64,
     /// Times a request was sent again.
     pub request_retries: u64,
-    /// Requests without a response within `request.timeout.ms`.
-    pub request_timeouts: u64,
-    /// Responses with `NOT_ENOUGH_REPLICAS`, before or after the append.
-    pub not_enough_replicas: u64,
     /// Failed attempts to send a batch, by error.
     pub produce_errors: ProduceErrors,
     /// Records appended by leaders, including duplicates.
@@ -226,16 +222,6 @@ impl TimestampStats {
         self.behind_max_ms = self.behind_max_ms.max(created.saturating_sub(timestamp));
     }
 
-    /// Counts a step back if the LogAppendTime `time` is below the previous one, `last`.
-    pub(crate) fn add_step(&mut self, last: TimeMs, time: TimeMs, same_epoch: bool) {
-        let back = u64::from(time < last);
-        if same_epoch {
-            self.append_time_back_in_epoch += back;
-        } else {
-            self.append_time_back_across_epochs += back;
-        }
-    }
-
     /// Sums the counts, and keeps the larger of each maximum.
     fn add(&mut self, other: &TimestampStats) {
         self.records_accepted += other.records_accepted;
@@ -291,14 +277,6 @@ pub struct Exercised {
     pub isr_checks: u64,
     /// Fetches by a replica outside the ISR.
     pub join_attempts: u64,
-    /// Steps after which the invariants were checked.
-    pub invariant_checks: u64,
-    /// How often the check of the high watermark against the ISR had something to test: reads of
-    /// a partition for an ISR follower's fetch while the high watermark was above 0. Partitions
-    /// that a fetch skips as unchanged do not count.
-    pub hw_within_isr_premise: u64,
-    /// Requests acknowledged with acks=all.
-    pub acks_all_acknowledged: u64,
     /// The properties of removals, reassignments, retries and lags whose premises held.
     pub premises: PropertySet,
     /// The properties whose checks were skipped at some time. They do not count as held.

@@ -12,7 +12,7 @@ use crate::cluster::observer::{BatchOutcome, Event, Observer, TimestampCheck};
 use crate::cluster::spec::{ClusterSpec, ProducerTimestamps};
 use crate::cluster::summary::{RunSummary, TimestampStats};
 use crate::engine::{SimDuration, SimTime};
-use crate::history::{Cause, Evidence};
+use crate::history::Evidence;
 use crate::properties::Property;
 use crate::properties::timestamps::{create_time_within_limits, log_append_time_is_monotonic};
 use crate::protocol::controller::BrokerId;
@@ -193,10 +193,7 @@ fn record_created_at(
     records: u32,
     index: usize,
 ) -> SimTime {
-    let before = spacing
-        .as_nanos()
-        .saturating_mul(u64::from(records) - 1 - index as u64);
-    SimTime::from_nanos(created.as_nanos().saturating_sub(before))
+    created - spacing * (u64::from(records) - 1 - index as u64)
 }
 
 impl Timestamps {
@@ -317,13 +314,10 @@ impl Timestamps {
             (is_log_append_time, before.and_then(|mark| mark.appended))
         {
             is_monotonic = epoch != times.epoch || log_append_time_is_monotonic(last, *clock);
-            stats.add_step(last, *clock, epoch == times.epoch);
+            stats.append_time_back_in_epoch = (*clock < last && epoch == times.epoch).into();
+            stats.append_time_back_across_epochs = (*clock < last && epoch != times.epoch).into();
         }
-        let appended = if is_log_append_time {
-            Some((*clock, times.epoch))
-        } else {
-            None
-        };
+        let appended = is_log_append_time.then_some((*clock, times.epoch));
         times.push(
             Mark {
                 end_offset: stored.end_offset,
@@ -338,15 +332,7 @@ impl Timestamps {
             _ => None,
         };
         if let Some(property) = violated {
-            let (partition, cause) = (request.partition.0, Cause::Unknown);
-            observer.emit(
-                now,
-                Evidence::Violated {
-                    partition,
-                    property,
-                    cause,
-                },
-            );
+            observer.emit(now, Evidence::unexplained(request.partition.0, property));
         }
         summary.add_timestamps(times.topic, request.producer, &stats);
         self.report(

@@ -2,7 +2,7 @@
 
 use super::fault::Fault;
 use super::{Cluster, view};
-use crate::cluster::environment::{Environment, NodeEffects};
+use crate::cluster::environment::Environment;
 use crate::cluster::event::{Event, NodeId};
 use crate::cluster::lag::LagActors;
 use crate::cluster::machine::Machine;
@@ -14,7 +14,7 @@ use crate::cluster::spec::{
     ClusterSpec, EarlierTerms, PartitionSpec, PartitionStart, REPLICAS_MAX, SpecError, TopicSpec,
 };
 use crate::cluster::timestamps::Timestamps;
-use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Streams};
+use crate::engine::{Scheduler, SimDuration, SimTime, Streams};
 use crate::history::{CheckerConfig, Evidence, PartitionInfo, ProducerInfo, RecordEvent};
 use crate::protocol::client::{Leader, VersionedLeaders};
 use crate::protocol::controller::kraft::BrokerEpoch;
@@ -88,12 +88,11 @@ impl Cluster {
             } else {
                 8
             };
-        controller.run_tasks(-TimeMs::from(phase(
-            period,
-            &streams,
-            "controller",
-            "check phase",
-        )));
+        controller.run_tasks(-TimeMs::from(
+            streams
+                .stream("controller", "check phase")
+                .duration_up_to(period),
+        ));
         controller.take_records();
         let offset = controller.next_offset() - 1;
         // The metadata version is this offset, but at least 1: clients use 0 for "no metadata".
@@ -132,7 +131,7 @@ impl Cluster {
             .map(|(id, replicas)| Broker::running(BrokerId(id), replicas, &epochs, offset))
             .collect();
         let environment = Environment {
-            scheduler: Scheduler::new(),
+            scheduler: Scheduler::default(),
             network,
             machines: spec
                 .brokers
@@ -185,12 +184,9 @@ impl Cluster {
         }
         for (id, broker_spec) in (0..).map(BrokerId).zip(&spec.brokers) {
             let random_phase = || {
-                phase(
-                    self.config.heartbeat_interval(),
-                    streams,
-                    &format!("broker {}", broker_spec.id),
-                    "heartbeat phase",
-                )
+                streams
+                    .stream(&format!("broker {}", broker_spec.id), "heartbeat phase")
+                    .duration_up_to(self.config.heartbeat_interval())
             };
             let first_heartbeat =
                 SimTime::ZERO + broker_spec.heartbeat_phase.unwrap_or_else(random_phase);
@@ -219,20 +215,10 @@ impl Cluster {
                 Some(_) => Pace::Polled,
                 None => Pace::PerRecord(consumer_spec.record_time),
             };
-            let Cluster {
-                config,
-                environment,
-                arena,
-                ..
-            } = self;
-            let effects = NodeEffects {
-                node: NodeId::Consumer(id),
-                config,
-                environment,
-                zookeeper: None,
-                observer,
-            };
-            let consumer = effects.call(arena, |cx| {
+            let effects = self
+                .environment
+                .effects(NodeId::Consumer(id), &self.config, observer);
+            let consumer = effects.call(&mut self.arena, |cx| {
                 Consumer::new(
                     id,
                     link,
@@ -348,15 +334,6 @@ impl Cluster {
 fn all_partitions(spec: &ClusterSpec) -> impl Iterator<Item = (&TopicSpec, usize)> {
     (spec.topics.iter())
         .flat_map(|topic| (0..topic.partitions.len()).map(move |number| (topic, number)))
-}
-
-/// Draws a time from 0 to `period`, so that periodic tasks are not aligned.
-fn phase(period: SimDuration, streams: &Streams, actor: &str, purpose: &str) -> SimDuration {
-    Distribution::Uniform {
-        min: SimDuration::ZERO,
-        max: period,
-    }
-    .sample(&mut streams.stream(actor, purpose))
 }
 
 fn config(spec: &ClusterSpec) -> Config {

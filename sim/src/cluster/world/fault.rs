@@ -8,7 +8,7 @@ use crate::cluster::lag::Mirror;
 use crate::cluster::network::{Envelope, Peer};
 use crate::cluster::observer::{self, BrokerChangeKind, Change, IsrAuthor, Observer};
 use crate::cluster::spec::{BrokerRef, FaultKind, FaultSpec, FaultTrigger};
-use crate::engine::{Distribution, Scheduler, SimDuration, SimTime, Stream, Streams};
+use crate::engine::{Scheduler, SimDuration, SimTime, Stream, Streams};
 use crate::history::{Evidence, RecordEvent, Removal};
 use crate::protocol::Offset;
 use crate::protocol::controller::kraft::ManualElection;
@@ -59,11 +59,7 @@ impl Fault {
     fn plan(&mut self, at: Option<SimTime>) {
         self.next = at.filter(|&at| self.spec.until.is_none_or(|until| at < until));
         if let Some(stream) = &mut self.delays {
-            self.delay = Distribution::Uniform {
-                min: SimDuration::ZERO,
-                max: self.spec.spread,
-            }
-            .sample(stream);
+            self.delay = stream.duration_up_to(self.spec.spread);
         }
     }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use self::fault::Fault;
 use self::operator::Operator;
-use crate::cluster::environment::{Environment, NodeEffects};
+use crate::cluster::environment::Environment;
 use crate::cluster::event::{Event, NodeId};
 use crate::cluster::lag::{LagActors, Mirror, MirrorClients, SourceLog};
 use crate::cluster::network::{Envelope, HoldOutcome, Peer};
@@ -27,7 +27,7 @@ use crate::protocol::node::{
 /// All nodes and their environment. A clone produces the same future events as the original.
 #[derive(Clone)]
 pub(crate) struct Cluster {
-    spec: ClusterSpec,
+    pub spec: ClusterSpec,
     config: Config,
     arena: Arena,
     brokers: Vec<Broker>,
@@ -71,18 +71,8 @@ pub enum RunEnd {
 )]
 pub struct Overload {
     at: SimTime,
-    node: OverloadedNode,
-}
-
-/// The node with the largest backlog.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum OverloadedNode {
-    #[error("for broker {0}")]
-    Broker(i32),
-    #[error("for paused broker {0}")]
-    PausedBroker(i32),
-    #[error("in producer {0}")]
-    Producer(String),
+    /// The node with the largest backlog, such as `for broker 1`.
+    node: String,
 }
 
 /// The number of events and partition samples between two checks for cancellation and overload.
@@ -227,10 +217,6 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn spec(&self) -> &ClusterSpec {
-        &self.spec
-    }
-
     fn now(&self) -> SimTime {
         self.environment.scheduler.now()
     }
@@ -311,7 +297,7 @@ impl Cluster {
             }
             Event::ProducerTimer(id, broker, timer) => {
                 self.producer(id, observer, |producer, cx| {
-                    producer.on_timer(broker, timer, now, cx)
+                    producer.on_timer(broker, timer, cx)
                 });
             }
             Event::IsrCheck(id) => self.check_isrs(id, observer),
@@ -332,7 +318,7 @@ impl Cluster {
             Event::Flush(fault) => self.faults[fault as usize].flush(&self.brokers),
             Event::MirrorStep(mirror) => self.step_mirror(mirror as usize, observer),
             Event::ShareStep(group) => {
-                let is_sampled = self.lag.step_share_group(
+                let sampled = self.lag.step_share_group(
                     group,
                     view!(self),
                     &self.arena.records,
@@ -340,13 +326,9 @@ impl Cluster {
                     now,
                     observer,
                 );
-                if is_sampled {
-                    self.lag.keep_batch_sizes(
-                        self.spec
-                            .partition_index(self.spec.lag.share_groups[group as usize].partition)
-                            .index(),
-                        &mut self.arena.records,
-                    );
+                if let Some(partition) = sampled {
+                    self.lag
+                        .keep_batch_sizes(partition, &mut self.arena.records);
                 }
                 self.lag.schedule(&mut self.environment.scheduler);
             }
@@ -413,14 +395,14 @@ impl Cluster {
             is_request,
             message,
         } = envelope;
-        let (link, now) = (self.environment.network.link(connection), self.now());
+        let link = self.environment.network.link(connection);
         match (link.peer, is_request, link.broker) {
             (Peer::Controller, true, from) => {
                 self.controller(observer, |node, cx| node.on_message(from, message, cx))
             }
             (Peer::Producer(id), false, from) => {
                 self.producer(id, observer, |producer, cx| {
-                    producer.on_message(from, message, now, cx)
+                    producer.on_message(from, message, cx)
                 });
             }
             (Peer::Consumer(id), false, from) => {
@@ -451,22 +433,11 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Broker, &mut Context<'_>) -> T,
     ) -> T {
-        let Cluster {
-            config,
-            arena,
-            environment,
-            brokers,
-            controller,
-            ..
-        } = self;
-        let effects = NodeEffects {
-            node: NodeId::Broker(id),
-            config,
-            environment,
-            zookeeper: Some(controller),
-            observer,
-        };
-        effects.call(arena, |cx| handler(&mut brokers[id], cx))
+        let mut effects = self
+            .environment
+            .effects(NodeId::Broker(id), &self.config, observer);
+        effects.zookeeper = Some(&mut self.controller);
+        effects.call(&mut self.arena, |cx| handler(&mut self.brokers[id], cx))
     }
 
     fn controller<T>(
@@ -474,21 +445,9 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut ControllerNode, &mut Context<'_>) -> T,
     ) -> T {
-        let Cluster {
-            config,
-            arena,
-            environment,
-            controller,
-            ..
-        } = self;
-        let effects = NodeEffects {
-            node: NodeId::Controller,
-            config,
-            environment,
-            zookeeper: None,
-            observer,
-        };
-        effects.call(arena, |cx| handler(controller, cx))
+        self.environment
+            .effects(NodeId::Controller, &self.config, observer)
+            .call(&mut self.arena, |cx| handler(&mut self.controller, cx))
     }
 
     fn consumer<T>(
@@ -497,21 +456,11 @@ impl Cluster {
         observer: &mut dyn Observer,
         handler: impl FnOnce(&mut Consumer, &mut Context<'_>) -> T,
     ) -> T {
-        let Cluster {
-            config,
-            arena,
-            environment,
-            consumers,
-            ..
-        } = self;
-        let effects = NodeEffects {
-            node: NodeId::Consumer(id),
-            config,
-            environment,
-            zookeeper: None,
-            observer,
-        };
-        effects.call(arena, |cx| handler(&mut consumers[id as usize], cx))
+        self.environment
+            .effects(NodeId::Consumer(id), &self.config, observer)
+            .call(&mut self.arena, |cx| {
+                handler(&mut self.consumers[id as usize], cx)
+            })
     }
 
     fn producer(
@@ -600,11 +549,14 @@ impl Cluster {
         let (index, _) = counts.enumerate().max_by_key(|&(_, count)| count)?;
         let node = match machines.get(index) {
             Some(machine) if machine.is_paused() => {
-                OverloadedNode::PausedBroker(self.spec.brokers[index].id)
+                format!("for paused broker {}", self.spec.brokers[index].id)
             }
-            Some(_) => OverloadedNode::Broker(self.spec.brokers[index].id),
+            Some(_) => format!("for broker {}", self.spec.brokers[index].id),
             None => {
-                OverloadedNode::Producer(self.spec.producers[index - machines.len()].name.clone())
+                format!(
+                    "in producer {}",
+                    self.spec.producers[index - machines.len()].name
+                )
             }
         };
         Some(Overload { at: now, node })

@@ -216,3 +216,9 @@ pub(crate) fn run(spec: &ClusterSpec, seed: u64, sample_ms: u64) -> (Log, RunSum
     assert_explained(&summary);
     (log, summary)
 }
+
+/// Returns the value of a metric that is a count.
+pub(crate) fn count_of(summary: &RunSummary, name: &str) -> u64 {
+    let metric = isrlab_sim::cluster::Metric::find(name).unwrap();
+    (metric.value)(summary).unwrap().as_f64() as u64
+}

@@ -1,6 +1,5 @@
 //! The consumer and the producer of a mirror.
 
-use crate::cluster::environment::NodeEffects;
 use crate::cluster::event::NodeId;
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::timestamps::MirrorTimestamps;
@@ -23,13 +22,10 @@ impl MirrorClients<'_> {
 
     /// Lets the consumer, whose index is `id`, fetch once.
     pub(super) fn poll(&mut self, id: u32) {
-        let effects = NodeEffects {
-            node: NodeId::Consumer(id),
-            config: self.config,
-            environment: self.cx.environment,
-            zookeeper: None,
-            observer: self.cx.observer,
-        };
+        let effects =
+            self.cx
+                .environment
+                .effects(NodeId::Consumer(id), self.config, self.cx.observer);
         effects.call(self.cx.arena, |cx| self.consumer.poll(cx));
     }
 

@@ -397,7 +397,10 @@ impl ShareGroup {
                 );
             }
             Step::FailOver => self.take_over(),
-            Step::MoveLogStart(offset) => self.move_log_start(offset),
+            Step::MoveLogStart(offset) => {
+                self.moved_log_start = self.moved_log_start.max(offset);
+                self.notice_log_start();
+            }
             Step::Alter(offset) => {
                 self.persisted.alter(offset);
                 self.last_lag = None;
@@ -411,18 +414,13 @@ impl ShareGroup {
 
     /// Applies a write unless it is lost. Returns the error that the leader will see.
     fn deliver(&mut self, write: &StateWrite, outcome: WriteOutcome) -> Option<PersisterError> {
+        let mut apply = || self.persisted.write(write, self.spec.settings.rules).err();
+        let unavailable = Some(PersisterError::CoordinatorNotAvailable);
         match outcome {
-            WriteOutcome::Arrives => self.apply(write),
-            WriteOutcome::Lost => Some(PersisterError::CoordinatorNotAvailable),
-            WriteOutcome::ResponseLost => self
-                .apply(write)
-                .or(Some(PersisterError::CoordinatorNotAvailable)),
+            WriteOutcome::Arrives => apply(),
+            WriteOutcome::Lost => unavailable,
+            WriteOutcome::ResponseLost => apply().or(unavailable),
         }
-    }
-
-    /// Applies a write at the share coordinator. Returns the error if it is rejected.
-    fn apply(&mut self, write: &StateWrite) -> Option<PersisterError> {
-        self.persisted.write(write, self.spec.settings.rules).err()
     }
 
     /// Passes the result of a write to the leader, and returns true.
@@ -441,11 +439,6 @@ impl ShareGroup {
             self.check_advance(start, finished_end);
         }
         is_current
-    }
-
-    fn move_log_start(&mut self, offset: Offset) {
-        self.moved_log_start = self.moved_log_start.max(offset);
-        self.notice_log_start();
     }
 
     /// The group coordinator has read the summary and the end offset, and reports the lag.

@@ -43,9 +43,7 @@ impl WriteFaults {
 
     /// Returns the extra latency of a write that is sent now.
     pub(crate) fn extra(&self) -> SimDuration {
-        self.active
-            .iter()
-            .fold(SimDuration::ZERO, |all, &(_, extra)| all + extra)
+        self.active.iter().map(|&(_, extra)| extra).sum()
     }
 }
 
