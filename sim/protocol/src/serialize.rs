@@ -32,7 +32,10 @@ serialize_as! {
     BrokerId: |id| Tagged::BrokerIndex(id.0);
     PartitionIndex: |index| Tagged::PartitionIndex(index.0);
     ControllerError: |error| error.to_string();
-    IsrAuthor: |author| author.name();
+    IsrAuthor: |author| match author {
+        IsrAuthor::Leader => "leader",
+        IsrAuthor::Controller(operation) => operation,
+    };
     Property: |property| property.name();
     Removal: |removal| match removal {
         Removal::Truncation(defect) => defect.map_or("follows-leader", Defect::name),

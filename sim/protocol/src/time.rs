@@ -232,11 +232,11 @@ impl fmt::Display for SimDuration {
 )]
 pub struct ParseDurationError {
     text: String,
-    problem: Problem,
+    pub(crate) problem: Problem,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-enum Problem {
+pub(crate) enum Problem {
     #[error("does not start with a plain decimal number")]
     NotANumber,
     #[error("has an unknown unit")]

@@ -147,17 +147,9 @@ scalar! {
 
 /// Parses a duration such as `1.5s`.
 pub fn parse_duration(text: &str) -> Result<SimDuration, ValueError> {
-    text.parse::<SimDuration>().map_err(|error| {
-        // Only the reason is kept: the `accepted:` line already lists the units.
-        let message = error.to_string();
-        let problem = message.split(';').next().unwrap_or_default();
-        invalid(
-            text,
-            problem
-                .rsplit_once("\" ")
-                .map_or("is not a duration", |(_, reason)| reason),
-        )
-    })
+    // Only the reason is kept: the `accepted:` line already lists the units.
+    text.parse::<SimDuration>()
+        .map_err(|error| invalid(text, &error.problem.to_string()))
 }
 
 /// A Kafka setting in milliseconds, from `MIN` to `MAX`. A file has an integer or a duration.

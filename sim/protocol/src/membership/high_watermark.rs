@@ -25,11 +25,7 @@ impl HighWatermarkRule {
         now: TimeMs,
         lag_time_max: TimeMs,
     ) -> bool {
-        in_isr
-            || match self {
-                HighWatermarkRule::Isr => false,
-                HighWatermarkRule::IsrAndCaughtUp => follower.caught_up_age(now) <= lag_time_max,
-            }
+        in_isr || (self == Self::IsrAndCaughtUp && follower.caught_up_age(now) <= lag_time_max)
     }
 }
 

@@ -63,11 +63,7 @@ pub struct LagMeter {
 impl LagMeter {
     /// Returns a meter without readings. Only `end-offsets` uses `lro_time_to_live`.
     pub fn new(rule: LagRule, lro_time_to_live: Option<TimeMs>) -> LagMeter {
-        LagMeter {
-            rule,
-            lro_time_to_live,
-            state: MeterState::default(),
-        }
+        Self::restored(rule, lro_time_to_live, MeterState::default())
     }
 
     /// Returns a meter with the given state. The model checker uses this.

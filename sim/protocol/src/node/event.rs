@@ -72,8 +72,6 @@ pub enum Event<'a> {
         /// The previous high watermark. It can equal the new one.
         from: Offset,
     },
-    /// A leader has checked its properties after a step.
-    Verified,
     /// A leader runs its periodic ISR check. `late` has the out-of-sync followers, if any.
     IsrChecking {
         /// The leader.
@@ -253,14 +251,6 @@ impl IsrAuthor {
     pub const PREFERRED_ELECTION: Self = Self::Controller("preferred-election");
     /// An operator requests an unclean election.
     pub const UNCLEAN_ELECTION: Self = Self::Controller("unclean-election");
-
-    /// Returns `leader`, or the controller's operation.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Leader => "leader",
-            Self::Controller(operation) => operation,
-        }
-    }
 }
 
 named_enum! {

@@ -5,7 +5,7 @@
 
 use super::partition::{ShareError, SharePartition};
 use super::persister::{StateBatch, StateWrite};
-use super::record::{AcknowledgeType, Lock, MemberId, OffsetRange, Record, RecordState};
+use super::record::{Lock, MemberId, OffsetRange, Record, RecordState};
 use crate::{Offset, TimeMs};
 
 /// A member's acknowledgement of offsets.
@@ -32,12 +32,13 @@ impl AcknowledgeBatch {
         if count != 1 && count as Offset != self.range.len() {
             return Err(ShareError::InvalidRequest);
         }
-        let target = |&id| AcknowledgeType::of_id(id).map(AcknowledgeType::target);
-        self.types
-            .iter()
-            .map(target)
-            .collect::<Option<_>>()
-            .ok_or(ShareError::InvalidRequest)
+        let target = |id: &i8| match id {
+            1 => Ok(RecordState::Acknowledged),
+            2 => Ok(RecordState::Available),
+            0 | 3 => Ok(RecordState::Archived),
+            _ => Err(ShareError::InvalidRequest),
+        };
+        self.types.iter().map(target).collect()
     }
 }
 
@@ -111,18 +112,12 @@ impl SharePartition {
             } else {
                 ShareError::InvalidRecordState
             })?;
-        let overlapping: Vec<(Offset, Offset)> = self
-            .batches
-            .range(*from.0..=range.last)
-            .map(|(&key, batch)| (key, batch.range.last))
-            .collect();
-        let last = overlapping
-            .last()
-            .map_or(from.1.range.last, |&(_, last)| last);
-        if range.last > last {
+        let overlapping = self.batches.range(*from.0..=range.last);
+        let (_, last) = overlapping.clone().next_back().unwrap_or(from);
+        if range.last > last.range.last {
             return Err(ShareError::InvalidRequest);
         }
-        Ok(overlapping.into_iter().map(|(key, _)| key).collect())
+        Ok(overlapping.map(|(&key, _)| key).collect())
     }
 
     /// Acknowledges the offsets of `range` in the in-flight batch stored under `key`.
@@ -148,7 +143,7 @@ impl SharePartition {
         if let Some(record) = batch.shared() {
             check_held(record, member)?;
             if !whole || targets.len() > 1 || batch.range.first < start {
-                batch.split(|| Self::next_lock_number(lock_count));
+                batch.split(lock_count);
             }
         }
         let shared = batch.shared().is_some();
@@ -177,13 +172,12 @@ impl SharePartition {
         let lock_count = &mut self.lock_count;
         let mut entries = Vec::new();
         for batch in self.batches.values_mut() {
-            let held =
-                |record: &Record| record.state == RecordState::Acquired && record.member == member;
+            let held = |record: &Record| check_held(record, member).is_ok();
             if batch.range.first < start
                 && batch.range.last >= start
                 && batch.shared().is_some_and(held)
             {
-                batch.split(|| Self::next_lock_number(lock_count));
+                batch.split(lock_count);
             }
             for (run, record) in batch.runs_mut().filter(|(_, record)| held(record)) {
                 let target = released_to(run, start);
@@ -229,7 +223,7 @@ impl SharePartition {
         let batch = self.batches.range_mut(..=offset).next_back()?.1;
         let was_shared = batch.shared().is_some();
         if was_shared && batch.range.first < start && batch.range.last >= start {
-            batch.split(|| Self::next_lock_number(lock_count));
+            batch.split(lock_count);
         }
         let mut entries = Vec::new();
         for (run, record) in batch

@@ -116,7 +116,7 @@ impl SharePartition {
         let deadline = now + self.settings.record_lock_duration_ms;
         Lock {
             deadline,
-            number: Self::next_lock_number(&mut self.lock_count),
+            number: Lock::next_number(&mut self.lock_count),
         }
     }
 
@@ -207,7 +207,7 @@ impl SharePartition {
         };
         let whole = span.contains(batch.range.first) && span.contains(batch.range.last);
         if !whole || is_throttled || limit < size {
-            batch.split(|| Self::next_lock_number(lock_count));
+            batch.split(lock_count);
         }
         let (mut count, mut has_throttled) = (0, false);
         let available = batch
@@ -229,7 +229,7 @@ impl SharePartition {
             }
             *record = Record::acquired(fetch.member, record.delivery_count + 1, lock);
             fetch.add(run, record.delivery_count);
-            lock.number = Self::next_lock_number(lock_count);
+            lock.number = Lock::next_number(lock_count);
             count += run.len();
             if is_alone || count >= limit {
                 break;

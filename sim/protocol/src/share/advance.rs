@@ -22,7 +22,7 @@ impl SharePartition {
         let lock_count = &mut self.lock_count;
         for (_, batch) in self.batches.range_mut(..log_start) {
             if batch.range.last >= log_start && batch.shared().is_some_and(Record::is_available) {
-                batch.split(|| Self::next_lock_number(lock_count));
+                batch.split(lock_count);
             }
             let deleted = batch.runs_mut().filter(|(run, _)| run.last < log_start);
             for (_, record) in deleted.filter(|(_, record)| record.is_available()) {

@@ -47,13 +47,13 @@ impl Batch {
     }
 
     /// Gives each offset its own state. Locks keep their deadline, and each gets a new number.
-    pub(super) fn split(&mut self, mut lock_number: impl FnMut() -> u64) {
+    pub(super) fn split(&mut self, lock_count: &mut u64) {
         let Records::Shared(record) = self.records else {
             return;
         };
         let each = (0..self.range.len()).map(|_| Record {
             lock: record.lock.map(|lock| Lock {
-                number: lock_number(),
+                number: Lock::next_number(lock_count),
                 ..lock
             }),
             ..record

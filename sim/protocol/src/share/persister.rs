@@ -94,13 +94,7 @@ impl ShareState {
     /// offset.
     pub fn initialized(state_epoch: i32, start_offset: Offset) -> ShareState {
         let count = if start_offset >= 0 { 0 } else { UNKNOWN_COUNT };
-        ShareState {
-            state_epoch,
-            leader_epoch: 0,
-            start_offset,
-            delivery_complete_count: count,
-            batches: Vec::new(),
-        }
+        ShareState::restored(state_epoch, 0, start_offset, count, Vec::new())
     }
 
     /// Returns the given state. `batches` must ascend and not overlap. The count may be
@@ -189,16 +183,11 @@ impl ShareState {
     }
 
     /// Resets the group's offset to `start_offset` in a new state epoch, which fences leaders with
-    /// the old state.
+    /// the old state. [`UNINITIALIZED_OFFSET`] deletes the offset.
     pub fn alter(&mut self, start_offset: Offset) {
         let leader_epoch = self.leader_epoch;
         *self = ShareState::initialized(self.state_epoch + 1, start_offset);
         self.leader_epoch = leader_epoch;
-    }
-
-    /// Deletes the group's offset in a new state epoch.
-    pub fn delete(&mut self) {
-        self.alter(UNINITIALIZED_OFFSET);
     }
 }
 

@@ -48,41 +48,6 @@ impl RecordState {
     }
 }
 
-/// How a member acknowledges a record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum AcknowledgeType {
-    /// The offset holds no record.
-    Gap,
-    /// Processed.
-    Accept,
-    /// Not processed; to be delivered again.
-    Release,
-    /// Never to be delivered again.
-    Reject,
-}
-
-impl AcknowledgeType {
-    /// The type with Kafka's number `id` (0 gap, 1 accept, 2 release, 3 reject), if there is one.
-    pub(crate) fn of_id(id: i8) -> Option<AcknowledgeType> {
-        match id {
-            0 => Some(AcknowledgeType::Gap),
-            1 => Some(AcknowledgeType::Accept),
-            2 => Some(AcknowledgeType::Release),
-            3 => Some(AcknowledgeType::Reject),
-            _ => None,
-        }
-    }
-
-    /// Returns the state that the record gets.
-    pub(crate) fn target(self) -> RecordState {
-        match self {
-            AcknowledgeType::Gap | AcknowledgeType::Reject => RecordState::Archived,
-            AcknowledgeType::Accept => RecordState::Acknowledged,
-            AcknowledgeType::Release => RecordState::Available,
-        }
-    }
-}
-
 /// An acquisition lock. Locks that end at the same time expire in the order of their numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Lock {
@@ -90,6 +55,14 @@ pub struct Lock {
     pub deadline: TimeMs,
     /// The lock's sequence number within its partition.
     pub number: u64,
+}
+
+impl Lock {
+    /// Counts a new lock of a partition, and returns its number.
+    pub(super) fn next_number(count: &mut u64) -> u64 {
+        *count += 1;
+        *count
+    }
 }
 
 /// The state of one in-flight record, or of all records in a batch that is not split.

@@ -19,31 +19,23 @@ struct IndexedTime {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct TimeIndex {
     entries: Vec<IndexedTime>,
-    /// The largest time and the log end offset so far, even if they have no entry yet.
-    running: Option<IndexedTime>,
+    /// The largest time so far, even if it has no entry yet.
+    running: Option<TimeMs>,
 }
 
 impl TimeIndex {
     /// Records an appended batch that ends at `end_offset`. If `keep` is set, the running maximum
     /// gets an entry, which replaces a last entry with the same time.
     pub fn observe(&mut self, max_timestamp: TimeMs, end_offset: Offset, keep: bool) {
-        match &mut self.running {
-            Some(running) if max_timestamp <= running.max_timestamp => {
-                running.end_offset = end_offset
-            }
-            running => {
-                *running = Some(IndexedTime {
-                    max_timestamp,
-                    end_offset,
-                })
-            }
-        }
-        let last = self.entries.last().map(|entry| entry.max_timestamp);
-        if let Some(running) = self.running.filter(|_| keep) {
-            if last == Some(running.max_timestamp) {
-                self.entries.pop();
-            }
-            self.entries.push(running);
+        let max_timestamp = max_timestamp.max(self.running.unwrap_or(TimeMs::MIN));
+        self.running = Some(max_timestamp);
+        if keep {
+            self.entries
+                .pop_if(|last| last.max_timestamp == max_timestamp);
+            self.entries.push(IndexedTime {
+                max_timestamp,
+                end_offset,
+            });
         }
     }
 
@@ -90,10 +82,7 @@ mod tests {
             end_offset,
         };
         assert_eq!(index.entries, [entry(TimeMs(10), 2), entry(TimeMs(12), 5)]);
-        assert_eq!(
-            index.running.map(|entry| entry.max_timestamp),
-            Some(TimeMs(12))
-        );
+        assert_eq!(index.running, Some(TimeMs(12)));
         assert_eq!(
             [9, 10, 11, 12, 13].map(|time| index.scan_from(TimeMs(time))),
             [0, 0, 2, 2, 5]

@@ -40,11 +40,12 @@ pub fn validate(
             allowed,
         });
     }
-    Ok(match policy.rules {
-        TimestampRules::Kafka3026 => store_3026(policy, batch, base_offset, now),
-        TimestampRules::V0_10 => store_0_10(policy, batch, base_offset, now),
-        _ => store_format_2(policy, batch, base_offset, now),
-    })
+    let store = match policy.rules {
+        TimestampRules::Kafka3026 => store_3026,
+        TimestampRules::V0_10 => store_0_10,
+        _ => store_format_2,
+    };
+    Ok(store(policy, batch, base_offset, now))
 }
 
 /// Returns a record's timestamp as the broker reads it. With LogAppendTime in the header or
@@ -156,8 +157,7 @@ fn faults_format_2(
     if rejected.is_empty() && target_codec(policy, batch) != batch.compression {
         let negative = |record: &SentRecord| {
             let timestamp = effective_timestamp(batch, record);
-            (timestamp < TimeMs::ZERO && timestamp != NO_TIMESTAMP)
-                .then_some((timestamp, RecordFault::Negative))
+            (timestamp < NO_TIMESTAMP).then_some((timestamp, RecordFault::Negative))
         };
         return first_invalid(batch, negative);
     }

@@ -145,11 +145,7 @@ impl KraftController {
         let has_elr = self.rules.eligible_leader_replicas;
         // Without ELR the last member stays in the ISR of a leaderless partition, even if fenced.
         let is_last_member = !has_elr && state.isr.len() == 1 && state.leader.is_none();
-        if !state
-            .isr
-            .iter()
-            .all(|member| state.replicas.contains(member))
-        {
+        if !contains_all(&state.replicas, &state.isr) {
             Some(Property::IsrWithinReplicas)
         } else if state
             .leader

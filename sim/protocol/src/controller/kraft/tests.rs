@@ -490,9 +490,16 @@ fn with_partition(
     let mut controller = KraftController::new(rules, ControllerSettings::default());
     controller.next_offset = 10;
     for id in 0..3 {
-        controller
-            .brokers
-            .push(Some(BrokerState::registered(id.into(), 0, id == 2)));
+        controller.brokers.push(Some(BrokerState {
+            epoch: id.into(),
+            incarnation: 0,
+            fenced: id == 2,
+            in_controlled_shutdown: false,
+            last_contact_ms: TimeMs::ZERO,
+            metadata_offset: Offset::MAX,
+            shutdown_offset: None,
+            registered_at: 0,
+        }));
         controller.index.add_broker(BrokerId(id));
     }
     controller.sessions.extend([0, 1].map(BrokerId));

@@ -34,9 +34,7 @@ impl Broker {
             for span in (cx.arena.records.history).spans(replica.term, expired.clone()) {
                 cx.emit(Event::Expired(replica.partition, span));
             }
-            self.process
-                .sessions
-                .activate_readers(index, &mut self.replicas, cx);
+            self.activate_readers(index, cx);
             self.replicas[index].expired_below = expired.end;
         }
         self.schedule_cleanup(cx.now + cx.config.settings.log_retention_check_interval, cx);

@@ -15,9 +15,7 @@ impl Broker {
         before_offset: Offset,
         cx: &mut Context<'_>,
     ) {
-        self.process
-            .sessions
-            .activate_readers(index, &mut self.replicas, cx);
+        self.activate_readers(index, cx);
         self.replicas[index].deleted_below = before_offset;
     }
 
@@ -74,11 +72,9 @@ impl Broker {
             .then_some((index, slot))
         });
         let followed: Vec<_> = followed.collect();
-        followed.iter().for_each(|&(index, _)| {
-            self.process
-                .sessions
-                .activate_readers(index, &mut self.replicas, cx)
-        });
+        followed
+            .iter()
+            .for_each(|&(index, _)| self.activate_readers(index, cx));
         followed
     }
 
