@@ -188,6 +188,10 @@ impl Scenario {
     /// # Errors
     /// If it has a mistake. Positions refer to the text of [`ScenarioFile::to_toml`].
     pub fn from_values(file: ScenarioFile, name: &str) -> Result<Scenario, LoadError> {
+        toml_edit::ser::to_document(&file).map_err(|error| {
+            let help = format!("seeds and counts can be up to {}", i64::MAX);
+            LoadError::in_file(name, error.to_string(), Some(help))
+        })?;
         Scenario::parse(&file.to_toml(), name)
     }
 
