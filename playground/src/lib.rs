@@ -9,7 +9,7 @@ mod frames;
 mod page;
 mod playback;
 #[cfg(target_family = "wasm")]
-mod wasm;
+pub mod wasm;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,6 +18,7 @@ use edit::{Edit, Outline, SETTING_TABLES};
 use frames::Clip;
 use isrlab_reports::document::{self, Section};
 use isrlab_reports::figure::{self, Drawing, Span};
+use isrlab_reports::human::ms;
 use isrlab_reports::run_log::{Details, RunDetails, RunLog};
 use isrlab_reports::story::SENTENCE_WINDOW;
 use isrlab_runner::{Control, Plan, Progress, Results, RunError, parallel};
@@ -386,11 +387,6 @@ fn limit_samples(scenario: Scenario) -> Result<Scenario, Error> {
     }
     let every = ("sample.every".to_owned(), format!("{every_ms}ms"));
     Ok(scenario.with_overrides(&[every])?)
-}
-
-/// Converts nanoseconds to milliseconds, the unit of the page.
-fn ms(ns: u64) -> f64 {
-    ns as f64 / 1e6
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use isrlab_reports::figure::Span;
 use isrlab_reports::human::capitalized;
 use isrlab_reports::narrator::{Tone, blocks_only_acks_all, describe_outage, explain};
 use isrlab_reports::run_log::{PartitionHistory, RunDetails};
@@ -16,9 +17,6 @@ use crate::ms;
 
 /// The maximum number of partitions whose logs the page gets.
 const PARTITIONS_MAX: usize = 256;
-
-/// Start and end, in milliseconds.
-type Window = (f64, f64);
 
 /// One run. All times are milliseconds.
 #[derive(Serialize)]
@@ -35,7 +33,7 @@ pub(crate) struct Playback {
     /// Length of each interval of `traffic`.
     interval: f64,
     traffic: Vec<Traffic>,
-    controller_outages: Vec<Window>,
+    controller_outages: Vec<Span>,
     link_states: Vec<LinkState>,
     /// The time, the partition's index and the number of acknowledged records.
     losses: Vec<(f64, usize, u64)>,
@@ -105,10 +103,10 @@ struct LinkState {
     both_ways: bool,
     /// `cut`, `slow`, `lossy` or `saturated`.
     state: &'static str,
-    windows: Vec<Window>,
+    windows: Vec<Span>,
 }
 
-fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Window> {
+fn windows_ms(windows_ns: &[(u64, u64)]) -> Vec<Span> {
     let windows = windows_ns.iter();
     windows
         .map(|&(from, until)| (ms(from), ms(until)))
@@ -290,7 +288,7 @@ fn brokers_and_clients(spec: &ClusterSpec) -> Vec<DrawnNode> {
 }
 
 impl LinkState {
-    fn of_fault(spec: &ClusterSpec, fault: &FaultSpec, windows: Vec<Window>) -> Option<LinkState> {
+    fn of_fault(spec: &ClusterSpec, fault: &FaultSpec, windows: Vec<Span>) -> Option<LinkState> {
         let ends = || {
             let clients = match &fault.client {
                 Some(LinkEnd::Broker(id)) => vec![DrawnNode::Broker(*id)],
@@ -331,7 +329,7 @@ impl LinkState {
     fn of_resource(
         spec: &ClusterSpec,
         resource: &Resource,
-        windows: Vec<Window>,
+        windows: Vec<Span>,
     ) -> Option<LinkState> {
         windows.first()?;
         let [from, to] = match resource {

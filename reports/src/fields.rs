@@ -30,7 +30,7 @@ pub(crate) enum Field {
 }
 
 /// An event in the terms of its scenario.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Default)]
 pub(crate) struct Description {
     /// The name of the variant, followed by its field `kind` if it has one: `election`, `isr-shrink`.
     pub kind: String,

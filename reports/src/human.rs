@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use isrlab_sim::engine::SimDuration;
 use itertools::Itertools;
 use num_traits::AsPrimitive;
 
@@ -9,7 +10,7 @@ use num_traits::AsPrimitive;
 pub(crate) type Format = fn(f64) -> String;
 
 /// Converts nanoseconds to milliseconds.
-pub(crate) fn ms(ns: u64) -> f64 {
+pub fn ms(ns: u64) -> f64 {
     ns as f64 / 1e6
 }
 
@@ -46,6 +47,11 @@ pub fn duration(ms: f64) -> String {
             (hours, minutes) => format!("{hours} h {minutes} min"),
         }
     }
+}
+
+/// Formats a length of virtual time like [`duration`].
+pub(crate) fn length(time: SimDuration) -> String {
+    duration(ms(time.as_nanos()))
 }
 
 /// Formats a point in time given in milliseconds: `20.000 s`.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use isrlab_runner::fuzz::{
     BATCH_SEEDS, CAMPAIGN_SEEDS, Corpus, Coverage, Generator, random_cluster,
 };
-use isrlab_runner::shrink::{findings, shrink};
+use isrlab_runner::shrink::{checks, shrink};
 use isrlab_runner::{CheckKind, Finding, Plan, cores, parallel, run};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::protocol::Profile;
@@ -85,7 +85,8 @@ impl Target {
         let mut file = scenario.file().clone();
         file.fixed = std::mem::take(&mut file.defects);
         let without = scenario.with_file(file).expect("a valid scenario");
-        findings(&without, &self.profile).is_ok_and(|found| !found.contains(finding))
+        checks(&without, &self.profile)
+            .is_ok_and(|checks| !Finding::all_in(&checks).contains(finding))
     }
 }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::ExitCode;
 
 /// The subject of a check, the most serious first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CheckKind {
     /// isrlab does not contradict itself.
@@ -47,9 +47,7 @@ impl CheckKind {
 }
 
 /// The effect of a check on a command. The greatest of all checks decides.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// A built-in property had nothing to test.

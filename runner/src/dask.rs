@@ -77,7 +77,8 @@ struct Client {
 
 impl Client {
     fn start(scheduler: Option<&str>, workers: usize) -> Result<Self, RunError> {
-        let program = this_program()?;
+        let program = std::env::current_exe()
+            .map_err(|source| RunError::io("find", Path::new("isrlab"), source))?;
         let python = python(&program);
         let settings = json!({ "scheduler": scheduler, "workers": workers, "program": program.to_string_lossy() });
         let mut command = isolated_command(&python);
@@ -153,12 +154,8 @@ fn python(program: &Path) -> PathBuf {
         .unwrap_or_else(|| name.into())
 }
 
-fn this_program() -> Result<PathBuf, RunError> {
-    std::env::current_exe().map_err(|source| RunError::io("find", Path::new("isrlab"), source))
-}
-
 /// A command in its own process group. It does not get the terminal's Ctrl-C, so this process can stop it cleanly.
-fn isolated_command(program: impl AsRef<std::ffi::OsStr>) -> std::process::Command {
+fn isolated_command(program: &Path) -> std::process::Command {
     let mut command = std::process::Command::new(program);
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut command, 0);

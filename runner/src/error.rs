@@ -20,17 +20,7 @@ pub enum RunError {
         /// Empty, or a remedy that starts with `; `.
         advice: &'static str,
     },
-    /// A file has invalid content.
-    #[error("{}{}: {problem}", path.display(), line.map(|line| format!(", line {line}")).unwrap_or_default())]
-    Input {
-        /// The invalid file.
-        path: PathBuf,
-        /// Counted from 1; `None` for the whole file.
-        line: Option<u64>,
-        /// A clause that follows the path.
-        problem: String,
-    },
-    /// The request is invalid, so a retry would fail again.
+    /// The request or an input file is invalid, so a retry would fail again.
     #[error("{0}")]
     Refused(String),
     /// Work on Dask ended early. A retry may succeed.
@@ -80,23 +70,15 @@ impl RunError {
         }
     }
 
-    pub(crate) fn input(path: &Path, line: Option<u64>, problem: impl Into<String>) -> Self {
-        RunError::Input {
-            path: path.to_owned(),
-            line,
-            problem: problem.into(),
-        }
-    }
-
     /// Creates the error of an invalid request, which exits with 2.
-    pub fn refused(message: impl Into<String>) -> Self {
-        RunError::Refused(message.into())
+    pub fn refused(message: impl ToString) -> Self {
+        RunError::Refused(message.to_string())
     }
 
     /// Returns 2 for invalid input, 5 for a panic, and 3 if a retry may succeed.
     pub fn exit_code(&self) -> ExitCode {
         match self {
-            RunError::Input { .. } | RunError::Refused(_) => ExitCode::BadInput,
+            RunError::Refused(_) => ExitCode::BadInput,
             RunError::Panicked { .. } => ExitCode::Bug,
             _ => ExitCode::Inconclusive,
         }

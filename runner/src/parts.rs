@@ -238,8 +238,14 @@ impl<'a> Parts<'a> {
         while part.runs_done() < runs_max && may_start() {
             let done = part.runs_done();
             if plan.kind == FolderKind::Fuzz {
-                part.campaign
-                    .advance(plan, runs.start, runs_max, self.control, deadline)?;
+                part.campaign.advance(
+                    plan,
+                    runs.start,
+                    runs_max,
+                    self.control,
+                    deadline,
+                    Campaign::simulate,
+                )?;
                 self.report(part.runs_done() - done, 0);
                 continue;
             }

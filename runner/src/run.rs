@@ -107,12 +107,11 @@ pub fn simulate(
     observer: &mut dyn Observer,
     keep_going: &mut dyn FnMut(SimTime) -> bool,
 ) -> Result<Option<RunSummary>, RunError> {
-    let mut cluster =
-        Simulation::new(spec, seed).map_err(|error| RunError::refused(error.to_string()))?;
+    let mut cluster = Simulation::new(spec, seed).map_err(RunError::refused)?;
     match cluster.run(&RunOptions { sample_every }, observer, keep_going) {
         Ok((RunEnd::Finished, summary)) => Ok(Some(summary)),
         Ok((RunEnd::Interrupted, _)) => Ok(None),
-        Ok((RunEnd::Overloaded(overload), _)) => Err(RunError::refused(overload.to_string())),
+        Ok((RunEnd::Overloaded(overload), _)) => Err(RunError::refused(overload)),
         // The summary lists the failed self-check among its violations.
         Err(failure) => Ok(Some(failure.summary)),
     }

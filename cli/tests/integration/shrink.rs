@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use isrlab_reports::story::Story;
-use isrlab_runner::shrink::{Shrunk, findings, shrink, shrink_with};
+use isrlab_runner::shrink::{Shrunk, checks, shrink, shrink_with};
 use isrlab_runner::{Control, Finding};
 use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{BrokerRef, FaultKind};
@@ -34,7 +34,7 @@ fault = [
 
 fn first_finding(text: &str) -> (Scenario, Finding) {
     let scenario = Scenario::parse(text, "test").unwrap_or_else(|error| panic!("{error}"));
-    let found = findings(&scenario, &scenario.profiles()[0]).unwrap();
+    let found = Finding::all_in(&checks(&scenario, &scenario.profiles()[0]).unwrap());
     (scenario, found[0].clone())
 }
 
@@ -46,7 +46,7 @@ fn shrunk(text: &str) -> Shrunk {
     let text = shrunk.scenario.source_text();
     let reloaded = Scenario::parse(text, "shrunk").unwrap();
     assert!(
-        findings(&reloaded, profile).unwrap().contains(&finding),
+        Finding::all_in(&checks(&reloaded, profile).unwrap()).contains(&finding),
         "{text}"
     );
     for fault in &shrunk.scenario.file().faults {
@@ -151,11 +151,7 @@ fn an_interrupt_returns_the_best_so_far() {
         (25, false, None)
     );
     assert!(result.after.records < result.before.records);
-    assert!(
-        findings(&result.scenario, profile)
-            .unwrap()
-            .contains(&finding)
-    );
+    assert!(Finding::all_in(&checks(&result.scenario, profile).unwrap()).contains(&finding));
 }
 
 /// Without its producer the run would fail this expectation too, but for another reason.

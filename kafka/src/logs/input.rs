@@ -70,9 +70,12 @@ pub struct Input {
 
 impl Input {
     pub(super) fn read(paths: &[PathBuf]) -> Result<Self, Error> {
-        let mut reader = Reader::default();
+        let mut reader = Reader {
+            entries_max: ENTRIES_MAX,
+            ..Reader::default()
+        };
         for path in log_files(paths)? {
-            let result = reader.read(path.clone(), &mut open(&path)?, ENTRIES_MAX);
+            let result = reader.read(path.clone(), &mut open(&path)?);
             result.map_err(|source| Error::Read { path, source })?;
         }
         reader
@@ -273,6 +276,7 @@ type Key = (u64, u64);
 
 #[derive(Default)]
 struct Reader {
+    entries_max: usize,
     input: Input,
     groups: Groups,
     /// The first file that has the record with this hash of a [`Key`]. A copy of a file adds nothing.
@@ -290,12 +294,7 @@ struct Reader {
 }
 
 impl Reader {
-    fn read(
-        &mut self,
-        path: PathBuf,
-        file: &mut dyn BufRead,
-        entries_max: usize,
-    ) -> io::Result<()> {
+    fn read(&mut self, path: PathBuf, file: &mut dyn BufRead) -> io::Result<()> {
         self.input.files.push(path);
         self.input.writers.push(BTreeSet::new());
         self.prefixes.push(BTreeSet::new());
@@ -319,7 +318,7 @@ impl Reader {
                     }
                     matches.is_message |= is_exception(&text);
                 }
-                self.add(record.take(), entries_max)?;
+                self.add(record.take())?;
                 if matches.pattern.is_none() && !matches.is_message {
                     self.input.lines_not_understood += 1;
                     if let Some(writers) = self.input.writers.last_mut()
@@ -360,8 +359,8 @@ impl Reader {
                 });
             }
         }
-        self.add(record, entries_max)?;
-        self.add_deferred(entries_max)?;
+        self.add(record)?;
+        self.add_deferred()?;
         self.record_time(&unescaped(&skipped), Matches::of(&skipped).position);
         Ok(())
     }
@@ -428,7 +427,7 @@ impl Reader {
     }
 
     /// Stores the deferred records, except for copies.
-    fn add_deferred(&mut self, entries_max: usize) -> io::Result<()> {
+    fn add_deferred(&mut self) -> io::Result<()> {
         let file = self.input.files.len() - 1;
         for ((base, occurrence), record) in std::mem::take(&mut self.deferred) {
             let mut key = (
@@ -447,13 +446,13 @@ impl Reader {
                 self.shifted.insert(base, key.1);
             }
             if !self.seen.contains_key(&hash(key)) {
-                self.store(key, record, entries_max)?;
+                self.store(key, record)?;
             }
         }
         Ok(())
     }
 
-    fn add(&mut self, record: Option<Record>, entries_max: usize) -> io::Result<()> {
+    fn add(&mut self, record: Option<Record>) -> io::Result<()> {
         let Some(record) = record else {
             return Ok(());
         };
@@ -475,16 +474,16 @@ impl Reader {
         }
         match self.key(&record) {
             Some(key) if self.seen.contains_key(&hash(key)) => self.deferred.push((key, record)),
-            Some(key) => self.store(key, record, entries_max)?,
+            Some(key) => self.store(key, record)?,
             None => {}
         }
         if self.deferred.len() >= DEFERRED_MAX {
-            self.add_deferred(entries_max)?;
+            self.add_deferred()?;
         }
         Ok(())
     }
 
-    fn store(&mut self, key: Key, record: Record, entries_max: usize) -> io::Result<()> {
+    fn store(&mut self, key: Key, record: Record) -> io::Result<()> {
         let file = self.input.files.len() - 1;
         if !self.is_forgotten(&record) {
             self.seen.insert(hash(key), file);
@@ -524,9 +523,10 @@ impl Reader {
                 pattern: matches.pattern,
                 event,
             }));
-        if self.input.entries.len() > entries_max {
+        if self.input.entries.len() > self.entries_max {
             return Err(io::Error::other(format!(
-                "the logs have more than {entries_max} events; pass those of a shorter time"
+                "the logs have more than {} events; pass those of a shorter time",
+                self.entries_max
             )));
         }
         Ok(())
@@ -744,8 +744,11 @@ mod tests {
 
     #[test]
     fn the_limit_on_events_is_for_all_files_together() {
-        let mut reader = Reader::default();
-        let mut read = |topic| reader.read("a.log".into(), &mut shrink(topic).as_bytes(), 2);
+        let mut reader = Reader {
+            entries_max: 2,
+            ..Reader::default()
+        };
+        let mut read = |topic| reader.read("a.log".into(), &mut shrink(topic).as_bytes());
         assert!(read(0).is_ok() && read(1).is_ok());
         let expected = "the logs have more than 2 events; pass those of a shorter time";
         assert_eq!(read(2).unwrap_err().to_string(), expected);

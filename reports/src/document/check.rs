@@ -90,10 +90,7 @@ pub fn page(mut document: Document, folder: &Folder) -> String {
 pub fn results_csv(check: &Results) -> Vec<u8> {
     let header = "check,profile,condition,model,property,kind,verdict,fails,exact_bound,unit,\
                   counterexample_steps,premise_states,distinct_states\r\n";
-    let mut writer = csv::WriterBuilder::new()
-        .has_headers(false)
-        .terminator(csv::Terminator::CRLF)
-        .from_writer(Vec::from(header));
+    let mut writer = crate::table::format::writer(Vec::from(header));
     for it in &check.matrix {
         let report = check.report(it);
         let steps = it.counterexample_states.map(|states| states - 1);

@@ -190,14 +190,7 @@ impl Render for Item {
         html! { li {
             p.item { (self.status) " " (self.text) }
             @for detail in &self.details { p.detail { (detail) } }
-            @if self.commands.len() > 3 {
-                details {
-                    summary { (self.commands.len()) " commands to repeat it" }
-                    @for command in &self.commands { (command_line("", command)) }
-                }
-            } @else {
-                @for command in &self.commands { (command_line("Repeat it:", command)) }
-            }
+            @if let Some(command) = &self.command { (command_line("Repeat it:", command)) }
         } }
     }
 }

@@ -13,16 +13,16 @@ mod logs;
 #[cfg(not(target_family = "wasm"))]
 mod property_table;
 mod runs;
-mod sections;
 mod shrink;
 mod table;
 mod text;
 
-use isrlab_runner::Outcome;
+use std::path::Path;
+
+use isrlab_runner::{Outcome, quoted};
 pub use logs::{logs, logs_files};
 use maud::{Markup, html};
 pub use runs::runs;
-pub use sections::play_command;
 use serde_json::Value;
 pub use shrink::shrink;
 use table::{Cell, Table, TableBuilder};
@@ -200,8 +200,8 @@ struct Item {
     status: Status,
     text: String,
     details: Vec<String>,
-    /// Commands that reproduce it.
-    commands: Vec<String>,
+    /// The command that reproduces it.
+    command: Option<String>,
 }
 
 impl Item {
@@ -210,7 +210,7 @@ impl Item {
             status,
             text,
             details,
-            commands: Vec::new(),
+            command: None,
         }
     }
 }
@@ -223,4 +223,9 @@ impl Document {
         data["findings"] = self.verdict.findings.clone().into();
         data
     }
+}
+
+/// Returns the command that opens a scenario file in the playground.
+pub fn play_command(scenario: &Path) -> String {
+    format!("isrlab play {}", quoted(&scenario.to_string_lossy()))
 }

@@ -106,20 +106,12 @@ impl<R> TableBuilder<R> {
         self.table.columns.last_mut().expect("a column was added")
     }
 
-    /// Removes the number columns that are 0 or empty in every row. Returns the titles of those that had a 0.
-    pub(crate) fn remove_zero_columns(&mut self) -> Vec<String> {
-        let is_zero = |column: &mut Column| {
-            column.is_number
-                && column
-                    .cells
-                    .iter()
-                    .all(|cell| cell.value.unwrap_or(0.0) == 0.0)
-        };
-        let removed = self.table.columns.extract_if(.., is_zero);
-        removed
-            .filter(|column| column.cells.iter().any(|cell| cell.value.is_some()))
-            .map(|column| column.title)
-            .collect()
+    /// Removes the number columns that are 0 or empty in every row.
+    pub(crate) fn remove_zero_columns(&mut self) {
+        let is_set = |cell: &Cell| cell.value.is_some_and(|value| value != 0.0);
+        self.table
+            .columns
+            .retain(|column| !column.is_number || column.cells.iter().any(is_set));
     }
 
     pub(crate) fn build(&mut self) -> Block {
@@ -138,7 +130,8 @@ mod tests {
             .text("x", |_| "x")
             .number("a", |row| Cell::count(row.0));
         builder.number("b", |row| Cell::number(row.1, human::count));
-        assert_eq!(builder.remove_zero_columns(), ["b"]);
+        builder.remove_zero_columns();
+        assert_eq!(builder.table.columns[1].title, "a");
         assert_eq!(
             (builder.table.columns.len(), builder.table.row_count()),
             (2, 2)

@@ -53,7 +53,7 @@ fn block(block: &Block) -> String {
                 );
                 out.extend(item.details.iter().map(|detail| wrap(detail, 6, 8)));
                 out.extend(
-                    item.commands
+                    item.command
                         .iter()
                         .map(|command| format!("        repeat it: {command}\n")),
                 );

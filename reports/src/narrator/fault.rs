@@ -1,12 +1,10 @@
 //! Describes a fault in words.
 
 use isrlab_runner::layout::PartitionName;
-use isrlab_scenarios::file::{
-    FailoverCause, Fault, FaultKind, ListedBroker, Node, NonZeroDuration,
-};
+use isrlab_scenarios::file::{FailoverCause, Fault, FaultKind, ListedBroker, Node};
 use itertools::Itertools;
 
-use crate::human::{self, listed};
+use crate::human::{length, listed};
 
 /// Returns a clause in lower case. `broker` is the broker that the fault affected, and `followed`
 /// the partition of the story.
@@ -68,16 +66,15 @@ pub(crate) fn describe_fault(
             (None, None) => format!("the fault {} happens", fault.name),
         },
     };
-    let length = |length: NonZeroDuration| human::duration(human::ms(length.0.as_nanos()));
     match (fault.length, fault.restart_after) {
-        (Some(lasts), _) => format!("{action} for {}", length(lasts)),
+        (Some(lasts), _) => format!("{action} for {}", length(lasts.0)),
         (_, Some(down)) if fault.kind == Shutdown => {
             format!(
                 "{action}, and starts again {} after it has stopped",
-                length(down)
+                length(down.0)
             )
         }
-        (_, Some(down)) => format!("{action} and stays down for {}", length(down)),
+        (_, Some(down)) => format!("{action} and stays down for {}", length(down.0)),
         _ => action,
     }
 }

@@ -35,7 +35,7 @@ pub(crate) const DURING_FAULT: &str = "during fault ";
 pub(crate) type BrokerEvent = (u64, i32, &'static str);
 
 /// Episodes that follow each other closely.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Default)]
 pub(crate) struct Incident {
     /// The broker events that may have caused it, and the recovery of those brokers.
     pub events: Vec<BrokerEvent>,
@@ -45,7 +45,6 @@ pub(crate) struct Incident {
 
 /// A period in which one partition had waits, errors, losses, duplicates, outages or elections. A
 /// gap of more than one second ends it.
-#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Episode {
     pub partition: String,
     /// The leader at the start, then each new one; `None` for no leader.
@@ -54,7 +53,7 @@ pub(crate) struct Episode {
 }
 
 /// The effect of one or more episodes on clients. Times are nanoseconds.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Default)]
 pub(crate) struct Impact {
     pub time: Range<u64>,
     /// The longest uninterrupted time in which one partition could not commit.

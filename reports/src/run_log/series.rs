@@ -64,7 +64,7 @@ pub(crate) struct TimestampPoint {
 }
 
 /// The utilisation of one resource over time.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Debug)]
 pub struct UtilisationSeries {
     /// The network card, disk or link that was measured.
     pub resource: Resource,

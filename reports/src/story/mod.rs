@@ -34,7 +34,7 @@ const CLAUSES_MAX: usize = 3;
 pub const SENTENCE_WINDOW: SimDuration = SimDuration::from_millis(100);
 
 /// How a scenario fails.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub struct Story {
     /// One sentence that says what failed.
     pub(crate) headline: String,
@@ -60,8 +60,7 @@ impl Story {
         fails_without_faults: bool,
         simulate: Simulate,
     ) -> Result<Story, RunError> {
-        let spec = (scenario.cluster_spec(profile))
-            .map_err(|error| RunError::refused(error.to_string()))?;
+        let spec = (scenario.cluster_spec(profile)).map_err(RunError::refused)?;
         let check = checks
             .iter()
             .find(|check| Finding::of(check).as_ref() == Some(finding));

@@ -10,7 +10,7 @@ use isrlab_scenarios::Scenario;
 use super::Story;
 
 /// The files of a shrunk scenario.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct ShrunkFiles {
     /// The scenario, with the story in `about`.
     pub(crate) scenario: PathBuf,

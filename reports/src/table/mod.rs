@@ -7,7 +7,7 @@
 
 mod events;
 mod files;
-mod format;
+pub(crate) mod format;
 mod plan;
 mod reference;
 mod results;

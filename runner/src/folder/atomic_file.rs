@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use tempfile::NamedTempFile;
+use tempfile::TempPath;
 
 use super::temporary_file;
 use crate::RunError;
@@ -14,13 +14,9 @@ use crate::RunError;
 #[derive(Debug)]
 pub struct AtomicFile {
     path: PathBuf,
-    file: Target,
-}
-
-#[derive(Debug)]
-enum Target {
-    Temporary(BufWriter<NamedTempFile>),
-    Direct(BufWriter<File>),
+    file: BufWriter<File>,
+    /// `None` for a stream.
+    temporary: Option<TempPath>,
 }
 
 impl AtomicFile {
@@ -34,37 +30,35 @@ impl AtomicFile {
             .parent()
             .filter(|folder| !folder.as_os_str().is_empty())
             .unwrap_or(Path::new("."));
-        let file = match fs::symlink_metadata(path).map(|metadata| metadata.file_type()) {
+        let (file, temporary) = match fs::symlink_metadata(path)
+            .map(|metadata| metadata.file_type())
+        {
             Ok(kind) if kind.is_dir() => return Err(failed(io::ErrorKind::IsADirectory.into())),
             Ok(_) if holds_streams(folder) => {
                 let file = File::options().append(true).open(path).map_err(failed)?;
-                Target::Direct(BufWriter::new(file))
+                (file, None)
             }
             Ok(kind) if !kind.is_file() && !kind.is_symlink() => {
                 return Err(failed(io::Error::other("it is not a regular file")));
             }
-            _ => Target::Temporary(BufWriter::new(temporary_file(folder).map_err(failed)?)),
+            _ => {
+                let (file, temporary) = temporary_file(folder).map_err(failed)?.into_parts();
+                (file, Some(temporary))
+            }
         };
         Ok(AtomicFile {
             path: path.to_owned(),
-            file,
+            file: BufWriter::new(file),
+            temporary,
         })
     }
 
     /// Gives the file its name; an earlier file of that name is replaced.
-    pub fn commit(self) -> Result<(), RunError> {
+    pub fn commit(mut self) -> Result<(), RunError> {
         let failed = |source| RunError::io("write", &self.path, source);
-        match self.file {
-            Target::Direct(mut file) => file.flush().map_err(failed),
-            Target::Temporary(file) => {
-                let file = file
-                    .into_inner()
-                    .map_err(|error| failed(error.into_error()))?;
-                file.persist(&self.path)
-                    .map_err(|error| failed(error.error))?;
-                Ok(())
-            }
-        }
+        self.file.flush().map_err(failed)?;
+        let renamed = self.temporary.map_or(Ok(()), |it| it.persist(&self.path));
+        renamed.map_err(|error| failed(error.error))
     }
 
     /// Creates or replaces a whole file. It fails like [`create`](Self::create), or if writing fails.
@@ -85,17 +79,11 @@ fn holds_streams(folder: &Path) -> bool {
 
 impl Write for AtomicFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &mut self.file {
-            Target::Temporary(file) => file.write(bytes),
-            Target::Direct(file) => file.write(bytes),
-        }
+        self.file.write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        match &mut self.file {
-            Target::Temporary(file) => file.flush(),
-            Target::Direct(file) => file.flush(),
-        }
+        self.file.flush()
     }
 }
 

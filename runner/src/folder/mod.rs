@@ -256,11 +256,10 @@ pub fn open_member(path: &Path) -> Result<Option<File>, RunError> {
     match fs::symlink_metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(source) => Err(RunError::io("access", path, source)),
-        Ok(metadata) if !metadata.is_file() => Err(RunError::input(
-            path,
-            None,
-            "is not a regular file, and isrlab writes no others",
-        )),
+        Ok(metadata) if !metadata.is_file() => Err(RunError::refused(format!(
+            "{}: is not a regular file, and isrlab writes no others",
+            path.display()
+        ))),
         Ok(_) => File::open(path)
             .map(Some)
             .map_err(|source| RunError::io("open", path, source)),
@@ -274,8 +273,10 @@ pub(crate) fn read_member(path: &Path) -> Result<Option<Vec<u8>>, RunError> {
     };
     let size = file.metadata().map_or(0, |metadata| metadata.len());
     if size > JSON_BYTES_MAX {
-        let problem = format!("has {size} bytes; at most {JSON_BYTES_MAX} are read");
-        return Err(RunError::input(path, None, problem));
+        return Err(RunError::refused(format!(
+            "{}: has {size} bytes; at most {JSON_BYTES_MAX} are read",
+            path.display()
+        )));
     }
     fs::read(path)
         .map(Some)
@@ -284,25 +285,11 @@ pub(crate) fn read_member(path: &Path) -> Result<Option<Vec<u8>>, RunError> {
 
 /// Creates a temporary file in `folder`. The caller renames it when it is complete.
 fn temporary_file(folder: &Path) -> io::Result<tempfile::NamedTempFile> {
-    tempfile::Builder::new()
-        .prefix(TEMPORARY_PREFIX)
-        .permissions(plain_file_permissions())
-        .tempfile_in(folder)
-}
-
-/// The permissions of a file created by an ordinary program, before the umask. A temporary file
-/// would be readable by its owner only.
-#[cfg(unix)]
-fn plain_file_permissions() -> fs::Permissions {
-    use std::os::unix::fs::PermissionsExt;
-    fs::Permissions::from_mode(0o666)
-}
-
-#[cfg(not(unix))]
-fn plain_file_permissions() -> fs::Permissions {
-    fs::metadata(std::env::temp_dir())
-        .expect("the folder for temporary files exists")
-        .permissions()
+    let mut builder = tempfile::Builder::new();
+    // As for an ordinary file, before the umask. By default only the owner could read it.
+    #[cfg(unix)]
+    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
+    builder.prefix(TEMPORARY_PREFIX).tempfile_in(folder)
 }
 
 /// Whether a name from a manifest is that of a file in the folder itself. Anyone can edit a

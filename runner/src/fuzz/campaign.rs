@@ -125,17 +125,6 @@ impl Campaign {
         runs_max: usize,
         control: Control<'_>,
         deadline: Instant,
-    ) -> Result<(), RunError> {
-        self.advance_with(plan, first_run, runs_max, control, deadline, Self::simulate)
-    }
-
-    fn advance_with(
-        &mut self,
-        plan: &Plan,
-        first_run: usize,
-        runs_max: usize,
-        control: Control<'_>,
-        deadline: Instant,
         simulate: Simulate,
     ) -> Result<(), RunError> {
         let (number, first_seed) = plan.run(first_run);
@@ -226,7 +215,7 @@ impl Campaign {
     }
 
     /// Returns the checks and the discoveries of one scenario; `None` after an interrupt.
-    fn simulate(
+    pub(crate) fn simulate(
         &self,
         plan: &Plan,
         number: usize,
@@ -323,7 +312,7 @@ fuzz.kinds = ['crash', 'pause']";
             Instant::now() + Duration::from_secs(600),
         );
         campaign
-            .advance_with(&plan, 0, 5, control, deadline, simulate)
+            .advance(&plan, 0, 5, control, deadline, simulate)
             .unwrap();
         crate::fuzz::results(&plan, [Ok((0, campaign))].into_iter()).unwrap()
     }

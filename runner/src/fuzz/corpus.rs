@@ -35,13 +35,6 @@ pub struct Visit {
     pub(crate) slot: usize,
 }
 
-impl Visit {
-    /// Fewer faults leave more room for mutations.
-    fn is_better_than(&self, other: &Visit) -> bool {
-        self.faults < other.faults
-    }
-}
-
 /// Collects the abstract states of one run.
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
@@ -132,7 +125,8 @@ impl Corpus {
 
     pub(super) fn is_improved_by(&self, visit: &Visit) -> bool {
         let known = self.indexes.get(&visit.state);
-        known.is_none_or(|&index| visit.is_better_than(&self.entries[index].0))
+        // Fewer faults leave more room for mutations.
+        known.is_none_or(|&index| visit.faults < self.entries[index].0.faults)
     }
 
     /// Adds the [discoveries](Self::discoveries) of a run of `scenario`.
@@ -152,13 +146,6 @@ impl Corpus {
                 }
             }
         }
-    }
-
-    /// Returns the combinations that were reached.
-    pub fn states(&self) -> impl ExactSizeIterator<Item = AbstractState> {
-        self.entries
-            .iter()
-            .map(|entry| AbstractState(entry.0.state))
     }
 
     /// Draws a combination to continue from. Returns its scenario and visit; `None` if there is none.

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 
+use isrlab_scenarios::Scenario;
 use isrlab_scenarios::file::{Expect, ScenarioFile};
-use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
 use oracle::Oracle;
@@ -136,14 +136,6 @@ impl Shrunk {
     }
 }
 
-/// Runs a scenario with its own seed, and returns its findings, the most serious first.
-///
-/// # Errors
-/// As for [`checks`].
-pub fn findings(scenario: &Scenario, profile: &Profile) -> Result<Vec<Finding>, RunError> {
-    Ok(Finding::all_in(&checks(scenario, profile)?))
-}
-
 /// Returns the smallest scenario found that has `finding` under `profile`. Once `stop` is set, it
 /// returns the best so far.
 ///
@@ -192,7 +184,7 @@ pub fn shrink_with(
     }
     let scenario = search.best;
     let failed = TEST_SEEDS.filter(|&seed| fails(&scenario, seed)).count();
-    let other_seeds = (!oracle.is_stopped()).then_some(SeedCount {
+    let other_seeds = (!control.is_stopped()).then_some(SeedCount {
         failed,
         tried: TEST_SEEDS.count(),
     });
@@ -224,7 +216,7 @@ fn prepare(
             && expectation.applies_to(profile)
     });
     let checks = match finding.property == EXPECTATION {
-        true => oracle::measure(scenario, profile)?.0,
+        true => checks(scenario, profile)?,
         false => Vec::new(),
     };
     let tables = applying.map(|expectation| {
@@ -262,11 +254,7 @@ fn prepare(
     file.retain_invariants(|name| name == finding.property);
     (file.summary, file.about, file.expectations_scope) = (None, None, None);
     (file.sweep, file.fuzz) = (None, None);
-    scenario.with_file(file).map_err(refused)
-}
-
-fn refused(error: LoadError) -> RunError {
-    RunError::refused(error.to_string())
+    scenario.with_file(file).map_err(RunError::refused)
 }
 
 /// Sorts the faults by time, and numbers those of each kind: `crash-1`, `crash-2`.

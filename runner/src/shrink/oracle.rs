@@ -10,7 +10,7 @@ use isrlab_sim::engine::SimDuration;
 use isrlab_sim::history::Cause;
 use isrlab_sim::protocol::Profile;
 
-use super::{RUNS_MAX, Size, refused};
+use super::{RUNS_MAX, Size};
 use crate::panic::{Panic, catch_panic};
 use crate::{Cell, Check, CheckKind, Control, Finding, Progress, RunError};
 
@@ -102,10 +102,6 @@ impl<'a> Oracle<'a> {
         self.runs.get()
     }
 
-    pub(crate) fn is_stopped(&self) -> bool {
-        self.control.stop.load(Ordering::Relaxed)
-    }
-
     /// A candidate that cannot be run, or that panics, does not fail in the same way.
     pub(crate) fn fails(&self, candidate: &Scenario, seed: u64) -> bool {
         if fewest_replicas(candidate) < self.replicas_min || self.is_easier_to_fail(candidate) {
@@ -148,7 +144,7 @@ impl<'a> Oracle<'a> {
     }
 
     fn run(&self, scenario: &Scenario, seed: u64) -> Option<Vec<Check>> {
-        if self.is_stopped() {
+        if self.control.is_stopped() {
             return None;
         }
         let runs = self.runs() + 1;
@@ -219,7 +215,7 @@ pub(crate) fn measure(
     let (checks, summary) = run(scenario, profile, scenario.seed(), &AtomicBool::new(false))?;
     let (file, spec) = (
         scenario.file(),
-        scenario.cluster_spec(profile).map_err(refused)?,
+        scenario.cluster_spec(profile).map_err(RunError::refused)?,
     );
     let size = Size {
         faults: file.faults.len(),
@@ -242,7 +238,7 @@ fn run(
     seed: u64,
     stop: &AtomicBool,
 ) -> Result<(Vec<Check>, RunSummary), RunError> {
-    let cell = Cell::new(0, scenario.clone(), profile).map_err(refused)?;
+    let cell = Cell::new(0, scenario.clone(), profile).map_err(RunError::refused)?;
     let mut keep_going = |_| !stop.load(Ordering::Relaxed);
     let simulate = || crate::run(&cell, seed, false, &mut NoObserver, &mut keep_going);
     match catch_panic(simulate) {

@@ -16,16 +16,16 @@ use proptest::sample::{Index, select, subsequence};
 use crate::common::*;
 
 /// Returns a corpus with one of the states that `parent` reaches, and the time of that state.
-fn corpus_of(parent: &Case, state: Index) -> (Corpus, SimTime) {
+fn corpus_of(parent: &Case, state: Index) -> (Corpus, Option<SimTime>) {
     let (mut corpus, mut coverage) = (Corpus::default(), Coverage::default());
     parent.run(&mut coverage, None);
     let visits = corpus.discoveries(&coverage);
     if visits.is_empty() {
-        return (corpus, SimTime::ZERO);
+        return (corpus, None);
     }
     let visit = *state.get(&visits);
     corpus.add(parent.file().clone(), &[visit]);
-    (corpus, SimTime::from_nanos(visit.at_ns))
+    (corpus, Some(SimTime::from_nanos(visit.at_ns)))
 }
 
 /// Returns the scenario of a seed, and a second one that is most often its mutation.
@@ -233,11 +233,13 @@ proptest! {
         state: Index,
     ) {
         let (corpus, time) = corpus_of(&parent, state);
+        prop_assume!(time.is_some());
+        let time = time.unwrap();
         // A broker that a later reassignment adds has its replica slot, and events, from the start.
         let reassigns_later = |case: &Case| {
             case.file().faults.iter().any(|fault| fault.kind == FaultKind::Reassignment && fault.at.time() > time)
         };
-        prop_assume!(corpus.states().len() > 0 && !reassigns_later(&parent));
+        prop_assume!(!reassigns_later(&parent));
         let generator = Generator::new(&random_cluster(), &parent.0.profiles()[0]);
         let earlier = |case: &Case| {
             let faults = case.file().faults.iter().filter(|fault| fault.at.time() <= time);

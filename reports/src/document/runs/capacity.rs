@@ -4,22 +4,17 @@ use std::collections::BTreeSet;
 
 use isrlab_runner::OVERLOAD;
 use isrlab_sim::cluster::{Forecast, OperationSummary};
-use isrlab_sim::engine::SimDuration;
 use itertools::Itertools;
 
 use crate::document::{Block, Cell};
 use crate::group::grouped;
-use crate::human::{self, bytes, counted, duration, ms};
+use crate::human::{self, bytes, counted, duration, length, ms};
 use crate::run_log::{Details, RunDetails};
 
 /// Faster replication gets a warning. This is the capacity of a 10 Gbit/s network card.
 const PLAUSIBLE_BYTES_PER_S: f64 = 1.25e9;
 /// A larger catch-up gets a warning too, because a real one would compete with the clients for seconds.
 const HARMLESS_BYTES: f64 = 1e9;
-
-fn time(time: SimDuration) -> String {
-    duration(ms(time.as_nanos()))
-}
 
 pub(crate) fn blocks(details: &Details) -> Vec<Block> {
     let mut blocks = details.table(
@@ -78,7 +73,7 @@ fn operation(operation: &OperationSummary) -> String {
     match operation.finished.zip(operation.duration()) {
         Some((at, took)) => format!(
             "the operation {name} took {} for {steps} and finished at {}{skipped}",
-            time(took),
+            length(took),
             human::moment(ms(at.as_nanos()))
         ),
         None => format!(
@@ -147,7 +142,7 @@ fn bystanders(run: &RunDetails) -> Option<String> {
     );
     Some(format!(
         "writes to {topics} waited for up to {}, although no replica there left an ISR or moved",
-        time(longest.wait_max)
+        length(longest.wait_max)
     ))
 }
 

@@ -189,9 +189,7 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
             .chain(explanation)
             .filter(|line| !line.is_empty())
             .collect(),
-        commands: Vec::from_iter(
-            (*outcome >= Outcome::Failed && !command.is_empty()).then(|| command.clone()),
-        ),
+        command: (*outcome >= Outcome::Failed && !command.is_empty()).then(|| command.clone()),
     }
 }
 

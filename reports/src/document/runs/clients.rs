@@ -5,12 +5,11 @@
 
 use isrlab_sim::cluster::ClusterSpec;
 use isrlab_sim::cluster::spec::Partitioner;
-use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::client::Stickiness;
 use itertools::Itertools;
 
 use crate::group::grouped;
-use crate::human;
+use crate::human::length;
 
 /// The maximum number of settings that the note names.
 const NAMED_MAX: usize = 6;
@@ -40,7 +39,6 @@ pub(crate) fn differences<'a>(specs: impl Iterator<Item = &'a ClusterSpec>) -> O
 /// Returns the client, name and value of each setting whose default depends on the version. Consecutive producers with
 /// equal settings, such as clones, are listed once.
 fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
-    let time = |time: SimDuration| human::duration(time.as_nanos() as f64 / 1e6);
     let flag = |is_on: bool| if is_on { "on" } else { "off" }.to_owned();
     let limit = |value: u64| {
         if value >= i32::MAX as u64 {
@@ -56,7 +54,7 @@ fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
     }) {
         let settings = &clones[0].settings;
         let delivery = if settings.rules.delivery_timeout {
-            time(settings.delivery_timeout)
+            length(settings.delivery_timeout)
         } else {
             "none".to_owned()
         };
@@ -64,12 +62,12 @@ fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
             ("acks", settings.acks.name().into()),
             ("idempotence", flag(settings.enable_idempotence)),
             ("retries", limit(settings.retries.into())),
-            ("linger.ms", time(settings.linger)),
-            ("request.timeout.ms", time(settings.request_timeout)),
+            ("linger.ms", length(settings.linger)),
+            ("request.timeout.ms", length(settings.request_timeout)),
             ("delivery.timeout.ms", delivery),
             (
                 "reconnect.backoff.max.ms",
-                time(settings.reconnect_backoff_max),
+                length(settings.reconnect_backoff_max),
             ),
             (
                 "exponential backoff",
@@ -78,7 +76,7 @@ fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
             ("leader discovery", flag(settings.rules.leader_discovery)),
             (
                 "connection setup timeout",
-                time(settings.connection_setup_timeout),
+                length(settings.connection_setup_timeout),
             ),
             ("rebootstrap", flag(settings.rules.rebootstrap)),
             ("partitioner", partitioner(clones[0].partitioner).into()),
@@ -90,7 +88,7 @@ fn settings(spec: &ClusterSpec) -> Vec<(&str, &'static str, String)> {
         let values = [
             (
                 "consumer request.timeout.ms",
-                time(settings.request_timeout),
+                length(settings.request_timeout),
             ),
             ("fetch.max.bytes", limit(settings.fetch_max_bytes)),
             (

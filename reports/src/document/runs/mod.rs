@@ -18,11 +18,11 @@ use isrlab_runner::{CellResult, CheckKind, HEADLINES, Headline, Plan, Results, V
 use isrlab_sim::cluster::METRICS;
 use itertools::Itertools;
 
-use super::{Block, Cell, Document, Section, TableBuilder, non_empty, sections};
+use super::{Block, Cell, Document, Section, TableBuilder, non_empty};
 use crate::figure::Figure;
 use crate::grid::{Estimate, Grid};
 use crate::group::grouped;
-use crate::human::{self, counted, ms};
+use crate::human::{self, counted};
 use crate::run_log::{Details, RunDetails};
 use crate::wording;
 
@@ -147,7 +147,7 @@ fn scope(grid: &Grid<'_>) -> String {
         ),
         _ if plan.axes.is_empty() => format!(
             "{} of virtual time, {seeds}",
-            human::duration(ms(plan.scenario.duration().as_nanos()))
+            human::length(plan.scenario.duration())
         ),
         _ => format!(
             "{} = {}",
@@ -239,15 +239,11 @@ fn metrics(grid: &Grid<'_>) -> Vec<Block> {
     // Without a network between producers and brokers there is no latency to measure.
     let zeros = zeros
         .into_iter()
-        .filter(|metric| !metric.contains("latency"));
-    vec![
-        table,
-        Block::Note(sections::always_zero(
-            &zeros
-                .map(|metric| wording::label(metric).to_owned())
-                .collect_vec(),
-        )),
-    ]
+        .filter(|metric| !metric.contains("latency"))
+        .map(wording::label)
+        .join(", ");
+    let note = (!zeros.is_empty()).then(|| format!("Always 0: {zeros}."));
+    vec![table, Block::Note(note.unwrap_or_default())]
 }
 
 /// Tabulates every metric that is not 0, unless keys are varied.
