@@ -8,7 +8,6 @@ use isrlab_runner::ExitCode;
 use isrlab_scenarios::file::Settings;
 use isrlab_scenarios::{
     FileKind, LibraryEntry, LoadError, RuleFile, Scenario, library, library_groups, rule_library,
-    schema,
 };
 use isrlab_sim::protocol::profile::{Defect, Profile};
 use serde_json::{Value, json};
@@ -192,9 +191,4 @@ fn validate_file(name: &str, allow_outside_files: bool) -> Result<String, Error>
         output::note(&format!("{name}: note: {note}"));
     }
     Ok(format!("scenario: {}", scenario.title()))
-}
-
-/// `isrlab schema`.
-pub(crate) fn print_schema() -> ExitCode {
-    output::result(&format!("{:#}\n", schema()), ExitCode::Held)
 }

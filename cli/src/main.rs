@@ -64,7 +64,10 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
         Command::Show(args) => library::show(&args)?,
         Command::Validate(args) => library::validate(&args),
         Command::Worker => execute::worker()?,
-        Command::Schema => library::print_schema(),
+        Command::Schema => output::result(
+            &format!("{:#}\n", isrlab_scenarios::schema()),
+            ExitCode::Held,
+        ),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "isrlab", &mut script);

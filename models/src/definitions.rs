@@ -1,8 +1,10 @@
 //! The user's own ISR rules and invariants, as the input of a check.
 
 use isrlab_scenarios::file::{self, Broker, Duration, ScenarioFile, Settings, Topic};
-use isrlab_scenarios::{InvariantFile, KeyValueError, LoadError, OwnRule, RuleFile, Scenario};
+use isrlab_scenarios::{InvariantFile, OwnRule, RuleFile, Scenario};
 use isrlab_sim::invariant::Invariant;
+
+use crate::error::CheckError;
 
 const LAG_TIME: &str = "replica.lag.time.max.ms";
 
@@ -18,25 +20,6 @@ pub struct Definitions {
     pub(crate) settings: Settings,
 }
 
-/// The reason why [`Definitions::new`] refuses its input.
-#[derive(Debug, thiserror::Error)]
-pub enum DefinitionsError {
-    #[error(transparent)]
-    Load(#[from] LoadError),
-    /// An override is not `KEY=VALUE`.
-    #[error("--set {0}: {1}")]
-    Override(String, KeyValueError),
-    #[error(
-        "--set {0}: the model has no such setting; accepted are rule.PARAMETER, rule.NAME.PARAMETER, {names}",
-        names = SETTINGS.join(" and ")
-    )]
-    UnknownSetting(String),
-    #[error(
-        "--set {0} needs your own --rule or --invariants, because no built-in profile reads it"
-    )]
-    NothingToSet(String),
-}
-
 impl Definitions {
     /// Collects the files, and applies `overrides` as a scenario does.
     ///
@@ -46,16 +29,21 @@ impl Definitions {
         rules: &[RuleFile],
         invariants: Vec<InvariantFile>,
         overrides: &[(String, String)],
-    ) -> Result<Self, DefinitionsError> {
+    ) -> Result<Self, CheckError> {
         let is_known = |key: &str| key.starts_with("rule.") || SETTINGS.contains(&key);
         if let Some((key, _)) = overrides.iter().find(|(key, _)| !is_known(key)) {
-            return Err(DefinitionsError::UnknownSetting(key.clone()));
+            return Err(CheckError::Invalid(format!(
+                "--set {key}: the model has no such setting; accepted are rule.PARAMETER, rule.NAME.PARAMETER, {}",
+                SETTINGS.join(" and ")
+            )));
         }
         if rules.is_empty()
             && invariants.is_empty()
             && let Some((key, _)) = overrides.iter().find(|(key, _)| key != LAG_TIME)
         {
-            return Err(DefinitionsError::NothingToSet(key.clone()));
+            return Err(CheckError::Invalid(format!(
+                "--set {key} needs your own --rule or --invariants, because no built-in profile reads it"
+            )));
         }
         let mut scenario = Scenario::from_values(idle_cluster(), "the model")?;
         for rule in rules {

@@ -10,6 +10,7 @@ mod bit_set;
 pub mod check;
 pub mod cluster;
 mod definitions;
+mod error;
 pub mod isr;
 mod lag_summary;
 mod macros;
@@ -21,7 +22,8 @@ pub mod share_lag;
 mod text;
 pub mod timestamps;
 
-pub use definitions::{Definitions, DefinitionsError};
+pub use definitions::Definitions;
+pub use error::CheckError;
 pub(crate) use replay::Replay;
 pub use replay::ReplayError;
 

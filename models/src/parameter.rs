@@ -6,7 +6,8 @@ use isrlab_scenarios::{InvariantFile, RuleFile, key_value};
 use isrlab_sim::protocol::Profile;
 use itertools::Itertools;
 
-use crate::definitions::{Definitions, DefinitionsError};
+use crate::definitions::Definitions;
+use crate::error::CheckError;
 
 /// Returns the name of the model's profile that covers one of the simulator, if there is one.
 type Covering = fn(Profile) -> Option<&'static str>;
@@ -24,7 +25,7 @@ pub struct Parameter {
     /// parameter is a [survey](crate::check::Results::survey).
     pub selects: bool,
     /// If it accepts any text beside its names: the placeholder in the help, such as `FILE`.
-    /// [`Values::load_definitions`] reads such files.
+    /// [`Values::resolve`] reads such files.
     pub any_text: Option<&'static str>,
     covering: Covering,
 }
@@ -149,18 +150,18 @@ impl Values {
     ///
     /// # Errors
     /// If there is no such parameter, or it does not accept the text.
-    pub fn parse(&mut self, name: &str, text: &str) -> Result<(), ParameterError> {
+    pub fn parse(&mut self, name: &str, text: &str) -> Result<(), CheckError> {
+        let invalid = |given: &str, accepted: &str| {
+            CheckError::Invalid(format!("--{given} is invalid; accepted are {accepted}"))
+        };
         let Some(parameter) = self.parameters.iter().find(|it| it.name == name) else {
-            return Err(ParameterError::NotAccepted {
-                given: name.to_owned(),
-                accepted: self.parameters.iter().map(|it| it.name).join(", "),
-            });
+            return Err(invalid(
+                name,
+                &self.parameters.iter().map(|it| it.name).join(", "),
+            ));
         };
-        let refuse = |accepted: &str| ParameterError::NotAccepted {
-            given: format!("{name} {text}"),
-            accepted: accepted.to_owned(),
-        };
-        // `resolve_profiles` checks the names of profiles.
+        let refuse = |accepted: &str| invalid(&format!("{name} {text}"), accepted);
+        // `resolve` checks the names of profiles.
         let takes_any = name == "profile" || parameter.any_text.is_some();
         match parameter.kind {
             ParameterKind::Number { .. } => {
@@ -184,7 +185,7 @@ impl Values {
     ///
     /// # Errors
     /// If a file cannot be read, or a file or an override has a mistake.
-    pub fn load_definitions(&mut self) -> Result<(), DefinitionsError> {
+    fn load_definitions(&mut self) -> Result<(), CheckError> {
         if self.parameters.iter().all(|it| it.name != "rule") {
             return Ok(());
         }
@@ -193,18 +194,20 @@ impl Values {
         let load = |path| InvariantFile::load(path, &[]);
         let invariants = given("invariants").map(load).try_collect()?;
         let split =
-            |text| key_value(text).map_err(|it| DefinitionsError::Override(text.into(), it));
+            |text| key_value(text).map_err(|it| CheckError::Invalid(format!("--set {text}: {it}")));
         let overrides: Vec<_> = given("set").map(split).try_collect()?;
         self.definitions = Definitions::new(&rules, invariants, &overrides)?;
         Ok(())
     }
 
-    /// Replaces each release in `--profile`, such as `kafka-3.9.1`, with the model's profile that covers it.
-    /// `report` gets each name before and after. Call [`Values::load_definitions`] first.
+    /// Reads the files that the arguments name.
+    /// Then replaces each release in `--profile`, such as `kafka-3.9.1`, with the model's profile that covers it.
+    /// `report` gets each name before and after.
     ///
     /// # Errors
-    /// If the model has no such profile or rule.
-    pub fn resolve_profiles(&mut self, report: impl Fn(&str, &str)) -> Result<(), ParameterError> {
+    /// If a file or an override has a mistake, or the model has no such profile or rule.
+    pub fn resolve(&mut self, report: impl Fn(&str, &str)) -> Result<(), CheckError> {
+        self.load_definitions()?;
         let Some(parameter) = self.parameters.iter().find(|it| it.name == "profile") else {
             return Ok(());
         };
@@ -230,9 +233,11 @@ impl Values {
                 _ if rules.contains(&name.as_str()) => continue,
                 _ => find(name).map(str::to_owned),
             };
-            let profile = profile.ok_or_else(|| ParameterError::UnknownProfile {
-                name: name.clone(),
-                accepted: built_in.iter().chain(&rules).join(", "),
+            let profile = profile.ok_or_else(|| {
+                let accepted = built_in.iter().chain(&rules).join(", ");
+                CheckError::Invalid(format!(
+                    "--profile {name}: no profile of this model covers it; accepted are {accepted}"
+                ))
             })?;
             report(name, &profile);
             *name = profile;
@@ -294,8 +299,8 @@ impl Values {
     }
 
     /// Makes an error show the number that the user gave, and not the saturated one.
-    pub(crate) fn restore_argument(&self, mut error: ParameterError) -> ParameterError {
-        if let ParameterError::OutOfRange { name, value, .. } = &mut error
+    pub(crate) fn restore_argument(&self, mut error: CheckError) -> CheckError {
+        if let CheckError::OutOfRange { name, value, .. } = &mut error
             && let Some(Argument::Number(given)) = self.arguments(name).last()
         {
             *value = *given;
@@ -354,56 +359,17 @@ impl Values {
     }
 }
 
-/// The reason why a model rejects its parameters. Messages write a parameter as `--name`, like the documentation.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ParameterError {
-    #[error("--{given} is invalid; accepted are {accepted}")]
-    NotAccepted { given: String, accepted: String },
-    #[error("--{name} {value} is out of range; accepted are {min} to {max}")]
-    OutOfRange {
-        name: &'static str,
-        value: u32,
-        min: u32,
-        max: u32,
-    },
-    #[error(
-        "a state takes {bits} bits, more than {max}; lower --replicas, --log-size, --records, \
-         --max-leader-epoch or --crashes"
-    )]
-    StateTooLarge { bits: u32, max: u32 },
-    #[error("--profile {name}: no profile of this model covers it; accepted are {accepted}")]
-    UnknownProfile { name: String, accepted: String },
-    #[error("no --profile names the rule {0}; add --profile {0}")]
-    UnusedRule(String),
-    #[error("the model cannot represent {0}")]
-    Unrepresentable(String),
-    #[error("--late has no effect without delays; add --delays N or --every-order")]
-    LateWithoutDelays,
-    #[error(
-        "--steps: step {number}, {name:?}, is not possible in this model; possible are: {accepted}"
-    )]
-    ImpossibleStep {
-        number: u32,
-        name: String,
-        accepted: String,
-    },
-    #[error(
-        "the name of the invariant \"{0}\" is taken by another property; give it another `name`"
-    )]
-    NameTaken(String),
-}
-
 /// Checks the value of the parameter `name`.
 pub(crate) fn in_range(
     name: &'static str,
     value: impl Into<u32>,
     range: RangeInclusive<u32>,
-) -> Result<(), ParameterError> {
+) -> Result<(), CheckError> {
     let (value, min, max) = (value.into(), *range.start(), *range.end());
     if range.contains(&value) {
         Ok(())
     } else {
-        Err(ParameterError::OutOfRange {
+        Err(CheckError::OutOfRange {
             name,
             value,
             min,

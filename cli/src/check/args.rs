@@ -1,15 +1,15 @@
 //! The command line of `check` and `explore`.
 
-use std::error::Error;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
+use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, ValueEnum};
 use isrlab_checker::Limits;
 use isrlab_models::CHECKS;
 use isrlab_models::check::{Check, Request};
-use isrlab_models::parameter::{Argument, Parameter, ParameterKind, Values};
+use isrlab_models::parameter::{Parameter, ParameterKind, Values};
 use isrlab_runner::RunError;
 use isrlab_scenarios::file::parse_size;
 use isrlab_sim::engine::SimDuration;
@@ -112,9 +112,12 @@ pub(crate) struct ModelArgs<T> {
 
 impl CheckArgs {
     pub(crate) fn request(&self) -> Result<Request, RunError> {
-        let (options, values) = (&self.options, self.load_values());
+        let (options, mut values) = (&self.options, self.values.clone());
+        values
+            .resolve(print_selected)
+            .map_err(|error| RunError::refused(error.to_string()))?;
         Ok(Request {
-            values: values.map_err(|error| RunError::refused(error.to_string()))?,
+            values,
             threads: options.threads.map(usize::from),
             limits: Limits {
                 max_states: options.max_states,
@@ -129,14 +132,6 @@ impl CheckArgs {
             allowed: options.allow.clone(),
             strict: options.strict,
         })
-    }
-
-    /// Returns the values with the files that they name, and with a profile for each release.
-    fn load_values(&self) -> Result<Values, Box<dyn Error>> {
-        let mut values = self.values.clone();
-        values.load_definitions()?;
-        values.resolve_profiles(print_selected)?;
-        Ok(values)
     }
 }
 
@@ -182,32 +177,15 @@ fn option(
 
 impl<T: Args> FromArgMatches for ModelArgs<T> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let missing = || clap::Error::new(clap::error::ErrorKind::MissingSubcommand);
+        let missing = || clap::Error::new(ErrorKind::MissingSubcommand);
         let (name, matches) = matches.subcommand().ok_or_else(missing)?;
         let check = find_check(name).ok_or_else(missing)?;
         let mut values = Values::new(check.parameters);
-        for parameter in check.parameters {
-            let mut push = |argument| values.push(parameter, argument);
-            match parameter.kind {
-                ParameterKind::Number { .. } => {
-                    matches
-                        .get_one(parameter.name)
-                        .into_iter()
-                        .copied()
-                        .map(Argument::Number)
-                        .for_each(push);
-                }
-                ParameterKind::Names(_) => {
-                    matches
-                        .get_many(parameter.name)
-                        .into_iter()
-                        .flatten()
-                        .cloned()
-                        .map(Argument::Name)
-                        .for_each(push);
-                }
-                ParameterKind::Flag if matches.get_flag(parameter.name) => push(Argument::Flag),
-                ParameterKind::Flag => {}
+        for Parameter { name, .. } in check.parameters {
+            for text in matches.get_raw(name).into_iter().flatten() {
+                values
+                    .parse(name, &text.to_string_lossy())
+                    .map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, error))?;
             }
         }
         Ok(Self {

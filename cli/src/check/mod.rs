@@ -12,7 +12,8 @@ pub(crate) use args::{CheckArgs, ExploreArgs};
 use args::{Common, Show};
 pub(crate) use explore::explore;
 use isrlab_checker::Verdict;
-use isrlab_models::check::{Cell, CheckError, Progress, Request, Results};
+use isrlab_models::CheckError;
+use isrlab_models::check::{Cell, Progress, Request, Results};
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_reports::document::check::{
     CheckView, Detail, counterexample_text, document, page, results_csv,

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use isrlab_models::check::CheckError;
+use isrlab_models::CheckError;
 use isrlab_runner::RunError;
 use isrlab_scenarios::{Diagnostic, LoadError};
 
@@ -54,6 +54,7 @@ impl From<RunError> for Error {
 impl From<CheckError> for Error {
     fn from(error: CheckError) -> Self {
         match error {
+            CheckError::Load(error) => error.into(),
             CheckError::Contradiction(_) => Error::Bug(error.to_string()),
             _ => Error::invalid(error),
         }

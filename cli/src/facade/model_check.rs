@@ -1,9 +1,9 @@
 //! Checks the built-in models.
 
 use isrlab_checker::{Limits, Report};
+use isrlab_models::CHECKS;
 use isrlab_models::check::Request;
 use isrlab_models::parameter::Values;
-use isrlab_models::{CHECKS, DefinitionsError};
 use isrlab_reports::document::check::{Detail, counterexample_text};
 use isrlab_runner::{CheckTotal, Outcome};
 
@@ -22,7 +22,7 @@ pub struct ModelCheck {
 }
 
 /// The results of a [`ModelCheck`].
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ModelResults {
     /// The worst outcome of the checks. A search that reached a limit does not pass.
@@ -91,13 +91,9 @@ impl ModelCheck {
         })?;
         let mut values = Values::new(check.parameters);
         for (name, value) in &self.parameters {
-            values.parse(name, value).map_err(Error::invalid)?;
+            values.parse(name, value)?;
         }
-        values.load_definitions().map_err(|error| match error {
-            DefinitionsError::Load(error) => error.into(),
-            error => Error::invalid(error),
-        })?;
-        values.resolve_profiles(|_, _| ()).map_err(Error::invalid)?;
+        values.resolve(|_, _| ())?;
         let request = Request {
             values,
             ..self.request.clone()

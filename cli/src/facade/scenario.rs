@@ -13,6 +13,9 @@ use isrlab_sim::protocol::membership::IsrRule;
 use super::error::Error;
 use super::results::Results;
 
+/// The name in messages about a scenario that has no file.
+const UNNAMED: &str = "scenario.toml";
+
 /// A cluster with its faults and expectations, and the options of its runs.
 ///
 /// The options are checked when it runs. They apply in this order: rules, properties,
@@ -32,7 +35,7 @@ impl Scenario {
     /// Reads a built-in scenario (see `isrlab list`), or a scenario file.
     ///
     /// # Errors
-    /// If it cannot be read, or has a mistake.
+    /// If it cannot be read, has a mistake, or names a recorded file outside its folder.
     pub fn load(name_or_path: &str) -> Result<Self, Error> {
         let written = isrlab_scenarios::Scenario::load(name_or_path, false)?;
         Ok(Self::new(written, name_or_path))
@@ -43,11 +46,8 @@ impl Scenario {
     /// # Errors
     /// If it has a mistake.
     pub fn parse(toml: &str) -> Result<Self, Error> {
-        let name = "scenario.toml";
-        Ok(Self::new(
-            isrlab_scenarios::Scenario::parse(toml, name)?,
-            name,
-        ))
+        let written = isrlab_scenarios::Scenario::parse(toml, UNNAMED)?;
+        Ok(Self::new(written, UNNAMED))
     }
 
     /// Builds a scenario from the types in [`file`](mod@crate::file).
@@ -69,7 +69,8 @@ impl Scenario {
     /// # Errors
     /// If it has a mistake. Lines refer to [`ScenarioFile::to_toml`].
     pub fn build(file: &ScenarioFile) -> Result<Self, Error> {
-        Self::parse(&file.to_toml())
+        let written = isrlab_scenarios::Scenario::from_values(file.clone(), UNNAMED)?;
+        Ok(Self::new(written, UNNAMED))
     }
 
     fn new(written: isrlab_scenarios::Scenario, reference: &str) -> Self {

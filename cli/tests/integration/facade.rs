@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use isrlab::event::NoObserver;
+use isrlab::model::{Checker, Model, Property};
 use isrlab::rule::IsrRule;
 use isrlab::{Error, ModelCheck, Results, Scenario};
 use isrlab_sim::cluster::METRICS;
@@ -104,6 +105,11 @@ fn metrics_have_types() {
 
 #[test]
 fn mistakes_are_errors() {
+    let file = isrlab::file::ScenarioFile {
+        seed: Some(u64::MAX),
+        ..Default::default()
+    };
+    assert_refused(Scenario::build(&file), "can be up to");
     assert_refused(Scenario::load("folower-pause"), "follower-pause");
     assert_refused(pause().set("duraton", "1s").replay(), "duration");
     assert_refused(pause().seeds(0).replay(), "at least 1");
@@ -133,4 +139,33 @@ fn a_rule_in_rust_is_not_replaced_by_one_with_its_name() {
     let add = |scenario: Scenario| scenario.profile_with_rule("kafka-4.4", Hybrid);
     assert_refused(add(pause().rule("hybrid")).replay(), "another rule");
     assert_refused(add(add(pause())).replay(), "another rule");
+}
+
+#[test]
+fn a_property_cannot_hide_behind_another_with_its_name() {
+    struct Named(&'static str);
+    impl Model for Named {
+        type State = ();
+        type Action = ();
+        fn init_states(&self) -> Vec<()> {
+            vec![()]
+        }
+        fn actions(&self, _: &(), _: &mut Vec<()>) {}
+        fn next_state(&self, _: &(), _: ()) -> Option<()> {
+            None
+        }
+        fn properties(&self) -> Vec<Property<Self>> {
+            vec![
+                Property::always("safe", |_, _| true),
+                Property::always(self.0, |_, _| false),
+            ]
+        }
+    }
+    assert!(Checker::new(Named("other")).is_ok());
+    for name in ["safe", ""] {
+        assert_refused(
+            Checker::new(Named(name)).map_err(Error::from),
+            "its own name",
+        );
+    }
 }

@@ -1,9 +1,8 @@
 //! Runs of the ISR models in the simulator: the saved scenario goes through the same states.
 
-use isrlab_checker::Limits;
 use isrlab_models::isr::{
-    Action, Behaviour, Graph, Measure, Schedule, Setting, Snapshot, Start, TimedEvent, Witness,
-    exact_bound, scenario, verify,
+    Action, Behaviour, Budget, Graph, Measure, Schedule, Setting, Snapshot, Start, TimedEvent,
+    Witness, exact_bound, scenario, verify,
 };
 use isrlab_scenarios::{ExpectationObserver, Status};
 use isrlab_sim::cluster::{Event, Interest, Observer, Step, StepKind};
@@ -132,10 +131,17 @@ fn replay_all(followers: u8, lag: u8, tick_ms: i64) -> usize {
                     gap: lag / 2,
                     ..Setting::of(rule).with_lag(lag)
                 };
-                let graph = Graph::explore(&setting, &Limits::default()).expect("no limit");
+                let graph = Graph::explore(&setting, &Budget::unlimited()).expect("no limit");
                 let measures = Measure::ALL.into_iter().filter(|it| it.applies(&setting));
-                let bounds = Vec::from_iter(measures.map(|it| (it, exact_bound(&graph, it))));
-                for witness in verify(&setting, &bounds).unwrap().1.iter().flatten() {
+                let bounds = Vec::from_iter(
+                    measures.map(|it| (it, exact_bound(&graph, it, &Budget::unlimited()).unwrap())),
+                );
+                for witness in verify(&setting, &bounds, &Budget::unlimited())
+                    .unwrap()
+                    .1
+                    .iter()
+                    .flatten()
+                {
                     assert_eq!(
                         replay_witness(witness),
                         [""; 0],

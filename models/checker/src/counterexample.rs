@@ -41,7 +41,7 @@ pub fn retrace<M: Describe>(
 }
 
 /// Describes a path whose last state violates the property with index `property`.
-pub fn trace<M: Describe>(
+pub(crate) fn trace<M: Describe>(
     model: &M,
     property: usize,
     path: &[PathStep<M::State, M::Action>],

@@ -13,4 +13,7 @@ pub enum Error {
         "\"{0}\" is an eventually property; accepted is an always property about a counter in the state"
     )]
     Eventually(&'static str),
+    /// This name is empty, or belongs to two properties. A search finds a property by its name.
+    #[error("the property name {0:?} is empty or used twice; give each property its own name")]
+    AmbiguousName(&'static str),
 }

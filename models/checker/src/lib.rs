@@ -20,7 +20,9 @@ mod report;
 mod search;
 pub mod trace;
 
-pub use counterexample::{retrace, trace};
+use itertools::Itertools;
+
+pub use counterexample::retrace;
 pub use describe::{Describe, Searchable, indexed_properties, variant_names};
 pub use error::Error;
 pub use explore::ExplorerModel;
@@ -53,10 +55,16 @@ impl Checker {
     /// # Errors
     /// If it has more than [`MAX_PROPERTIES`] properties, or an `eventually` property. stateright checks those on
     /// acyclic paths only, and can miss a violation where two paths join.
+    /// Also if the name of a property is empty or used twice.
     pub fn new<M: Searchable>(model: M) -> Result<Self, Error> {
         let properties = model.properties();
         if properties.len() > MAX_PROPERTIES {
             return Err(Error::TooManyProperties(properties.len()));
+        }
+        // The search has a property of its own, with an empty name.
+        let names = properties.iter().map(|property| property.name).chain([""]);
+        if let Some(name) = names.duplicates().next() {
+            return Err(Error::AmbiguousName(name));
         }
         match properties
             .iter()

@@ -2,11 +2,14 @@
 //!
 //! The premise of a property is the condition under which a state really tests it.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use serde::Serialize;
 use strum::IntoStaticStr;
 
+use crate::instrumented::Counters;
 use crate::trace::Trace;
-use crate::{Describe, MAX_ACTION_KINDS, MAX_PROPERTIES, PropertyKind, StopReason};
+use crate::{Describe, PropertyKind, StopReason};
 
 /// The result for one property. To combine several verdicts, take their maximum.
 #[derive(
@@ -42,21 +45,6 @@ impl Verdict {
     }
 }
 
-/// The counters of a finished search. The arrays are indexed by action kind or by property.
-#[derive(Default)]
-pub(super) struct Counts {
-    pub states: u64,
-    pub depth: Option<u32>,
-    /// `None` if the search is complete.
-    pub stopped: Option<StopReason>,
-    /// The number of transitions of each action kind.
-    pub taken: [u64; MAX_ACTION_KINDS],
-    /// The number of states in which each property's premise is true.
-    pub premises: [u64; MAX_PROPERTIES],
-    /// The number of states that violate each property.
-    pub violated: [u64; MAX_PROPERTIES],
-}
-
 /// The number of transitions with one kind of action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ActionCount {
@@ -64,15 +52,6 @@ pub struct ActionCount {
     pub kind: String,
     /// Includes transitions to states that were already known.
     pub taken: u64,
-}
-
-impl ActionCount {
-    /// Pairs counts, in the order of [`Describe::action_kinds`], with the kinds that the model has.
-    fn of<M: Describe>(model: &M, taken: impl IntoIterator<Item = u64>) -> Vec<Self> {
-        let kinds = model.action_kinds().into_iter().zip(taken);
-        let counts = kinds.map(|(kind, taken)| Self { kind, taken });
-        counts.filter(|count| model.has_kind(&count.kind)).collect()
-    }
 }
 
 /// The result for one property. It starts with the fields of [`PropertyInfo`](crate::PropertyInfo).
@@ -128,12 +107,18 @@ pub struct Report {
 }
 
 impl Report {
-    /// `counterexample` returns the counterexample to the property with the given index.
-    pub(super) fn new<M: Describe>(
-        model: &M,
-        counts: &Counts,
-        mut counterexample: impl FnMut(usize) -> Option<Trace>,
+    /// Returns a report without depth and counterexamples.
+    pub(super) fn new(
+        model: &impl Describe,
+        counters: &Counters,
+        stopped: Option<StopReason>,
     ) -> Report {
+        let states = counters.states.load(Relaxed);
+        let [taken, premises, violated] = [&counters.taken, &counters.premises, &counters.violated]
+            .map(|counts| counts.each_ref().map(|count| count.load(Relaxed)));
+        let actions = (model.action_kinds().into_iter().zip(taken))
+            .filter(|(kind, _)| model.has_kind(kind))
+            .map(|(kind, taken)| ActionCount { kind, taken });
         let properties = model
             .property_info()
             .into_iter()
@@ -143,25 +128,25 @@ impl Report {
                 statement: property.statement.to_owned(),
                 premise: property.premise,
                 kind: property.kind,
-                verdict: match (counts.violated[i], counts.stopped) {
+                verdict: match (violated[i], stopped) {
                     (1.., _) => Verdict::Violated,
-                    (0, None) if counts.premises[i] == 0 => Verdict::NotTested,
+                    (0, None) if premises[i] == 0 => Verdict::NotTested,
                     (0, None) => Verdict::Holds,
                     (0, Some(_)) => Verdict::Inconclusive,
                 },
-                premise_states: counts.premises[i],
-                violating_states: counts.violated[i],
-                counterexample: counterexample(i),
+                premise_states: premises[i],
+                violating_states: violated[i],
+                counterexample: None,
             });
         Report {
             model: model.title(),
             bound: model.bound(),
-            distinct_states: counts.states,
-            transitions: counts.taken.iter().sum(),
-            depth: counts.depth,
-            stopped: counts.stopped,
-            collision_chance: (counts.states as f64).powi(2) / 2f64.powi(65),
-            actions: ActionCount::of(model, counts.taken),
+            distinct_states: states,
+            transitions: taken.iter().sum(),
+            depth: None,
+            stopped,
+            collision_chance: (states as f64).powi(2) / 2f64.powi(65),
+            actions: actions.collect(),
             properties: properties.collect(),
         }
     }

@@ -10,7 +10,7 @@ use stateright::{Checker, Model};
 use super::describe::Evaluator;
 use super::instrumented::{Counters, Instrumented};
 use super::limits::{Limits, StopReason};
-use super::report::{Counts, Report};
+use super::report::Report;
 use super::trace::PathStep;
 use super::{Describe, PropertyKind, counterexample};
 
@@ -25,14 +25,7 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
     let started = Instant::now();
     let mut stopped = limits.reached(started);
     if stopped.is_some() {
-        return Report::new(
-            model,
-            &Counts {
-                stopped,
-                ..Counts::default()
-            },
-            |_| None,
-        );
+        return Report::new(model, &Counters::default(), stopped);
     }
     let counters = Arc::new(Counters::default());
     let properties = model.property_info();
@@ -53,33 +46,26 @@ pub fn check<M: Describe>(model: &M, limits: &Limits, progress: OnProgress<'_>) 
         progress(counters.states.load(Relaxed));
     });
     progress(counters.states.load(Relaxed));
-    let counts = Counts {
-        states: counters.states.load(Relaxed),
-        depth: u32::try_from(checker.max_depth()).ok(),
-        stopped: stopped.or(counters.stop.load(Relaxed).then_some(StopReason::MaxStates)),
-        taken: counters.taken.each_ref().map(|taken| taken.load(Relaxed)),
-        premises: counters
-            .premises
-            .each_ref()
-            .map(|states| states.load(Relaxed)),
-        violated: counters
-            .violated
-            .each_ref()
-            .map(|states| states.load(Relaxed)),
-    };
+    let stopped = stopped.or(counters.stop.load(Relaxed).then_some(StopReason::MaxStates));
+    let mut report = Report::new(model, &counters, stopped);
+    report.depth = u32::try_from(checker.max_depth()).ok();
     // stateright rebuilds a path by stepping through the model, which a stopped model refuses.
     counters.stop.store(false, Relaxed);
     let mut paths = checker.discoveries();
-    Report::new(model, &counts, |index| {
+    for (index, property) in report.properties.iter_mut().enumerate() {
+        let Some(path) = paths.remove(&*property.name) else {
+            continue;
+        };
         let mut action = None;
         // stateright pairs a state with the action that leaves it.
-        let steps = paths.remove(properties[index].name)?.into_vec().into_iter();
+        let steps = path.into_vec().into_iter();
         let path = steps.map(|(state, next)| PathStep {
             action: std::mem::replace(&mut action, next),
             state,
         });
-        Some(counterexample::trace(model, index, &Vec::from_iter(path)))
-    })
+        property.counterexample = Some(counterexample::trace(model, index, &Vec::from_iter(path)));
+    }
+    report
 }
 
 /// Joins the threads, and passes on their panics. Meanwhile, calls `tick` every [`TICK`].

@@ -4,6 +4,7 @@
 //! [survey](super::Results::survey), even a violation that is no longer found.
 
 use isrlab_checker::{PropertyReport, Report, Verdict};
+use itertools::Itertools;
 
 const TABLES: [&str; 4] = [
     include_str!("../../expected/cluster.csv"),
@@ -57,41 +58,26 @@ pub fn table() -> Vec<Expectation> {
     TABLES
         .iter()
         .flat_map(|table| table.lines().skip(1))
-        .map(parse_row)
+        .map(|row| {
+            parse_row(row).unwrap_or_else(|| panic!("invalid row in models/expected: {row}"))
+        })
         .collect()
 }
 
-fn parse_row(line: &str) -> Expectation {
-    let cells: Vec<&str> = line.split(';').map(str::trim).collect();
-    let [
-        model,
-        distinct_states,
-        depth,
-        property,
-        verdict,
-        counterexample,
-    ] = cells[..]
-    else {
-        panic!(
-            "a row of models/expected has {} cells, not 6: {line}",
-            cells.len()
-        );
-    };
-    let number = |cell: &str| -> u64 {
-        cell.parse()
-            .unwrap_or_else(|_| panic!("not a number: \"{cell}\" in the row {line}"))
-    };
-    Expectation {
+fn parse_row(row: &str) -> Option<Expectation> {
+    let [model, states, depth, property, verdict, counterexample] =
+        row.split(';').map(str::trim).collect_array()?;
+    Some(Expectation {
         model: model.to_owned(),
-        distinct_states: number(distinct_states),
-        depth: number(depth) as u32,
+        distinct_states: states.parse().ok()?,
+        depth: depth.parse().ok()?,
         property: property.to_owned(),
-        verdict: verdict
-            .parse()
-            .unwrap_or_else(|_| panic!("not a verdict: \"{verdict}\" in the row {line}")),
-        counterexample_states: (!counterexample.is_empty())
-            .then(|| number(counterexample) as usize),
-    }
+        verdict: verdict.parse().ok()?,
+        counterexample_states: match counterexample {
+            "" => None,
+            states => Some(states.parse().ok()?),
+        },
+    })
 }
 
 /// Compares one property of a report with the table.

@@ -17,7 +17,8 @@ pub use results::{Cell, ProfileResult, Results, Sentence};
 pub use search::Progress;
 pub(crate) use search::Search;
 
-use crate::parameter::{Parameter, ParameterError, Values};
+use crate::error::CheckError;
+use crate::parameter::{Parameter, Values};
 use crate::replay::Replay;
 
 /// A family of models with common parameters: one entry of [`CHECKS`](crate::CHECKS).
@@ -38,7 +39,7 @@ pub struct Check {
 #[derive(Debug)]
 pub(crate) enum Models {
     /// Builds the models, in the order of the results.
-    Listed(fn(&Values) -> Result<Vec<StateSpace>, ParameterError>),
+    Listed(fn(&Values) -> Result<Vec<StateSpace>, CheckError>),
     /// Derives each model from an analysis, and searches it with stateright.
     Derived(fn(&mut Search<'_>, &mut Results) -> Result<(), CheckError>),
 }
@@ -84,18 +85,19 @@ impl Request {
             .named_properties()
             .find(|(_, name)| !accepted.contains(name))
         {
-            return Err(CheckError::UnknownProperty {
-                option,
-                name: name.to_owned(),
-                accepted: accepted.into_iter().map(str::to_owned).collect(),
-            });
+            return Err(CheckError::Invalid(format!(
+                "--{option} {name}: the selected profiles and conditions have no such property; accepted are {}",
+                accepted.join(", ")
+            )));
         }
         match self
             .required
             .iter()
             .find(|name| self.allowed.contains(name))
         {
-            Some(name) => Err(CheckError::RequiredAndAllowed(name.clone())),
+            Some(name) => Err(CheckError::Invalid(format!(
+                "--require {name} contradicts --allow {name}; give only one of them"
+            ))),
             None => Ok(()),
         }
     }
@@ -120,24 +122,6 @@ impl Request {
                 .iter()
                 .any(|name| name == property || name == ALL)
     }
-}
-
-/// The reason why a [`Request`] cannot be run.
-#[derive(Debug, thiserror::Error)]
-pub enum CheckError {
-    #[error(transparent)]
-    Parameter(#[from] ParameterError),
-    #[error("--{option} {name}: the selected profiles and conditions have no such property; accepted are {}", .accepted.join(", "))]
-    UnknownProperty {
-        option: &'static str,
-        name: String,
-        accepted: Vec<String>,
-    },
-    #[error("--require {0} contradicts --allow {0}; give only one of them")]
-    RequiredAndAllowed(String),
-    /// Two searches of one model disagree.
-    #[error("{0}; this is a bug in isrlab")]
-    Contradiction(String),
 }
 
 impl Check {

@@ -96,11 +96,10 @@ impl<'a> Search<'a> {
     }
 
     fn threads(&self) -> usize {
-        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         let fitting = free_memory().map_or(usize::MAX, |free| (free / MEMORY_PER_SEARCH) as usize);
         self.request
             .threads
-            .unwrap_or_else(cores)
+            .unwrap_or_else(isrlab_runner::cores)
             .min(fitting)
             .max(1)
     }

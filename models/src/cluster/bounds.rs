@@ -6,7 +6,8 @@ use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
-use crate::parameter::{ParameterError, Values, counted, in_range};
+use crate::error::CheckError;
+use crate::parameter::{Values, counted, in_range};
 
 pub(crate) const BROKERS_MAX: usize = 4;
 /// The limit on all faults together if no option names a fault.
@@ -65,7 +66,7 @@ impl Budget {
         delays: Some(0),
     };
 
-    fn new(values: &Values) -> Result<Self, ParameterError> {
+    fn new(values: &Values) -> Result<Self, CheckError> {
         let count = |name| {
             let value = values.optional::<u8>(name);
             in_range(name, value.unwrap_or(0), 0..=COUNT_MAX).map(|()| value)
@@ -136,7 +137,7 @@ pub(crate) struct Bounds {
 
 impl Bounds {
     /// Fails if a number is out of range, or if the profile or the model cannot have one of the defects.
-    pub(crate) fn new(profile: Profile, values: &Values) -> Result<Self, ParameterError> {
+    pub(crate) fn new(profile: Profile, values: &Values) -> Result<Self, CheckError> {
         let [defects, fixed] = ["defect", "fixed"].map(|option| {
             let names = values.names(option);
             Vec::from_iter(
@@ -150,7 +151,7 @@ impl Bounds {
                 "{defect} under {}; choose another --profile",
                 profile.name()
             );
-            return Err(ParameterError::Unrepresentable(what));
+            return Err(CheckError::Unrepresentable(what));
         }
         for defect in &defects {
             let what = match missing_feature(*defect) {
@@ -161,7 +162,7 @@ impl Bounds {
                 Some(feature) => format!("because it has no {feature}; use `fuzz` or `replay`"),
                 None => continue,
             };
-            return Err(ParameterError::Unrepresentable(format!("{defect} {what}")));
+            return Err(CheckError::Unrepresentable(format!("{defect} {what}")));
         }
         let [brokers, records, min_isr] =
             ["brokers", "records", "min-isr"].map(|name| values.number::<u8>(name));

@@ -29,7 +29,8 @@ use isrlab_sim::protocol::profile::Defect;
 use itertools::Itertools;
 
 use crate::check::{Check, Models, Results, StateSpace, summary};
-use crate::parameter::{Parameter, ParameterError, Values};
+use crate::error::CheckError;
+use crate::parameter::{Parameter, Values};
 use bounds::Bounds;
 use model::Cluster;
 use survey::{Search, searches};
@@ -115,10 +116,10 @@ pub(crate) static CHECK: Check = Check {
     summarize,
 };
 
-fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
+fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
     if values.is_given("search") && values.names("profile").len() > 1 {
         let what = "one --search under several profiles; give one --profile".to_owned();
-        return Err(ParameterError::Unrepresentable(what));
+        return Err(CheckError::Unrepresentable(what));
     }
     if values.is_survey() || values.is_given("search") {
         let searches = values.chosen_or(
@@ -160,11 +161,13 @@ fn state_space(
     profile: Option<Profile>,
     values: &Values,
     given: &Values,
-) -> Result<StateSpace, ParameterError> {
+) -> Result<StateSpace, CheckError> {
     let mut model = Cluster::new(Bounds::new(profile.unwrap_or_else(latest), values)?);
     let bounds = &model.bounds;
     if given.is_given("late") && bounds.budget.delays == Some(0) {
-        return Err(ParameterError::LateWithoutDelays);
+        return Err(CheckError::Invalid(
+            "--late has no effect without delays; add --delays N or --every-order".into(),
+        ));
     }
     let mut subject = if search == bounds.profile.name() {
         bounds.version()

@@ -20,7 +20,7 @@ use super::properties::{Guarantee, Ledger};
 use super::shared::{CACHE_ENTRIES_MAX, Shared, fingerprint};
 use super::step::{Channel, Lane, Step, brokers_of};
 use super::world::{Envelope, Moment, Run, State};
-use crate::parameter::ParameterError;
+use crate::error::CheckError;
 
 /// A partition is stuck if it is unhealthy after each timer has fired this often. A livelock that
 /// raises an epoch never repeats a state.
@@ -70,18 +70,16 @@ impl Cluster {
     pub(crate) fn following<'a>(
         self,
         names: impl Iterator<Item = &'a str>,
-    ) -> Result<Self, ParameterError> {
+    ) -> Result<Self, CheckError> {
         let (mut state, mut script) = (self.initial_state(), Vec::new());
         for (number, name) in (1..).zip(names) {
             let mut actions = Vec::new();
             self.actions(&state, &mut actions);
             let Some(action) = actions.iter_mut().find(|it| it.to_string() == name) else {
                 let accepted = actions.iter().map(|it| it.step).dedup().join(", ");
-                return Err(ParameterError::ImpossibleStep {
-                    number,
-                    name: name.to_owned(),
-                    accepted,
-                });
+                return Err(CheckError::Invalid(format!(
+                    "--steps: step {number}, {name:?}, is not possible in this model; possible are: {accepted}"
+                )));
             };
             action.next.position = number;
             state = action.next.clone();

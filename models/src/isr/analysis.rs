@@ -24,7 +24,7 @@ use isrlab_sim::protocol::expression::{Expression, Operator, Quantity, Unit};
 use isrlab_sim::protocol::membership::{Clause, ExpressionRule, LagLimits, RuleQuantity};
 use itertools::{Itertools, iproduct};
 
-use crate::parameter::ParameterError;
+use crate::error::CheckError;
 
 // A quantity that both rules and invariants have has the same name and meaning in both.
 const LEO: &str = RuleQuantity::Leo.name();
@@ -91,8 +91,8 @@ enum Refusal {
 }
 
 impl Refusal {
-    fn at(self, key: &str) -> ParameterError {
-        ParameterError::Unrepresentable(format!("{key}: {self}"))
+    fn at(self, key: &str) -> CheckError {
+        CheckError::Unrepresentable(format!("{key}: {self}"))
     }
 }
 
@@ -195,7 +195,7 @@ impl Analysis {
         &mut self,
         base: IsrProfile,
         rule: Option<&ExpressionRule>,
-    ) -> Result<(), ParameterError> {
+    ) -> Result<(), CheckError> {
         let clause = |clause| rule.and_then(|rule| rule.clause(clause));
         let since_caught_up = Compared::Age(RuleQuantity::SinceCaughtUp.name());
         self.push(
@@ -214,7 +214,7 @@ impl Analysis {
         Ok(())
     }
 
-    pub(crate) fn add_invariant(&mut self, invariant: &Invariant) -> Result<(), ParameterError> {
+    pub(crate) fn add_invariant(&mut self, invariant: &Invariant) -> Result<(), CheckError> {
         let key = |key| format!("invariant.{}.{key}", invariant.name);
         if let Some(premise) = &invariant.premise {
             self.add(&key("premise"), premise)?;
@@ -249,11 +249,7 @@ impl Analysis {
         });
     }
 
-    fn add<Q: Named>(
-        &mut self,
-        key: &str,
-        expression: &Expression<Q>,
-    ) -> Result<(), ParameterError> {
+    fn add<Q: Named>(&mut self, key: &str, expression: &Expression<Q>) -> Result<(), CheckError> {
         let sizes =
             (expression.quantities()).filter(|it| matches!(it.label(), ISR_SIZE | REPLICAS));
         let compared = expression.parts().filter(|part| tests_full_isr(part));

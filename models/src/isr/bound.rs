@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use isrlab_checker::{Limits, StopReason, Verdict};
+use isrlab_checker::{StopReason, Verdict};
 
 use super::budget::Budget;
 use super::cycle::{Cycle, growing_cycle};
@@ -45,19 +45,18 @@ impl Bound {
 }
 
 /// Returns the largest value of a measure over all runs in the graph.
-pub fn exact_bound(graph: &Graph, measure: Measure) -> Bound {
-    exact_bound_within(graph, measure, &Budget::new(&Limits::default(), None)).expect("no limit")
-}
-
-pub(super) fn exact_bound_within(
+///
+/// # Errors
+/// The limit that stopped the analysis.
+pub fn exact_bound(
     graph: &Graph,
     measure: Measure,
     budget: &Budget<'_>,
 ) -> Result<Bound, StopReason> {
-    let mut effects = Vec::with_capacity(graph.edge_count());
+    let mut effects = Vec::with_capacity(graph.edges.len());
     for (from, edge) in graph.all_edges() {
         budget.poll(effects.len())?;
-        let (before, after) = (&graph.states()[from], &graph.states()[edge.to as usize]);
+        let (before, after) = (&graph.states[from], &graph.states[edge.to as usize]);
         effects.push(measure.follow(&graph.setting, before, edge.action, &edge.effect, after));
     }
     // Most bounds are small. The search for a cycle costs more, and only runs if a counter saturates.
@@ -85,8 +84,8 @@ fn largest_value(
     budget: &Budget<'_>,
 ) -> Result<Option<u16>, StopReason> {
     // Every state is reachable, so 0 is a lower bound for each.
-    let mut values = vec![0; graph.states().len()];
-    values[..graph.initial_count()].fill(measure.initial(&graph.setting));
+    let mut values = vec![0; graph.states.len()];
+    values[..graph.initial].fill(measure.initial(&graph.setting));
     let mut queued = vec![true; values.len()];
     let mut queue = VecDeque::from_iter(0..values.len() as u32);
     let mut largest = None;

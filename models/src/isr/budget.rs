@@ -9,7 +9,8 @@ use isrlab_checker::{Describe, Limits, Report, StopReason, check};
 /// The number of steps between two checks of the time and memory limits.
 const POLL_EVERY: usize = 4_096;
 
-pub(super) struct Budget<'a> {
+/// The limits of one search, and the time that it has used.
+pub struct Budget<'a> {
     limits: Limits,
     started: Instant,
     /// Receives the largest number of states that a phase has visited.
@@ -17,6 +18,11 @@ pub(super) struct Budget<'a> {
 }
 
 impl<'a> Budget<'a> {
+    /// Returns a budget that only the free memory limits.
+    pub fn unlimited() -> Self {
+        Self::new(&Limits::default(), None)
+    }
+
     /// Starts the clock of the timeout.
     pub(crate) fn new(limits: &Limits, visited: Option<&'a AtomicU64>) -> Self {
         Budget {

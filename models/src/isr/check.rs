@@ -8,7 +8,7 @@ use isrlab_checker::{Checker, PropertyReport, Report, StopReason, Verdict};
 use isrlab_sim::protocol::IsrProfile;
 use itertools::Itertools;
 
-use super::bound::{Bound, exact_bound_within};
+use super::bound::{Bound, exact_bound};
 use super::budget::Budget;
 use super::graph::Graph;
 use super::measure::Measure;
@@ -17,11 +17,12 @@ use super::scenario::scenario;
 use super::selection::settings;
 use super::setting::{Behaviour, Setting, Start};
 use super::summary;
-use super::verify::{Mismatch, verify_within};
+use super::verify::{Mismatch, verify};
 use super::witness::Witness;
 use crate::check::{
-    Cell, Check, CheckError, Comparison, Models, ProfileResult, Request, Results, Search, Sentence,
+    Cell, Check, Comparison, Models, ProfileResult, Request, Results, Search, Sentence,
 };
+use crate::error::CheckError;
 use crate::parameter::Parameter;
 use crate::text::capitalize;
 
@@ -239,10 +240,10 @@ fn bounds(
     measures: &[Measure],
     budget: &Budget<'_>,
 ) -> Result<Vec<(Measure, Bound)>, StopReason> {
-    let graph = Graph::explore_within(setting, budget)?;
+    let graph = Graph::explore(setting, budget)?;
     let bound = |measure: &Measure| {
         let bounds = (measure.for_each_follower(setting).into_iter().rev())
-            .map(|measure| Ok((measure, exact_bound_within(&graph, measure, budget)?)));
+            .map(|measure| Ok((measure, exact_bound(&graph, measure, budget)?)));
         let largest = bounds.process_results(|bounds| bounds.max_by_key(|(_, it)| it.size()));
         largest.map(|largest| largest.expect("there is a follower"))
     };
@@ -272,7 +273,7 @@ fn analyse(
             return Ok((report, measures.iter().copied().map(unknown).collect()));
         }
     };
-    let (report, witnesses) = verify_within(setting, &bounds, budget)?;
+    let (report, witnesses) = verify(setting, &bounds, budget)?;
     let findings = bounds
         .into_iter()
         .zip(witnesses)

@@ -13,7 +13,8 @@ use isrlab_sim::protocol::{IsrProfile, Profile, TimeMs};
 use itertools::Itertools;
 
 use super::analysis::{Analysis, Compared, Threshold};
-use crate::parameter::{ParameterError, Values};
+use crate::error::CheckError;
+use crate::parameter::Values;
 
 /// The largest time in a setting, in ticks.
 pub(super) const MAX_TICKS: u8 = 50;
@@ -120,7 +121,7 @@ impl Custom {
         rule: Option<&(file::Rule, OwnRule)>,
         invariant: Option<&Invariant>,
         values: &Values,
-    ) -> Result<Custom, ParameterError> {
+    ) -> Result<Custom, CheckError> {
         let (definitions, own) = (&values.definitions, rule.map(|(_, own)| own));
         let profile = match own {
             Some(own) if own.rule.base() == base => own.alone(),
@@ -215,7 +216,7 @@ fn choose_tick(
     times: &[(&str, i64)],
     shortest: Option<&(i64, String)>,
     given: Option<u32>,
-) -> Result<i64, ParameterError> {
+) -> Result<i64, CheckError> {
     let fits = |lag: &i64| {
         let tick = lag_ms / lag;
         let is_whole = |time: i64| time % tick == 0 && time / tick <= MAX_TICKS.into();
@@ -236,7 +237,7 @@ fn choose_tick(
     if let (None, Some((_, interval)), Some(finest)) = (given, shortest, accepted.last())
         && !separates(finest)
     {
-        return Err(ParameterError::Unrepresentable(format!(
+        return Err(CheckError::Unrepresentable(format!(
             "an event at {interval} needs a shorter tick, but no duration may exceed {MAX_TICKS} ticks; \
              choose values that are further apart with --set, or skip such events with --lag {finest}"
         )));
@@ -248,7 +249,7 @@ fn choose_tick(
             [] => "choose rounder or closer values with --set".to_owned(),
             lags => format!("accepted is --lag {}", lags.iter().join(" or ")),
         };
-        ParameterError::Unrepresentable(format!(
+        CheckError::Unrepresentable(format!(
             "{}: each must be a whole number of ticks, up to {MAX_TICKS}; {advice}",
             Vec::from_iter(times).join(", ")
         ))
@@ -257,7 +258,7 @@ fn choose_tick(
 
 /// Returns the number of records in a batch. It is a proper fraction of a divisor of all constants,
 /// so that a distance can also lie between two of them.
-fn choose_batch(records: &[&Threshold]) -> Result<i64, ParameterError> {
+fn choose_batch(records: &[&Threshold]) -> Result<i64, CheckError> {
     let constants = || records.iter().map(|threshold| threshold.value);
     let Some(divisor) = constants().reduce(greatest_common_divisor) else {
         return Ok(1);
@@ -268,7 +269,7 @@ fn choose_batch(records: &[&Threshold]) -> Result<i64, ParameterError> {
     let fits = |batch: &i64| constants().all(|constant| constant / batch <= MAX_BATCHES);
     batches.find(fits).ok_or_else(|| {
         let constants = (records.iter()).map(|it| format!("{} records in {}", it.value, it.key));
-        ParameterError::Unrepresentable(format!(
+        CheckError::Unrepresentable(format!(
             "{}: each must be 2 to {MAX_BATCHES} batches of the same size; choose rounder or closer values with --set",
             constants.unique().join(", ")
         ))

@@ -99,7 +99,7 @@ pub(super) fn growing_cycle(graph: &Graph, effects: &[(Update, bool)]) -> Option
 
 fn data_flow(graph: &Graph, effects: &[(Update, bool)]) -> DataFlow {
     let mut flow = DataFlow::default();
-    for _ in graph.states() {
+    for _ in &graph.states {
         flow.add_node(());
     }
     // petgraph returns a node's edges in reverse, so paths prefer ticks to fetches and appends.

@@ -4,7 +4,7 @@
 //! cannot find one.
 
 use ahash::AHashMap;
-use isrlab_checker::{Limits, StopReason};
+use isrlab_checker::StopReason;
 
 use super::budget::Budget;
 use super::setting::Setting;
@@ -23,12 +23,12 @@ pub(crate) struct Edge {
 #[derive(Debug)]
 pub struct Graph {
     pub(super) setting: Setting,
-    states: Vec<State>,
+    pub(super) states: Vec<State>,
     /// The number of initial states. They come first.
-    initial: usize,
+    pub(super) initial: usize,
     /// For each state, the index of its first edge; then the number of edges.
     first_edge: Vec<u32>,
-    edges: Vec<Edge>,
+    pub(super) edges: Vec<Edge>,
     /// For each state, its predecessor on a shortest path and the action from there. The entries of
     /// initial states are placeholders.
     parents: Vec<(u32, Action)>,
@@ -40,14 +40,7 @@ impl Graph {
     /// # Errors
     /// The limit that stopped the search. The memory limit applies to the whole process, on Linux
     /// only.
-    pub fn explore(setting: &Setting, limits: &Limits) -> Result<Graph, StopReason> {
-        Graph::explore_within(setting, &Budget::new(limits, None))
-    }
-
-    pub(super) fn explore_within(
-        setting: &Setting,
-        budget: &Budget<'_>,
-    ) -> Result<Graph, StopReason> {
+    pub fn explore(setting: &Setting, budget: &Budget<'_>) -> Result<Graph, StopReason> {
         let mut index_of: AHashMap<State, u32> = AHashMap::default();
         let mut graph = Graph {
             setting: setting.clone(),
@@ -83,18 +76,6 @@ impl Graph {
             at += 1;
         }
         Ok(graph)
-    }
-
-    pub(crate) fn states(&self) -> &[State] {
-        &self.states
-    }
-
-    pub(super) fn initial_count(&self) -> usize {
-        self.initial
-    }
-
-    pub(crate) fn edge_count(&self) -> usize {
-        self.edges.len()
     }
 
     pub(super) fn edges(&self, state: u32) -> &[Edge] {

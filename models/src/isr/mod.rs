@@ -37,6 +37,7 @@ mod verify;
 mod witness;
 
 pub use bound::{Bound, exact_bound};
+pub use budget::Budget;
 pub use check::CHECK;
 pub use custom::Custom;
 pub use graph::Graph;

@@ -5,13 +5,14 @@
 //! can miss a violation where two paths join.
 
 use isrlab_checker::trace::{Value, Variable};
-use isrlab_checker::{Describe, Indexed, PropertyInfo, indexed_properties, variant_names};
+use isrlab_checker::{Describe, Indexed, PropertyInfo, indexed_properties};
 use stateright::{Model, Property};
 
 use super::measure::{Measure, Update};
 use super::setting::{Behaviour, Setting};
 use super::state::{State, UNKNOWN};
 use super::step::{Action, for_each_action, initial_states, step};
+use crate::macros::action_kinds_from_variants;
 
 /// The stateright model of one ISR profile.
 #[derive(Clone, Debug)]
@@ -96,13 +97,7 @@ impl Describe for IsrModel {
             .collect()
     }
 
-    fn action_kinds(&self) -> Vec<String> {
-        variant_names::<Action>()
-    }
-
-    fn action_kind(&self, action: &Action) -> usize {
-        action.kind()
-    }
+    action_kinds_from_variants!();
 
     fn has_kind(&self, kind: &str) -> bool {
         kind != "return" || self.setting.behaviour == Behaviour::Returning

@@ -50,31 +50,29 @@ fn status(
     let expanded = expand(setting, state);
     let view = (expanded.leader).view(leader, index + 1, expanded.now + TimeMs(delay_ms));
     let followers = &state.followers[..setting.followers.into()];
-    let value_of = |name| match name {
-        Observed::Fault(_)
-        | Observed::State(
+    let value_of = |name| {
+        let Observed::State(quantity) = name else {
+            unreachable!("the analysis refuses {name:?}")
+        };
+        match quantity {
             StateQuantity::Time
             | StateQuantity::Writable
             | StateQuantity::Leader
-            | StateQuantity::Follower,
-        ) => {
-            unreachable!("the analysis refuses {name:?}")
+            | StateQuantity::Follower => unreachable!("the analysis refuses {name:?}"),
+            StateQuantity::Faults => followers.iter().filter(|it| !it.diligent).count() as i64,
+            StateQuantity::HasLeader => 1,
+            StateQuantity::IsrSize => view.isr_size as i64,
+            StateQuantity::MinIsr => view.min_isr as i64,
+            StateQuantity::Replicas => view.replicas as i64,
+            StateQuantity::Leo => view.leo,
+            StateQuantity::HighWatermark => view.high_watermark,
+            StateQuantity::LagTimeMax => view.limits.time_max.as_millis(),
+            StateQuantity::InIsr => view.in_isr.into(),
+            StateQuantity::Offset => view.offset,
+            StateQuantity::FollowerLeo => expanded.actual_leo[index],
+            StateQuantity::Lag => view.lag(),
+            StateQuantity::SinceCaughtUp => view.since_caught_up.as_millis(),
         }
-        Observed::State(StateQuantity::Faults) => {
-            followers.iter().filter(|it| !it.diligent).count() as i64
-        }
-        Observed::State(StateQuantity::HasLeader) => 1,
-        Observed::State(StateQuantity::IsrSize) => view.isr_size as i64,
-        Observed::State(StateQuantity::MinIsr) => view.min_isr as i64,
-        Observed::State(StateQuantity::Replicas) => view.replicas as i64,
-        Observed::State(StateQuantity::Leo) => view.leo,
-        Observed::State(StateQuantity::HighWatermark) => view.high_watermark,
-        Observed::State(StateQuantity::LagTimeMax) => view.limits.time_max.as_millis(),
-        Observed::State(StateQuantity::InIsr) => view.in_isr.into(),
-        Observed::State(StateQuantity::Offset) => view.offset,
-        Observed::State(StateQuantity::FollowerLeo) => expanded.actual_leo[index],
-        Observed::State(StateQuantity::Lag) => view.lag(),
-        Observed::State(StateQuantity::SinceCaughtUp) => view.since_caught_up.as_millis(),
     };
     match &invariant.premise {
         Some(premise) if !premise.holds(&value_of) => Status::Idle,

@@ -11,13 +11,14 @@ use super::custom::{Custom, MAX_TICKS};
 use super::measure::Measure;
 use super::setting::{Behaviour, LimitedReads, Setting, Start};
 use crate::check::ALL;
-use crate::parameter::{ParameterError, Values, in_range};
+use crate::error::CheckError;
+use crate::parameter::{Values, in_range};
 
 /// Returns the settings that `check isr` searches for these values.
 ///
 /// # Errors
 /// If a value is out of range, or the model cannot represent one of the user's expressions.
-pub fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
+pub fn settings(values: &Values) -> Result<Vec<Setting>, CheckError> {
     let mut settings = Vec::from_iter(
         defaults(values)?
             .into_iter()
@@ -36,7 +37,7 @@ pub fn settings(values: &Values) -> Result<Vec<Setting>, ParameterError> {
 /// Returns the profiles to check, each with the index of the user's rule on top of it.
 ///
 /// As in `replay`, the rules go on top of each `--profile`, unless one of them names a rule.
-fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, ParameterError> {
+fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, CheckError> {
     let (definitions, names) = (&values.definitions, values.names("profile"));
     let mut built_in = if !names.is_empty() || values.is_given("all") {
         values.chosen("profile", &IsrProfile::ALL, IsrProfile::name)
@@ -55,7 +56,9 @@ fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, Paramet
                 || !names_a_rule && names.contains(&base.name())
         });
         if bases.clone().next().is_none() {
-            return Err(ParameterError::UnusedRule(rule.to_owned()));
+            return Err(CheckError::Invalid(format!(
+                "no --profile names the rule {rule}; add --profile {rule}"
+            )));
         }
         with_rules.extend(bases.map(|base| (base, Some(index))));
     }
@@ -70,7 +73,7 @@ fn profiles(values: &Values) -> Result<Vec<(IsrProfile, Option<usize>)>, Paramet
 }
 
 /// Returns the defaults of each profile to check, followed by those for its invariants.
-fn defaults(values: &Values) -> Result<Vec<Setting>, ParameterError> {
+fn defaults(values: &Values) -> Result<Vec<Setting>, CheckError> {
     let (definitions, mut defaults) = (&values.definitions, Vec::new());
     for (isr_profile, rule) in profiles(values)? {
         let rule = rule.map(|index| &definitions.rules[index]);
@@ -95,20 +98,22 @@ fn defaults(values: &Values) -> Result<Vec<Setting>, ParameterError> {
             });
         }
         if let Some(name) = names.into_iter().duplicates().next() {
-            return Err(ParameterError::NameTaken(name.to_owned()));
+            return Err(CheckError::Invalid(format!(
+                "the name of the invariant \"{name}\" is taken by another property; give it another `name`"
+            )));
         }
     }
     Ok(defaults)
 }
 
 /// Returns the defaults of a built-in rule. If `--lag` does not divide the default lag time, a tick is 1 s.
-fn built_in(isr_profile: IsrProfile, values: &Values) -> Result<Setting, ParameterError> {
+fn built_in(isr_profile: IsrProfile, values: &Values) -> Result<Setting, CheckError> {
     let setting = Setting::of(isr_profile);
     let lag = values.optional("lag").unwrap_or(setting.lag);
     in_range("lag", lag, 1..=MAX_TICKS.into())?;
     if i64::from(lag) % isr_profile.rules().check_period_divisor != 0 && !values.is_given("period")
     {
-        return Err(ParameterError::Unrepresentable(format!(
+        return Err(CheckError::Unrepresentable(format!(
             "an ISR check at half of --lag {lag}; choose an even --lag, or give --period"
         )));
     }
@@ -123,7 +128,7 @@ fn built_in(isr_profile: IsrProfile, values: &Values) -> Result<Setting, Paramet
         (0, _) => lag_ms / i64::from(lag),
         (_, None) => 1_000,
         _ => {
-            return Err(ParameterError::Unrepresentable(format!(
+            return Err(CheckError::Unrepresentable(format!(
                 "a lag time of {lag_ms} ms in {lag} ticks; choose a --lag that divides it"
             )));
         }

@@ -1,7 +1,7 @@
 //! Confirms the graph analysis. One search by stateright must reach each finite bound, and exceed none. Each cycle is
 //! executed.
 
-use isrlab_checker::{Limits, PropertyReport, Report, Verdict, retrace};
+use isrlab_checker::{PropertyReport, Report, Verdict, retrace};
 use itertools::Itertools;
 
 use super::bound::Bound;
@@ -33,13 +33,6 @@ pub enum Mismatch {
 /// # Errors
 /// If a bound is wrong.
 pub fn verify(
-    setting: &Setting,
-    bounds: &[(Measure, Bound)],
-) -> Result<(Report, Vec<Option<Witness>>), Mismatch> {
-    verify_within(setting, bounds, &Budget::new(&Limits::default(), None))
-}
-
-pub(super) fn verify_within(
     setting: &Setting,
     bounds: &[(Measure, Bound)],
     budget: &Budget<'_>,

@@ -2,7 +2,8 @@
 
 use isrlab_sim::protocol::mirror::LagRule;
 
-use crate::parameter::{ParameterError, in_range};
+use crate::error::CheckError;
+use crate::parameter::in_range;
 
 /// Maximum ticks from a poll's response to the next poll.
 pub(super) const POLL_PERIOD: u8 = 1;
@@ -16,7 +17,7 @@ pub(super) const TIME_TO_LIVE: u8 = 2;
 pub(super) const AGE_MAX: u8 = 6;
 
 /// A way to calculate the lag. LRO is the last replicated source offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum MirrorProfile {
     /// A profile that never forgets the LRO.
     Plain(LagRule),
@@ -86,7 +87,7 @@ impl MirrorProfile {
 }
 
 /// The size of the model, and the faults that may happen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct MirrorConstants {
     /// Records of the source log, gaps included, 1 to 4.
     pub records: u32,
@@ -115,7 +116,7 @@ impl MirrorConstants {
         }
     }
 
-    pub(super) fn validate(self) -> Result<(), ParameterError> {
+    pub(super) fn validate(self) -> Result<(), CheckError> {
         in_range("records", self.records, 1..=4)?;
         in_range("gaps", self.gaps, 0..=2)?;
         in_range("restarts", self.restarts, 0..=2)?;

@@ -3,7 +3,7 @@
 use strum::{EnumDiscriminants, VariantNames};
 
 /// A step of the model. Replicas are numbered from 0 here, and from 1 in reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
+#[derive(Clone, Copy, Debug, PartialEq, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Action {
     /// The controller removes a failed replica from the ISR, and from leadership.

@@ -1,9 +1,10 @@
 //! The limits on the size of the model.
 
-use crate::parameter::{ParameterError, in_range};
+use crate::error::CheckError;
+use crate::parameter::in_range;
 
 /// The size of the model. The names follow the TLA+ specification by Kafka's committers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Constants {
     /// Replicas, 1 to 8.
     pub(crate) replicas: u32,
@@ -39,7 +40,7 @@ impl Constants {
         }
     }
 
-    pub(super) fn validate(self) -> Result<(), ParameterError> {
+    pub(super) fn validate(self) -> Result<(), CheckError> {
         in_range("replicas", self.replicas, 1..=Self::MAX_REPLICAS as u32)?;
         in_range("log-size", self.log_size, 1..=Self::MAX_LOG_SIZE as u32)?;
         in_range("records", self.max_records, 0..=Self::MAX_RECORDS as u32)?;

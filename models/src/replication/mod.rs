@@ -12,7 +12,8 @@
 //! - The *true leader* is the presumed leader in the quorum's epoch.
 
 use crate::check::{Check, Models, StateSpace, summary};
-use crate::parameter::{Parameter, ParameterError, Values};
+use crate::error::CheckError;
+use crate::parameter::{Parameter, Values};
 
 mod action;
 mod constants;
@@ -63,7 +64,7 @@ pub(crate) static CHECK: Check = Check {
     summarize: summary::guarantees,
 };
 
-fn models(values: &Values) -> Result<Vec<StateSpace>, ParameterError> {
+fn models(values: &Values) -> Result<Vec<StateSpace>, CheckError> {
     let [replicas, log_size, max_records, max_leader_epoch] =
         ["replicas", "log-size", "records", "max-leader-epoch"].map(|name| values.number(name));
     let constants = Constants {

@@ -11,7 +11,7 @@ use super::constants::Constants;
 use super::layout::Layout;
 use super::profile::{ReplicationProfile, Rules};
 use super::view::View;
-use crate::parameter::ParameterError;
+use crate::error::CheckError;
 
 /// A packed state. Only the model that created it can read it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -36,7 +36,7 @@ impl Replication {
         profile: ReplicationProfile,
         constants: Constants,
         history: bool,
-    ) -> Result<Self, ParameterError> {
+    ) -> Result<Self, CheckError> {
         let rules = Rules {
             handles_out_of_range: constants.crashes > 0,
             ..profile.rules()
@@ -50,15 +50,16 @@ impl Replication {
         rules: Rules,
         constants: Constants,
         history: bool,
-    ) -> Result<Self, ParameterError> {
+    ) -> Result<Self, CheckError> {
         constants.validate()?;
         let layout = Layout::new(constants, history);
         // One bit stays free, because a field without bits can start at the end of the state.
         if layout.bits >= u128::BITS {
-            return Err(ParameterError::StateTooLarge {
-                bits: layout.bits,
-                max: u128::BITS - 1,
-            });
+            return Err(CheckError::Invalid(format!(
+                "a state takes {} bits, more than 127; lower --replicas, --log-size, --records, \
+                 --max-leader-epoch or --crashes",
+                layout.bits
+            )));
         }
         Ok(Self {
             name: name.to_owned(),

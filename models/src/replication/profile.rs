@@ -5,7 +5,7 @@ use isrlab_sim::protocol::Profile;
 use strum::IntoStaticStr;
 
 /// The condition under which a leader trusts a follower's fetch offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Fencing {
     /// No fencing: it is enough that the follower follows this leader, in any epoch.
     None,
@@ -16,7 +16,7 @@ pub enum Fencing {
 }
 
 /// The moment at which a follower truncates its log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum TruncateWhen {
     /// On the LeaderAndIsr request that names another leader, whatever that leader's epoch is.
     BecomingFollower,
@@ -27,7 +27,7 @@ pub enum TruncateWhen {
 }
 
 /// The rules in which the generations differ. Tests change one at a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rules {
     /// The rule that chooses the offset to truncate to.
     pub truncation: FollowerTruncation,
@@ -49,7 +49,7 @@ pub struct Rules {
 }
 
 /// A generation of the protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
+#[derive(Clone, Copy, Debug, PartialEq, IntoStaticStr)]
 pub enum ReplicationProfile {
     /// Before 0.11: a follower truncates to its own high watermark.
     #[strum(serialize = "truncate-to-hw")]

@@ -304,6 +304,10 @@ impl Replication {
         let layout = &self.layout;
         let (leader_view, follower_view) = (view.replica(leader), view.replica(follower));
         let (from, to) = (leader as u8, follower as u8);
+        let truncate = Action::Truncate {
+            follower: to,
+            leader: from,
+        };
         let offset = follower_view.end_offset;
         if leader_view.end_offset > offset
             && view.is_caught_up(self.rules.fetch, leader, follower, offset)
@@ -325,13 +329,7 @@ impl Replication {
         }
         if self.truncates_to_leader_end() && leader_view.end_offset < offset {
             let next = self.truncate_to(word, view, follower, leader_view.end_offset);
-            visit(
-                Action::Truncate {
-                    follower: to,
-                    leader: from,
-                },
-                next,
-            );
+            visit(truncate, next);
         }
         let rule = self.rules.truncation;
         let last_epoch = || view.log(follower, rule).latest_epoch();
@@ -345,13 +343,7 @@ impl Replication {
             .is_some()
             && let Some(next) = self.truncate(word, view, follower, leader)
         {
-            visit(
-                Action::Truncate {
-                    follower: to,
-                    leader: from,
-                },
-                next,
-            );
+            visit(truncate, next);
         }
     }
 

@@ -6,10 +6,11 @@ use isrlab_sim::protocol::share::{ShareDefects, ShareRules, ShareSettings};
 use isrlab_sim::protocol::{Profile, TimeMs};
 use strum::IntoStaticStr;
 
-use crate::parameter::{ParameterError, counted, in_range};
+use crate::error::CheckError;
+use crate::parameter::{counted, in_range};
 
 /// How the lag is calculated, and which defect the leader has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoStaticStr)]
+#[derive(Clone, Copy, Debug, PartialEq, IntoStaticStr)]
 pub enum ShareProfile {
     /// KIP-1226: the group coordinator first reads the share coordinator's summary (start offset
     /// and delivery complete count), then the log end offset.
@@ -96,7 +97,7 @@ impl ShareProfile {
 }
 
 /// The size of the model, and how often each fault may happen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ShareConstants {
     /// Records produced, 1 to 3.
     pub records: u32,
@@ -131,7 +132,7 @@ impl ShareConstants {
         }
     }
 
-    pub(super) fn validate(self) -> Result<(), ParameterError> {
+    pub(super) fn validate(self) -> Result<(), CheckError> {
         in_range("records", self.records, 1..=Self::RECORDS_MAX)?;
         in_range("failovers", self.failovers, 0..=2)?;
         in_range("failures", self.failures, 0..=2)?;
@@ -142,25 +143,17 @@ impl ShareConstants {
 
 impl fmt::Display for ShareConstants {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            records,
-            failovers,
-            failures,
-            lost_responses,
-            log_moves,
-            alterations,
-        } = self;
-        let write = if *lost_responses {
+        let write = if self.lost_responses {
             "lost write response"
         } else {
             "lost write"
         };
         f.write_str(&counted(&[
-            (*records, "record"),
-            (*failovers, "fail-over"),
-            (*failures, write),
-            (*log_moves, "log start move"),
-            (*alterations, "offset reset"),
+            (self.records, "record"),
+            (self.failovers, "fail-over"),
+            (self.failures, write),
+            (self.log_moves, "log start move"),
+            (self.alterations, "offset reset"),
         ]))
     }
 }

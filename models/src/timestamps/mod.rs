@@ -17,9 +17,9 @@ mod model;
 mod profile;
 mod state;
 
-pub(crate) use model::{TimestampConstants, Timestamps};
+use model::{TimestampConstants, Timestamps};
 use profile::CONDITIONS;
-pub(crate) use profile::TimestampProfile;
+use profile::TimestampProfile;
 
 impl crate::Replay for Timestamps {}
 
@@ -48,9 +48,11 @@ pub(crate) static CHECK: Check = Check {
         ),
     ],
     models: Models::Listed(|values| {
-        let [clock, records, epoch] =
-            ["max-clock", "records", "max-leader-epoch"].map(|name| values.number(name));
-        let constants = TimestampConstants::new(clock, records, epoch);
+        let constants = TimestampConstants {
+            max_clock: values.number("max-clock"),
+            max_records: values.number("records"),
+            max_epoch: values.number("max-leader-epoch"),
+        };
         let profiles = values.chosen_or(
             "profile",
             &TimestampProfile::ALL,

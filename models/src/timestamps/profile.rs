@@ -9,7 +9,7 @@ use super::Timestamps;
 use crate::check::Condition;
 
 /// A way to validate timestamps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct TimestampProfile {
     pub name: &'static str,
     pub(super) origin: &'static str,
@@ -54,7 +54,7 @@ impl TimestampProfile {
 }
 
 /// A topic's timestamp type, and the fault of its brokers or producers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display)]
+#[derive(Clone, Copy, Debug, PartialEq, strum::Display)]
 pub(crate) enum TimestampCondition {
     CreateTime,
     /// Producers also send a time so far back that Kafka's 64-bit difference overflows.

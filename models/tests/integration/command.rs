@@ -36,7 +36,7 @@ pub(crate) fn results(line: &str) -> Results {
             _ => panic!("{line}: unknown option {option}"),
         }
     }
-    request.values.resolve_profiles(|_, _| ()).expect(line);
+    request.values.resolve(|_, _| ()).expect(line);
     check
         .run(&request, &mut |_| ())
         .unwrap_or_else(|error| panic!("{line}: {error}"))

@@ -1,8 +1,8 @@
 //! Compares the exact bounds with the formulas of `docs/findings/isr.md`, and tests their confirmation.
 
-use isrlab_checker::Limits;
 use isrlab_models::isr::{
-    Behaviour, Bound, Graph, LimitedReads, Measure, Mismatch, Setting, Start, exact_bound, verify,
+    Behaviour, Bound, Budget, Graph, LimitedReads, Measure, Mismatch, Setting, Start, exact_bound,
+    verify,
 };
 use isrlab_sim::protocol::IsrProfile::{self, *};
 use isrlab_sim::protocol::NewLeaderReset;
@@ -15,7 +15,7 @@ use crate::command::results;
 pub(crate) const UNBOUNDED: u16 = u16::MAX;
 
 fn graph(setting: &Setting) -> Graph {
-    Graph::explore(setting, &Limits::default()).expect("no limit")
+    Graph::explore(setting, &Budget::unlimited()).expect("no limit")
 }
 
 /// Returns the bound that follows from reading the rule, or `None` if there is no closed formula.
@@ -89,7 +89,7 @@ proptest! {
             let graph = graph(&setting);
             for measure in Measure::ALL.into_iter().filter(|it| it.applies(&setting)) {
                 if let Some(expected) = formula(&setting, measure) {
-                    prop_assert_eq!(exact_bound(&graph, measure).size(), Some(expected), "{} in {}", measure, setting);
+                    prop_assert_eq!(exact_bound(&graph, measure, &Budget::unlimited()).unwrap().size(), Some(expected), "{} in {}", measure, setting);
                 }
             }
         }
@@ -127,7 +127,7 @@ fn a_follower_must_read_the_appends_of_one_more_tick_than_its_gap() {
             ..Setting::of(EqualLeo)
         };
         assert_eq!(
-            exact_bound(&graph(&setting), Measure::StaysInIsr),
+            exact_bound(&graph(&setting), Measure::StaysInIsr, &Budget::unlimited()).unwrap(),
             Bound::Exactly((spare == 0).into())
         );
     }
@@ -146,9 +146,16 @@ fn stateright_contradicts_a_wrong_bound() {
         (Bound::Exactly(6), None),
         (Bound::Exactly(7), Some(Mismatch::NotConfirmed(measure))),
     ] {
-        assert_eq!(verify(&setting, &[(measure, bound)]).err(), mismatch);
+        assert_eq!(
+            verify(&setting, &[(measure, bound)], &Budget::unlimited()).err(),
+            mismatch
+        );
     }
-    let never = verify(&setting, &[(Measure::G1, Bound::Never)]);
+    let never = verify(
+        &setting,
+        &[(Measure::G1, Bound::Never)],
+        &Budget::unlimited(),
+    );
     assert_eq!(never.err(), Some(Mismatch::NotConfirmed(Measure::G1)));
 }
 
@@ -158,10 +165,21 @@ fn a_cycle_that_does_not_grow_is_contradicted() {
         behaviour: Behaviour::Returning,
         ..Setting::of(Pre4485)
     };
-    let outside = exact_bound(&graph(&setting), Measure::RejoinsIsr);
-    assert!(verify(&setting, &[(Measure::RejoinsIsr, outside.clone())]).is_ok());
+    let outside = exact_bound(&graph(&setting), Measure::RejoinsIsr, &Budget::unlimited()).unwrap();
+    assert!(
+        verify(
+            &setting,
+            &[(Measure::RejoinsIsr, outside.clone())],
+            &Budget::unlimited()
+        )
+        .is_ok()
+    );
     // A follower that stays outside is not removed again.
-    let removals = verify(&setting, &[(Measure::NoFlapping, outside)]);
+    let removals = verify(
+        &setting,
+        &[(Measure::NoFlapping, outside)],
+        &Budget::unlimited(),
+    );
     assert_eq!(
         removals.err(),
         Some(Mismatch::NoGrowth(Measure::NoFlapping))

@@ -6,7 +6,9 @@ use std::time::Duration;
 use isrlab_checker::{Limits, Verdict};
 use isrlab_models::Definitions;
 use isrlab_models::check::Request;
-use isrlab_models::isr::{Behaviour, CHECK, Graph, Measure, Setting, Start, exact_bound, settings};
+use isrlab_models::isr::{
+    Behaviour, Budget, CHECK, Graph, Measure, Setting, Start, exact_bound, settings,
+};
 use isrlab_models::parameter::{Argument, Values};
 use isrlab_scenarios::{InvariantFile, RuleFile, rule_library};
 use isrlab_sim::invariant::Observed;
@@ -39,9 +41,13 @@ fn library(name: &str) -> &'static str {
 }
 
 fn bounds(setting: &Setting, measures: &[Measure]) -> Vec<Option<u16>> {
-    let graph = Graph::explore(setting, &Limits::default()).expect("no limit");
+    let graph = Graph::explore(setting, &Budget::unlimited()).expect("no limit");
     let measures = measures.iter().filter(|measure| measure.applies(setting));
-    Vec::from_iter(measures.map(|&it| exact_bound(&graph, it).size()))
+    Vec::from_iter(measures.map(|&it| {
+        exact_bound(&graph, it, &Budget::unlimited())
+            .unwrap()
+            .size()
+    }))
 }
 
 fn bound(rule: &str, options: &str, measure: Measure) -> u16 {

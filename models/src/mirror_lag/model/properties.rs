@@ -6,9 +6,9 @@ use super::MirrorLag;
 use crate::lag_summary::{MONOTONE, RISE_IS_REAL};
 use crate::mirror_lag::state::MirrorState;
 
-const REPORTS_LAG: &str = "the rule reports a number";
+const REPORTS_LAG: &str = "the profile reports a number";
 const REPORTS_LAG_OF_THIS_TOPIC: &str =
-    "the rule reports a number, from an end offset of the topic that is there";
+    "the profile reports a number, from an end offset of the topic that is there";
 
 const PROPERTIES: [PropertyDef<MirrorLag>; 7] = [
     PropertyDef {

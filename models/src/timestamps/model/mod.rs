@@ -10,10 +10,11 @@ use strum::{EnumDiscriminants, VariantNames};
 
 use super::profile::{TimestampCondition, TimestampProfile};
 use super::state::{Entry, RECORDS_MAX, TimestampState, WRAPPING};
-use crate::parameter::{ParameterError, counted, in_range};
+use crate::error::CheckError;
+use crate::parameter::{counted, in_range};
 
 /// The size of the model.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct TimestampConstants {
     /// The last tick of a clock, 1 to 4. Producers send timestamps up to one tick later.
     pub max_clock: u8,
@@ -21,16 +22,6 @@ pub(crate) struct TimestampConstants {
     pub max_records: u8,
     /// The highest leader epoch, 0 to 3; the first is 0.
     pub max_epoch: u8,
-}
-
-impl TimestampConstants {
-    pub(crate) const fn new(max_clock: u8, max_records: u8, max_epoch: u8) -> Self {
-        Self {
-            max_clock,
-            max_records,
-            max_epoch,
-        }
-    }
 }
 
 impl std::fmt::Display for TimestampConstants {
@@ -45,7 +36,7 @@ impl std::fmt::Display for TimestampConstants {
 }
 
 /// A step of the model. Brokers are numbered from 0 here, and from 1 in reports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EnumDiscriminants, VariantNames)]
+#[derive(Clone, Copy, Debug, PartialEq, EnumDiscriminants, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 pub(crate) enum TimestampAction {
     /// A broker's clock advances by one tick.
@@ -81,7 +72,7 @@ impl Timestamps {
         profile: TimestampProfile,
         condition: TimestampCondition,
         constants: TimestampConstants,
-    ) -> Result<Self, ParameterError> {
+    ) -> Result<Self, CheckError> {
         in_range("max-clock", constants.max_clock, 1..=4)?;
         in_range("records", constants.max_records, 1..=RECORDS_MAX as u32)?;
         in_range("max-leader-epoch", constants.max_epoch, 0..=3)?;
