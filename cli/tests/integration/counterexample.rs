@@ -11,7 +11,11 @@ pub(crate) fn parse(text: &str) -> Scenario {
     Scenario::parse(text, "saved").unwrap_or_else(|problems| panic!("{problems}\n{text}"))
 }
 
-pub(crate) fn run<O: Observer>(scenario: &Scenario, profile: &Profile, observer: &mut O) -> RunSummary {
+pub(crate) fn run<O: Observer>(
+    scenario: &Scenario,
+    profile: &Profile,
+    observer: &mut O,
+) -> RunSummary {
     let spec = scenario.cluster_spec(profile).expect("it is compared");
     let mut cluster = Simulation::new(&spec, scenario.seed()).expect("a sound specification");
     let options = RunOptions {

@@ -141,7 +141,8 @@ fn wrong_overrides_are_named_as_such() {
         ("duration", "1", "a duration needs a unit"),
         ("expect.1.holds", "1", "cannot be set"),
         ("broker", "1", "cannot be set"),
-        ("compare", "kafka-9", "did you mean \"kafka-3.9\"?"),
+        ("compare", "kafak-3.9", "did you mean \"kafka-3.9\"?"),
+        ("compare", "kafka-9", "none covers such a release"),
         ("seed", "-1", "is -1"),
     ];
     for (key, value, wanted) in cases {
