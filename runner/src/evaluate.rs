@@ -24,7 +24,7 @@ pub(crate) fn checks(
         summary
             .invariants
             .iter()
-            .map(|result| invariant(cell, result)),
+            .map(|result| invariant(cell, summary, result)),
     );
     for verdict in scenario.evaluate(&cell.spec.profile, expectations, summary) {
         let (status, evidence) = (verdict.status, verdict.evidence);
@@ -90,7 +90,7 @@ fn properties(cell: &Cell, summary: &RunSummary) -> Vec<Check> {
     };
     let mut checks: Vec<Check> = Vec::new();
     for found in &findings.violations {
-        let is_expected = cell.scenario.expects(&cell.spec.profile, found, findings);
+        let is_expected = cell.scenario.expects(&cell.spec.profile, found, summary);
         let status = if is_expected {
             Status::Allowed
         } else {
@@ -213,7 +213,7 @@ fn untested(property: Property, spec: &ClusterSpec, summary: &RunSummary) -> Opt
     Some(reason.to_owned())
 }
 
-fn invariant(cell: &Cell, result: &InvariantResult) -> Check {
+fn invariant(cell: &Cell, summary: &RunSummary, result: &InvariantResult) -> Check {
     let known = if result.was_undecided {
         " while its quantities were known"
     } else {
@@ -223,7 +223,7 @@ fn invariant(cell: &Cell, result: &InvariantResult) -> Check {
         (Some(_), _)
             if cell
                 .scenario
-                .expects_invariant(&cell.spec.profile, &result.name) =>
+                .expects_invariant(&cell.spec.profile, &result.name, summary) =>
         {
             (Status::Allowed, String::new())
         }

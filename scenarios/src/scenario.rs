@@ -10,7 +10,7 @@ use std::sync::Arc;
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::engine::SimDuration;
-use isrlab_sim::history::{Cause, Findings, Violation};
+use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::invariant::Invariant;
 use isrlab_sim::protocol::Profile;
 
@@ -498,16 +498,16 @@ impl Scenario {
             .map_err(|problem| problem.resolve(&self.input.sources))
     }
 
-    /// Whether an expectation that applies to `profile` expects a violation among `findings`.
+    /// Whether an expectation that applies to `profile` expects a violation of this run.
     ///
     /// One defect often violates several properties. So a violation also counts as expected if an
     /// expected violation has the same known cause. The exception: the settings allow the expected
     /// violation (`allowed_by`), but not this one.
-    pub fn expects(&self, profile: &Profile, violation: &Violation, findings: &Findings) -> bool {
+    pub fn expects(&self, profile: &Profile, violation: &Violation, summary: &RunSummary) -> bool {
         let is_expected = |violation: &Violation| {
             self.expectations()
                 .iter()
-                .any(|expect| expect.applies_to(profile) && expect.expects(violation))
+                .any(|expect| expect.is_in_force(profile, summary) && expect.expects(violation))
         };
         let implies = |other: &Violation| {
             other.cause == violation.cause
@@ -515,16 +515,17 @@ impl Scenario {
         };
         is_expected(violation)
             || violation.cause != Cause::Unknown
-                && findings
+                && summary
+                    .history
                     .violations
                     .iter()
                     .any(|other| implies(other) && is_expected(other))
     }
 
     /// Whether an expectation that applies to `profile` expects a violation of this invariant.
-    pub fn expects_invariant(&self, profile: &Profile, name: &str) -> bool {
+    pub fn expects_invariant(&self, profile: &Profile, name: &str, summary: &RunSummary) -> bool {
         self.expectations().iter().any(|expect| {
-            expect.applies_to(profile)
+            expect.is_in_force(profile, summary)
                 && matches!(&expect.check, Check::ViolatesInvariant(it) if it == name)
         })
     }

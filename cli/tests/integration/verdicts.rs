@@ -398,6 +398,8 @@ fn only_a_condition_that_requires_a_loss_expects_it() {
     for (condition, code) in [
         ("!(records_lost == 0)", 0),
         ("records_lost >= 0", 1),
+        ("records_lost >= 1'\ngiven = 'records_acked > 0", 0),
+        ("records_lost >= 1'\ngiven = 'records_acked == 0", 1),
         ("records_lost >= 1 || events > 0", 1),
     ] {
         lab.write(
@@ -405,6 +407,28 @@ fn only_a_condition_that_requires_a_loss_expects_it() {
             format!("{cluster}[[expect]]\nthat = 'x'\nholds = '{condition}'"),
         );
         lab.run_line("isrlab replay s.toml --no-files --strict")
+            .code(code);
+    }
+}
+
+#[test]
+fn a_shorter_run_excuses_only_totals_that_must_reach_a_constant() {
+    let lab = Lab::new();
+    let scenario = isrlab_scenarios::Scenario::from_library("follower-pause").unwrap();
+    let (cluster, _) = scenario.source_text().split_once("[[expect]]").unwrap();
+    for (condition, code) in [
+        ("isr_shrinks != 0", 3),
+        ("isr_shrinks >= 1 || isr_expands >= 1", 3),
+        ("isr_shrinks + isr_expands >= 2", 3),
+        ("records_failed == records_offered", 1),
+        ("records_offered - records_failed == 0", 1),
+        ("records_offered <= 1", 1),
+    ] {
+        lab.write(
+            "s.toml",
+            format!("{cluster}[[expect]]\nthat = 'x'\nholds = '{condition}'"),
+        );
+        lab.run_line("isrlab replay s.toml --no-files --strict --duration 5s")
             .code(code);
     }
 }

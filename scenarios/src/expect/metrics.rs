@@ -93,7 +93,7 @@ impl Condition<RunQuantity> {
         };
         if self.is_false(summary) {
             let read = |metric: &Metric, _: &_| {
-                at_written_duration(metric, run, limits(&self.expression, metric.name).0)
+                at_written_duration(metric, run, is_relative(&self.expression, metric.name))
             };
             let fails = |part: &_| truth(part, summary, read) == Interval::FALSE;
             match fails(&self.expression) {
@@ -164,18 +164,32 @@ fn possible(metric: &Metric, summary: &RunSummary) -> Interval {
 }
 
 /// Returns the values that can excuse a failure after an override of the duration. A shorter run
-/// excuses only an event that has not come yet, and a total that is still below its `lower_limit`.
-fn at_written_duration(metric: &Metric, run: Run<'_>, lower_limit: f64) -> Interval {
+/// excuses only an event that has not come yet, and a total that has not reached a constant.
+fn at_written_duration(metric: &Metric, run: Run<'_>, is_relative: bool) -> Interval {
     match ((metric.value)(run.summary), metric.is_monotonic()) {
         (None, _) if run.is_shorter() && metric.time_so_far(run.summary).is_some() => {
             with_open_wait(metric, run.summary)
         }
-        (Some(value), true) if run.is_shorter() && value.as_f64() < lower_limit => {
-            Interval(scaled(value), ENDLESS)
-        }
+        (Some(value), true) if run.is_shorter() && !is_relative => Interval(scaled(value), ENDLESS),
         // A limit of 0 means "never", so it also applies to a longer run.
         (Some(value), true) if run.is_longer() => Interval(scaled(value).min(1), scaled(value)),
         _ => measured(metric, run.summary),
+    }
+}
+
+/// Whether a metric is measured against another. Both grow, so a longer run need not close the gap.
+fn is_relative(condition: &Expression<RunQuantity>, name: &str) -> bool {
+    use Operator::*;
+    match condition {
+        Expression::Not(operand) => is_relative(operand, name),
+        Expression::Binary(operator, operands) => {
+            let relates = !matches!(operator, And | Or | Add | Min | Max)
+                && operands.iter().all(|it| it.quantities().next().is_some());
+            let mut metrics = condition.quantities().filter_map(RunQuantity::metric);
+            (relates && metrics.any(|it| it.name == name))
+                || operands.iter().any(|it| is_relative(it, name))
+        }
+        _ => false,
     }
 }
 

@@ -238,6 +238,11 @@ impl Expectation {
         self.in_scope && self.is_under(profile)
     }
 
+    /// Whether it applies and its `given` holds. Only then does it allow the violation that it expects.
+    pub(crate) fn is_in_force(&self, profile: &Profile, summary: &RunSummary) -> bool {
+        self.applies_to(profile) && self.given.as_ref().is_none_or(|it| it.is_certain(summary))
+    }
+
     /// Whether it expects a violation. It must name the property; for a loss that the settings
     /// allow, a condition that requires lost records is enough.
     pub(crate) fn expects(&self, violation: &Violation) -> bool {

@@ -29,7 +29,7 @@ pub(crate) fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u
     let unexpected = summary
         .history
         .forbidden()
-        .find(|found| !scenario.expects(profile, found, &summary.history));
+        .find(|found| !scenario.expects(profile, found, &summary));
     assert_eq!(
         unexpected,
         None,
