@@ -65,7 +65,7 @@ fn a_replay_equals_the_command() {
     let results = scenario.replay().unwrap();
     assert_same(
         &results,
-        "replay follower-pause --rule hybrid --profile kafka-3.9.1 --set rule.records=5 --strict",
+        "isrlab replay follower-pause --rule hybrid --profile kafka-3.9.1 --set rule.records=5 --strict",
     );
     assert_eq!(scenario.observe(&mut NoObserver).unwrap(), results);
 }
@@ -76,7 +76,7 @@ fn a_sweep_equals_the_command() {
     let results = pause().seeds(2).sweep(&[vary]).unwrap();
     assert_same(
         &results,
-        &format!("sweep follower-pause --seeds 2 --vary {vary}"),
+        &format!("isrlab sweep follower-pause --seeds 2 --vary {vary}"),
     );
     assert_eq!(results.runs[8].settings["replica.lag.time.max.ms"], "30s");
 }
@@ -85,7 +85,7 @@ fn a_sweep_equals_the_command() {
 fn a_model_check_equals_the_command() {
     let check = ModelCheck::new("isr").parameter("rule", "hybrid");
     let results = check.require("g2").allow("leaves-isr").run().unwrap();
-    let line = "check isr --rule hybrid --require g2 --allow leaves-isr --format json";
+    let line = "isrlab check isr --rule hybrid --require g2 --allow leaves-isr --format json";
     let got = Lab::new()
         .run_line(line)
         .code(results.outcome.exit_code() as i32);
