@@ -89,7 +89,8 @@ impl Changes {
         let has_rule = |profile: &&Profile| rules.iter().any(|own| own.is_in(profile));
         let named = self.profiles.iter().map(|name| resolve(scenario, name));
         let mut profiles: Vec<Profile> = named.try_collect()?;
-        if profiles.is_empty() && default != ByDefault::Compared {
+        let keeps_compared = default == ByDefault::Compared && self.rust_rules.is_empty();
+        if profiles.is_empty() && !keeps_compared {
             profiles.extend(scenario.profiles().iter().filter(has_rule).cloned());
         } else if !rules.is_empty() && profiles.iter().all(|profile| profile.custom.is_none()) {
             let on_top = |profile| rules.iter().map(move |own| own.on(profile));

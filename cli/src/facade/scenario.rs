@@ -8,6 +8,7 @@ use isrlab_runner::{Control, Plan, cores, parallel, run, run_unobserved};
 use isrlab_scenarios::file::ScenarioFile;
 use isrlab_scenarios::{ByDefault, Changes};
 use isrlab_sim::cluster::Observer;
+use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::membership::IsrRule;
 
 use super::error::Error;
@@ -92,6 +93,7 @@ impl Scenario {
 
     /// Adds the profile `base` with an ISR rule in Rust on top, after those of
     /// [`profile`](Self::profile). Results call it `BASE+RULE`, and that name must be unique.
+    /// Only expectations without `under` apply to it.
     pub fn profile_with_rule(mut self, base: &str, rule: impl IsrRule) -> Self {
         self.changes.rust_rules.push((base.into(), Arc::new(rule)));
         self
@@ -163,9 +165,15 @@ impl Scenario {
     /// Replays one run, and passes its events to `observer`.
     ///
     /// # Errors
-    /// As for [`replay`](Self::replay), or if there are several profiles or seeds.
+    /// As for [`replay`](Self::replay), if there are several profiles or seeds, or if the observer
+    /// sets `samples_from`.
     pub fn observe(&self, observer: &mut dyn Observer) -> Result<Results, Error> {
         let (plan, notes) = self.plan()?;
+        if observer.interest().samples_from != SimTime::ZERO {
+            return Err(Error::invalid(
+                "samples_from must be 0, because the checks need every sample",
+            ));
+        }
         if plan.runs() > 1 {
             return Err(Error::Invalid(format!(
                 "an observer gets one run, but there are {}; choose one profile and one seed",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use isrlab::event::NoObserver;
+use isrlab::event::{Event, Interest, NoObserver, Observer, SimDuration, SimTime};
 use isrlab::model::{Checker, Model, Property};
 use isrlab::rule::IsrRule;
 use isrlab::{Error, ModelCheck, Results, Scenario};
@@ -139,6 +139,39 @@ fn a_rule_in_rust_is_not_replaced_by_one_with_its_name() {
     let add = |scenario: Scenario| scenario.profile_with_rule("kafka-4.4", Hybrid);
     assert_refused(add(pause().rule("hybrid")).replay(), "another rule");
     assert_refused(add(add(pause())).replay(), "another rule");
+    let runs = add(pause().rule("pre-4485")).replay().unwrap().runs;
+    assert_eq!(runs.len(), 2, "a rule file runs beside a rule in Rust");
+}
+
+#[test]
+fn only_none_removes_a_setting() {
+    let settings = isrlab::file::Settings::default().with("linger.ms", 2_000_u128);
+    assert_eq!(settings.get("linger.ms"), Some(2_000));
+    assert!(
+        settings
+            .clone()
+            .with("linger.ms", u64::MAX)
+            .has("linger.ms")
+    );
+    assert!(!settings.with("linger.ms", None::<u8>).has("linger.ms"));
+}
+
+#[test]
+fn an_observer_cannot_take_samples_from_the_checks() {
+    struct Late;
+    impl Observer for Late {
+        fn interest(&self) -> Interest {
+            Interest {
+                samples_from: SimTime::ZERO + SimDuration::from_millis(1),
+                ..Interest::default()
+            }
+        }
+        fn event(&mut self, _: SimTime, _: &Event<'_>) {}
+    }
+    assert_refused(
+        pause().profile("post-4485").observe(&mut Late),
+        "samples_from",
+    );
 }
 
 #[test]

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use isrlab_sim::engine::{Distribution, SimDuration};
+pub use isrlab_sim::engine::Distribution;
+use isrlab_sim::engine::SimDuration;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, IntoDeserializer, MapAccess, Visitor};

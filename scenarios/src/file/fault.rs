@@ -1,7 +1,7 @@
 //! The `[[fault]]` tables.
 
-pub use isrlab_sim::cluster::spec::FaultKind;
-use isrlab_sim::cluster::spec::{FaultTrigger, MessageKind, REPLICAS_MAX};
+use isrlab_sim::cluster::spec::REPLICAS_MAX;
+pub use isrlab_sim::cluster::spec::{FaultKind, FaultTrigger, MessageKind};
 use isrlab_sim::engine::SimDuration;
 use isrlab_sim::protocol::named_enum;
 use schemars::JsonSchema;

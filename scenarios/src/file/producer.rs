@@ -1,6 +1,7 @@
 //! The `[[producer]]` tables.
 
-use isrlab_sim::cluster::clock::{ClockSpec, TimestampUnit};
+use isrlab_sim::cluster::clock::ClockSpec;
+pub use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::protocol::client::ProducerSettings;
 use isrlab_sim::protocol::named_enum;
 use schemars::JsonSchema;

@@ -36,7 +36,7 @@ impl Settings {
         Self(Table::try_from(values).unwrap_or_default())
     }
 
-    /// Whether the setting is given.
+    /// Whether the setting is given. A debug build asserts that scenarios have this key.
     pub fn has(&self, name: &str) -> bool {
         self.get::<Value>(name).is_some()
     }
@@ -47,17 +47,22 @@ impl Settings {
             ["settings", "producer", "consumer", "share-group"]
                 .iter()
                 .any(|it| SchemaNode::section(it).key(name).is_some()),
-            "{name}"
+            "scenarios have no setting called {name}"
         );
         self.0.get(name)?.clone().try_into().ok()
     }
 
-    /// Adds or replaces a value. One that TOML cannot hold, such as `None`, removes the setting.
+    /// Adds or replaces a value. `None` removes the setting. Another value that TOML cannot hold
+    /// becomes a text, which the loader refuses.
     pub fn set(&mut self, name: &str, value: impl Serialize) {
-        match Value::try_from(value) {
-            Ok(value) => self.0.insert(name.to_owned(), value),
-            Err(_) => self.0.remove(name),
+        // JSON accepts more types, such as the `u128` of `Duration::as_millis`.
+        let value = match serde_json::to_value(value) {
+            Ok(serde_json::Value::Null) => return drop(self.0.remove(name)),
+            Ok(json) => Value::try_from(json).map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
         };
+        self.0
+            .insert(name.to_owned(), value.unwrap_or_else(Value::String));
     }
 
     /// Like [`Settings::set`], for a chain of calls.
