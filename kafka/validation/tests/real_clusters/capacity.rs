@@ -29,7 +29,7 @@ const MISSES: &[(&str, &str, &str)] = &[
     (
         "reassign-throttle",
         "recovery",
-        "The two simulated fetchers stay close together despite their jitter, so the quota sees bursts of 12 MB and holds them back for longer. The real ones drifted further apart.",
+        "The two simulated fetchers get equal shares of the card, so their responses arrive together and the quota stops both. Real shares vary: one response sometimes arrives first, and its fetcher gets another before the quota is exceeded.",
     ),
     (
         "reassign-throttle",
