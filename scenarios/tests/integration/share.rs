@@ -2,7 +2,7 @@
 
 use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Event, LagParts, LagSummary, NoObserver, Observer, RunOptions};
+use isrlab_sim::cluster::{Event, LagParts, LagSummary, NoObserver, Observer, Outlook, RunOptions};
 use isrlab_sim::engine::SimTime;
 use isrlab_sim::protocol::share::{RecordState, ShareSettings};
 
@@ -319,6 +319,18 @@ fn batches_that_are_being_processed_are_no_backlog() {
         ));
         assert_eq!(lag.readers["g"].outlook().is_behind(), is_behind);
     }
+}
+
+#[test]
+fn the_end_of_a_large_batch_is_no_recovery() {
+    let lag = lag_of(
+        "title = 't'\nduration = '60s'\nsample.every = '3s'\ncompare = 'kafka-4.4'\nbrokers = 1
+        topic = [{ name = 't', replicas = [1] }]
+        share-group = [{ name = 'g', members = 1, record.process.time = '50ms' }]
+        [[producer]]\nname = 'p'\nrecords = 130\nrecord.bytes = 100
+        arrivals = { kind = 'recorded', times = ['100ms', '58s'] }",
+    );
+    assert_eq!(lag.readers["g"].outlook(), Outlook::KeepsUp(None));
 }
 
 #[test]

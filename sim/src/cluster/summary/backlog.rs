@@ -169,12 +169,13 @@ impl Backlog {
         if self.records > 0 {
             self.empty_since = at;
         }
-        let was_behind = self.wait > self.in_flight_time();
+        // The previous sample had its own time in flight.
+        let was_behind = self.kept_up_at < self.at;
         self.wait = wait;
         if wait <= self.in_flight_time() {
             self.kept_up_at = at;
         }
-        let has_caught_up = was_behind && self.wait <= self.in_flight_time();
+        let has_caught_up = was_behind && self.kept_up_at == at;
         if has_caught_up {
             self.caught_up_at = Some(at);
         }
