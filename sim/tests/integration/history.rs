@@ -65,6 +65,12 @@ impl Script {
     }
 
     fn elect_by(&mut self, broker: i32, unclean: bool, defect: Option<Defect>) -> TermId {
+        self.choose(broker, unclean, defect);
+        self.lead(broker)
+    }
+
+    /// The controller elects a broker, which has not learned of that yet.
+    fn choose(&mut self, broker: i32, unclean: bool, defect: Option<Defect>) {
         self.epoch += 1;
         self.event(Change::Election(LeaderChange {
             to: Some(broker),
@@ -73,6 +79,9 @@ impl Script {
             defect,
             ..LeaderChange::default()
         }));
+    }
+
+    fn lead(&mut self, broker: i32) -> TermId {
         self.event(Change::Role(LocalRoleChange {
             broker,
             leads: true,
@@ -196,6 +205,23 @@ fn a_loss_is_allowed_only_by_the_three_rules() {
         script.write(0, term, 0, &[1, 2]);
         steps(&mut script);
         assert_eq!(script.violations(), expected, "case {number}");
+    }
+}
+
+#[test]
+fn an_election_excuses_a_late_truncation_only_if_a_former_leader_lacked_the_records() {
+    for (former, cause, allowed_by) in [
+        (3, Cause::UncleanElection, Some(Allowance::UncleanElection)),
+        (1, Cause::Unknown, None),
+    ] {
+        let (mut script, term) = Script::new();
+        script.write(0, term, 0, &[1, 2]);
+        script.elect(former, true);
+        script.choose(2, true, None);
+        script.remove(2, Removal::Truncation(None));
+        script.lead(2);
+        let expected = (Property::AcknowledgedIsKept, cause, allowed_by);
+        assert_eq!(script.violations(), [expected]);
     }
 }
 
