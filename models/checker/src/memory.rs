@@ -20,14 +20,21 @@ pub fn free_memory() -> Option<u64> {
 }
 
 /// Returns freed memory to the system, so that it does not count against the next search.
+///
+/// Call it also before the first search. It stops glibc from raising its trim threshold, which would
+/// keep up to 64 MiB at the end of each thread's heap, where `malloc_trim` frees nothing.
 pub fn release_memory() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     #[allow(unsafe_code)]
     {
-        // SAFETY: this is glibc's signature. The function is thread-safe and has no preconditions.
+        use std::ffi::c_int;
+        const M_TRIM_THRESHOLD: c_int = -1;
+        // SAFETY: these are glibc's signatures. The functions lock the heap and have no preconditions.
         unsafe extern "C" {
-            safe fn malloc_trim(pad: usize) -> std::ffi::c_int;
+            safe fn malloc_trim(pad: usize) -> c_int;
+            safe fn mallopt(parameter: c_int, value: c_int) -> c_int;
         }
+        mallopt(M_TRIM_THRESHOLD, 128 << 10);
         malloc_trim(0);
     }
 }

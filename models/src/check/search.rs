@@ -79,6 +79,7 @@ impl<'a> Search<'a> {
             release_memory();
             result
         };
+        release_memory();
         let threads = self.threads().min(items.len());
         let mut indices = Vec::from_iter(0..items.len());
         let mut results = self.on_threads(threads, &indices, &search);
