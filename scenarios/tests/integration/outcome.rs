@@ -3,8 +3,17 @@
 use isrlab_scenarios::Status::Held;
 use isrlab_scenarios::{ExpectationObserver, Scenario};
 use isrlab_sim::Simulation;
-use isrlab_sim::cluster::RunOptions;
+use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
 use isrlab_sim::protocol::Profile;
+
+/// Runs a scenario that must not violate a guarantee.
+pub(crate) fn safe_run(scenario: &Scenario, profile: &Profile, seed: u64) -> RunSummary {
+    let mut simulation = Simulation::new(&scenario.cluster_spec(profile).unwrap(), seed).unwrap();
+    let result = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
+    let summary = result.unwrap().1;
+    assert_eq!(summary.history.forbidden().next(), None);
+    summary
+}
 
 /// Expectations that do not hold, or whose premise does not; empty if there are none.
 pub(crate) fn unmet_expectations(scenario: &Scenario, profile: &Profile, seed: u64) -> String {

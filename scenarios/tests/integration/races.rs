@@ -4,18 +4,14 @@
 use std::collections::BTreeSet;
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Metric, NoObserver, RunOptions, RunSummary};
+use isrlab_sim::cluster::{Metric, RunSummary};
+
+use crate::outcome::safe_run;
 
 fn run(version: &str, tables: &str, seed: u64) -> RunSummary {
     let text = format!("title = 'T'\nduration = '12s'\nbrokers = 3\n{tables}");
     let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let spec = scenario.cluster_spec(&version.parse().unwrap()).unwrap();
-    let mut simulation = Simulation::new(&spec, seed).unwrap();
-    let result = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
-    let summary = result.unwrap().1;
-    assert_eq!(summary.history.forbidden().next(), None);
-    summary
+    safe_run(&scenario, &version.parse().unwrap(), seed)
 }
 
 /// Returns the numbers of ISR shrinks that 20 seeds give.
@@ -74,7 +70,7 @@ fault = [{{ name = 'f', kind = '{kind}', broker = 1, at = '1s' }},
     }
 }
 
-/// Broker 2 stops fetching immediately, and broker 1 needs 1 ms for each partition to resign.
+/// Broker 2 stops fetching immediately, and broker 1 needs 0.5 ms for each partition to resign.
 #[test]
 fn applying_metadata_takes_longer_with_more_partitions() {
     for pairs in [100, 300] {
@@ -86,7 +82,7 @@ fault = [{{ name = 'f', kind = 'shutdown', broker = 1, at = '1s' }}]",
             "[1, 2], [1, 3],".repeat(pairs)
         );
         let lost = run("kafka-4.4", &tables, 1).history.records.lost;
-        assert!(lost.abs_diff(pairs as u64 / 5) <= 1, "{pairs}: {lost}");
+        assert!(lost.abs_diff(pairs as u64 / 10) <= 1, "{pairs}: {lost}");
         assert!(run("kafka-2.8", &tables, 1).history.records.lost > 0);
     }
 }

@@ -1,8 +1,9 @@
 //! The time that a controlled shutdown takes.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{NoObserver, RunOptions, RunSummary};
+use isrlab_sim::cluster::RunSummary;
+
+use crate::outcome::safe_run;
 
 /// The leader of two replicas shuts down, while a producer sends 4 records per second.
 fn run(version: &str, acks: &str, broker: &str, seed: u64) -> RunSummary {
@@ -16,12 +17,7 @@ producer = [{{ name = 'app', rate = '4/s', acks = {acks} }}]
 fault = [{{ name = 'f', kind = 'shutdown', broker = 1, at = '1s', spread = '1s', restart.after = '7s' }}]"
     );
     let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-    let spec = scenario.cluster_spec(&version.parse().unwrap()).unwrap();
-    let mut simulation = Simulation::new(&spec, seed).unwrap();
-    let result = simulation.run(&RunOptions::default(), &mut NoObserver, &mut |_| true);
-    let summary = result.unwrap().1;
-    assert_eq!(summary.history.forbidden().next(), None);
-    summary
+    safe_run(&scenario, &version.parse().unwrap(), seed)
 }
 
 #[test]

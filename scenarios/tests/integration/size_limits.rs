@@ -1,8 +1,9 @@
 //! The limits on the size of records, batches and requests.
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::Simulation;
-use isrlab_sim::cluster::{Metric, RunOptions, RunSummary};
+use isrlab_sim::cluster::{Metric, RunSummary};
+
+use crate::outcome::safe_run;
 
 /// Eight records of 1,000 bytes in one batch.
 const SCENARIO: &str = "title = 't'\nduration = '5s'\nbrokers = 1\ncompare = 'kafka-4.4'\n\
@@ -16,17 +17,7 @@ fn run(tables: &str, overrides: &str) -> RunSummary {
     let pairs = Vec::from_iter(overrides.split(' ').filter_map(|it| it.split_once('=')));
     let scenario = Scenario::parse(&format!("{SCENARIO}{tables}"), "t.toml").unwrap();
     let scenario = scenario.with_overrides(&pairs).unwrap();
-    let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
-    let mut simulation = Simulation::new(&spec, 1).unwrap();
-    let (_, summary) = simulation
-        .run(
-            &RunOptions::default(),
-            &mut isrlab_sim::cluster::NoObserver,
-            &mut |_| true,
-        )
-        .unwrap();
-    assert_eq!(summary.history.forbidden().count(), 0, "{overrides}");
-    summary
+    safe_run(&scenario, &scenario.profiles()[0], 1)
 }
 
 #[test]
