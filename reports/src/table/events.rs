@@ -46,9 +46,9 @@ pub(crate) fn kinds() -> Vec<Table> {
     let variants = schema["oneOf"].as_array().into_iter().flatten();
     Vec::from_iter(variants.filter_map(|variant| {
         let (name, content) = variant["properties"].as_object()?.iter().next()?;
-        let doc = format!("{} {}", doc(content), doc(variant))
-            .trim()
-            .to_owned();
+        let mut docs = vec![doc(content), doc(variant)];
+        docs.dedup();
+        let doc = docs.join(" ").trim().to_owned();
         let mut columns = columns(content);
         for column in &mut columns {
             if let Some(stem) = column.0.strip_suffix("_ns") {
