@@ -28,7 +28,7 @@ fn in_repository(path: &str) -> PathBuf {
 /// The runs that differ from their simulation, and why.
 const DISAGREEMENTS: &[(&[&str], &str)] = &[(
     &["share-12-commits-4.4.0-1", "share-12-commits-4.4.0-2"],
-    "The totals agree, but not all partitions. See [the predictions](#twelve-partitions-predicted-first).",
+    "The totals agree, but single partitions depend on the seed. See [the predictions](#twelve-partitions-predicted-first).",
 )];
 
 fn harness_scenario(name: &str) -> Scenario {
@@ -133,21 +133,17 @@ fn a_mirror_is_compared_for_each_partition() {
     );
 }
 
-/// The parity of a session's epoch decides between two patterns, and the real run has both.
+/// The seed decides the parity of each share session's epoch, and so how a broker divides its deliveries.
 #[test]
-fn each_broker_divides_its_deliveries_like_one_of_the_real_brokers() {
-    let run = compare(harness_recording("share-12-commits-4.4.0-1"));
-    let [recorded, simulated] = [&run.observed, &run.simulated].map(|run| {
-        [0, 1, 2].map(|first| {
-            let mut processed = [0, 3, 6, 9].map(|step| run.progress[&(first + step)][0]);
-            processed.sort_unstable();
-            processed
-        })
-    });
-    for own in simulated {
-        let is_close =
-            |real: &[i64; 4]| (0..4).all(|i| (own[i] - real[i]).abs() * 100 <= 15 * real[i]);
-        assert!(recorded.iter().any(is_close), "{own:?} {recorded:?}");
+fn some_seed_divides_the_deliveries_like_the_real_brokers() {
+    for id in ["share-12-commits-4.4.0-1", "share-12-commits-4.4.0-2"] {
+        let agrees = |seed: u64| {
+            let scenario = harness_scenario("share-12-commits")
+                .with_overrides(&[("seed".to_owned(), seed.to_string())]);
+            let run = Comparison::new(harness_recording(id), &scenario.unwrap()).unwrap();
+            run.differences.is_empty()
+        };
+        assert!((1..=30).any(agrees), "{id}");
     }
 }
 

@@ -11,7 +11,7 @@ use crate::cluster::event::{NodeId, ShareEvent};
 use crate::cluster::network::Peer;
 use crate::cluster::observer::Event;
 use crate::cluster::spec::ShareGroupSpec;
-use crate::engine::{SimDuration, SimTime};
+use crate::engine::{SimDuration, SimTime, Stream};
 use crate::protocol::Offset;
 use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::{
@@ -118,6 +118,16 @@ impl Member {
             cycle,
             idle_from: SimTime::ZERO,
             extension: Default::default(),
+        }
+    }
+
+    /// Opens the sessions of a member that has run since before time 0. Their age is unknown, and
+    /// only matters modulo the number of partitions.
+    pub(super) fn resume_sessions(&mut self, random: &mut Stream, cx: &mut ShareContext<'_>) {
+        for partition in self.assigned.clone() {
+            if let Some(broker) = self.leader(partition, cx) {
+                self.sessions.entry(broker).or_default().epoch = random.below(1 << 30) as usize;
+            }
         }
     }
 

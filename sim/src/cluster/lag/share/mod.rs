@@ -72,11 +72,16 @@ impl ShareGroup {
         let (spec, samples) = (Arc::new(spec), SampleTimes::of(cluster));
         cx.schedule(samples.after(cx.now), index, ShareEvent::SampleLag);
         let indices = Vec::from_iter(cluster.partitions_of(spec.topic).map(PartitionIndex));
-        let mut random = streams.stream(&format!("share group {}", spec.name), "assignment");
+        let [mut random, mut epochs] = ["assignment", "session epochs"]
+            .map(|purpose| streams.stream(&format!("share group {}", spec.name), purpose));
         let assignment = assign(&spec, indices.clone(), &mut random);
-        let members = (1..)
-            .zip(assignment)
-            .map(|(id, own)| Member::new(index, id, &spec, own, cx));
+        let members = (1..).zip(assignment).map(|(id, own)| {
+            let mut member = Member::new(index, id, &spec, own, cx);
+            if spec.start == SimTime::ZERO {
+                member.resume_sessions(&mut epochs, cx);
+            }
+            member
+        });
         ShareGroup {
             index,
             members: members.collect(),

@@ -163,6 +163,11 @@ impl ShareGroup {
             partitions.filter_map(|&it| Some((it, self.partition(it).readable(broker, cx)?))),
         );
         let max_bytes = (self.spec.settings.rules).partition_max_bytes(&settings, readable.len());
+        // Partitions with a new fetch offset come last (`DelayedShareFetch.combineLogReadResponse`).
+        readable.sort_by_key(|(it, at)| self.partition(*it).cached_offset != Some(at.start));
+        for (index, offsets) in &readable {
+            self.partition(*index).cached_offset = Some(offsets.start);
+        }
         readable.retain(|(_, offsets)| !offsets.is_empty());
         let mut bytes = 0;
         let has_enough = readable.iter().cloned().any(|(index, offsets)| {

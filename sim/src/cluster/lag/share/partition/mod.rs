@@ -117,6 +117,8 @@ pub(in crate::cluster) struct Partition {
     awaits_reset: bool,
     /// The start offset at the first fetch.
     first_offset: Offset,
+    /// The last fetch offset, whose position in the log the leader has cached.
+    pub cached_offset: Option<Offset>,
     /// The time of the next check for expired locks, if any.
     lock_check_at: Option<SimTime>,
     reported: ReportedLag,
@@ -175,6 +177,7 @@ impl Partition {
             has_started: false,
             awaits_reset: false,
             first_offset: 0,
+            cached_offset: None,
             lock_check_at: None,
             reported: ReportedLag::default(),
             rises: QuietRises::default(),
@@ -325,6 +328,7 @@ impl Partition {
     /// The leader reads the persisted state.
     fn read_state(&mut self) {
         self.leader = SharePartition::new(self.spec.settings, self.leader_epoch);
+        self.cached_offset = None;
         // `SharePartition.startOffsetDuringInitialization`
         let reset_offset = match self.spec.offset_reset {
             Some(OffsetReset::Latest) => self.log.high_watermark,
