@@ -121,7 +121,7 @@ fn the_story_of_a_violation_has_the_step_that_went_wrong() {
         (
             "forgotten-proposal",
             [
-                "At 27.12 s, a leader treats offset 0 as replicated",
+                "At 27.11 s, a leader treats offset 0 as replicated",
                 "broker 2 starts epoch 1 at offset 0",
             ],
         ),

@@ -54,7 +54,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         "halt-not-explained",
         1,
         &[
-            "broker 3 halted at 43.183 s and stayed down (KAFKA-3410)",
+            "broker 3 halted at 43.148 s and stayed down (KAFKA-3410)",
             "✗ The property recovers",
         ],
     ),
@@ -90,7 +90,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "loss-missing-in-table",
         0,
-        &["were lost: 251 of 1,200 (cause: acks=1)", "a-0 1 → 2 251 "],
+        &["were lost: 250 of 1,200 (cause: acks=1)", "a-0 1 → 2 251 "],
     ),
     (
         "lost-undercounted",
@@ -211,7 +211,7 @@ fn a_sweep_has_the_exit_codes_of_a_replay() {
 fn the_stall_of_a_replaced_leader_ends_when_it_resigns() {
     let line = "isrlab replay zombie-leader --profile kafka-3.7 --set producer.app.acks=1 --no-files --format json";
     let metrics = &Lab::new().run_line(line).code(0).json()["cells"][0]["metrics"];
-    assert_eq!(metrics["records_lost"]["max"], 5146.0);
+    assert_eq!(metrics["records_lost"]["max"], 5140.0);
     // Its followers leave it at 38.6 s, and it learns of that at 90 s.
     assert!(
         (51e3..52e3).contains(&metrics["hw_stalled_ms_max"]["max"].as_f64().unwrap()),

@@ -92,7 +92,7 @@ pub struct Broker {
     pub recovery_time: Option<Delay>,
     /// When it applies metadata, how much longer it needs to resign or follow than to lead. Records
     /// that an old leader acknowledges meanwhile with `acks=1` are lost. Default: log-normal, with
-    /// the median `metadata.time` and sigma 0.5 (fitted).
+    /// a third of `metadata.time` as its median, and sigma 0.5 (fitted).
     #[serde(rename = "handover.time")]
     pub handover_time: Option<Delay>,
     /// In a controlled shutdown, the time from its last request to the end of its process.

@@ -112,7 +112,8 @@ fn a_restarted_broker_reads_the_new_min_isr() {
         ],
     );
     assert_eq!(run.leaders.last(), Some(&Some(3)));
-    assert!(run.summary.unavailable_max_ns < 1_000_000_000);
+    // A follower that is faster than its new leader backs off for 1 s.
+    assert!(run.summary.unavailable_max_ns < 2_000_000_000);
 }
 
 #[test]

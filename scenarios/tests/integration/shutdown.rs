@@ -5,7 +5,7 @@ use isrlab_sim::cluster::RunSummary;
 
 use crate::outcome::safe_run;
 
-/// The leader of two replicas shuts down, while a producer sends 4 records per second.
+/// The leader of two replicas shuts down, while a producer sends 25 records per second.
 fn run(version: &str, acks: &str, broker: &str, seed: u64) -> RunSummary {
     let text = format!(
         "title = 'T'
@@ -13,7 +13,7 @@ duration = '20s'
 brokers = 2
 broker = [{{ id = 1, {broker} }}]
 topic = [{{ name = 'a', replicas = [1, 2] }}]
-producer = [{{ name = 'app', rate = '4/s', acks = {acks} }}]
+producer = [{{ name = 'app', rate = '25/s', acks = {acks} }}]
 fault = [{{ name = 'f', kind = 'shutdown', broker = 1, at = '1s', spread = '1s', restart.after = '7s' }}]"
     );
     let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
@@ -30,7 +30,7 @@ fn some_handovers_lose_a_record_unless_acks_is_all() {
         let losses = lost("1", "startup.time = '3s'");
         assert!((2..=15).contains(&losses.len()), "{version}: {losses:?}");
         assert!(losses.iter().all(|&lost| lost <= 2), "{losses:?}");
-        assert!(lost("1", "handover.time = '0s'").len() <= 1);
+        assert!(lost("1", "handover.time = '0s'").len() < losses.len());
         assert!(lost("'all'", "handover.time = '600ms'").is_empty());
     }
 }

@@ -221,8 +221,8 @@ impl ReplicationSettings {
         // Measured with 1,000 partitions on Kafka 0.10.1.1.
         fetch_partition_time: SimDuration::from_micros(10),
         // See kafka/validation/races.
-        metadata_time: millis(20),
-        metadata_partition_time: millis(1),
+        metadata_time: millis(10),
+        metadata_partition_time: SimDuration::from_micros(500),
         controller_partition_time: millis(3),
         wake_time: millis(10),
         fetch_jitter_percent: 3,

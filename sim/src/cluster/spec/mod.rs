@@ -107,7 +107,7 @@ impl ClusterSpec {
     /// Returns about how long the controller and a broker need to change all its partitions.
     fn failover_time(&self) -> SimDuration {
         let settings = &self.replication;
-        let count: usize = self.topics.iter().map(|it| it.partitions.len()).sum();
+        let count = self.all_partitions().count();
         let mut each = settings.metadata_partition_time;
         if let ControllerRules::ZooKeeper(rules) = self.profile.controller {
             each += rules.election_time(settings.controller_partition_time, count);
@@ -287,7 +287,7 @@ pub struct BrokerSpec {
 impl BrokerSpec {
     pub(crate) fn handover(&self, settings: &ReplicationSettings) -> Distribution {
         self.handover_time.unwrap_or(Distribution::LogNormal {
-            median: settings.metadata_time,
+            median: settings.metadata_time / 3,
             sigma: 0.5,
         })
     }

@@ -638,7 +638,7 @@ impl Cluster {
     }
 
     /// Lets the links of a waking broker race with its overdue ISR check. A client's link needs one
-    /// step, and a follower's five. The check begins after one step, at any partition, and then
+    /// step, and a follower's two. The check begins after one step, at any partition, and then
     /// takes twice `wake.time`. These numbers are fitted; see `kafka/validation/races`.
     fn race_with_check(&mut self, id: BrokerId) {
         let (now, time) = (self.now(), self.config.settings.wake_time);
@@ -656,7 +656,7 @@ impl Cluster {
         for (connection, link) in environment.network.links().filter(|it| it.1.broker == id) {
             let steps = match link.peer {
                 Peer::Controller => continue,
-                Peer::Fetcher(..) => 5,
+                Peer::Fetcher(..) => 2,
                 _ => 1,
             };
             let mut stream = streams.stream(&link.ends[0].to_string(), "wake time");
