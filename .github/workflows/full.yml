@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [searches, seeds, readers, brokers, python, browser, wasm]
+        part: [searches, seeds, readers, recorder, brokers, python, browser, wasm]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:

@@ -56,19 +56,18 @@ struct ExpectFollower {
     last_fetch_leader_leo: Option<i64>,
 }
 
-fn isr_profile_of(version: &str) -> IsrProfile {
+fn profile_of(version: &str) -> Profile {
     match version {
-        "pre-4485" => IsrProfile::Pre4485,
-        "post-4485" => IsrProfile::Post4485,
-        "trunk-2024" => IsrProfile::EqualLeo,
-        other => panic!("unknown version {other}; known are pre-4485, post-4485, trunk-2024"),
+        "trunk-2024" => Profile::of_isr(IsrProfile::EqualLeo),
+        name => Profile::all()
+            .find(|profile| profile.name() == name)
+            .unwrap_or_else(|| panic!("version {name} is neither trunk-2024 nor a profile")),
     }
 }
 
 /// Drives one recorded sequence; returns how many ops were compared.
 fn run(sequence: &Sequence) -> usize {
-    let mut settings =
-        LeaderSettings::built_in(&Profile::of_isr(isr_profile_of(&sequence.version)));
+    let mut settings = LeaderSettings::built_in(&profile_of(&sequence.version));
     settings.lag.time_max = sequence.replica_lag_time_max_ms;
     let slot_of = |id: i32| {
         sequence
@@ -162,7 +161,11 @@ fn compare(
             (expected.leo, expected.last_caught_up_ms),
             "{context}: follower {id}: LEO, last caught-up time"
         );
-        if let Some(last_fetch) = expected.last_fetch_ms {
+        if let Some(mut last_fetch) = expected.last_fetch_ms {
+            // Known difference: for "no fetch yet", Kafka 0.10.2 stores −1 and isrlab stores 0.
+            if sequence.version == "kafka-0.10.2" && last_fetch == TimeMs(-1) {
+                last_fetch = TimeMs::ZERO;
+            }
             assert_eq!(
                 (got.last_fetch_time, got.last_fetch_leader_leo),
                 (last_fetch, expected.last_fetch_leader_leo.unwrap()),
@@ -192,7 +195,7 @@ fn isr_vectors_of_the_project() {
 }
 
 #[test]
-#[ignore = "needs a folder of recordings in ISR_VECTORS"]
+#[ignore = "needs a folder of recordings in ISR_VECTORS; run by .ci/full recorder"]
 fn isr_vectors_of_the_folder_named_by_isr_vectors() {
     vectors::run_named_by("ISR_VECTORS", run_folder);
 }
