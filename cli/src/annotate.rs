@@ -2,13 +2,47 @@
 
 use isrlab_reports::ci::{annotations, write_junit};
 use isrlab_reports::document::Document;
-use isrlab_runner::{Check, CheckKind, CheckTotal, ExitCode, Outcome, RunError, Status};
-use serde_json::json;
+use isrlab_runner::folder::Folder;
+use isrlab_runner::{Check, CheckKind, CheckTotal, ExitCode, Outcome, Results, RunError, Status};
+use serde_json::{Value, json};
 
 use crate::args::{Format, OutputOptions};
 use crate::{output, paths};
 
 impl OutputOptions {
+    /// Prints a line to standard error, except with `--quiet`.
+    pub(crate) fn note(&self, line: &str) {
+        if !self.quiet {
+            output::note(line);
+        }
+    }
+
+    /// Like [`report`](Self::report). JSON has the `results`, and the fields of `extra`.
+    pub(crate) fn report_runs(
+        &self,
+        mut document: Document,
+        results: Results,
+        folder: Option<&Folder>,
+        extra: Value,
+    ) -> ExitCode {
+        if self.quiet {
+            document
+                .sections
+                .retain(|it| ["findings", "commands", "checks"].contains(&it.id));
+        }
+        if self.format == Format::Json {
+            document.data = json!(results);
+            document.data["scenario"] = results.plan.scenario.name().into();
+            document.data["version"] = isrlab_runner::VERSION.into();
+            document.data["command"] = results.plan.command().into();
+            for (name, value) in extra.as_object().into_iter().flatten() {
+                document.data[name] = value.clone();
+            }
+            document.data["folder"] = json!(folder.map(|it| it.path().display().to_string()));
+        }
+        self.report(document, results.checks)
+    }
+
     /// Prints `document`, and reports `checks` to CI. Returns their exit code, or a worse one if that fails.
     pub(crate) fn report(&self, mut document: Document, mut checks: Vec<CheckTotal>) -> ExitCode {
         if let Some(path) = &self.junit

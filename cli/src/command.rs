@@ -8,6 +8,7 @@ use crate::library::{ListArgs, ShowArgs, ValidateArgs};
 use crate::logs::LogsArgs;
 use crate::paths;
 use crate::play::PlayArgs;
+use crate::reproduce::ReproduceArgs;
 use crate::runs::{ReplayArgs, SweepArgs};
 use crate::shrink::ShrinkArgs;
 use crate::trace::TraceArgs;
@@ -54,7 +55,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
         "Write scenarios, for example for CI",
         &["list", "show", "validate", "schema"],
     ),
-    ("Your own cluster", &["logs"]),
+    ("Real Kafka", &["reproduce", "logs"]),
     ("Other", &["completions"]),
 ];
 
@@ -104,6 +105,9 @@ pub(crate) enum Command {
     /// Make a failing scenario small and plain, and explain how it fails
     #[command(after_help = crate::shrink::EXIT_CODES)]
     Shrink(ShrinkArgs),
+    /// Run a scenario on real brokers of any build of Kafka
+    #[command(after_help = crate::reproduce::EXIT_CODES)]
+    Reproduce(ReproduceArgs),
     /// Read the logs of real brokers: ISR changes, elections, truncations and warnings
     #[command(after_help = LOGS_EXIT_CODES)]
     Logs(LogsArgs),

@@ -18,7 +18,7 @@ use isrlab_sim::cluster::{NoObserver, Observer, Tee};
 use isrlab_sim::engine::SimTime;
 use serde_json::json;
 
-use crate::args::{Format, OutputOptions};
+use crate::args::OutputOptions;
 use crate::progress::with_progress;
 use crate::scenario::{ScenarioArgs, default_folder, print_notes};
 use crate::{examples, interrupt, output, paths};
@@ -92,7 +92,7 @@ impl RunOptions {
         let mut figures = Vec::new();
         if let Some(folder) = &mut folder {
             examples::save(&mut results, folder, !plan.no_shrink, &|line| {
-                self.note(line)
+                self.output.note(line)
             })?;
             write_checks(folder, &results)?;
             figures = figure::figures(&results, &details);
@@ -101,7 +101,7 @@ impl RunOptions {
             }
             folder.add(REPORT_FILE)?;
         }
-        let mut document = document::runs(&results, &details, &figures, folder.as_ref());
+        let document = document::runs(&results, &details, &figures, folder.as_ref());
         if let Some(folder) = &mut folder {
             folder.write(REPORT_FILE, document.page().as_bytes())?;
             folder.write("plan.json", results.plan.to_json().as_bytes())?;
@@ -110,27 +110,10 @@ impl RunOptions {
                 folder.finish(results.outcome().exit_code())?;
             }
         }
-        if self.output.quiet {
-            document
-                .sections
-                .retain(|it| ["findings", "commands", "checks"].contains(&it.id));
-        }
-        if self.output.format == Format::Json {
-            document.data = json!(results);
-            document.data["scenario"] = plan.scenario.name().into();
-            document.data["version"] = isrlab_runner::VERSION.into();
-            document.data["command"] = results.plan.command().into();
-            document.data["event_limit_reached_ns"] = json!(details.cut_at());
-            document.data["folder"] =
-                json!(folder.map(|folder| folder.path().display().to_string()));
-        }
-        Ok(self.output.report(document, results.checks))
-    }
-
-    fn note(&self, line: &str) {
-        if !self.output.quiet {
-            output::note(line);
-        }
+        let data = json!({ "event_limit_reached_ns": details.cut_at() });
+        Ok(self
+            .output
+            .report_runs(document, results, folder.as_ref(), data))
     }
 
     fn claim_folder(&self, plan: &Plan) -> Result<Option<Folder>, RunError> {
@@ -196,7 +179,7 @@ impl RunOptions {
         };
         let mut parts = Parts::open(plan, &path, control)?;
         if parts.runs_resumed > 0 {
-            self.note(&format!(
+            self.output.note(&format!(
                 "note: continuing after {}",
                 human::counted(parts.runs_resumed, "finished run")
             ));

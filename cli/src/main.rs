@@ -18,6 +18,7 @@ mod output;
 mod paths;
 mod play;
 mod progress;
+mod reproduce;
 mod runs;
 mod scenario;
 mod shrink;
@@ -58,6 +59,7 @@ fn run(command: Command) -> Result<ExitCode, output::Error> {
         Command::Fuzz(args) => fuzz::fuzz(&args)?,
         Command::Shrink(args) => shrink::shrink(&args)?,
         Command::Trace(args) => trace::trace(&args)?,
+        Command::Reproduce(args) => reproduce::reproduce(&args)?,
         Command::Logs(args) => logs::logs(&args)?,
         Command::Play(args) => play::play(&args)?,
         Command::List(args) => library::list(&args)?,

@@ -16,6 +16,7 @@ pub(crate) enum Error {
     Runner(#[from] RunError),
     Scenario(#[from] isrlab_scenarios::LoadError),
     Logs(#[from] logs::Error),
+    Real(#[from] isrlab_validation::Error),
     #[error("{1}")]
     Other(ExitCode, String),
 }
@@ -25,6 +26,7 @@ impl Error {
         match self {
             Error::Runner(error) => error.exit_code(),
             Error::Logs(logs::Error::Read { .. }) => ExitCode::Inconclusive,
+            Error::Real(error) => error.exit_code(),
             Error::Other(code, _) => *code,
             _ => ExitCode::BadInput,
         }

@@ -40,11 +40,13 @@ pub(crate) fn check_arguments(matches: &ArgMatches, is_shrink: bool) -> Result<(
     let mut inputs = paths(&["scenario", "rule", "invariants"]);
     // These options also take built-in names, which an output may share.
     inputs.retain(|path| path.is_file() && library().iter().all(|it| path != Path::new(it.name)));
-    add_inputs(
-        inputs
-            .into_iter()
-            .chain(paths(&["properties", "module", "files"])),
-    )
+    add_inputs(inputs.into_iter().chain(paths(&[
+        "properties",
+        "module",
+        "files",
+        "kafka",
+        "classpath",
+    ])))
 }
 
 /// Protects more inputs, and fails if an output of the command line would replace one.

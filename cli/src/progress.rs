@@ -66,6 +66,12 @@ impl Display {
         }
     }
 
+    /// Clears the line, so that `print` can write to the terminal.
+    pub(crate) fn suspend(&self, print: impl FnOnce()) {
+        self.bar.set_message("");
+        self.bar.suspend(print);
+    }
+
     /// Shows the `line` for the elapsed time, if an update is due. Most calls do nothing.
     pub(crate) fn update(&self, line: impl FnOnce(Duration) -> String) {
         let Ok(mut due) = self.due.try_lock() else {

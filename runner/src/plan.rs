@@ -27,7 +27,7 @@ const RUNS_MAX: usize = 1_000_000_000;
 /// with one seed. All three are numbered from 0.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// `Replay`, `Sweep` or `Fuzz`.
+    /// `Replay`, `Sweep`, `Fuzz` or `Reproduce`, which repeats the first seed.
     pub kind: FolderKind,
     /// Overrides are already applied.
     pub scenario: Scenario,
@@ -51,6 +51,8 @@ pub struct Plan {
     pub allow: Vec<String>,
     /// `--no-shrink`: a search saves its examples only as they were found.
     pub no_shrink: bool,
+    /// The options that select a real build of Kafka, each with its value.
+    pub build: Vec<(&'static str, String)>,
 }
 
 /// Consecutive seeds.
@@ -123,6 +125,7 @@ impl Plan {
             budget: None,
             allow: Vec::new(),
             no_shrink: false,
+            build: Vec::new(),
             scenario,
         }
     }
@@ -234,8 +237,8 @@ impl Plan {
     /// The command that shows a violation in one run: a trace of the moment for an invariant, and
     /// otherwise a replay.
     pub(crate) fn violation_command(&self, cell: usize, seed: u64, check: &Check) -> String {
-        // The scenario of a seed depends on all earlier seeds.
-        if self.kind == FolderKind::Fuzz {
+        // The scenario of a seed depends on all earlier seeds, and no seed selects a real run.
+        if matches!(self.kind, FolderKind::Fuzz | FolderKind::Reproduce) {
             return self.command();
         }
         let Some(violation) = check.violation.as_ref().filter(|it| it.invariant.is_some()) else {
@@ -267,12 +270,21 @@ impl Plan {
         self.axes
             .iter()
             .for_each(|axis| option("--vary", axis.source_text()));
-        option("--seed", &self.seeds.first.to_string());
+        self.build
+            .iter()
+            .for_each(|(name, value)| option(name, value));
+        if self.kind != FolderKind::Reproduce {
+            option("--seed", &self.seeds.first.to_string());
+        }
         if let Some(budget) = self.budget {
             option(
                 "--budget",
                 &SimDuration::from_millis(budget.as_millis() as u64).to_string(),
             );
+        } else if self.kind == FolderKind::Reproduce {
+            if self.seeds.count > 1 {
+                option("--repeat", &self.seeds.count.to_string());
+            }
         } else if self.kind != FolderKind::Replay || self.seeds.count > 1 {
             option("--seeds", &self.seeds.count.to_string());
         }

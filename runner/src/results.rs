@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use isrlab_scenarios::Expectation;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
@@ -270,6 +271,7 @@ impl Results {
             status,
             format!("{}{planned} runs finished", self.runs_finished),
         )];
+        let is_about_build = |it: &Expectation| it.is_under(&plan.profiles[0]);
         for expectation in plan.scenario.expectations().iter().filter(|_| is_complete) {
             let (name, place) = (expectation.that(), plan.scenario.location_of(expectation));
             let is_checked = self
@@ -278,6 +280,13 @@ impl Results {
                 .any(|it| it.check.name == name && it.check.place == place);
             let reason = match plan.kind {
                 _ if is_checked => continue,
+                // One build has one profile. The scenario may have other expectations for it.
+                FolderKind::Reproduce
+                    if !is_about_build(expectation)
+                        && plan.scenario.expectations().iter().any(is_about_build) =>
+                {
+                    continue;
+                }
                 FolderKind::Fuzz => DROPPED_BY_SEARCH.to_owned(),
                 _ => expectation.skip_reason(&plan.profiles),
             };

@@ -54,7 +54,7 @@ pub struct RunRecord {
     /// The virtual length of the run.
     pub duration_ns: u64,
     /// In the order of [`METRICS`].
-    metrics: Vec<Option<ExactValue>>,
+    pub(crate) metrics: Vec<Option<ExactValue>>,
     /// Its properties, invariants, expectations, faults and harms.
     pub checks: Vec<Check>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -156,7 +156,7 @@ pub fn run_unobserved(
 
 /// A [`MetricValue`] that survives a round trip through JSON exactly.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-enum ExactValue {
+pub(crate) enum ExactValue {
     #[serde(rename = "c")]
     Count(i64),
     #[serde(rename = "n")]

@@ -22,14 +22,14 @@ use std::path::Path;
 use isrlab_runner::{Outcome, quoted};
 pub use logs::{logs, logs_files};
 use maud::{Markup, html};
-pub use runs::runs;
+pub use runs::{reproduction, runs};
 use serde_json::Value;
 pub use shrink::shrink;
 use table::{Cell, Table, TableBuilder};
 
 /// The results of one command, independent of the output format.
 pub struct Document {
-    /// The command: `replay`, `sweep`, `fuzz`, `shrink`, `check` or `logs`.
+    /// The command: `replay`, `sweep`, `fuzz`, `shrink`, `check`, `logs` or `reproduce`.
     kind: &'static str,
     /// The heading: the name of the scenario, or else the command.
     pub name: String,

@@ -299,7 +299,7 @@ impl Rows for LogRows {
 }
 
 /// Returns the name and content of each file. Times count from the first line of the logs.
-pub(crate) fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
+pub fn logs_tables(logs: &Logs) -> Vec<(String, Vec<u8>)> {
     let mut rows = LogRows([Table::of::<IsrRow<'_>>(), EventRow::table()].map(|table| {
         let (mut csv, identity) = (writer(Vec::new()), identity_columns(None, true));
         csv.serialize(table.header(&identity)).expect(IN_MEMORY);

@@ -13,6 +13,5 @@ mod reference;
 mod results;
 mod run;
 
-pub(crate) use files::logs_tables;
-pub use files::{EventFiles, RunTables, write_checks};
+pub use files::{EventFiles, RunTables, logs_tables, write_checks};
 pub use reference::csv_reference;

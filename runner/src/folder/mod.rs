@@ -16,6 +16,8 @@ use crate::{ExitCode, Plan, RunError, VERSION};
 
 /// The page that every command writes.
 pub const REPORT_FILE: &str = "report.html";
+/// The prefix of the subfolder of each run on real brokers.
+pub const RUN_PREFIX: &str = "run-";
 const MANIFEST: &str = "manifest.json";
 /// The subfolder with the [`Parts`](crate::Parts) of an unfinished command.
 const PARTS: &str = "parts";
@@ -37,12 +39,14 @@ pub enum FolderKind {
     Check,
     /// The logs of real brokers.
     Logs,
+    /// A scenario on real brokers.
+    Reproduce,
 }
 
 impl FolderKind {
     /// Returns the subcommand of `isrlab`.
     pub fn name(self) -> &'static str {
-        ["replay", "sweep", "fuzz", "check", "logs"][self as usize]
+        ["replay", "sweep", "fuzz", "check", "logs", "reproduce"][self as usize]
     }
 }
 
@@ -173,9 +177,14 @@ impl Folder {
             }
             stale.extend(earlier.files.into_iter().filter(|name| is_plain_name(name)));
         }
-        stale
-            .iter()
-            .try_for_each(|name| remove(&folder.file(name)))?;
+        for name in stale {
+            let path = folder.file(&name);
+            if name.starts_with(RUN_PREFIX) && path.is_dir() {
+                fs::remove_dir_all(&path)
+                    .map_err(|source| RunError::io("remove", &path, source))?;
+            }
+            remove(&path)?;
+        }
         folder.write_manifest()?;
         Ok(folder)
     }

@@ -67,6 +67,33 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     checker.finish(time(end))
 }
 
+/// Returns a CSV table of the acknowledged records that the final log lacks, and of the further copies in it.
+pub(crate) fn offsets(plan: &Plan, run: &Observations<'_>) -> String {
+    let mut table = "partition,kind,offset,key,first_offset\n".to_owned();
+    for partition in 0..run.metadata.len() {
+        let (history, name) = (
+            PartitionHistory::new(plan, run, partition),
+            plan.partition_name(partition),
+        );
+        let mut firsts = BTreeMap::new();
+        for (offset, key) in (0..).zip(history.last_leader_log(&history.final_keys())) {
+            let first: Offset = *firsts.entry(key).or_insert(offset);
+            if first != offset && key >= 0 {
+                table += &format!("{name},duplicated,{offset},{key},{first}\n");
+            }
+        }
+        for ack in history.client_events("ack") {
+            // With acks=0 there is no offset.
+            let (key, offset) = (ack.number, ack.detail.trim_start_matches("-1"));
+            let is_in_transit = offset.is_empty() && ack.at + TRANSIT_MS >= run.window.end;
+            if ack.producer().is_some() && !firsts.contains_key(&key) && !is_in_transit {
+                table += &format!("{name},lost,{offset},{key},\n");
+            }
+        }
+    }
+    table
+}
+
 /// Returns the events that decide whether recovery is tested, and how many copies Kafka guarantees.
 fn fault_events(plan: &Plan, run: &Observations<'_>) -> Vec<(i64, Event<'static>)> {
     let mut events = Vec::new();
@@ -178,7 +205,7 @@ impl<'a> PartitionHistory<'a> {
 
     fn into_events(mut self) -> Vec<(i64, Event<'static>)> {
         let final_logs = &self.run.final_logs[self.partition as usize];
-        let final_keys = BTreeMap::from_iter(final_logs.iter().map(|(&id, log)| (id, keys(log))));
+        let final_keys = self.final_keys();
         let leader_log = self.last_leader_log(&final_keys);
 
         self.add_sends();
@@ -212,6 +239,11 @@ impl<'a> PartitionHistory<'a> {
             }
         }
         self.events
+    }
+
+    fn final_keys(&self) -> BTreeMap<i32, Vec<Key>> {
+        let logs = self.run.final_logs[self.partition as usize].iter();
+        logs.map(|(&id, log)| (id, keys(log))).collect()
     }
 
     /// Returns the log of the last broker that led. If that log has been deleted, the longest one takes its place.

@@ -74,6 +74,11 @@ impl Case<'_> {
         };
         let findings = check(&plan, &observations);
         assert_eq!(findings.self_check_failure(), None);
+        let table = offsets(&plan, &observations);
+        assert_eq!(
+            [",lost,", ",duplicated,"].map(|kind| table.matches(kind).count() as u64),
+            [findings.records.lost, findings.records.duplicated]
+        );
         findings
     }
 

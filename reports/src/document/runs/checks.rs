@@ -2,7 +2,9 @@
 
 use std::cmp::Reverse;
 
-use isrlab_runner::{CheckKind, CheckTotal, Outcome, Results, Status};
+use isrlab_runner::folder::FolderKind::Reproduce;
+use isrlab_runner::{CheckKind, CheckTotal, NOT_OBSERVED, Outcome, Results, Status};
+use isrlab_sim::history::Cause;
 use itertools::Itertools;
 
 use crate::document::{self, Block, Item};
@@ -98,6 +100,9 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
         .into_iter()
         .map(|(reason, names)| match is_example {
             true => names.iter().join(", "),
+            false if reason == NOT_OBSERVED => {
+                format!("{} properties ({reason}; see checks.csv)", names.len())
+            }
             false => format!("{} ({reason})", listed(names)),
         })
         .join(", ");
@@ -105,7 +110,7 @@ pub(crate) fn blocks(results: &Results) -> Vec<Block> {
         (!counts.is_empty()).then(|| format!("{counts} held.")),
         (!untested.is_empty()).then(|| format!("Not tested: {untested}.")),
         is_example.then(|| "Also try --profile kafka-4.4.".to_owned()),
-        (!results.is_complete())
+        (!results.is_complete() && results.plan.kind != Reproduce)
             .then(|| "The same command continues the runs, unless it writes no files.".to_owned()),
     ];
     let own = held.iter().filter(|totals| totals[0].check.kind.is_users());
@@ -141,6 +146,12 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
             .then(|| format!(": {}", check.sentence())),
     );
     let describe = |total: &CheckTotal| match (total.seed, evidence(&total.check)) {
+        (Some(_), evidence) if plan.seeds.count > 1 && plan.kind == Reproduce => {
+            format!(
+                "in {} of {} runs; {evidence}",
+                total.runs, results.runs_finished
+            )
+        }
         (Some(seed), evidence) if plan.seeds.count > 1 && check.status != Status::NotTested => {
             format!(
                 "in {}; with seed {seed} {evidence}",
@@ -162,7 +173,7 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
     let cell = |total: &CheckTotal| {
         [&total.profile, &total.settings]
             .into_iter()
-            .filter(|it| !it.is_empty())
+            .filter(|it| !it.is_empty() && plan.kind != Reproduce)
             .join(", ")
     };
     // The grid shows the other cells of a sweep.
@@ -180,7 +191,10 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
     let lines = lines.filter(|line| plan.cells() > 1 || *line != totals[0].profile);
     let more = (quoted.len() > QUOTED_MAX)
         .then(|| format!("checks.csv has {} more", count(quoted.len() - QUOTED_MAX)));
-    let explanation = (check.kind != CheckKind::SelfCheck).then(|| check.explanation().to_owned());
+    // Real brokers do not show the mechanism of most known causes.
+    let is_hidden = plan.kind == Reproduce && check.cause == Cause::Unknown.name();
+    let explanation =
+        (check.kind != CheckKind::SelfCheck && !is_hidden).then(|| check.explanation().to_owned());
     Item {
         status: document::Status::from(*outcome),
         text,
@@ -198,6 +212,7 @@ pub(crate) fn has_true_summary(results: &Results) -> bool {
     let plan = &results.plan;
     results.outcome() <= Outcome::Tolerated
         && results.search.is_none()
+        && plan.kind != Reproduce
         && plan.axes.is_empty()
         && plan.overrides().is_empty()
         && !plan.scenario.expectations().is_empty()

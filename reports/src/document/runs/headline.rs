@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use isrlab_runner::folder::FolderKind;
 use isrlab_runner::{CellResult, CheckKind, CheckTotal, HEADLINES, Headline, Outcome, Results};
 use isrlab_sim::properties::Property;
 use itertools::Itertools;
@@ -59,6 +60,10 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
     let (plan, mut harms) = (&results.plan, harms(results));
     let has_loss = harms.first().is_some_and(|(name, _)| *name == LOSS);
     let mut clauses = Vec::from_iter(worst_check(results, !harms.is_empty(), has_loss));
+    let is_real = plan.kind == FolderKind::Reproduce;
+    if is_real && outcome <= Outcome::Skipped {
+        clauses.clear();
+    }
     let mut findings = Vec::new();
     if results.search.is_some() {
         findings.extend(
@@ -79,7 +84,7 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
             harms.swap(room - 1, index);
         }
         clauses.extend(harms.iter().take(room).map(|(name, cells)| match *name {
-            LOSS => harm_clause(grid, name, cells) + &loss_causes(results),
+            LOSS if !is_real => harm_clause(grid, name, cells) + &loss_causes(results),
             _ => harm_clause(grid, name, cells),
         }));
         // A loss matters more than a check that does not fail the command.
@@ -90,7 +95,14 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
             let shown = harms.iter().take(room).map(|it| it.0).collect_vec();
             clauses.extend(fact(results, &shown, clauses.is_empty()));
         }
-        if harms.is_empty() && outcome == Outcome::Passed {
+        if is_real && outcome <= Outcome::Skipped {
+            clauses.insert(0, "no tested guarantee is violated".to_owned());
+            clauses.extend(
+                harms
+                    .is_empty()
+                    .then(|| "no replica fell out of an ISR".to_owned()),
+            );
+        } else if harms.is_empty() && outcome == Outcome::Passed {
             clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
         }
     }

@@ -9,6 +9,7 @@ mod grids;
 mod headline;
 mod incidents;
 mod lag;
+mod real;
 mod search;
 mod story;
 mod timestamps;
@@ -17,6 +18,7 @@ use isrlab_runner::folder::{Folder, FolderKind};
 use isrlab_runner::{CellResult, CheckKind, HEADLINES, Headline, Plan, Results, VERSION};
 use isrlab_sim::cluster::METRICS;
 use itertools::Itertools;
+pub use real::reproduction;
 
 use super::{Block, Cell, Document, Section, TableBuilder, non_empty};
 use crate::figure::Figure;
@@ -279,7 +281,7 @@ fn all_metrics(grid: &Grid<'_>) -> Option<Block> {
 fn caveats(results: &Results) -> impl Iterator<Item = String> {
     let (plan, parts) = (&results.plan, results.not_validated.iter().join(", "));
     let parts = (!parts.is_empty()).then(|| format!("Not validated against real Kafka: {parts}."));
-    let cells = if plan.kind == FolderKind::Fuzz {
+    let cells = if matches!(plan.kind, FolderKind::Fuzz | FolderKind::Reproduce) {
         Vec::new()
     } else {
         plan.corner_cells()
@@ -326,11 +328,23 @@ fn reproduce(plan: &Plan) -> impl Iterator<Item = Block> {
             .map(|(option, file)| format!("{option} {file}:"));
         Block::command(&label.unwrap_or_default(), layer.text())
     });
-    plan.scenario.file().about().split("\n\n").map(str::trim).map(Block::text).chain([
-        Block::command("All runs:", &plan.command()),
-        Block::Note(format!("Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads.")),
-        Block::collapsed("Scenario file", files),
-    ])
+    let repeatability = match plan.kind {
+        FolderKind::Reproduce => "The scenario's text describes the simulation. Real runs differ from it, and from each other.".to_owned(),
+        _ => format!(
+            "Version {VERSION} of isrlab writes the same bytes on every machine and with any number of threads."
+        ),
+    };
+    plan.scenario
+        .file()
+        .about()
+        .split("\n\n")
+        .map(str::trim)
+        .map(Block::text)
+        .chain([
+            Block::command("All runs:", &plan.command()),
+            Block::Note(repeatability),
+            Block::collapsed("Scenario file", files),
+        ])
 }
 
 impl Details {

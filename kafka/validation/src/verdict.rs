@@ -1,0 +1,454 @@
+//! Judges a real run: its checks, and whether it could have shown the violation that the simulation predicts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use isrlab_runner::{Cell, Check, CheckKind, RunError, RunRecord, Status, simulate};
+use isrlab_sim::cluster::{Change, ClusterSpec, Event, Observer, RunSummary};
+use isrlab_sim::engine::SimTime;
+use isrlab_sim::history::{Cause, Recovery, Violation};
+use isrlab_sim::properties::Property;
+
+use crate::metadata::PartitionMetadata;
+use crate::network::hide_socket_buffers;
+use crate::{FaultStatus, RealRun};
+
+/// A step belongs to the trigger if it precedes the violation with each of this many seeds.
+const SEEDS: u64 = 10;
+/// A real step may come this long after the simulated violation, because real brokers start more slowly.
+const STEP_DELAY_MAX_MS: i64 = 10_000;
+/// A slow machine does not explain a partition that is stuck while all brokers have been live for this long.
+const SETTLED_MS: i64 = 30_000;
+
+/// A change that the controller makes to a partition, for one broker.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Step {
+    Left(i32),
+    Joined(i32),
+    Elected(i32),
+}
+
+/// Each step with its partition, and its time in milliseconds since the start.
+#[derive(Default)]
+struct Steps(Vec<(usize, i64, Step)>);
+
+impl Steps {
+    fn add(
+        &mut self,
+        partition: usize,
+        at_ms: i64,
+        old: &[i32],
+        new: &[i32],
+        elected: Option<i32>,
+    ) {
+        let left = old
+            .iter()
+            .filter(|id| !new.contains(id))
+            .map(|&id| Step::Left(id));
+        let joined = new
+            .iter()
+            .filter(|id| !old.contains(id))
+            .map(|&id| Step::Joined(id));
+        let steps = left.chain(joined).chain(elected.map(Step::Elected));
+        self.0.extend(steps.map(|step| (partition, at_ms, step)));
+    }
+
+    /// Counts the steps in the partition of `violation`, until `delay_ms` after it.
+    fn before(&self, violation: &Violation, delay_ms: i64) -> BTreeMap<Step, usize> {
+        let mut counts = BTreeMap::new();
+        for &(partition, at_ms, step) in &self.0 {
+            if partition == violation.partition
+                && at_ms <= violation.at.as_millis() as i64 + delay_ms
+            {
+                *counts.entry(step).or_default() += 1;
+            }
+        }
+        counts
+    }
+}
+
+impl Observer for Steps {
+    fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        let at_ms = at.as_millis() as i64;
+        match event {
+            Event::Change(Change::Isr(it)) => {
+                self.add(it.partition, at_ms, &it.old_isr, &it.new_isr, None)
+            }
+            Event::Change(Change::Election(it)) => self.add(it.partition, at_ms, &[], &[], it.to),
+            _ => {}
+        }
+    }
+}
+
+/// The conditions without which a real run has not tested its scenario. They come from simulations.
+pub struct Trigger<'a> {
+    cell: &'a Cell,
+    /// The simulation with the scenario's seed.
+    simulated: RunSummary,
+    /// Its most serious violation of a guarantee.
+    pub violation: Option<Violation>,
+    /// The steps that lead to that violation, and that remain if the defect is fixed.
+    steps: BTreeMap<Step, usize>,
+}
+
+impl<'a> Trigger<'a> {
+    /// Simulates the scenario.
+    ///
+    /// # Errors
+    /// If it cannot be simulated, or `is_stopped` returns `true`.
+    pub fn new(cell: &'a Cell, is_stopped: fn() -> bool) -> Result<Self, RunError> {
+        let run = |spec: &ClusterSpec, number| {
+            let (seed, mut steps) = (cell.scenario.seed().wrapping_add(number), Steps::default());
+            let summary = simulate(spec, seed, None, &mut steps, &mut |_| !is_stopped())?;
+            summary.zip(Some(steps)).ok_or(RunError::Interrupted)
+        };
+        let mut spec = cell.spec.clone();
+        hide_socket_buffers(&mut spec);
+        let ((simulated, first), mut steps) = (run(&spec, 0)?, BTreeMap::new());
+        let violation = simulated
+            .history
+            .forbidden()
+            .copied()
+            .min_by_key(|it| it.property);
+        if let Some(violation) = &violation {
+            let mut fixed = spec.clone();
+            if let Cause::Defect(defect) = violation.cause {
+                fixed.profile = spec.profile.with_defects(&[], &[defect]);
+            }
+            steps = first.before(violation, 0);
+            let key = |it: &Violation| (it.partition, it.property);
+            for number in 0..SEEDS {
+                let (summary, unfixed) = run(&spec, number)?;
+                let Some(same) = summary
+                    .history
+                    .forbidden()
+                    .find(|it| key(it) == key(violation))
+                else {
+                    continue;
+                };
+                // The fix can move a step by a moment.
+                for counts in [
+                    unfixed.before(same, 0),
+                    run(&fixed, number)?.1.before(same, 1_000),
+                ] {
+                    for (step, count) in &mut steps {
+                        *count = counts.get(step).map_or(0, |other| *other.min(count));
+                    }
+                }
+            }
+        }
+        Ok(Trigger {
+            cell,
+            simulated,
+            violation,
+            steps,
+        })
+    }
+
+    /// Returns the metrics and the checks of a run.
+    pub fn judge(&self, run: &RealRun) -> RunRecord {
+        let (summary, steps) = self.summarise(run);
+        let mut missed = self.missed_faults(run);
+        if summary.records_acked == 0 && self.simulated.records_acked > 0 {
+            missed.push("no record was acknowledged".to_owned());
+        }
+        let is_clean = summary.history.forbidden().next().is_none();
+        let mut record = RunRecord::real(self.cell, summary);
+        let is_disturbed = !run.recording.disturbances.is_empty() || !run.exited.is_empty();
+        for check in record
+            .checks
+            .iter_mut()
+            .filter(|it| is_disturbed && it.status == Status::Violated)
+        {
+            // No delay excuses a lost or duplicated record.
+            if check.kind == CheckKind::Expectation
+                || (check.name == Property::Recovers.name() && !self.is_stuck(run))
+            {
+                check.status = Status::Undecided;
+            }
+        }
+        let mut untested = Vec::new();
+        if is_clean {
+            missed.extend(self.missed_steps(&steps));
+            untested = self.untested_predictions(&record);
+            let expects_violation = record.checks.iter().any(|it| it.kind == CheckKind::Probe);
+            if expects_violation
+                && untested.is_empty()
+                && self.simulated.history.violations.is_empty()
+            {
+                missed.push("not even the simulation reaches the expected violation".to_owned());
+            }
+        }
+        let exited = run
+            .exited
+            .iter()
+            .map(|id| format!("see {id}.log and {id}.out"));
+        for (name, reasons) in [
+            ("a process of Kafka ended without a fault", exited.collect()),
+            (
+                "the machine was too slow",
+                run.recording.disturbances.clone(),
+            ),
+            ("the trigger never occurred", missed),
+            ("the run cannot show the simulated violation", untested),
+        ] {
+            let check = Check::new(
+                CheckKind::Completion,
+                name,
+                Status::Undecided,
+                reasons.join("; "),
+            );
+            record.checks.extend((!reasons.is_empty()).then_some(check));
+        }
+        record
+    }
+
+    /// The simulation supplies only reasons for which a check is not tested or undecided.
+    fn summarise(&self, run: &RealRun) -> (RunSummary, Steps) {
+        let (simulated, records) = (&self.simulated, run.findings.records);
+        let acknowledged = (records.kept + records.lost).saturating_sub(records.stored);
+        let mut summary = RunSummary {
+            history: run.findings.clone(),
+            duration_ns: simulated.duration_ns,
+            events: simulated.events,
+            requests: records.offered,
+            requests_acked: acknowledged,
+            records_acked: acknowledged,
+            records_appended: acknowledged,
+            ends_before_change: simulated.ends_before_change,
+            ends_before_election: simulated.ends_before_election,
+            ..RunSummary::default()
+        };
+        summary.exercised.isr_checks = simulated.exercised.isr_checks;
+        let faults = simulated.exercised.faults.iter();
+        summary.exercised.faults = faults
+            .map(|(name, _)| (name.clone(), applied(run, name)))
+            .collect();
+        // The logs do not show that a follower is still catching up.
+        if let reason @ (Recovery::CatchingUp | Recovery::AtCapacity) = simulated.history.recovery
+            && !self.is_stuck(run)
+        {
+            summary.history.recovery = reason;
+            summary
+                .history
+                .violations
+                .retain(|it| it.property != Property::Recovers);
+        }
+        let (mut steps, mut outside) = (Steps::default(), BTreeSet::new());
+        for (partition, metadata) in run.metadata.iter().enumerate() {
+            for (old, new) in metadata.states.iter().zip(&metadata.states[1..]) {
+                let elected = new.leader.filter(|_| new.leader != old.leader);
+                summary.leader_changes +=
+                    u64::from(new.leader != old.leader && new.at >= run.start_ms);
+                steps.add(
+                    partition,
+                    new.at - run.start_ms,
+                    &old.isr,
+                    &new.isr,
+                    elected,
+                );
+            }
+        }
+        steps.0.retain(|(_, at_ms, _)| *at_ms >= 0);
+        for &(partition, _, step) in &steps.0 {
+            match step {
+                Step::Left(id) => summary.isr_shrinks += u64::from(outside.insert((partition, id))),
+                Step::Joined(id) => {
+                    summary.isr_expands += 1;
+                    summary.flaps += u64::from(outside.remove(&(partition, id)));
+                }
+                Step::Elected(_) => {}
+            }
+        }
+        outside.retain(|(partition, id)| run.metadata[*partition].state().replicas.contains(id));
+        summary.replicas_stayed_out = outside.len() as u64;
+        (summary, steps)
+    }
+
+    /// Whether a partition only waits for the controller: for an election, or for the end of a reassignment.
+    fn is_stuck(&self, run: &RealRun) -> bool {
+        use isrlab_sim::cluster::BrokerChangeKind::{Fenced, Unfenced};
+        let settled = run.start_ms + self.cell.spec.duration.as_millis() as i64 - SETTLED_MS;
+        let changes = run
+            .logs
+            .history
+            .brokers
+            .iter()
+            .filter(|it| matches!(it.kind, Fenced | Unfenced));
+        let last = BTreeMap::from_iter(changes.map(|it| (it.broker, it)));
+        let is_live = |id| {
+            last.get(id)
+                .is_some_and(|it| it.kind == Unfenced && it.at < Some(settled))
+        };
+        run.exited.is_empty()
+            && run.metadata.iter().map(PartitionMetadata::state).any(|it| {
+                let could_complete = !it.adding.is_empty() && it.isr.len() == it.replicas.len();
+                (it.leader.is_none() || could_complete) && it.replicas.iter().all(is_live)
+            })
+    }
+
+    /// A fault may be refused or have no effect as often as in the simulation.
+    fn missed_faults(&self, run: &RealRun) -> Vec<String> {
+        let faults = self.simulated.exercised.faults.iter();
+        Vec::from_iter(faults.filter_map(|(name, simulated)| {
+            let mut failed = run
+                .faults
+                .iter()
+                .filter(|it| it.name == *name && it.status != FaultStatus::Applied);
+            let missed = failed.find(|it| {
+                it.at_ms.is_none()
+                    || it.status == FaultStatus::NotTriggered
+                    || applied(run, name) < *simulated
+            })?;
+            Some(format!("fault {name}: {}", missed.status))
+        }))
+    }
+
+    fn missed_steps(&self, real: &Steps) -> Option<String> {
+        let violation = self.violation.as_ref()?;
+        let real = real.before(violation, STEP_DELAY_MAX_MS);
+        let (step, _) = self
+            .steps
+            .iter()
+            .find(|(step, count)| real.get(step).unwrap_or(&0) < count)?;
+        let (id, verb) = match step {
+            Step::Left(id) => (id, "leave the ISR"),
+            Step::Joined(id) => (id, "join the ISR"),
+            Step::Elected(id) => (id, "become the leader"),
+        };
+        let partition = &self.cell.layout.partitions[violation.partition];
+        Some(format!(
+            "broker {id} did not {verb} of {partition}, as it does before the simulated violation"
+        ))
+    }
+
+    /// Names the properties and invariants that the simulation violates, unless the run has tested one of them.
+    fn untested_predictions(&self, record: &RunRecord) -> Vec<String> {
+        let invariants = self
+            .simulated
+            .invariants
+            .iter()
+            .filter(|it| it.violation.is_some());
+        let mut names = BTreeSet::from_iter(invariants.map(|it| it.name.as_str()));
+        names.extend(
+            self.simulated
+                .history
+                .forbidden()
+                .map(|it| it.property.name()),
+        );
+        let checks = record
+            .checks
+            .iter()
+            .filter(|it| names.contains(it.name.as_str()));
+        let reasons = checks.map(|it| {
+            (it.status == Status::NotTested).then(|| format!("{}: {}", it.name, it.evidence))
+        });
+        reasons.collect::<Option<_>>().unwrap_or_default()
+    }
+}
+
+fn applied(run: &RealRun, fault: &str) -> u64 {
+    let faults = run.faults.iter();
+    faults
+        .filter(|it| it.name == fault && it.status == FaultStatus::Applied)
+        .count() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use isrlab_kafka::logs::Logs;
+    use isrlab_runner::Plan;
+    use isrlab_scenarios::Scenario;
+
+    use super::*;
+    use crate::FaultResult;
+
+    /// Returns the exit code of a run of `forgotten-proposal` on a fixed build, after `change`.
+    fn exit_code(tables: &str, strict: bool, change: impl Fn(&mut RealRun, Violation)) -> u8 {
+        let text = Scenario::from_library("forgotten-proposal")
+            .unwrap()
+            .source_text()
+            .to_owned()
+            + tables;
+        let cell = Plan::replay(Scenario::parse(&text, "t").unwrap(), "t")
+            .prepare(0)
+            .unwrap();
+        let trigger = Trigger::new(&cell, || false).unwrap();
+        let mut metadata = PartitionMetadata::new(&[1, 2, 3]);
+        for (at, isr) in [
+            (11_000, vec![1]),
+            (28_000, vec![1, 2, 3]),
+            (38_000, vec![2, 3]),
+        ] {
+            let mut state = metadata.state().clone();
+            (state.at, state.leader, state.isr) = (at, Some(isr[0]), isr);
+            metadata.states.push(state);
+        }
+        let faults = cell.spec.faults.iter().map(|it| FaultResult {
+            name: it.name.clone(),
+            at_ms: Some(0),
+            broker: None,
+            status: FaultStatus::Applied,
+        });
+        let mut run = RealRun {
+            recording: Default::default(),
+            findings: Default::default(),
+            offsets: String::new(),
+            logs: Logs::read(&[]).unwrap(),
+            metadata: vec![metadata],
+            start_ms: 0,
+            exited: BTreeSet::new(),
+            faults: faults.collect(),
+        };
+        run.findings.records.kept = 500;
+        change(&mut run, trigger.violation.unwrap());
+        trigger.judge(&run).outcome(strict).exit_code() as u8
+    }
+
+    #[test]
+    fn a_pass_needs_the_trigger_and_a_sound_cluster() {
+        let code = |change: fn(&mut RealRun)| exit_code("", false, |run, _| change(run));
+        assert_eq!(exit_code("", true, |_, _| ()), 0);
+        assert_eq!(code(|run| run.metadata[0].states.truncate(3)), 3);
+        assert_eq!(code(|run| run.faults[5].status = FaultStatus::NoEffect), 3);
+        assert_eq!(code(|run| run.findings.records.kept = 0), 3);
+        assert_eq!(code(|run| run.exited = [2].into()), 3);
+        assert_eq!(
+            code(|run| run.recording.disturbances.push("late".into())),
+            3
+        );
+    }
+
+    #[test]
+    fn a_slow_machine_excuses_a_late_recovery_but_no_expected_loss() {
+        use Property::{AcknowledgedIsKept, Recovers};
+        for (property, delays, code) in [
+            (AcknowledgedIsKept, 1, 1),
+            (Recovers, 0, 1),
+            (Recovers, 1, 3),
+        ] {
+            let change = |run: &mut RealRun, loss| {
+                run.findings.violations.push(Violation { property, ..loss });
+                run.recording.disturbances = vec!["late".into(); delays];
+            };
+            assert_eq!(exit_code("", false, change), code, "{property:?}");
+        }
+    }
+
+    #[test]
+    fn only_observed_limits_on_harm_fail() {
+        for (holds, codes) in [
+            ("isr_flaps == 2", [0, 0]),
+            ("isr_flaps == 0", [1, 1]),
+            ("records_acked > 500", [1, 1]),
+            ("records_lost > 0", [0, 3]),
+            ("unavailable_ms_max < 1s", [0, 3]),
+        ] {
+            let table = format!("[[expect]]\nthat = 'it'\nholds = '{holds}'");
+            assert_eq!(
+                [false, true].map(|strict| exit_code(&table, strict, |_, _| ())),
+                codes,
+                "{holds}"
+            );
+        }
+    }
+}
