@@ -309,7 +309,7 @@ test("reassignments and a dead controller are visible", async ({ serverUrl, open
 
   await openScenario(page, "stuck-reassignment");
   await expectEvent(page, "An operator reassigns");
-  await seek(page, 60);
+  await seek(page, 20);
   await expect(broker(page.locator("#drawings > div").last(), 3)).toContainText("add+remove");
   await saveScreenshot(page, "stuck");
   await page.locator("#figures").scrollIntoViewIfNeeded();

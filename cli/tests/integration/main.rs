@@ -25,6 +25,7 @@ mod invariants;
 mod isr_replay;
 mod json_documents;
 mod links;
+mod live;
 mod logs;
 mod overrides;
 #[cfg(unix)]
@@ -34,6 +35,7 @@ mod play;
 mod progress;
 mod readme;
 mod report;
+mod reproduce;
 mod rules;
 mod same_bytes;
 mod scope;

@@ -128,8 +128,8 @@ fn the_story_of_a_violation_has_the_step_that_went_wrong() {
         (
             "renumbered-duplicates",
             [
-                "broker 1 appends a retry of batch 2 of app at offset 3",
-                "after 4 retries, while the high watermark of broker 1 is 4",
+                "Broker 1 appends a retry of batch 2 of app at offset 3",
+                "after 3 retries, while the high watermark of broker 1 is 4",
             ],
         ),
         (
@@ -149,7 +149,7 @@ fn the_story_of_a_violation_has_the_step_that_went_wrong() {
         (
             "stuck-reassignment",
             [
-                "broker 3 shuts down",
+                "broker 3 pauses",
                 "lists a replica as both added and removed",
             ],
         ),

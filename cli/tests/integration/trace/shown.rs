@@ -211,7 +211,7 @@ fn messages_that_bypass_the_network_are_shown() {
     let lab = Lab::new();
     for args in [
         "evicted-batches --kind Closed --from 40s --to 40.005s",
-        "stale-fetch-offset --kind MetadataUpdate --from 19s --to 19s",
+        "stale-fetch-offset --kind MetadataUpdate --from 11s --to 11s",
     ] {
         let found = lines(&lab, args);
         assert_eq!(found[0]["arrived"], false, "{args}");
