@@ -14,6 +14,7 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.RecordTooLargeException;
 import org.apache.kafka.common.serialization.*;
 
 /**
@@ -184,7 +185,8 @@ public class Clients {
         void send(int partition, long key, long skewMs) {
             Callback callback = (metadata, error) -> {
                 report(error == null ? "ack" : "failed", partition, key, " " + (error == null ? metadata.offset() : error));
-                if (error == null && acknowledged.add(partition)) {
+                // A size limit refuses the records of the warm-up too.
+                if ((error == null || error instanceof RecordTooLargeException) && acknowledged.add(partition)) {
                     ready.countDown();
                 }
             };

@@ -1,4 +1,4 @@
-"""Prints measured.csv from the logs in the harness's folder, such as target/validation."""
+"""Prints measured.csv from the logs that the commands in README.md leave."""
 
 import re
 import sys
@@ -11,7 +11,7 @@ EPOCH = datetime(1970, 1, 1)
 def bursts(run, pattern, gap_ms):
     """Returns groups of (ms, node, match) that are at least `gap_ms` apart."""
     lines = []
-    for log in run.glob("[0-9].log"):
+    for log in run.glob("run-1/[0-9].log"):
         for line in log.read_text().splitlines():
             if match := re.search(pattern, line):
                 time = datetime.strptime(line[1:24], "%Y-%m-%d %H:%M:%S,%f")
@@ -31,26 +31,25 @@ def spans(group):
     return [(own[0], own[-1]) for own in times]
 
 
-def measure(work):
-    runs = work / "4.4.0/runs"
+def measure(runs):
     pattern = r"Transitioning 1 partition|Started fetchers"
     # The first group creates the topic. An election has five lines.
-    groups = [it for it in bursts(runs / "election-1.run", pattern, 300)[1:] if len(it) == 5]
+    groups = [it for it in bursts(runs / "election-1", pattern, 300)[1:] if len(it) == 5]
     starts = [[first for first, _ in spans(it)] for it in groups]
     yield "election-1", "ms between the first and last broker", [max(s) - min(s) for s in starts]
     times = [last - first for it in groups for first, last in spans(it) if last > first]
     yield "election-1", "ms to become a follower", times
-    groups = bursts(runs / "shutdowns.run", r"state\.change\.logger", 2000)[-2:]
+    groups = bursts(runs / "shutdowns", r"state\.change\.logger", 2000)[-2:]
     times = [last - first for it in groups for first, last in spans(it)]
     yield "shutdowns", "ms of a broker for 600 partitions", times
     pattern = r"Shutting down broker|Controlled shutdown succeeded"
-    groups = bursts(work / "2.8.2/runs/shutdowns.run", pattern, 3000)
+    groups = bursts(runs / "shutdowns-2.8.2", pattern, 3000)
     yield "shutdowns", "ms of the 2.8.2 controller", [it[-1][0] - it[0][0] for it in groups]
     for name in ["paused-leader-acks-1", "paused-leader-acks-all"]:
-        groups = bursts(runs / f"{name}.run", r"Shrinking ISR.*", 1000)
+        groups = bursts(runs / name, r"Shrinking ISR.*", 1000)
         yield name, "removals", [sum(m[0].count("brokerId") for *_, m in it) for it in groups]
         yield name, "ms from first to last removal", [it[-1][0] - it[0][0] for it in groups]
-    groups = bursts(runs / "paused-controller.run", r"Fencing broker", 1000)
+    groups = bursts(runs / "paused-controller", r"Fencing broker", 1000)
     yield "paused-controller", "fenced after the pauses with any", [len(it) for it in groups]
 
 

@@ -8,7 +8,6 @@ use std::io::Read;
 use std::net::Ipv4Addr;
 use std::process::{Child, Command, Stdio};
 
-use crate::kafka::run_tool;
 use crate::{Error, Result};
 
 const SWITCH: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
@@ -46,8 +45,11 @@ impl Namespace {
 
     fn run(&self, script: &str) -> Result<()> {
         let script = format!("PATH=$PATH:/usr/sbin:/sbin\n{script}");
-        let mut shell = self.command();
-        run_tool("ip or tc", shell.args(["sh", "-ec", &script])).map_err(unavailable)
+        let output = self.command().args(["sh", "-ec", &script]).output();
+        match output.map_err(unavailable)? {
+            output if output.status.success() => Ok(()),
+            output => Err(unavailable(String::from_utf8_lossy(&output.stderr))),
+        }
     }
 }
 
@@ -59,9 +61,11 @@ impl Drop for Namespace {
 }
 
 fn unavailable(reason: impl ToString) -> Error {
-    Error::NoNamespaces {
-        reason: reason.to_string().trim().to_owned(),
-    }
+    Error::Invalid(format!(
+        "failed to limit the network cards ({}); this needs Linux with veth, bridge and tbf, the programs \
+         unshare, nsenter, ip and tc, and root or unprivileged user namespaces (try `unshare -rn true`)",
+        reason.to_string().trim()
+    ))
 }
 
 struct Card {

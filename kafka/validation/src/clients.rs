@@ -1,15 +1,15 @@
 //! Runs Kafka's own producer and consumers, through the programs in the `java` folder.
 
-use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
-use std::process::{Child, Stdio};
-use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
+use std::process::Stdio;
+use std::sync::mpsc::{Receiver, TryRecvError, channel};
 
+use crate::cluster::TIMEOUT;
 use crate::faults::is_admin_action;
 use crate::limits::has_throttle;
-use crate::{Cluster, Error, Result, write};
+use crate::process::{Process, redirect};
+use crate::{Cluster, Error, Plan, Result, write};
 
 /// One line of the clients' output.
 pub(crate) struct ClientEvent<'a> {
@@ -52,11 +52,25 @@ impl ClientOutput {
     }
 }
 
+/// Returns the class in the `java` folder that runs the clients of a plan.
+pub(crate) fn main_class(plan: &Plan) -> &'static str {
+    let mut faults = plan.written_faults.iter();
+    if plan.mirror.is_some() {
+        "MirrorClients"
+    } else if !plan.spec.lag.share_groups.is_empty() {
+        "ShareClients"
+    } else if has_throttle(&plan.spec) || faults.any(|fault| is_admin_action(fault.kind)) {
+        "OperatorClients"
+    } else {
+        "Clients"
+    }
+}
+
 /// The Java process with the clients. Dropping this kills it.
 pub struct Clients {
-    process: Child,
+    process: Process,
     stdout: Receiver<String>,
-    stderr_path: PathBuf,
+    folder: PathBuf,
     /// The lines received from `stdout` so far.
     lines: Vec<String>,
 }
@@ -65,8 +79,8 @@ impl Clients {
     /// Writes the stored records, starts the load, and waits until each partition has acknowledged a record.
     ///
     /// # Errors
-    /// If the clients cannot be started, exit, or are not ready within 90 s.
-    pub fn start(cluster: &Cluster<'_>) -> Result<Clients> {
+    /// If the clients cannot be started, exit, or are not ready within 120 s.
+    pub fn start(cluster: &mut Cluster<'_>) -> Result<Clients> {
         let (plan, servers) = (cluster.plan, cluster.servers());
         for (name, settings) in &plan.client_properties {
             let mut text = format!("bootstrap.servers={servers}\n{settings}");
@@ -77,31 +91,10 @@ impl Clients {
             }
             write(&cluster.folder.join(format!("{name}.properties")), &text)?;
         }
-        let class = if plan.mirror.is_some() {
-            "MirrorClients"
-        } else if !plan.spec.lag.share_groups.is_empty() {
-            "ShareClients"
-        } else if has_throttle(&plan.spec)
-            || plan
-                .spec
-                .faults
-                .iter()
-                .any(|fault| is_admin_action(fault.kind))
-        {
-            "OperatorClients"
-        } else {
-            "Clients"
-        };
-        let stderr_path = cluster.folder.join("clients.err");
-        let stderr = File::create(&stderr_path).map_err(Error::file(&stderr_path))?;
-        let java = cluster.kafka.java(class, &cluster.client_log());
-        let mut java = cluster.on_machine(plan.controller, java);
-        java.arg(&cluster.folder)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(stderr);
-        let mut process = java.spawn().map_err(Error::spawn("java"))?;
-        let output = BufReader::new(process.stdout.take().expect("stdout is piped"));
+        let mut java = cluster.java(plan.controller, main_class(plan), "clients");
+        redirect(java.arg("."), &cluster.folder.join("clients.out"))?;
+        let mut process = Process::spawn(java.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
+        let output = BufReader::new(process.child.stdout.take().expect("stdout is piped"));
         let (sender, stdout) = channel();
         std::thread::spawn(move || {
             output
@@ -112,55 +105,49 @@ impl Clients {
         let mut clients = Clients {
             process,
             stdout,
-            stderr_path,
+            folder: cluster.folder.clone(),
             lines: Vec::new(),
         };
-        clients.wait_for("ready", Duration::from_secs(90))?;
+        clients.wait_for(cluster, "ready")?;
         Ok(clients)
     }
 
     /// Sends a line to the clients. The first one ends the warm-up.
     pub(crate) fn command(&mut self, line: &str) -> Result<()> {
-        let stdin = self.process.stdin.as_mut().expect("stdin is piped");
+        let stdin = self.process.child.stdin.as_mut().expect("stdin is piped");
         let result = stdin.write_all(format!("{line}\n").as_bytes());
         result.map_err(|_| self.failure())
     }
 
     /// Stops the clients, and returns their output.
-    ///
-    /// # Errors
-    /// If the clients exit early, or need more than 150 s.
-    pub(crate) fn finish(&mut self) -> Result<ClientOutput> {
-        drop(self.process.stdin.take());
-        self.wait_for("done", Duration::from_secs(150))?;
-        Ok(ClientOutput(std::mem::take(&mut self.lines)))
+    pub(crate) fn finish(mut self, cluster: &mut Cluster<'_>) -> Result<ClientOutput> {
+        drop(self.process.child.stdin.take());
+        self.wait_for(cluster, "done")?;
+        Ok(ClientOutput(self.lines))
     }
 
     /// Collects the output up to the line `expected`.
-    pub(crate) fn wait_for(&mut self, expected: &str, timeout: Duration) -> Result<()> {
-        let start = Instant::now();
-        while let Ok(line) = self
-            .stdout
-            .recv_timeout(timeout.saturating_sub(start.elapsed()))
-        {
-            if line == expected {
-                return Ok(());
+    pub(crate) fn wait_for(&mut self, cluster: &mut Cluster<'_>, expected: &str) -> Result<()> {
+        let mut is_found = false;
+        cluster.wait(TIMEOUT, || {
+            while !is_found {
+                match self.stdout.try_recv() {
+                    Ok(line) if line == expected => is_found = true,
+                    Ok(line) => self.lines.push(line),
+                    Err(error) => return error == TryRecvError::Disconnected,
+                }
             }
-            self.lines.push(line);
-        }
-        Err(self.failure())
+            true
+        })?;
+        is_found.then_some(()).ok_or_else(|| self.failure())
     }
 
     fn failure(&self) -> Error {
-        Error::ClientsFailed {
-            log: self.stderr_path.clone(),
-        }
-    }
-}
-
-impl Drop for Clients {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        let files = ["clients.out", "clients.log"].map(|name| self.folder.join(name));
+        let folder = self.folder.display();
+        Error::process(
+            format!("the clients exited or timed out, see {folder}"),
+            &files,
+        )
     }
 }

@@ -1,68 +1,66 @@
-//! A cluster of released Kafka brokers on this machine.
+//! A cluster of Kafka brokers on this machine.
 //!
 //! A node is a broker, the controller, the ZooKeeper server or the Connect worker of a mirror. An `id` is the id of a node.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
 
 use isrlab_sim::cluster::spec::TopicSpec;
 use isrlab_sim::engine::SimTime;
 
+use crate::build::files;
 use crate::cards::Cards;
-use crate::kafka::{Kafka, run_tool};
 use crate::limits::card_limits;
+use crate::process::{Process, redirect};
 use crate::proxy::{Gate, Proxy};
 use crate::segments::FinalLog;
-use crate::{Action, Error, Plan, Result, read, write};
+use crate::{Action, Error, Kafka, Plan, Result, read, write};
 
-/// The longest wait for a line in a node's log.
-const LOG_TIMEOUT: Duration = Duration::from_secs(120);
+/// The longest wait for a node or the clients.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
 /// The ports of nodes. The system takes those of outgoing connections from a higher range, so the port of a
 /// stopped node stays free.
 const PORTS: std::ops::Range<u16> = 21_000..32_000;
 
-/// One controller or ZooKeeper server, and the scenario's brokers. Their processes are killed when it is dropped.
+/// One controller or ZooKeeper server, and the scenario's brokers. Dropping it kills them and deletes their data.
 pub struct Cluster<'a> {
-    pub(crate) kafka: &'a Kafka,
-    /// The jars of MirrorMaker 2, if the plan has a mirror.
-    mirror_maker: Option<Kafka>,
+    pub(crate) kafka: &'a Kafka<'a>,
     pub(crate) plan: &'a Plan,
-    /// Holds the settings, data and logs of all nodes.
+    /// Holds the settings, data and logs of all nodes, and is their working directory.
     pub folder: PathBuf,
     ports: BTreeMap<i32, u16>,
     /// One socket for each node, on the port after the node's. It keeps other clusters from choosing that pair.
     port_locks: Vec<TcpListener>,
     proxies: BTreeMap<i32, Proxy>,
-    processes: BTreeMap<i32, Child>,
+    processes: BTreeMap<i32, Process>,
     /// `None` if all nodes use the loopback interface.
     cards: Option<Cards>,
 }
 
 impl<'a> Cluster<'a> {
-    /// Chooses the ports and deletes the files of the previous run. If there is a `gate`, all Kafka
-    /// traffic passes through it. A gate is a callback that can delay a message: the proxy forwards
-    /// the message when the call returns.
+    /// Chooses the ports. If there is a `gate`, all Kafka traffic passes through proxies that call it.
     ///
     /// # Errors
-    /// If the files cannot be deleted, a port or a network namespace cannot be opened, or MirrorMaker 2 cannot be downloaded.
-    pub fn new(kafka: &'a Kafka, plan: &'a Plan, gate: Option<Gate>) -> Result<Cluster<'a>> {
-        let folder = kafka.run_folder(&plan.name);
-        if folder.exists() {
-            std::fs::remove_dir_all(&folder).map_err(Error::file(&folder))?;
+    /// If `folder` is not empty, or a port or a network namespace cannot be opened.
+    pub fn new(
+        kafka: &'a Kafka<'a>,
+        plan: &'a Plan,
+        folder: &Path,
+        gate: Option<Gate>,
+    ) -> Result<Cluster<'a>> {
+        if files(folder).is_ok_and(|files| !files.is_empty()) {
+            return Err(Error::Invalid(format!("{} is not empty", folder.display())));
         }
+        write(&folder.join("log4j2.xml"), kafka.log_config)?;
         let (ports, port_locks, proxies, processes) = Default::default();
         let mut cluster = Cluster {
             kafka,
-            mirror_maker: plan
-                .mirror
-                .map(|_| kafka.install_mirror_maker())
-                .transpose()?,
             plan,
-            folder,
+            folder: folder.to_owned(),
             ports,
             port_locks,
             proxies,
@@ -116,7 +114,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Prepares the empty log directory of a KRaft node. Only the controller needs Kafka's tool.
-    fn format(&self, id: i32) -> Result<()> {
+    fn format(&mut self, id: i32) -> Result<()> {
         if self.plan.has_zookeeper() {
             return Ok(());
         }
@@ -124,16 +122,15 @@ impl<'a> Cluster<'a> {
             return format_log_dir(&self.data(id), id);
         }
         let mut format = self.tool("kafka.tools.StorageTool");
-        format
-            .args(["format", "-t", CLUSTER_ID, "-c"])
-            .arg(self.properties(id))
-            .args(
-                self.plan
-                    .feature
-                    .iter()
-                    .flat_map(|feature| ["--feature", feature]),
-            );
-        run_tool("kafka-storage", &mut format)
+        format.args([
+            "format",
+            "-t",
+            CLUSTER_ID,
+            "-c",
+            &format!("{id}.properties"),
+        ]);
+        format.args(self.plan.feature.iter().flat_map(|it| ["--feature", it]));
+        self.run("formatting the controller", &mut format)
     }
 
     /// Prepares two log directories for a broker. Returns the settings that [`start`](Self::start) needs for it.
@@ -145,10 +142,8 @@ impl<'a> Cluster<'a> {
         if !self.plan.has_zookeeper() {
             disks.iter().try_for_each(|disk| format_log_dir(disk, id))?;
         }
-        let ([first, second], data) = (disks.each_ref().map(|disk| disk.display()), self.data(id));
         Ok(format!(
-            "log.dirs={first},{second}\nmetadata.log.dir={}\n",
-            data.display()
+            "log.dirs={id}.data-a,{id}.data-b\nmetadata.log.dir={id}.data\n"
         ))
     }
 
@@ -171,7 +166,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn disks(&self, id: i32) -> [PathBuf; 2] {
-        ["a", "b"].map(|disk| self.folder.join(format!("{id}.disk-{disk}")))
+        ["a", "b"].map(|disk| self.folder.join(format!("{id}.data-{disk}")))
     }
 
     /// Starts the Connect worker, and waits until a task runs. The task's flush timer starts then.
@@ -181,49 +176,48 @@ impl<'a> Cluster<'a> {
         for prefix in ["", "source.cluster.", "target.cluster."] {
             settings += &format!("{prefix}bootstrap.servers={}\n", self.servers());
         }
-        let offsets = self.folder.join("mirror.offsets");
-        settings += &format!("offset.storage.file.filename={}\n", offsets.display());
+        settings += "offset.storage.file.filename=mirror.offsets\n";
         write(&self.properties(id), &settings)?;
         self.launch(id)?;
         self.wait_for(id, " topic-partitions source->target")
     }
 
-    fn create_topic(&self, topic: &TopicSpec, settings: &str) -> Result<()> {
-        let version = &self.kafka.version;
-        let package = if version.is_at_least(3, 7) {
-            "org.apache.kafka.tools"
+    fn create_topic(&mut self, topic: &TopicSpec, settings: &str) -> Result<()> {
+        let (name, replicas) = (&topic.name, &replica_assignment(topic));
+        let mut create = self.tool("CreateTopic");
+        if self.kafka.version.is_at_least(3, 0) {
+            create.args([&self.servers(), name, replicas]);
+            create.args(settings.lines());
         } else {
-            "kafka.admin"
-        };
-        let mut create = self.tool(&format!("{package}.TopicCommand"));
-        if version.is_at_least(3, 0) {
-            create.args(["--bootstrap-server", &self.servers()]);
-        } else {
-            create.args(["--zookeeper", &self.address(self.plan.controller)]);
+            create = self.tool("kafka.admin.TopicCommand");
+            create.args([
+                "--create",
+                "--zookeeper",
+                &self.address(self.plan.controller),
+            ]);
+            create.args(["--topic", name, "--replica-assignment", replicas]);
+            create.args(settings.lines().flat_map(|setting| ["--config", setting]));
         }
-        create.args([
-            "--create",
-            "--topic",
-            &topic.name,
-            "--replica-assignment",
-            &replica_assignment(topic),
-        ]);
-        create.args(settings.lines().flat_map(|setting| ["--config", setting]));
-        run_tool("kafka-topics", &mut create)
+        self.run(&format!("creating the topic {name}"), &mut create)
     }
 
     /// Returns a command that runs one of Kafka's tools.
     pub fn tool(&self, class: &str) -> Command {
-        let java = self.kafka.java(class, &self.folder.join("tools.log"));
-        self.on_machine(self.plan.controller, java)
+        self.java(self.plan.controller, class, "tools")
     }
 
-    /// Makes a command run on the machine of a node. Clients and tools use that of the controller.
-    pub(crate) fn on_machine(&self, id: i32, command: Command) -> Command {
-        match &self.cards {
-            Some(cards) => cards.enter(id, &command),
-            None => command,
+    fn run(&mut self, name: &str, tool: &mut Command) -> Result<()> {
+        self.kafka.monitor.run(name, tool, || self.check_nodes())
+    }
+
+    /// Like [`Kafka::java`], on the machine of a node. Clients and tools use that of the controller.
+    pub(crate) fn java(&self, id: i32, class: &str, name: &str) -> Command {
+        let mut java = self.kafka.java(class, name);
+        if let Some(cards) = &self.cards {
+            java = cards.enter(id, &java);
         }
+        java.current_dir(&self.folder);
+        java
     }
 
     /// Gives the brokers' cards the limits that they have at this time of the scenario.
@@ -243,20 +237,35 @@ impl<'a> Cluster<'a> {
     /// Waits until the log of a node contains `text`.
     ///
     /// # Errors
-    /// If the node exits first, or 120 s pass.
+    /// If a node exits unexpectedly, or 120 s pass.
     pub fn wait_for(&mut self, id: i32, text: &str) -> Result<()> {
-        let start = Instant::now();
-        while !read(&self.log(id)).is_ok_and(|log| log.contains(text)) {
-            if self.has_exited(id) || start.elapsed() > LOG_TIMEOUT {
-                return Err(Error::MissingLogLine {
-                    node: id,
-                    text: text.to_owned(),
-                    log: self.log(id),
-                });
-            }
-            std::thread::sleep(Duration::from_millis(50));
+        let log = self.log(id);
+        if self.wait(TIMEOUT, || read(&log).is_ok_and(|log| log.contains(text)))? {
+            return Ok(());
         }
-        Ok(())
+        Err(self.failure(id, &format!("did not log {text:?}")))
+    }
+
+    /// Returns whether `is_done` became true in time. Fails if a node exits unexpectedly.
+    pub(crate) fn wait(
+        &mut self,
+        timeout: Duration,
+        mut is_done: impl FnMut() -> bool,
+    ) -> Result<bool> {
+        let monitor = self.kafka.monitor;
+        monitor.wait(timeout, || self.check_nodes().map(|()| is_done()))
+    }
+
+    fn check_nodes(&mut self) -> Result<()> {
+        let mut running = self.processes.iter_mut().filter(|it| !it.1.is_ending);
+        let exited = running.find_map(|(id, process)| process.has_exited().then_some(*id));
+        exited.map_or(Ok(()), |id| Err(self.failure(id, "exited unexpectedly")))
+    }
+
+    fn failure(&self, id: i32, problem: &str) -> Error {
+        let log = self.log(id);
+        let problem = format!("node {id} {problem}, see {}", log.display());
+        Error::process(problem, &[log.with_extension("out"), log])
     }
 
     /// Returns the port on which a node listens, behind its proxy.
@@ -309,22 +318,12 @@ impl<'a> Cluster<'a> {
         self.folder.join(format!("{id}.data"))
     }
 
-    pub(crate) fn has_exited(&mut self, id: i32) -> bool {
-        !matches!(self.process(id).try_wait(), Ok(None))
-    }
-
     /// Kills all processes at the same time, and waits for their end.
     pub(crate) fn kill_all(&mut self) {
         for process in self.processes.values_mut() {
-            let _ = process.kill();
+            let _ = process.child.kill();
         }
-        for process in self.processes.values_mut() {
-            let _ = process.wait();
-        }
-    }
-
-    pub(crate) fn client_log(&self) -> PathBuf {
-        self.folder.join("clients.log")
+        self.processes.clear();
     }
 
     fn properties(&self, id: i32) -> PathBuf {
@@ -335,18 +334,17 @@ impl<'a> Cluster<'a> {
         id == self.plan.controller && self.plan.has_zookeeper()
     }
 
-    fn process(&mut self, id: i32) -> &mut Child {
+    pub(crate) fn process(&mut self, id: i32) -> &mut Process {
         self.processes
             .get_mut(&id)
             .expect("a plan names nodes that exist")
     }
 
     fn settings(&self, id: i32) -> String {
-        let (host, port, data) = (self.host(id), self.ports[&id], self.data(id));
-        let (data, controller) = (data.display(), self.plan.controller);
+        let (host, port, controller) = (self.host(id), self.ports[&id], self.plan.controller);
         if self.is_zookeeper(id) {
             return format!(
-                "dataDir={data}\nclientPort={port}\nclientPortAddress={host}\nadmin.enableServer=false\n"
+                "dataDir={id}.data\nclientPort={port}\nclientPortAddress={host}\nadmin.enableServer=false\n"
             );
         }
         let (role, name) = if id == controller {
@@ -372,66 +370,51 @@ impl<'a> Cluster<'a> {
         if let Some(rack) = broker.and_then(|broker| broker.rack.as_ref()) {
             membership += &format!("broker.rack={rack}\n");
         }
+        membership.extend(broker.map(|it| format!("num.io.threads={}\n", it.io_threads)));
         let common = include_str!("../server.properties");
         format!(
-            "{common}{}{membership}listeners={listeners}log.dirs={data}\n",
+            "{common}{}{membership}listeners={listeners}log.dirs={id}.data\n",
             self.plan.server_properties
         )
     }
 
     fn launch(&mut self, id: i32) -> Result<()> {
-        let (kafka, class, files) = match &self.mirror_maker {
+        let (class, files) = if self.plan.mirror == Some(id) {
             // The worker and its connector each take a file.
-            Some(jars) if self.plan.mirror == Some(id) => {
-                (jars, "org.apache.kafka.connect.cli.ConnectStandalone", 2)
-            }
-            _ if self.is_zookeeper(id) => (
-                self.kafka,
-                "org.apache.zookeeper.server.ZooKeeperServerMain",
-                1,
-            ),
-            _ => (self.kafka, "kafka.Kafka", 1),
+            ("org.apache.kafka.connect.cli.ConnectStandalone", 2)
+        } else if self.is_zookeeper(id) {
+            ("org.apache.zookeeper.server.ZooKeeperServerMain", 1)
+        } else {
+            ("kafka.Kafka", 1)
         };
-        let mut java = self.on_machine(id, kafka.java(class, &self.log(id)));
-        java.args(vec![self.properties(id); files])
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        self.processes
-            .insert(id, java.spawn().map_err(Error::spawn("java"))?);
+        let mut java = self.java(id, class, &id.to_string());
+        java.args(vec![format!("{id}.properties"); files]);
+        redirect(&mut java, &self.log(id).with_extension("out"))?;
+        self.processes.insert(id, Process::spawn(&mut java)?);
         Ok(())
     }
 
     /// Sends a signal to a node's process, starts the process again, or replaces its disk.
     ///
     /// # Errors
-    /// If the process has exited unexpectedly, or cannot be started.
+    /// If the process cannot be started, or its files cannot be deleted.
     pub fn act(&mut self, action: Action, id: i32) -> Result<()> {
-        let process = self.process(id);
-        let signal = match action {
-            Action::Pause => "-STOP",
-            Action::Resume => "-CONT",
-            Action::Kill => "-KILL",
-            Action::Terminate => "-TERM",
-            Action::Start => {
-                process.wait().map_err(Error::spawn("java"))?;
-                return self.launch(id);
-            }
+        let (monitor, process) = (self.kafka.monitor, self.process(id));
+        if matches!(action, Action::Start | Action::LoseDisk) {
+            monitor.wait(TIMEOUT, || Ok(process.has_exited()))?;
+        }
+        let sent = process.signal(match action {
+            Action::Pause => "STOP",
+            Action::Resume => "CONT",
+            Action::Kill => "KILL",
+            Action::Terminate => "TERM",
+            Action::Start => return self.launch(id),
             Action::LoseDisk => {
-                process.wait().map_err(Error::spawn("java"))?;
                 std::fs::remove_dir_all(self.data(id)).map_err(Error::file(&self.data(id)))?;
                 return self.format(id);
             }
-        };
-        let sent = Command::new("kill")
-            .args([signal, &process.id().to_string()])
-            .status();
-        match sent {
-            Ok(status) if status.success() => Ok(()),
-            _ => Err(Error::NodeExited {
-                node: id,
-                log: self.log(id),
-            }),
-        }
+        });
+        sent.map_err(|error| self.failure(id, &format!("got no signal ({error})")))
     }
 }
 
@@ -454,5 +437,8 @@ fn replica_assignment(topic: &TopicSpec) -> String {
 impl Drop for Cluster<'_> {
     fn drop(&mut self) {
         self.kill_all();
+        for id in self.plan.nodes() {
+            let _ = std::fs::remove_dir_all(self.data(id));
+        }
     }
 }

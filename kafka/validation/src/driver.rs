@@ -14,7 +14,7 @@ use crate::clients::Clients;
 use crate::faults::is_admin_action;
 use crate::metadata::PartitionMetadata;
 use crate::recording::RecordedAction;
-use crate::{Action, Cluster, Result};
+use crate::{Action, Cluster, Phase, Result};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The process of a killed controller starts this long before its outage should end.
@@ -26,6 +26,8 @@ pub(crate) struct Applied {
     pub actions: Vec<RecordedAction>,
     /// The broker that each fault affected, by the index of the fault.
     pub brokers: BTreeMap<usize, i32>,
+    /// The indices of the faults that had no effect.
+    pub skipped: BTreeSet<usize>,
     /// The nodes whose process ended without a fault.
     pub exited: BTreeSet<i32>,
     /// The longest time between two polls. It bounds the delay of every action.
@@ -33,7 +35,7 @@ pub(crate) struct Applied {
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
-enum Phase {
+enum State {
     #[default]
     Running,
     /// It has received SIGTERM. `restart_after` counts from its exit.
@@ -45,7 +47,7 @@ enum Phase {
 
 #[derive(Clone, Copy, Default)]
 struct Node {
-    phase: Phase,
+    state: State,
     paused_until: Option<u64>,
     starts_at: Option<u64>,
     /// Its next start is with an empty disk.
@@ -66,7 +68,7 @@ pub(crate) fn apply_faults(
     clients: &mut Clients,
     started: Instant,
 ) -> Result<Applied> {
-    let plan = cluster.plan;
+    let (plan, monitor) = (cluster.plan, cluster.kafka.monitor);
     let ids = Vec::from_iter(plan.nodes().chain(plan.mirror));
     let mut driver = Driver {
         cluster,
@@ -78,6 +80,7 @@ pub(crate) fn apply_faults(
     let mut faults = plan.spec.faults.iter().enumerate().peekable();
     let mut now = 0;
     while now < plan.spec.duration.as_millis() {
+        monitor.check()?;
         driver.cluster.limit_cards(SimTime::from_millis(now))?;
         ids.iter().try_for_each(|&id| driver.poll(id, now))?;
         while let Some((index, fault)) = faults.next_if(|(_, fault)| fault.at.as_millis() <= now) {
@@ -86,7 +89,11 @@ pub(crate) fn apply_faults(
         sleep(POLL_INTERVAL);
         let before = std::mem::replace(&mut now, driver.now());
         driver.applied.longest_gap_ms = driver.applied.longest_gap_ms.max(now - before);
+        if before == 0 || now / 1_000 > before / 1_000 {
+            (monitor.progress)(Phase::Running { elapsed_ms: now });
+        }
     }
+    driver.applied.skipped.extend(faults.map(|it| it.0));
     Ok(driver.applied)
 }
 
@@ -99,6 +106,11 @@ impl Driver<'_, '_> {
         self.nodes
             .get_mut(&id)
             .expect("a plan names nodes that exist")
+    }
+
+    fn skip(&mut self, index: usize) -> Result<()> {
+        self.applied.skipped.insert(index);
+        Ok(())
     }
 
     fn act(&mut self, action: Action, id: i32) -> Result<()> {
@@ -121,15 +133,16 @@ impl Driver<'_, '_> {
     /// Notices the exit of a node, and ends its pause or starts it if that is due.
     fn poll(&mut self, id: i32, now: u64) -> Result<()> {
         let mut node = self.nodes[&id];
-        if node.phase != Phase::Stopped && self.cluster.has_exited(id) {
-            if let Phase::Stopping { restart_after } = node.phase {
+        if node.state != State::Stopped && self.cluster.process(id).has_exited() {
+            if let State::Stopping { restart_after } = node.state {
                 node.starts_at = node.starts_at.or(restart_after.map(|after| now + after));
             } else {
                 self.applied.exited.insert(id);
+                self.cluster.process(id).is_ending = true;
             }
-            node.phase = Phase::Stopped;
+            node.state = State::Stopped;
         }
-        let is_stopped = node.phase == Phase::Stopped;
+        let is_stopped = node.state == State::Stopped;
         if node.paused_until.take_if(|end| *end <= now).is_some() && !is_stopped {
             self.act(Action::Resume, id)?;
         }
@@ -139,7 +152,7 @@ impl Driver<'_, '_> {
             .take_if(|at| may_start && *at <= now)
             .is_some()
         {
-            node.phase = Phase::Running;
+            node.state = State::Running;
             if std::mem::take(&mut node.is_replaced) {
                 self.act(Action::LoseDisk, id)?;
             }
@@ -156,7 +169,7 @@ impl Driver<'_, '_> {
             _ if is_admin_action(fault.kind) => self.administer(index, fault),
             FaultKind::ControllerFailover => {
                 let (id, starts_at) = (plan.controller, end.saturating_sub(CONTROLLER_STARTUP_MS));
-                if self.node(id).phase == Phase::Stopped {
+                if self.node(id).state == State::Stopped {
                     self.node(id).starts_at = self.node(id).starts_at.max(Some(starts_at));
                     Ok(())
                 } else if fault.pauses {
@@ -168,7 +181,7 @@ impl Driver<'_, '_> {
             FaultKind::MirrorRestart | FaultKind::MirrorCrash => {
                 let id = plan.mirror.expect("the scenario has a mirror");
                 match fault.kind {
-                    _ if self.node(id).phase == Phase::Stopped => Ok(()),
+                    _ if self.node(id).state == State::Stopped => self.skip(index),
                     FaultKind::MirrorCrash => self.kill(id, Some(end)),
                     _ => {
                         self.node(id).starts_at = Some(end);
@@ -193,9 +206,9 @@ impl Driver<'_, '_> {
             }
             BrokerRef::Subject => unreachable!("the plan replaces this role"),
         };
-        let phase = self.node(id).phase;
-        if phase == Phase::Stopped {
-            return Ok(());
+        let state = self.node(id).state;
+        if state == State::Stopped {
+            return self.skip(index);
         }
         self.applied.brokers.insert(index, id);
         let end = (fault.at + fault.active_time()).as_millis();
@@ -206,10 +219,10 @@ impl Driver<'_, '_> {
                 self.kill(id, fault.restart_after.map(|_| end))?;
                 self.act(Action::LoseDisk, id)
             }
-            FaultKind::Shutdown if phase == Phase::Running => {
+            FaultKind::Shutdown if state == State::Running => {
                 self.terminate(id, fault.restart_after.map(|after| after.as_millis()))
             }
-            _ => Ok(()),
+            _ => self.skip(index),
         }
     }
 
@@ -222,8 +235,8 @@ impl Driver<'_, '_> {
             fault.restart_after.unwrap_or_default().as_millis(),
         );
         node.is_replaced = true;
-        match node.phase {
-            Phase::Stopped => node.starts_at = Some(at + after),
+        match node.state {
+            State::Stopped => node.starts_at = Some(at + after),
             _ if fault.crashes => self.kill(id, Some(at + after))?,
             _ => self.terminate(id, Some(after))?,
         }
@@ -241,12 +254,12 @@ impl Driver<'_, '_> {
 
     fn kill(&mut self, id: i32, starts_at: Option<u64>) -> Result<()> {
         let node = self.node(id);
-        (node.phase, node.starts_at) = (Phase::Stopped, starts_at);
+        (node.state, node.starts_at) = (State::Stopped, starts_at);
         self.act(Action::Kill, id)
     }
 
     fn terminate(&mut self, id: i32, restart_after: Option<u64>) -> Result<()> {
-        self.node(id).phase = Phase::Stopping { restart_after };
+        self.node(id).state = State::Stopping { restart_after };
         self.act(Action::Terminate, id)
     }
 
@@ -266,8 +279,8 @@ impl Driver<'_, '_> {
     fn administer(&mut self, index: usize, fault: &FaultSpec) -> Result<()> {
         let plan = self.cluster.plan;
         let controller = self.nodes[&plan.controller];
-        if controller.phase == Phase::Stopped || controller.paused_until.is_some() {
-            return Ok(());
+        if controller.state == State::Stopped || controller.paused_until.is_some() {
+            return self.skip(index);
         }
         let command = |action: &str, (topic, partition): PartitionRef, numbers: &[i32]| {
             let numbers = String::from_iter(numbers.iter().map(|number| format!(" {number}")));
@@ -296,7 +309,7 @@ impl Driver<'_, '_> {
                 let leader = fault.broker_id().expect("an election names a leader");
                 let mut state = self.metadata(partition)?.state().clone();
                 if state.removing.contains(&leader) {
-                    return Ok(());
+                    return self.skip(index);
                 }
                 state.replicas.sort_by_key(|replica| *replica != leader);
                 self.clients

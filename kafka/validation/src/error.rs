@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use isrlab_runner::RunError;
+use isrlab_runner::{ExitCode, RunError};
 use isrlab_scenarios::LoadError;
 use isrlab_sim::SelfCheckFailure;
 use isrlab_sim::cluster::SpecError;
@@ -14,105 +14,24 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// The reason why a scenario could not be run, recorded or compared.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The text is not a Kafka release that the harness can run.
-    #[error("expected a release from 0.10 on that isrlab simulates, such as 4.0.2 or 0.10.1.1")]
-    UnknownVersion,
-    /// The harness cannot reproduce a part of the scenario.
-    #[error("{feature} cannot be applied to a real cluster")]
-    Unsupported {
-        /// The key or table of the scenario.
-        feature: String,
-    },
-    /// The harness cannot cause this kind of fault.
-    #[error(
-        "fault.{name}: the kind {kind:?} cannot be applied to a real cluster; accepted are {accepted}"
-    )]
-    UnsupportedFault {
-        /// The fault's name in the scenario.
-        name: String,
-        /// Its `kind`.
-        kind: String,
-        /// The supported kinds, separated by commas.
-        accepted: String,
-    },
-    /// Two recordings would overwrite each other.
-    #[error("two scenarios are called {name}; their recordings need different names")]
-    DuplicateName {
-        /// The name that both scenarios have.
-        name: String,
-    },
+    /// The options, the scenario or the installed programs allow no run.
+    #[error("{0}")]
+    Invalid(String),
+    /// The caller stopped the run.
+    #[error("interrupted")]
+    Interrupted,
     /// A recorded fault is no longer in the scenario.
     #[error("the recording has a fault {name}, and its scenario has none; record it again")]
     UnknownFault {
         /// The fault's name in the recording.
         name: String,
     },
-    /// A recording does not match its scenario.
-    #[error("{path} is not a recording of this scenario; record it again")]
-    StaleRecording {
-        /// The file of the recording.
-        path: PathBuf,
-    },
-    /// A child process could not be started.
-    #[error(
-        "failed to run `{program}` ({source}); real clusters need Maven and a Java Development Kit 17 or later"
-    )]
-    Spawn {
-        /// The name of the executable.
-        program: String,
-        /// The error of the operating system.
-        source: io::Error,
-    },
-    /// The installed Java is older than 17.
-    #[error("Java {version} is too old: install Java 17 or later")]
-    JavaTooOld {
-        /// The version that Java reported.
-        version: String,
-    },
-    /// An external program reported a failure.
-    #[error("{tool} failed: {output}")]
-    ToolFailed {
-        /// The name of the program.
-        tool: &'static str,
-        /// The text that it printed.
-        output: String,
-    },
-    /// The network namespaces for limited cards could not be set up.
-    #[error(
-        "failed to limit the network cards ({reason}); this needs Linux with veth, bridge and tbf, the programs \
-         unshare, nsenter, ip and tc, and root or unprivileged user namespaces (try `unshare -rn true`)"
-    )]
-    NoNamespaces {
-        /// The error of the step that failed.
-        reason: String,
-    },
+    /// A process failed or timed out. The text quotes its output.
+    #[error("{0}")]
+    Process(String),
     /// A local TCP port could not be opened.
     #[error("failed to open a port: {0}")]
     Port(#[source] io::Error),
-    /// A node exited or timed out before it logged an awaited line.
-    #[error("node {node} did not log {text:?}, see {log}")]
-    MissingLogLine {
-        /// The id of the broker or controller.
-        node: i32,
-        /// The awaited part of the line.
-        text: String,
-        /// The node's log file.
-        log: PathBuf,
-    },
-    /// A process ended although no fault stopped it.
-    #[error("node {node} exited unexpectedly, see {log}")]
-    NodeExited {
-        /// The id of the broker or controller.
-        node: i32,
-        /// The node's log file.
-        log: PathBuf,
-    },
-    /// The process of the Java clients ended early or did not respond.
-    #[error("the clients exited or timed out, see {log}")]
-    ClientsFailed {
-        /// The file with its standard error.
-        log: PathBuf,
-    },
     /// A file operation failed.
     #[error("{path}: {source}")]
     File {
@@ -146,10 +65,36 @@ impl Error {
         }
     }
 
-    pub(crate) fn spawn(program: &str) -> impl FnOnce(io::Error) -> Error {
-        move |source| Error::Spawn {
-            program: program.to_owned(),
-            source,
+    /// Adds a part of each file to `problem`: its first error, or else its end.
+    pub(crate) fn process(mut problem: String, files: &[impl AsRef<Path>]) -> Error {
+        const LINES: usize = 6;
+        for file in files {
+            let text = crate::read(file.as_ref()).unwrap_or_default();
+            // Maven resets the colour even in batch mode.
+            let text = text.replace("\x1b[0m", "");
+            let is_noise = |line: &str| line.starts_with("SLF4J") || line.starts_with("\t");
+            let lines = Vec::from_iter(text.lines().filter(|line| !is_noise(line)));
+            let words = ["ERROR", "FATAL", "error: ", "Exception in"];
+            let first = lines
+                .iter()
+                .position(|it| words.iter().any(|word| it.contains(word)));
+            let start = first.unwrap_or(lines.len().saturating_sub(LINES));
+            problem.extend(
+                lines[start..]
+                    .iter()
+                    .take(LINES)
+                    .map(|it| format!("\n  {it:.400}")),
+            );
+        }
+        Error::Process(problem)
+    }
+
+    /// Returns the exit code of a command that fails with this error.
+    pub fn exit_code(&self) -> ExitCode {
+        match self {
+            Error::Invalid(_) | Error::Scenario(_) | Error::Spec(_) => ExitCode::BadInput,
+            Error::SelfCheck(_) => ExitCode::Bug,
+            _ => ExitCode::Inconclusive,
         }
     }
 }

@@ -18,6 +18,7 @@ pub(crate) const FAULT_KINDS: &[FaultKind] = {
         Partition,
         LinkStall,
         LinkDelay,
+        MetadataDelay,
         SlowNetwork,
         BrokerReplacement,
         Election,
@@ -34,7 +35,7 @@ pub(crate) const FAULT_KINDS: &[FaultKind] = {
 /// Returns whether the proxies apply this fault.
 pub(crate) fn is_network_fault(kind: FaultKind) -> bool {
     use FaultKind::*;
-    matches!(kind, LinkDelay | LinkStall | Partition)
+    matches!(kind, LinkDelay | LinkStall | Partition | MetadataDelay)
 }
 
 /// Returns whether an operator applies this fault, with a request to the controller.

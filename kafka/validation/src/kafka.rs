@@ -1,266 +1,203 @@
-//! The released jars of a Kafka version.
+//! Makes a build of Kafka ready to run. Only downloads are cached, so nothing can hide a patch or a rebuilt jar.
 
-use std::collections::HashSet;
-use std::path::{Path, PathBuf};
+use std::env;
+use std::ffi::OsString;
+use std::fs::{File, TryLockError};
+use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
-use isrlab_sim::protocol::Profile;
+use sha2::{Digest, Sha256};
+use tempfile::TempDir;
 
-use crate::{Error, Result, read, write};
+use crate::build::{all_files, files, name};
+use crate::cards::Cards;
+use crate::clients::main_class;
+use crate::{Build, Error, Monitor, Phase, Plan, Result, Version, write};
 
-/// A release of Kafka, and the profile that simulates it.
-#[derive(Clone)]
-pub struct Version {
-    /// For example `4.0.2`.
-    pub name: String,
-    pub(crate) profile: Profile,
-    /// The parts of `name`, such as `[4, 0, 2]`.
-    numbers: Vec<u32>,
-}
+const SOURCES: [(&str, &str); 5] = [
+    ("Clients", include_str!("../java/Clients.java")),
+    ("CreateTopic", include_str!("../java/CreateTopic.java")),
+    ("MirrorClients", include_str!("../java/MirrorClients.java")),
+    (
+        "OperatorClients",
+        include_str!("../java/OperatorClients.java"),
+    ),
+    ("ShareClients", include_str!("../java/ShareClients.java")),
+];
 
-impl std::str::FromStr for Version {
-    type Err = Error;
-
-    fn from_str(name: &str) -> Result<Version> {
-        let numbers: Vec<u32> = name
-            .split('.')
-            .map(str::parse)
-            .collect::<Result<_, _>>()
-            .unwrap_or_default();
-        let minor = name.rsplit_once('.').map_or("", |(minor, _)| minor);
-        let profile = [name, minor]
-            .into_iter()
-            .find_map(|name| format!("kafka-{name}").parse().ok());
-        match (profile, &numbers[..]) {
-            (Some(profile), [0, 10 | 11, _, _] | [1..=u32::MAX, _, _]) => Ok(Version {
-                name: name.to_owned(),
-                profile,
-                numbers,
-            }),
-            _ => Err(Error::UnknownVersion),
-        }
-    }
-}
-
-impl Version {
-    pub(crate) fn is_at_least(&self, major: u32, minor: u32) -> bool {
-        self.numbers[..2] >= [major, minor][..]
-    }
-}
-
-/// The jars of one Kafka release, and the clients compiled against them.
-pub struct Kafka {
-    /// A class path.
-    jars: String,
-    /// Whether `setpriv` can end a child process together with this one. It is part of Linux.
-    has_setpriv: bool,
-    /// The name of a file in [`SOURCES`].
-    log_config: &'static str,
-    pub(crate) folder: PathBuf,
-    pub(crate) version: Version,
-}
-
-/// This crate's folder, which holds `java/` and the settings of Log4j.
-const SOURCES: &str = env!("CARGO_MANIFEST_DIR");
-
-const CLASS_ARCHIVE: &str = "classes.jsa";
-const KILL_WITH_PARENT: [&str; 2] = ["--pdeathsig", "KILL"];
-/// These options save memory and processor time.
-const JAVA_OPTIONS: [&str; 5] = [
+/// The first five save memory and processor time.
+const JAVA_OPTIONS: [&str; 7] = [
     "-Xmx256m",
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",
     "-XX:-UsePerfData",
     "-Dlog4j2.disableJmx=true",
+    "-Dlog4j2.configurationFile=log4j2.xml",
+    "-Duser.timezone=UTC",
 ];
 
-impl Kafka {
-    /// Downloads the jars of a release with Maven, unless `folder` lists them already, and compiles the clients.
+/// The classes of a build, and the clients compiled against them.
+pub struct Kafka<'a> {
+    /// Each patched file and each jar with its SHA-256 hash, in the order of the class path.
+    pub hashes: Vec<(PathBuf, String)>,
+    /// The settings of Log4j 2. [`record`](crate::record) needs the initial levels.
+    pub log_config: &'static str,
+    classpath: OsString,
+    clients: TempDir,
+    pub(crate) version: Version,
+    pub(crate) monitor: Monitor<'a>,
+}
+
+impl<'a> Kafka<'a> {
+    /// Checks that this machine can run `plan`, downloads missing jars, and compiles the plan's clients.
     ///
     /// # Errors
-    /// If Java or Maven is missing or fails.
-    pub fn install(release: &Version, folder: &Path) -> Result<Kafka> {
-        check_java()?;
-        let folder =
-            std::path::absolute(folder.join(&release.name)).map_err(Error::file(folder))?;
-        let kafka = Kafka::download(release, folder, "kafka-tools")?;
-        kafka.compile_clients()?;
+    /// If a program or a jar is missing, or Maven or `javac` fails.
+    pub fn open(build: &Build, plan: &Plan, monitor: Monitor<'a>) -> Result<Kafka<'a>> {
+        let checked = check_machine(plan);
+        monitor.check().and(checked)?;
+        let mut entries = [build.patches.clone(), jars(build, plan, monitor)?].concat();
+        (monitor.progress)(Phase::Preparing);
+        let mut hashes = Vec::new();
+        for entry in &entries {
+            monitor.check()?;
+            for file in all_files(entry)? {
+                let bytes = std::fs::read(&file).map_err(Error::file(&file))?;
+                hashes.push((file, format!("{:x}", Sha256::digest(bytes))));
+            }
+        }
+        let clients = TempDir::new().map_err(Error::file(&env::temp_dir()))?;
+        entries.push(clients.path().to_owned());
+        let kafka = Kafka {
+            hashes,
+            log_config: include_str!("../log4j2.xml"),
+            classpath: env::join_paths(entries)
+                .map_err(|error| Error::Invalid(format!("Java's class path: {error}")))?,
+            clients,
+            version: build.version.clone(),
+            monitor,
+        };
+        kafka.compile(main_class(plan))?;
         Ok(kafka)
     }
 
-    /// Makes all nodes log only what a released Kafka logs. [`record`](crate::record) needs more than that.
-    pub fn with_default_log_levels(mut self) -> Kafka {
-        self.log_config = "log4j2-default-levels.xml";
-        self
-    }
-
-    /// Downloads MirrorMaker 2 of the same release. It is separate, because a repository may have a release without it.
-    pub(crate) fn install_mirror_maker(&self) -> Result<Kafka> {
-        Kafka::download(&self.version, self.folder.join("mirror"), "connect-mirror")
-    }
-
-    /// Downloads the broker and the Maven artifact `tools`.
-    fn download(release: &Version, folder: PathBuf, tools: &str) -> Result<Kafka> {
-        let version = &release.name;
-        let scala = if release.is_at_least(2, 4) {
-            "2.13"
-        } else {
-            "2.11"
-        };
-        let pom = include_str!("../pom.xml")
-            .replace("KAFKA_VERSION", version)
-            .replace("SCALA_VERSION", scala)
-            .replace("TOOLS_ARTIFACT", tools);
-        let (pom_file, file) = (folder.join("pom.xml"), folder.join("classpath"));
-        let cached = read(&file).unwrap_or_default();
-        let has_jars = !cached.is_empty() && std::env::split_paths(&cached).all(|jar| jar.exists());
-        if !has_jars || read(&pom_file).unwrap_or_default() != pom {
-            eprintln!("Downloading Kafka {version} and {tools} with Maven");
-            write(&pom_file, &pom)?;
-            let mut maven = Command::new("mvn");
-            maven.args([
-                "-q",
-                "-B",
-                "-Dstyle.color=never",
-                "dependency:build-classpath",
-                "-Dmdep.outputFile=classpath",
-            ]);
-            run_tool("Maven", maven.current_dir(&folder))?;
-            // An archive belongs to one class path. It may not exist.
-            let _ = std::fs::remove_file(folder.join(CLASS_ARCHIVE));
+    fn compile(&self, class: &str) -> Result<()> {
+        for (class, text) in SOURCES {
+            write(&self.clients.path().join(format!("{class}.java")), text)?;
         }
-        let mut setpriv = Command::new("setpriv");
-        Ok(Kafka {
-            jars: read(&file)?,
-            has_setpriv: run_tool("setpriv", setpriv.args(KILL_WITH_PARENT).arg("true")).is_ok(),
-            log_config: "log4j2.xml",
-            folder,
-            version: release.clone(),
-        })
-    }
-
-    fn compile_clients(&self) -> Result<()> {
         let mut javac = Command::new("javac");
-        javac.args([
-            "-J-XX:TieredStopAtLevel=1",
-            "-proc:none",
-            "-cp",
-            &self.jars,
-            "-d",
-        ]);
         javac
-            .arg(self.folder.join("classes"))
-            .current_dir(format!("{SOURCES}/java"))
-            .arg("Clients.java");
-        javac.args(
-            self.version
-                .is_at_least(2, 4)
-                .then_some("MirrorClients.java"),
-        );
-        javac.args(
-            self.version
-                .is_at_least(3, 3)
-                .then_some("OperatorClients.java"),
-        );
-        javac.args(
-            self.version
-                .is_at_least(4, 2)
-                .then_some("ShareClients.java"),
-        );
-        run_tool("javac", &mut javac)
+            .current_dir(&self.clients)
+            .args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "--release=17"])
+            .args(["-sourcepath", ".", &format!("{class}.java"), "-cp"])
+            .arg(&self.classpath)
+            .args(self.version.is_at_least(3, 0).then_some("CreateTopic.java"));
+        self.monitor
+            .run("compiling the clients", &mut javac, || Ok(()))
     }
 
-    /// Returns the folder with the data and the logs of a scenario's last run.
-    pub(crate) fn run_folder(&self, scenario: &str) -> PathBuf {
-        self.folder.join("runs").join(format!("{scenario}.run"))
-    }
-
-    pub(crate) fn class_archive(&self) -> PathBuf {
-        self.folder.join(CLASS_ARCHIVE)
-    }
-
-    /// Writes an archive of the classes that the processes of a run have loaded.
-    pub(crate) fn archive_classes(&self, run: &Path) -> Result<()> {
-        let (mut seen, mut all) = (HashSet::new(), String::new());
-        for entry in std::fs::read_dir(run).map_err(Error::file(run))?.flatten() {
-            if entry.path().extension().is_none_or(|end| end != "classes") {
-                continue;
-            }
-            // A killed process can leave an incomplete line. The ids are valid only within one list.
-            let text = read(&entry.path())?;
-            let complete = text.rsplit_once('\n').unwrap_or_default().0;
-            for line in complete.lines().filter(|line| !line.contains(" source: ")) {
-                let class = line.split(" id: ").next().unwrap_or(line);
-                if seen.insert(class.to_owned()) {
-                    all.extend([class, "\n"]);
-                }
-            }
-        }
-        let (list, archive) = (run.join("all.classlist"), run.join(CLASS_ARCHIVE));
-        write(&list, &all)?;
+    /// Returns a command that runs a main class and logs to `NAME.log`.
+    pub(crate) fn java(&self, class: &str, name: &str) -> Command {
         let mut java = Command::new("java");
-        java.args(["-Xshare:dump", "-XX:+UseSerialGC", "-cp", &self.jars])
-            .arg(format!("-XX:SharedClassListFile={}", list.display()))
-            .arg(format!("-XX:SharedArchiveFile={}", archive.display()));
-        run_tool("java -Xshare:dump", &mut java)?;
-        std::fs::rename(&archive, self.class_archive()).map_err(Error::file(&archive))
-    }
-
-    /// Returns a command that runs the Java main class `class` and logs to the file `log`.
-    pub(crate) fn java(&self, class: &str, log: &Path) -> Command {
-        let mut java = Command::new(if self.has_setpriv { "setpriv" } else { "java" });
-        if self.has_setpriv {
-            java.args(KILL_WITH_PARENT).arg("java");
-        }
-        let sharing = if self.class_archive().exists() {
-            format!("-XX:SharedArchiveFile={}", self.class_archive().display())
-        } else {
-            let list = log.with_extension(format!("{class}.classes"));
-            format!("-XX:DumpLoadedClassList={}", list.display())
-        };
-        let classpath = format!("{}:{}", self.jars, self.folder.join("classes").display());
-        java.args(JAVA_OPTIONS)
-            .args([&sharing, "-Duser.timezone=UTC"])
-            .arg(format!(
-                "-Dlog4j2.configurationFile={SOURCES}/{}",
-                self.log_config
-            ))
-            .arg(format!("-Disrlab.log={}", log.display()))
-            .args(["-cp", &classpath, class]);
+        java.args(JAVA_OPTIONS).arg("-cp").arg(&self.classpath);
+        java.args([&format!("-Disrlab.log={name}.log"), class]);
         java
     }
 }
 
-fn check_java() -> Result<()> {
-    let output = Command::new("java")
-        .arg("-version")
-        .output()
-        .map_err(Error::spawn("java"))?;
-    let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    let version = text.split('"').nth(1).unwrap_or_default();
-    let major: u32 = version
-        .split(['.', '-'])
-        .next()
-        .and_then(|major| major.parse().ok())
-        .unwrap_or(0);
-    if major >= 17 {
-        Ok(())
-    } else {
-        Err(Error::JavaTooOld {
-            version: version.to_owned(),
-        })
+fn check_machine(plan: &Plan) -> Result<()> {
+    if !cfg!(unix) {
+        return Err(Error::Invalid(
+            "real brokers need Linux or macOS; on Windows, use WSL".to_owned(),
+        ));
     }
+    for program in ["java", "javac"] {
+        let output = Command::new(program).arg("--version").output();
+        let text = output.map(|it| it.stdout).unwrap_or_default();
+        if crate::number_after(&String::from_utf8_lossy(&text).replace('-', "."), " ") < Some(17) {
+            return Err(Error::Invalid(format!(
+                "`{program}` is not on the PATH, or too old; install a Java Development Kit 17 or later"
+            )));
+        }
+    }
+    if plan.spec.has_shared_limits() {
+        Cards::new(1..2)?.limit(1, [Some(1_000_000); 2])?;
+    }
+    Ok(())
 }
 
-/// Runs a command to its end. `tool` names it in the error.
-pub(crate) fn run_tool(tool: &'static str, command: &mut Command) -> Result<()> {
-    let result = command
-        .output()
-        .map_err(Error::spawn(&command.get_program().to_string_lossy()))?;
-    let output = String::from_utf8_lossy(&[result.stdout, result.stderr].concat()).into_owned();
-    if result.status.success() {
-        Ok(())
-    } else {
-        Err(Error::ToolFailed { tool, output })
+fn jars(build: &Build, plan: &Plan, monitor: Monitor<'_>) -> Result<Vec<PathBuf>> {
+    let version = &build.version.name;
+    // A repository may have a release without MirrorMaker 2.
+    let tools = plan.mirror.map_or("kafka-tools", |_| "connect-mirror");
+    if build.jars.is_empty() {
+        let is_recent = build.version.is_at_least(2, 4);
+        let broker = if is_recent {
+            "kafka_2.13"
+        } else {
+            "kafka_2.11"
+        };
+        let properties = format!("-Dkafka={version} -Dbroker={broker} -Dtools={tools}");
+        return download(&format!("kafka-{version}"), &properties, monitor);
     }
+    let has = |start: &str| build.jars.iter().any(|jar| name(jar).starts_with(start));
+    let tools = crate::limits::has_share_group_or_mirror(&plan.spec).then_some(tools);
+    let mut needed = ["kafka-clients", "scala-library"].into_iter().chain(tools);
+    if let Some(jar) = needed.find(|jar| !(0..10).any(|digit| has(&format!("{jar}-{digit}")))) {
+        return Err(Error::Invalid(format!(
+            "--kafka: the folder lacks {jar}-VERSION.jar, which this scenario needs"
+        )));
+    }
+    if ["log4j-api", "log4j-core", "log4j-slf4j"]
+        .into_iter()
+        .all(has)
+    {
+        return Ok(build.jars.clone());
+    }
+    Ok([download("log4j2", "", monitor)?, build.jars.clone()].concat())
+}
+
+/// Returns the jars of `pom.xml` from the user's cache. A folder gets its final name only when it is complete.
+fn download(name: &str, properties: &str, monitor: Monitor<'_>) -> Result<Vec<PathBuf>> {
+    let root = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    let root = (root.filter(|it| it.is_absolute()))
+        .or_else(|| Some(env::home_dir()?.join(".cache")))
+        .ok_or_else(|| Error::Invalid("no folder for downloads; set XDG_CACHE_HOME".to_owned()))?;
+    let (cache, pom) = (root.join("isrlab"), include_str!("../pom.xml"));
+    let key = Sha256::digest([pom, properties].concat());
+    let folder = cache.join(format!("{name}-{key:.8x}"));
+    if folder.exists() {
+        return files(&folder);
+    }
+    if !env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .any(|it| it.join("mvn").is_file())
+    {
+        return Err(Error::Invalid(format!(
+            "`mvn` is not on the PATH; install Maven to download {name}, or give --kafka a distribution of 4.0 or later"
+        )));
+    }
+    (monitor.progress)(Phase::Downloading);
+    let lock = std::fs::create_dir_all(&cache).and_then(|()| File::create(cache.join("lock")));
+    let lock = lock.map_err(Error::file(&cache))?;
+    monitor.wait(Duration::MAX, || {
+        Ok(!matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
+    })?;
+    if !folder.exists() {
+        let work = TempDir::new_in(&cache).map_err(Error::file(&cache))?;
+        write(&work.path().join("pom.xml"), pom)?;
+        let mut maven = Command::new("mvn");
+        maven.args(["-q", "-B", "-U", "dependency:copy-dependencies"]);
+        maven.args(properties.split_whitespace()).current_dir(&work);
+        let result = monitor.run(&format!("downloading {name}"), &mut maven, || Ok(()));
+        result.map_err(|error| match error {
+            Error::Process(text) if text.contains("Could not find") => {
+                Error::Invalid(Vec::from_iter(text.lines().take(2)).join("\n"))
+            }
+            other => other,
+        })?;
+        let jars = work.path().join("target/dependency");
+        std::fs::rename(&jars, &folder).map_err(Error::file(&jars))?;
+    }
+    files(&folder)
 }

@@ -1,16 +1,17 @@
-//! A test harness that runs scenarios on real Kafka clusters, and compares them with the simulator.
+//! Runs scenarios on real Kafka clusters, for `isrlab reproduce`, and compares them with the simulator.
 //!
-//! [`Plan`] translates a scenario into Kafka's settings, a load and a schedule of faults. [`record`] runs the plan on a
-//! local [`Cluster`], and passes what happened to the simulator's history checker. It returns two recordings.
-//! [`compare::Comparison`] compares the events in a [`Recording`](recording::Recording) with a simulation.
-//! [`compare::outcome`] compares an [`OutcomeRecording`](outcome::OutcomeRecording) with several. Only recording needs Java.
+//! [`Build`] finds the jars. [`Plan`] translates a scenario into Kafka's settings, a load and a schedule of faults.
+//! [`Kafka`] prepares both. [`record`] runs the plan on a local [`Cluster`], and passes what happened to the
+//! simulator's history checker. [`compare`] needs no Java.
 
+mod build;
 mod cards;
 mod clients;
 mod cluster;
 pub mod compare;
 mod disturbance;
 mod driver;
+mod effects;
 mod error;
 mod faults;
 mod history;
@@ -19,14 +20,14 @@ mod limits;
 mod load;
 mod metadata;
 mod network;
-pub mod outcome;
 mod plan;
+mod process;
 mod proxy;
-mod random;
 mod recorder;
 pub mod recording;
 mod run;
 mod segments;
+mod verdict;
 
 use std::path::Path;
 
@@ -35,12 +36,14 @@ use isrlab_runner::folder::AtomicFile;
 pub use clients::Clients;
 pub use cluster::Cluster;
 pub use error::{Error, Result};
-pub(crate) use faults::FAULT_KINDS;
-pub use kafka::{Kafka, Version};
+pub use kafka::Kafka;
+pub use build::{Build, Version};
+pub use effects::{FaultResult, FaultStatus};
 pub use plan::Plan;
-pub use random::random_scenarios;
+pub use process::{Monitor, Phase};
 pub use recording::Action;
-pub use run::{prepare, record};
+pub use verdict::Trigger;
+pub use run::{RealRun, record};
 
 /// Reads a text file.
 ///

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind, LinkEnd, LinkSpec, Node};
 use isrlab_sim::engine::{SimDuration, SimTime, Stream, Streams};
 
-use crate::faults::{is_network_fault, start_times};
+use crate::faults::is_network_fault;
 use crate::proxy::{Gate, Message};
 
 /// Returns the links that differ from the defaults, with their names. Default links get no extra delay.
@@ -102,6 +102,13 @@ pub(crate) fn gate(
                 &mut random,
             )
         };
+        // A broker fetches metadata on a connection of its own.
+        let delays = spec.faults.iter().filter(|fault| {
+            (fault.kind, fault.broker_id()) == (FaultKind::MetadataDelay, broker)
+                && fault.at <= sent
+                && message.client.starts_with("raft-client-")
+        });
+        let arrives = delays.map(|it| it.at + it.length).fold(arrives, Ord::max);
         let arrives = Duration::from_nanos(arrives.min(released).as_nanos());
         std::thread::sleep(arrives.saturating_sub(start.elapsed()));
     }))
@@ -124,13 +131,10 @@ fn arrival(
     let mut latency = latency.sample(random);
     let mut held_until = sent;
     for fault in &spec.faults {
-        let last_start = start_times(fault, spec).take_while(|at| *at <= sent).last();
-        let Some(end) = last_start
-            .map(|at| at + fault.active_time())
-            .filter(|end| sent < *end)
-        else {
+        let end = fault.at + fault.active_time();
+        if !(fault.at..end).contains(&sent) {
             continue;
-        };
+        }
         let is_selected = selector_matches(fault.client.as_ref(), fault.broker_id(), ends);
         let (from, to) = (&fault.from, &fault.to);
         let crosses = |from: &[Node], to: &[Node]| from.contains(sender) && to.contains(receiver);
@@ -176,10 +180,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stall_holds_only_its_link_and_repeats() {
+    fn a_stall_holds_only_its_link() {
         let text = "title = 't'\nduration = '9s'\nbrokers = 3\ntopic = [{ name = 't', replicas = [1, 2, 3] }]\n\
                     link.follower = { 'request.latency' = '1ms', 'response.latency' = '7ms' }\n\
-                    fault = [{ name = 'f', kind = 'link-stall', 'client.broker' = 3, at = '1s', for = '1s', every = '3s' }]";
+                    fault = [{ name = 'f', kind = 'link-stall', 'client.broker' = 3, at = '1s', for = '1s' }]";
         let scenario = isrlab_scenarios::Scenario::parse(text, "stall").unwrap();
         let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let arrives = |follower, is_response, ms| {
@@ -193,8 +197,8 @@ mod tests {
             .as_millis()
         };
         assert_eq!(
-            [500, 1_500, 2_500, 4_000].map(|ms| arrives(3, false, ms)),
-            [501, 2_000, 2_501, 5_000]
+            [500, 1_500, 2_500].map(|ms| arrives(3, false, ms)),
+            [501, 2_000, 2_501]
         );
         assert_eq!(arrives(2, true, 1_500), 1_507);
     }

@@ -7,16 +7,16 @@ use isrlab_scenarios::file::{ClientLibrary, Settings};
 use isrlab_sim::Simulation;
 use isrlab_sim::cluster::clock::TimestampUnit;
 use isrlab_sim::cluster::spec::{
-    BrokerRef, BrokerSpec, ClusterSpec, FaultKind, MachineSpec, Node, PartitionRef, PartitionStart,
-    Retention, TopicSpec,
+    BrokerRef, BrokerSpec, ClusterSpec, FaultKind, FaultSpec, FaultTrigger, Node, PartitionRef,
+    PartitionStart, Retention,
 };
 use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
-use isrlab_sim::engine::SimTime;
+use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{CheckerConfig, RecordEvent};
 use isrlab_sim::protocol::client::OffsetReset;
-use isrlab_sim::protocol::timestamp::Compression;
 
-use crate::faults::{FAULT_KINDS, at_fixed_times, is_admin_action};
+use crate::disturbance::early_wait_ms;
+use crate::faults::{FAULT_KINDS, at_fixed_times, is_admin_action, is_network_fault};
 use crate::limits::{
     has_share_group_or_mirror, has_throttle, has_wide_reader, is_about_capacity, starts_late,
     throttled_replicas,
@@ -31,6 +31,11 @@ const ELR_FEATURE: &str = "eligible.leader.replicas.version";
 /// The most that all topics together may store at the start. The harness writes and checks every record.
 const STORED_BYTES_MAX: u128 = 1_000_000_000;
 const STORED_RECORDS_MAX: u128 = 1_000_000;
+/// Each broker is a JVM.
+const BROKERS_MAX: usize = 20;
+/// Up to these times, a scenario describes an ordinary broker. Longer ones would have to be staged.
+const DELAY_MAX: SimDuration = SimDuration::from_millis(10);
+const STARTUP_MAX: SimDuration = SimDuration::from_secs(8);
 
 /// The settings of a real cluster and its clients, and the schedule of its faults.
 pub struct Plan {
@@ -44,6 +49,12 @@ pub struct Plan {
     pub(crate) spec: ClusterSpec,
     /// The name in the scenario and the time of each fault in `spec`.
     pub(crate) fault_starts: Vec<FaultStart>,
+    /// The longest simulated wait of a record before the first fault.
+    pub(crate) early_wait_ms: u64,
+    /// The faults as the scenario has them.
+    pub(crate) written_faults: Vec<FaultSpec>,
+    /// A sentence for each key that only the simulation uses.
+    pub notes: Vec<String>,
     /// The partitions of all topics. Elsewhere a partition is an index into this list.
     pub(crate) partitions: Vec<PartitionRef>,
     pub(crate) checker: CheckerConfig,
@@ -106,7 +117,7 @@ impl Plan {
     /// real producer repeats the choices of the simulated partitioner.
     ///
     /// # Errors
-    /// [`Error::Unsupported`] names the first feature that cannot be applied to a real cluster.
+    /// [`Error::Invalid`] names the first feature that cannot be applied to a real cluster.
     pub fn new(scenario: &Scenario, version: &Version) -> Result<Plan> {
         let mut spec = scenario.cluster_spec(&version.profile)?;
         check_faults(scenario, &spec)?;
@@ -118,7 +129,7 @@ impl Plan {
             spec.producers.truncate(mirror.producer as usize);
             spec.consumers.truncate(mirror.consumer as usize);
         }
-        check_cluster(&spec, version)?;
+        check_cluster(scenario, &spec, version)?;
         check_clients(scenario, &spec)?;
         check_links(&spec)?;
         let (server_properties, feature) = server_settings(scenario, version)?;
@@ -129,16 +140,16 @@ impl Plan {
 
         let (checker, mut schedule) = (simulation.checker_config(), Schedule::default());
         let result = simulation.run(&RunOptions::default(), &mut schedule, &mut |_| true);
-        result.map_err(Error::SelfCheck)?;
+        let (_, summary) = result.map_err(Error::SelfCheck)?;
         let fault_starts = Vec::from_iter(schedule.faults.iter().map(|&(index, at)| {
             FaultStart {
                 name: spec.faults[index].name.clone(),
                 at_ms: at.as_millis(),
                 subject: (spec.faults[index].broker == Some(BrokerRef::Subject))
                     .then(|| schedule.brokers[&index]),
-                effect: String::new(),
             }
         }));
+        let written_faults = spec.faults.clone();
         spec.faults = at_fixed_times(&spec.faults, &fault_starts)?;
 
         let topics = spec.topics.iter().enumerate();
@@ -175,7 +186,10 @@ impl Plan {
             name: scenario.name().to_owned(),
             controller: free_ids.next().expect("a free id"),
             mirror: free_ids.next().filter(|_| !spec.lag.mirrors.is_empty()),
+            early_wait_ms: early_wait_ms(&summary.history, &fault_starts),
             fault_starts,
+            written_faults,
+            notes: notes(scenario, &spec),
             partitions,
             checker,
             feature,
@@ -213,11 +227,6 @@ impl Plan {
     pub(crate) fn has_zookeeper(&self) -> bool {
         self.spec.profile.controller.has_zookeeper()
     }
-
-    /// Returns the first topic. A [`Recording`](crate::recording::Recording) has the events of no other.
-    pub(crate) fn topic(&self) -> &TopicSpec {
-        &self.spec.topics[0]
-    }
 }
 
 /// Fails with the first feature that is marked as used. The error names it with `prefix` in front.
@@ -229,10 +238,55 @@ fn reject(prefix: &str, features: &[(&str, bool)]) -> Result<()> {
 }
 
 fn unsupported<T>(feature: String) -> Result<T> {
-    Err(Error::Unsupported { feature })
+    Err(Error::Invalid(format!(
+        "{feature} cannot be applied to a real cluster"
+    )))
 }
 
-fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
+fn notes(scenario: &Scenario, spec: &ClusterSpec) -> Vec<String> {
+    let file = scenario.file();
+    let invariants = file.invariants.iter();
+    let mut keys = Vec::from_iter(invariants.map(|it| format!("invariant.{}", it.name)));
+    let times = [
+        "service.time",
+        "startup.time",
+        "first.fetch",
+        "isr.check.phase",
+        "isr.check.first",
+        "heartbeat.phase",
+    ];
+    let is_set = |key: &&str| file.brokers.iter().any(|it| Settings::of(it).has(key));
+    keys.extend(
+        times
+            .into_iter()
+            .filter(is_set)
+            .map(|key| format!("a broker's {key}")),
+    );
+    // A proxy accepts every connection.
+    let setup = kafka_settings(scenario).find(|(key, _)| key.contains("connection.setup"));
+    keys.extend(setup.filter(|_| needs_proxies(spec)).map(|it| it.0));
+    Vec::from_iter(
+        keys.iter()
+            .map(|key| format!("only the simulation uses {key}")),
+    )
+}
+
+/// Returns the settings of the brokers and of all clients.
+fn kafka_settings(scenario: &Scenario) -> impl Iterator<Item = (String, String)> {
+    let file = scenario.file();
+    (file.producers.iter().map(|it| &it.settings))
+        .chain(file.consumers.iter().map(|it| &it.settings))
+        .chain(file.mirrors.iter().map(|it| &it.settings))
+        .chain(file.share_groups.iter().map(|it| &it.settings))
+        .chain(&file.settings)
+        .flat_map(Settings::to_properties)
+}
+
+fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> Result<()> {
+    // The records consist of zeros, and the final logs are read without a codec.
+    let is_compressed = |(key, codec): (String, String)| {
+        key == "compression.type" && !["none", "producer", "uncompressed"].contains(&&*codec)
+    };
     reject(
         "",
         &[
@@ -244,6 +298,15 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
                 "more than one [[share-group]]",
                 spec.lag.share_groups.len() > 1,
             ),
+            (
+                "a cluster of more than 20 brokers",
+                spec.brokers.len() > BROKERS_MAX,
+            ),
+            ("a custom [[rule]]", !scenario.rules().is_empty()),
+            (
+                "compression.type",
+                kafka_settings(scenario).any(is_compressed),
+            ),
             ("more than one [[mirror]]", spec.lag.mirrors.len() > 1),
             (
                 "a change by `defects` or `fixed`",
@@ -252,19 +315,29 @@ fn check_cluster(spec: &ClusterSpec, version: &Version) -> Result<()> {
         ],
     )?;
     for broker in &spec.brokers {
-        let supported = BrokerSpec {
-            rack: broker.rack.clone(),
-            machine: broker.machine,
-            throttled_replicas: broker.throttled_replicas.clone(),
-            ..BrokerSpec::new(broker.id)
-        };
-        let page_cache = MachineSpec::default().page_cache;
+        let usual = BrokerSpec::new(broker.id);
         reject(
-            &format!("broker.{}", broker.id),
+            &format!("broker.{}.", broker.id),
             &[
-                (": a simulated speed, clock or timer", *broker != supported),
-                (".disk.throughput", broker.machine.disk.is_some()),
-                (".page.cache", broker.machine.page_cache != page_cache),
+                ("service.time", broker.service_time.likely_max() > DELAY_MAX),
+                (
+                    "startup.time",
+                    broker.startup_time.likely_max() > STARTUP_MAX,
+                ),
+                (
+                    "first.fetch",
+                    broker.first_fetch > SimTime::ZERO + DELAY_MAX,
+                ),
+                ("fetches", broker.fetch_arrivals.is_some()),
+                ("clock", broker.clock != usual.clock),
+                ("recovery.time", broker.recovery_time != usual.recovery_time),
+                ("handover.time", broker.handover_time.is_some()),
+                ("shutdown.time", broker.shutdown_time != usual.shutdown_time),
+                ("disk.throughput", broker.machine.disk.is_some()),
+                (
+                    "page.cache",
+                    broker.machine.page_cache != usual.machine.page_cache,
+                ),
             ],
         )?;
     }
@@ -348,10 +421,7 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
                     "timestamp.unit",
                     producer.timestamps.unit != TimestampUnit::Milliseconds,
                 ),
-                (
-                    "compression.type",
-                    producer.settings.compression != Compression::None,
-                ),
+                ("record.spacing", !producer.timestamps.spacing.is_zero()),
             ],
         )
     })
@@ -360,20 +430,30 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
 fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     let mut tables = scenario.file().faults.iter();
     if let Some(table) = tables.find(|table| !FAULT_KINDS.contains(&table.kind)) {
-        return Err(Error::UnsupportedFault {
-            name: table.name.clone(),
-            kind: table.kind.name(),
-            accepted: Vec::from_iter(FAULT_KINDS.iter().map(|kind| kind.name())).join(", "),
-        });
+        let (name, kind) = (&table.name, table.kind.name());
+        let accepted = Vec::from_iter(FAULT_KINDS.iter().map(|kind| kind.name())).join(", ");
+        return Err(Error::Invalid(format!(
+            "fault.{name}: the kind {kind:?} cannot be applied to a real cluster; accepted are {accepted}"
+        )));
     }
     let has_zookeeper = spec.profile.controller.has_zookeeper();
     spec.faults.iter().try_for_each(|fault| {
         let mut nodes = fault.from.iter().chain(&fault.to);
         let affects_controller = fault.kind == FaultKind::ControllerFailover
+            || fault.kind == FaultKind::MetadataDelay
             || nodes.any(|node| *node == Node::Controller);
         let has_role = matches!(fault.broker, Some(BrokerRef::LeaderOf { .. }));
         let has_id = fault.broker_id().is_some();
-        let needs_id = fault.limit.is_some() || fault.kind.restarts_brokers();
+        let needs_id = fault.limit.is_some()
+            || fault.kind.restarts_brokers()
+            || has_role && is_network_fault(fault.kind);
+        let awaits_session = fault.after.is_some_and(|after| {
+            use FaultTrigger::*;
+            matches!(
+                after.event,
+                BrokerFenced | BrokerUnfenced | BrokerRegistered
+            )
+        });
         let moves = &fault.reassignment;
         let is_admin = is_admin_action(fault.kind);
         reject(
@@ -394,6 +474,10 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
                         .is_some_and(|most| most < moves.targets.len()),
                 ),
                 (".broker: a role in place of an id", needs_id && !has_id),
+                (
+                    ".after: this event with ZooKeeper",
+                    awaits_session && has_zookeeper,
+                ),
                 (".broker: a role with ZooKeeper", has_role && has_zookeeper),
                 (
                     ": an admin action with ZooKeeper",
@@ -410,14 +494,8 @@ fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
 
 /// Checks what limits the throughput: cards, racks, socket buffers, throttles and stored records.
 fn check_capacity(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
-    let file = scenario.file();
-    let producers = file.producers.iter().map(|it| &it.settings);
-    let clients = producers.chain(file.consumers.iter().map(|it| &it.settings));
-    let clients = clients
-        .chain(file.mirrors.iter().map(|it| &it.settings))
-        .chain(file.share_groups.iter().map(|it| &it.settings));
-    let mut names = clients.chain(&file.settings).flat_map(|it| it.names());
-    let sets_buffer = names.any(|name| name.ends_with(".buffer.bytes"));
+    let mut settings = kafka_settings(scenario);
+    let sets_buffer = settings.any(|(key, size)| key.ends_with(".buffer.bytes") && size != "-1");
     let stored = spec.topics.iter().map(|topic| topic.storage);
     let records = stored.clone().map(|it| u128::from(it.records));
     let bytes = stored.map(|it| u128::from(it.records) * u128::from(it.record_bytes));

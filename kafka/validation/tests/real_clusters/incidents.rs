@@ -11,10 +11,12 @@ use flate2::write::GzEncoder;
 use isrlab_kafka::logs::{Author, Logs, NO_LEADER};
 use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::Scenario;
-use isrlab_validation::compare::timeline::Timeline;
-use isrlab_validation::{Action, Clients, Cluster, Kafka, Plan, Result, Version, read, write};
+use isrlab_validation::recording::Event;
+use isrlab_validation::{
+    Action, Build, Clients, Cluster, Kafka, Monitor, Plan, Result, read, write,
+};
 
-use crate::files::{decompress, ids, json, number, text};
+use crate::recordings::{Run, stored};
 
 const ZOOKEEPER: &str = "2.8.2";
 const KRAFT: &str = "4.4.0";
@@ -111,9 +113,16 @@ fn reassign(cluster: &mut Cluster<'_>, release: &str) -> Result<()> {
 
 impl Incident {
     /// Runs the incident on a new cluster, and writes the log of each Kafka node to `folder`.
-    fn record(&self, kafka: &Kafka, release: &str, folder: &Path) -> Result<()> {
-        let plan = Plan::new(&Scenario::parse(SCENARIO, self.name)?, &release.parse()?)?;
-        let mut cluster = Cluster::new(kafka, &plan, None)?;
+    fn record(&self, release: &str, folder: &Path) -> Result<()> {
+        let (build, work) = (
+            Build::find(release, &[], None)?,
+            tempfile::tempdir().unwrap(),
+        );
+        let plan = Plan::new(&Scenario::parse(SCENARIO, self.name)?, &build.version)?;
+        let (stop, progress) = (&false.into(), &drop);
+        let mut kafka = Kafka::open(&build, &plan, Monitor { stop, progress })?;
+        kafka.log_config = include_str!("../../log4j2-default-levels.xml");
+        let mut cluster = Cluster::new(&kafka, &plan, work.path(), None)?;
         let disks = cluster.add_disks(1)?;
         cluster.start(|id| {
             [
@@ -123,7 +132,7 @@ impl Incident {
             ]
             .concat()
         })?;
-        let _load = Clients::start(&cluster)?;
+        let _load = Clients::start(&mut cluster)?;
         sleep(STEP);
         (self.inject)(&mut cluster, release)?;
         sleep(STEP);
@@ -188,6 +197,10 @@ fn read_text(text: &str) -> Logs {
     Logs::read(&[file.path().to_owned()]).unwrap()
 }
 
+fn decompress(bytes: &[u8]) -> String {
+    std::io::read_to_string(flate2::read::GzDecoder::new(bytes)).unwrap()
+}
+
 /// Returns the logs of an older run, if they are stored.
 fn older_logs(name: &str) -> Option<Logs> {
     let all = decompress(include_bytes!(
@@ -203,16 +216,12 @@ fn older_logs(name: &str) -> Option<Logs> {
 #[test]
 fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
     let mut runs = 0;
-    for run in decompress(include_bytes!("kafka-0.10.jsonl.gz"))
-        .lines()
-        .map(json)
+    for Run {
+        id: name,
+        recording,
+        ..
+    } in stored("kafka-0.10")
     {
-        let name = format!(
-            "{}-{}-{}",
-            text(&run["scenario"]),
-            text(&run["version"]),
-            run["repetition"]
-        );
         let Some(logs) = older_logs(&name) else {
             continue;
         };
@@ -221,17 +230,13 @@ fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
             .changes
             .iter()
             .filter(|it| it.author == Author::Leader && it.status.is_applied());
-        let recorded = run["isr_changes"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .filter(|it| it["decided_by"] == "leader");
+        let events = recording.observed.events.unwrap().into_iter();
+        let recorded = events.filter_map(|(_, event)| match event {
+            Event::Isr { to, by_leader, .. } if by_leader => Some(Vec::from_iter(to)),
+            _ => None,
+        });
         let found = Vec::from_iter(by_leader.map(|it| it.new_isr.clone()));
-        assert_eq!(
-            found,
-            Vec::from_iter(recorded.map(|it| ids(&it["isr"]))),
-            "{name}"
-        );
+        assert_eq!(found, Vec::from_iter(recorded), "{name}");
         runs += 1;
     }
     assert_eq!(runs, 26);
@@ -239,23 +244,22 @@ fn logs_of_kafka_0_10_have_the_isr_changes_that_another_recorder_found() {
 
 #[test]
 fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_found() {
-    for run in decompress(include_bytes!("kafka-3.9.jsonl.gz"))
-        .lines()
-        .map(json)
+    for Run {
+        id: name,
+        recording,
+        ..
+    } in stored("kafka-3.9")
     {
-        let name = format!("{}-{}", text(&run["name"]), run["repetition"]);
         let logs = older_logs(&name).unwrap();
-        let (mut records, mut leaders) = (0, BTreeSet::new());
-        for event in run["events"].as_array().unwrap() {
-            if event["event"] == "truncated" {
-                records += number(&event["records"]) * ids(&event["partitions"]).len() as i64;
-            } else if event["event"] == "leader" {
-                let [to, epoch] = ["to", "leaderEpoch"].map(|key| number(&event[key]) as i32);
-                leaders.extend(
-                    ids(&event["partitions"])
-                        .into_iter()
-                        .map(|partition| (partition as u32, Some(to), Some(epoch))),
-                );
+        let mut leaders = BTreeSet::new();
+        for (_, event) in recording.observed.events.unwrap() {
+            if let Event::Leader {
+                partition,
+                to,
+                epoch,
+            } = event
+            {
+                leaders.insert((partition as u32, Some(to), Some(epoch)));
             }
         }
         assert_eq!(
@@ -263,7 +267,7 @@ fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_foun
                 .iter()
                 .map(|it| it.records)
                 .sum::<Option<i64>>(),
-            Some(records),
+            recording.observed.values["records_truncated"].as_i64(),
             "{name}"
         );
         // No broker logs an election while all are down.
@@ -279,10 +283,25 @@ fn logs_of_kafka_3_9_have_the_truncations_and_leaders_that_another_recorder_foun
     }
 }
 
+#[test]
+fn a_change_that_the_controller_logs_twice_counts_once() {
+    let run = stored("new")
+        .into_iter()
+        .find(|it| it.id == "repeated-stalls-3.9.2");
+    let changes = read_text(&run.unwrap().recording.log.join("\n"))
+        .history
+        .changes;
+    // A follower leaves and joins two ISRs three times.
+    assert_eq!(
+        Vec::from_iter(changes.iter().map(|it| it.author)),
+        [Author::Leader; 12]
+    );
+}
+
 /// Runs in which every broker failed are skipped.
 #[test]
 fn only_brokers_with_an_injected_fault_left_an_isr() {
-    for recording in crate::files::harness_recordings() {
+    for Run { id, recording, .. } in stored("faults") {
         let history = read_text(&recording.log.join("\n")).history;
         let applied = history
             .changes
@@ -291,21 +310,14 @@ fn only_brokers_with_an_injected_fault_left_an_isr() {
         let removals = applied
             .flat_map(|change| change.replicas())
             .filter(|(_, has_joined)| !has_joined);
-        let observed = Timeline::from(&recording);
         let expected = match recording.name.as_str() {
-            _ if observed
-                .partitions
-                .iter()
-                .all(|partition| partition.isr.is_empty()) =>
-            {
-                vec![]
-            }
+            _ if recording.observed.events.unwrap().is_empty() => vec![],
             "rolling-restart" | "all-killed" | "controller-paused-10s" => continue,
             "two-killed" | "two-killed-acks-1" | "small-requests" => vec![2, 3],
             _ => vec![3],
         };
         let removed = BTreeSet::from_iter(removals.map(|(broker, _)| broker));
-        assert_eq!(Vec::from_iter(removed), expected, "{}", recording.id());
+        assert_eq!(Vec::from_iter(removed), expected, "{id}");
     }
 }
 
@@ -314,21 +326,14 @@ mod live {
 
     /// With `SNAPSHOTS=overwrite`, the new logs replace those in the repository.
     fn record_and_read(release: &str) {
-        let (version, work): (Version, _) = (
-            release.parse().unwrap(),
-            Path::new(env!("CARGO_TARGET_TMPDIR")),
-        );
-        let kafka = Kafka::install(&version, work)
-            .unwrap()
-            .with_default_log_levels();
         let root = if std::env::var("SNAPSHOTS").is_ok_and(|value| value == "overwrite") {
             crate::in_repository("kafka/validation/logs")
         } else {
-            work.join("logs")
+            Path::new(env!("CARGO_TARGET_TMPDIR")).join("logs")
         };
         for incident in &INCIDENTS {
             let folder = root.join(release).join(incident.name);
-            incident.record(&kafka, release, &folder).unwrap();
+            incident.record(release, &folder).unwrap();
         }
         assert_all_are_shown(release, &root);
     }

@@ -1,0 +1,198 @@
+//! Finds the jars, the patches and the version that a user names.
+
+use std::path::{Path, PathBuf};
+
+use isrlab_sim::protocol::Profile;
+
+use crate::{Error, Result};
+
+/// A version of Kafka, and the profile that simulates it.
+#[derive(Clone)]
+pub struct Version {
+    /// For example `4.0.2` or `4.5.0-SNAPSHOT`.
+    pub name: String,
+    /// It also selects KRaft or ZooKeeper.
+    pub profile: Profile,
+    /// Such as `[4, 0, 2]`. An unknown version has those of its profile.
+    numbers: Vec<u32>,
+}
+
+impl std::str::FromStr for Version {
+    type Err = Error;
+
+    fn from_str(name: &str) -> Result<Version> {
+        Version::new(name, None)
+    }
+}
+
+impl Version {
+    fn new(name: &str, given: Option<Profile>) -> Result<Version> {
+        let release = name.split('-').next().unwrap_or(name);
+        let known: Option<Profile> = format!("kafka-{release}").parse().ok();
+        let Some(profile) = given.or(known.clone()) else {
+            let latest = Profile::latest(None, None).base_name();
+            return invalid(format!(
+                "unknown Kafka version {name}; say how to configure it, such as --profile {latest}"
+            ));
+        };
+        let series = profile.name().trim_start_matches("kafka-");
+        let series = numbers(series.trim_end_matches("-zk"));
+        let numbers = known.map_or(series.clone(), |_| numbers(release));
+        let version = Version {
+            name: name.to_owned(),
+            profile,
+            numbers,
+        };
+        let has_controller = match version.profile.controller.has_zookeeper() {
+            true => version.is_at_least(0, 10) && !version.is_at_least(4, 0),
+            false => version.is_at_least(3, 3),
+        };
+        if series.is_empty() || !has_controller {
+            return invalid(format!(
+                "Kafka {name} cannot run with the profile {}; expected that of a version, with ZooKeeper \
+                 from 0.10 to 3.9 or with KRaft from 3.3 on",
+                version.profile.name()
+            ));
+        }
+        Ok(version)
+    }
+
+    pub(crate) fn is_at_least(&self, major: u32, minor: u32) -> bool {
+        self.numbers[..] >= [major, minor][..]
+    }
+}
+
+/// Returns the parts of a text such as `4.0.2`; none if one is not a number.
+fn numbers(text: &str) -> Vec<u32> {
+    let parts: Result<_, _> = text.split('.').map(str::parse).collect();
+    parts.unwrap_or_default()
+}
+
+/// A release or a folder of jars, with the patches that come before it.
+pub struct Build {
+    /// That of a folder is in the name of the broker's jar.
+    pub version: Version,
+    /// Empty for a release.
+    pub(crate) jars: Vec<PathBuf>,
+    /// Folders of classes, and jars.
+    pub(crate) patches: Vec<PathBuf>,
+}
+
+impl Build {
+    /// Reads the options `--kafka`, `--classpath` and `--profile`. It starts and downloads nothing.
+    ///
+    /// # Errors
+    /// If a path has no usable classes, or the version has no profile.
+    pub fn find(kafka: &str, classpath: &[PathBuf], profile: Option<Profile>) -> Result<Build> {
+        let (name, jars) = match numbers(kafka)[..] {
+            [0, _, _, _] | [1..=u32::MAX, _, _] => (kafka.to_owned(), Vec::new()),
+            _ => distribution(kafka)?,
+        };
+        let entries = classpath.iter().flat_map(std::env::split_paths);
+        let patches: Result<Vec<_>> = entries.map(|entry| patch(&entry)).collect();
+        Ok(Build {
+            version: Version::new(&name, profile)?,
+            jars,
+            patches: patches?.concat(),
+        })
+    }
+}
+
+/// Returns the version and the jars of a folder.
+fn distribution(folder: &str) -> Result<(String, Vec<PathBuf>)> {
+    let root = std::fs::canonicalize(folder).ok();
+    let jars = root.and_then(|it| files(&it.join("libs")).or_else(|_| files(&it)).ok());
+    let mut jars = jars.unwrap_or_default();
+    let is_extra = |jar: &Path| {
+        ["-sources.jar", "doc.jar", "-test.jar", "-fixtures.jar"]
+            .iter()
+            .any(|end| name(jar).ends_with(end))
+    };
+    jars.retain(|jar| is_jar(jar) && !is_extra(jar));
+    // Java would take the first of two versions, which may be left from an older build.
+    let artifact = |jar| name(jar).split(|c: char| c.is_ascii_digit()).next();
+    let mut pairs = jars.array_windows();
+    if let Some(pair) = pairs
+        .find(|[one, other]| name(one).starts_with("kafka") && artifact(one) == artifact(other))
+    {
+        let [one, other] = pair.each_ref().map(|jar| name(jar));
+        return invalid(format!(
+            "--kafka {folder} has both {one} and {other}; keep one"
+        ));
+    }
+    let broker = jars.iter().find_map(|jar| name(jar).strip_prefix("kafka_"));
+    match broker.and_then(|it| it.split_once('-')) {
+        Some((_, version)) => Ok((version.replace(".jar", ""), jars)),
+        None => invalid(format!(
+            "--kafka {folder}: expected a release such as 4.4.0 or 0.10.1.1, or a folder that has \
+             kafka_2.13-VERSION.jar and its dependencies, directly or in libs/"
+        )),
+    }
+}
+
+/// Returns the entries of the class path for a jar, or for a folder with classes or jars.
+fn patch(given: &Path) -> Result<Vec<PathBuf>> {
+    let refuse = |reason: &str| {
+        Error::Invalid(format!(
+            "--classpath {}: {reason}; expected a jar, or the folder that has kafka/ or org/ with compiled classes",
+            given.display()
+        ))
+    };
+    let root = given.canonicalize().map_err(|it| refuse(&it.to_string()))?;
+    let mut entries = Vec::new();
+    // Java silently ignores a damaged jar, and a class that is not at the path of its package.
+    for file in all_files(&root)? {
+        let bytes = std::fs::read(&file).map_err(Error::file(&file))?;
+        let has = |part: &[u8]| bytes.windows(part.len()).rev().any(|it| it == part);
+        let inner = file.strip_prefix(&root).unwrap_or(&file).to_string_lossy();
+        if let Some(class) = inner.strip_suffix(".class") {
+            let constant = [&(class.len() as u16).to_be_bytes(), class.as_bytes()].concat();
+            if !has(&constant) && !class.starts_with("META-INF") {
+                return Err(refuse(&format!(
+                    "{inner} does not define the class {class}"
+                )));
+            }
+            entries.insert(0, root.clone());
+        } else if is_jar(&file) && !has(ZIP_END) {
+            return Err(refuse(&format!("{} is damaged", name(&file))));
+        } else if is_jar(&file) && has(b".class") {
+            entries.push(file);
+        }
+    }
+    entries.dedup();
+    (!entries.is_empty())
+        .then_some(entries)
+        .ok_or_else(|| refuse("no classes"))
+}
+
+/// Begins the last record of a complete jar.
+const ZIP_END: &[u8] = b"PK\x05\x06";
+
+fn invalid<T>(message: String) -> Result<T> {
+    Err(Error::Invalid(message))
+}
+
+fn is_jar(path: &Path) -> bool {
+    name(path).ends_with(".jar")
+}
+
+pub(crate) fn name(path: &Path) -> &str {
+    path.file_name().and_then(|it| it.to_str()).unwrap_or("")
+}
+
+/// Returns the entries of a folder, sorted.
+pub(crate) fn files(folder: &Path) -> Result<Vec<PathBuf>> {
+    let entries = std::fs::read_dir(folder).map_err(Error::file(folder))?;
+    let mut paths = Vec::from_iter(entries.flatten().map(|entry| entry.path()));
+    paths.sort();
+    Ok(paths)
+}
+
+/// Returns a regular file, or those at any depth of a folder.
+pub(crate) fn all_files(path: &Path) -> Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(Vec::from_iter(path.is_file().then(|| path.to_owned())));
+    }
+    let parts: Result<Vec<_>> = files(path)?.iter().map(|it| all_files(it)).collect();
+    Ok(parts?.concat())
+}
