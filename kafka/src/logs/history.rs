@@ -580,6 +580,17 @@ impl History {
             self.set_isr(index, isr, None, entry);
             return;
         }
+        // Kafka 3 logs an accepted proposal without its epoch, and then the same change with it.
+        if let Some(&last) = partition.cursor.changes.last()
+            && let last = &mut self.changes[last]
+            && (last.epoch, last.author) == (None, Author::Leader)
+            && (Some(&last.old_isr), &last.new_isr) == (state.old_isr.as_ref(), isr)
+            && !is_different
+            && !is_overdue
+        {
+            last.epoch = state.partition_epoch;
+            return;
+        }
         let mut change = None;
         if is_new {
             let proposed_from = confirmed.map(|open| self.changes[open].old_isr.clone());
