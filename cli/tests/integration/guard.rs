@@ -22,8 +22,8 @@ const GROUPS: [(&str, &str); 7] = [
     ("verdict", "cli/tests/cases"),
     ("simulator", "cli/tests/simulator"),
     ("case", "scenarios/tests/cases"),
-    ("recorded", "scenarios/recorded/kafka-3.9"),
-    ("outcome", "kafka/validation/outcomes"),
+    ("recorded", "cli/tests/recorded"),
+    ("outcome", "kafka/validation/recordings/outcomes"),
     ("timing", "kafka/validation/scenarios"),
 ];
 

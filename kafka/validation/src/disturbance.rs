@@ -1,27 +1,32 @@
 //! Finds the signs that the machine was too slow for a run. Times are milliseconds since the start of the scenario.
 
 use isrlab_sim::cluster::spec::{FaultKind, Node};
+use isrlab_sim::history::Findings;
 
 use crate::Plan;
 use crate::driver::Applied;
-use crate::outcome::OutcomeRecording;
-use crate::recording::{EventKind, Recording};
+use crate::recording::{Event, FaultStart};
 
 /// The longest delay of a signal.
 const SIGNAL_DELAY_MAX_MS: u64 = 500;
 /// The longest time from an admin action to the controller's response.
 const RESPONSE_DELAY_MAX_MS: i64 = 1_000;
-/// The longest start of a broker. Scenarios assume 3 s, and the comparison simulates the recorded time.
+/// The longest start of a broker. Scenarios assume 3 s.
 const STARTUP_MAX_MS: i64 = 8_000;
+/// Before the first fault, a record may wait this much longer than twice the simulated time.
+const EXTRA_WAIT_MAX_MS: u64 = 5_000;
 /// A fault explains a fencing for this many session timeouts after its end, because heartbeats back off before Kafka 4.0.
 const SESSIONS_AFTER_FAULT: u64 = 2;
 
 /// Returns one message for each sign. `responses` has the index of each admin action, and the time of its response.
+/// `startups` has a broker and its start-up time for each restart.
 pub(crate) fn find(
     plan: &Plan,
+    findings: &Findings,
     applied: &Applied,
     responses: &[(usize, i64)],
-    (recording, outcome): (&Recording, &OutcomeRecording),
+    startups: &[(i32, i64)],
+    events: &[(i64, Event)],
 ) -> Vec<String> {
     let mut found = Vec::new();
     if applied.longest_gap_ms > SIGNAL_DELAY_MAX_MS {
@@ -30,29 +35,46 @@ pub(crate) fn find(
             applied.longest_gap_ms
         ));
     }
+    let wait_ms = early_wait_ms(findings, &plan.fault_starts);
+    // With limited cards, such a wait is the result that the run should measure.
+    if wait_ms > 2 * plan.early_wait_ms + EXTRA_WAIT_MAX_MS && !plan.spec.has_shared_limits() {
+        found.push(format!("records waited for {wait_ms} ms without a fault"));
+    }
     for &(index, at_ms) in responses {
-        let fault = &outcome.faults[index];
+        let fault = &plan.fault_starts[index];
         let delay_ms = at_ms - fault.at_ms as i64;
         if delay_ms > RESPONSE_DELAY_MAX_MS {
             found.push(format!("{} took {delay_ms} ms", fault.name));
         }
     }
-    for (broker, times) in &outcome.startups_ms {
-        if let Some(ms) = times.iter().max().filter(|ms| **ms > STARTUP_MAX_MS) {
-            found.push(format!("broker {broker} took {ms} ms to start"));
+    for (broker, ms) in startups.iter().filter(|(_, ms)| *ms > STARTUP_MAX_MS) {
+        found.push(format!("broker {broker} took {ms} ms to start"));
+    }
+    for (at_ms, event) in events {
+        match *event {
+            Event::Fenced(broker) if !is_fencing_planned(plan, applied, broker, *at_ms as u64) => {
+                found.push(format!(
+                    "broker {broker} was fenced at {at_ms} ms without a fault"
+                ));
+            }
+            Event::Isr { .. } if *at_ms < 0 && !plan.has_zookeeper() => {
+                found.push("an ISR changed during the warm-up".to_owned());
+            }
+            _ => {}
         }
     }
-    for event in &recording.events {
-        if let EventKind::Fenced { broker } = event.kind
-            && !is_fencing_planned(plan, applied, broker, event.at_ms as u64)
-        {
-            found.push(format!(
-                "broker {broker} was fenced at {} ms without a fault",
-                event.at_ms
-            ));
-        }
-    }
+    found.dedup();
     found
+}
+
+/// Returns the longest wait of a delayed record before the first fault.
+pub(crate) fn early_wait_ms(findings: &Findings, faults: &[FaultStart]) -> u64 {
+    let end_ms = faults.first().map_or(u64::MAX, |fault| fault.at_ms);
+    let waits = findings.stalls.iter().map(|stall| {
+        let before_fault_ms = end_ms.saturating_sub(stall.from.as_millis());
+        stall.wait_max.as_millis().min(before_fault_ms)
+    });
+    waits.max().unwrap_or(0)
 }
 
 fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -> bool {
@@ -78,8 +100,10 @@ fn is_fencing_planned(plan: &Plan, applied: &Applied, broker: i32, at_ms: u64) -
 
 #[cfg(test)]
 mod tests {
+    use isrlab_sim::engine::{SimDuration, SimTime};
+    use isrlab_sim::history::Stall;
+
     use super::*;
-    use crate::recording::Event;
 
     #[test]
     fn only_delays_and_unplanned_fencing_disturb_a_run() {
@@ -88,25 +112,32 @@ mod tests {
                     fault = [{ name = 'cut', kind = 'partition', from = 2, to = 'controller', at = '10s', for = '10s' }]";
         let scenario = isrlab_scenarios::Scenario::parse(text, "t").unwrap();
         let plan = Plan::new(&scenario, &"4.4.0".parse().unwrap()).unwrap();
-        let count = |broker, at_ms, longest_gap_ms, response_ms, startup_ms| {
-            let kind = EventKind::Fenced { broker };
-            let recording = Recording {
-                events: vec![Event { at_ms, kind }],
-                ..Recording::default()
-            };
-            let outcome = OutcomeRecording {
-                faults: plan.fault_starts.clone(),
-                startups_ms: [(1, vec![startup_ms])].into(),
-                ..OutcomeRecording::default()
-            };
+        let count = |broker, at_ms, longest_gap_ms, response_ms, startup_ms, stalled_at_ms| {
+            let mut findings = Findings::default();
+            findings.stalls.push(Stall {
+                partition: 0,
+                from: SimTime::from_millis(stalled_at_ms),
+                until: SimTime::from_millis(20_000),
+                wait_max: SimDuration::from_secs(9),
+                was_blocked: false,
+            });
+            let events = [(at_ms, Event::Fenced(broker))];
             let applied = Applied {
                 longest_gap_ms,
                 ..Applied::default()
             };
-            find(&plan, &applied, &[(0, response_ms)], (&recording, &outcome)).len()
+            find(
+                &plan,
+                &findings,
+                &applied,
+                &[(0, response_ms)],
+                &[(1, startup_ms)],
+                &events,
+            )
+            .len()
         };
-        assert_eq!(count(2, 19_000, 20, 10_100, 4_000), 0);
-        assert_eq!(count(1, 19_000, 20, 10_100, 4_000), 1);
-        assert_eq!(count(2, 60_000, 900, 12_000, 9_000), 4);
+        assert_eq!(count(2, 19_000, 20, 10_100, 4_000, 9_900), 0);
+        assert_eq!(count(1, 19_000, 20, 10_100, 4_000, 9_900), 1);
+        assert_eq!(count(2, 60_000, 900, 12_000, 9_000, 1_000), 5);
     }
 }

@@ -110,7 +110,8 @@ fn a_reassignment_that_waits_for_min_isr_keeps_enough_copies() {
 
 #[test]
 fn a_copy_that_a_cancellation_deletes_is_not_blamed_on_a_completed_reassignment() {
-    let text = include_str!("../../../kafka/validation/outcomes/cancel-then-disk-loss.toml");
+    let text =
+        include_str!("../../../kafka/validation/recordings/outcomes/cancel-then-disk-loss.toml");
     let mut causes = causes(text);
     causes.dedup();
     assert_eq!(causes, ["disk-loss"]);
@@ -125,7 +126,8 @@ fn a_leader_that_forgets_old_fetch_offsets_loses_nothing() {
 /// Real brokers lost a record in this scenario. The seed decides whether the leader merges.
 #[test]
 fn a_leader_that_merges_metadata_loses_a_record_only_without_the_fix() {
-    let text = include_str!("../../../kafka/validation/outcomes/stale-fetch-offset.toml");
+    let text =
+        include_str!("../../../kafka/validation/recordings/outcomes/stale-fetch-offset.toml");
     let mut outcomes = std::collections::BTreeSet::new();
     for seed in 1..=16 {
         let text = format!("seed = {seed}\n{text}");

@@ -1,101 +1,214 @@
-//! Repeats a recorded run in the simulator, and compares the two.
+//! Predicts a real run with the simulator, and compares the two.
+//!
+//! A [`Prediction`] is complete before it sees any result: it is made from the scenario and the [`Setup`] alone.
 
-pub mod calibrate;
-pub mod capacity;
-pub mod outcome;
-mod report;
-pub mod simulate;
-pub mod spread;
-pub mod timeline;
-pub mod tolerance;
+mod events;
+pub(crate) mod measurements;
+mod simulate;
 
-use capacity::Total;
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
+
+use isrlab_runner::parallel;
 use isrlab_scenarios::Scenario;
-use spread::Spread;
-use timeline::{BrokerEventKind, Timeline};
+use isrlab_sim::cluster::spec::ClusterSpec;
+use isrlab_sim::protocol::Profile;
+use serde::Serialize;
+use serde_json::Value;
 
-use crate::limits::has_wide_reader;
-use crate::recording::Recording;
-use crate::{Action, Result};
+use crate::Result;
+use crate::faults::{at_fixed_times, start_times};
+use crate::network::hide_socket_buffers;
+use crate::recording::{Observed, Setup, Values};
 
-/// A race decides whom a waking controller fences. One of this many seeds must give the recorded result.
-const RACE_SEEDS: u64 = 30;
+/// A prediction simulates the seeds from 1 to this one.
+pub const SEEDS: usize = 50;
+/// Each end of a range moves outwards by this share of its value.
+const MARGIN: f64 = 0.15;
+/// For a time, it moves by at least this much.
+const MARGIN_MIN_MS: f64 = 1_000.0;
+/// A row lists up to this many simulated texts.
+const TEXTS_MAX: usize = 3;
 
-fn fenced(run: &Timeline) -> Vec<i32> {
-    Vec::from_iter(
-        run.broker_events(BrokerEventKind::Fenced)
-            .map(|it| it.broker),
-    )
+/// The results of [`SEEDS`] simulations.
+pub struct Prediction {
+    spec: ClusterSpec,
+    warm_up_ms: i64,
+    runs: Vec<Values>,
 }
 
-/// A recorded run and its simulation. `Display` prints them side by side.
-pub struct Comparison {
-    /// The run on the real cluster.
-    pub recording: Recording,
-    /// The events and totals of `recording`.
-    pub observed: Timeline,
-    /// The events and totals of a simulation with the scenario's seed, or a later one if the controller was paused.
-    pub simulated: Timeline,
-    /// Present only for a scenario with Poisson arrivals, whose single events cannot be predicted.
-    pub spread: Option<Spread>,
-    /// Present only for a scenario with limited cards, throttles, stored data, or a reader of several partitions.
-    /// They replace the single events.
-    pub(crate) totals: Option<Vec<Total>>,
-    /// One message for each difference that exceeds its tolerance.
-    pub differences: Vec<String>,
+/// One result of a real run beside its prediction.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Row {
+    /// The name of the metric, if there is one. The time of an event counts from the fault before it, which the name gives.
+    pub name: String,
+    /// A number, a text or `never`.
+    pub real: String,
+    /// The range of the seeds, or their distinct values.
+    pub simulated: String,
+    /// The width of the range as a share of its larger end, or the number of distinct values.
+    pub width: String,
+    /// A number must be in the range, widened by 15 % and for times by at least 1 s. Any other value must occur in a seed.
+    pub agrees: bool,
+    /// Whether the real run and all seeds have 0 or `none`.
+    pub is_trivial: bool,
 }
 
-impl Comparison {
-    /// Simulates `scenario`. If the harness made the recording, the scenario is [calibrated](calibrate) first.
+impl Prediction {
+    /// Simulates the scenario. The result does not depend on `threads`. Returns `None` if `stop` was set.
     ///
     /// # Errors
-    /// If the scenario is invalid for the recorded release, or the simulator fails a self-check.
-    pub fn new(recording: Recording, scenario: &Scenario) -> Result<Comparison> {
-        let observed = Timeline::from(&recording);
-        let scenario = match &recording.kafka {
-            Some(version) => {
-                &calibrate::calibrate(scenario, &version.parse()?, &recording, &observed)?
-            }
-            None => scenario,
+    /// If the scenario is invalid under `profile` or lacks a fault of `setup`, or the simulator fails a self-check.
+    pub fn new(
+        scenario: &Scenario,
+        profile: &Profile,
+        setup: &Setup,
+        threads: usize,
+        stop: &AtomicBool,
+    ) -> Result<Option<Prediction>> {
+        let (mut spec, warm_up_ms) = (scenario.cluster_spec(profile)?, setup.warm_up_ms);
+        hide_socket_buffers(&mut spec);
+        if let Some(starts) = &setup.faults {
+            spec.faults = at_fixed_times(&spec.faults, starts)?;
+        }
+        let runs = parallel(threads, SEEDS, |index| {
+            Ok(simulate::run(&spec, warm_up_ms, index as u64 + 1, stop).transpose())
+        })?;
+        let runs = runs.into_iter().collect::<Result<Vec<_>>>()?;
+        Ok((runs.len() == SEEDS).then_some(Prediction {
+            spec,
+            warm_up_ms,
+            runs,
+        }))
+    }
+
+    /// Returns a row for each recorded result, sorted by name. An event that occurred in no run has none.
+    pub fn compare(&self, observed: &Observed) -> Vec<Row> {
+        let values = events::values(&self.spec, self.warm_up_ms, observed);
+        let rows = values.iter().filter_map(|(name, real)| {
+            let seeds = Vec::from_iter(
+                self.runs
+                    .iter()
+                    .map(|run| run.get(name).unwrap_or(&Value::Null)),
+            );
+            let example = [real]
+                .into_iter()
+                .chain(seeds.clone())
+                .find(|it| !it.is_null())?;
+            let is_event = name.ends_with("_first_ms") || name.ends_with("_last_ms");
+            let origin_ms = example
+                .as_f64()
+                .filter(|_| is_event)
+                .map_or(0.0, |at| self.fault_before(at));
+            Some(Row::new(name, real, &seeds, origin_ms))
+        });
+        rows.collect()
+    }
+
+    /// Returns the last start or end of a fault until `at_ms`, or else the end of the warm-up.
+    fn fault_before(&self, at_ms: f64) -> f64 {
+        let times = self.spec.faults.iter().flat_map(|fault| {
+            let length = fault.restart_after.unwrap_or(fault.length);
+            start_times(fault, &self.spec).flat_map(move |at| [at, at + length])
+        });
+        let earlier = times
+            .map(|at| at.as_millis() as f64)
+            .filter(|ms| *ms <= at_ms);
+        earlier.fold(self.warm_up_ms as f64, f64::max)
+    }
+}
+
+impl Row {
+    /// All numbers count from `origin_ms`.
+    fn new(name: &str, real: &Value, seeds: &[&Value], origin_ms: f64) -> Row {
+        let number = |value: &Value| Some(value.as_f64()? - origin_ms);
+        let text = |value: &Value| match number(value) {
+            Some(number) => number.to_string(),
+            None => value.as_str().unwrap_or("never").to_owned(),
         };
-        let mut simulated = simulate::simulate(scenario, scenario.seed())?;
-        if recording.action_ms(Action::Pause, None).is_some() {
-            for seed in 1..RACE_SEEDS {
-                if fenced(&simulated) == fenced(&observed) {
-                    break;
-                }
-                simulated = simulate::simulate(scenario, scenario.seed() + seed)?;
+        let numbers = seeds.iter().filter_map(|it| number(it));
+        let range = numbers
+            .clone()
+            .reduce(f64::min)
+            .zip(numbers.reduce(f64::max));
+        let margin_min = if name.contains("_ms") {
+            MARGIN_MIN_MS
+        } else {
+            0.0
+        };
+        let margin = |end: f64| (end.abs() * MARGIN).max(margin_min);
+        let agrees = match number(real).zip(range) {
+            Some((real, (low, high))) => (low - margin(low)..=high + margin(high)).contains(&real),
+            None => seeds.contains(&real),
+        };
+
+        let texts =
+            BTreeSet::from_iter(seeds.iter().filter(|it| !it.is_number()).map(|it| text(it)));
+        let (range, width) = match range {
+            Some((low, high)) if low < high => {
+                let percent = 100.0 * (high - low) / high.max(-low);
+                (Some(format!("{low} to {high}")), format!("{percent:.0} %"))
+            }
+            Some((only, _)) => (Some(only.to_string()), "0 %".to_owned()),
+            None if texts.len() == 1 => (None, "1 value".to_owned()),
+            None => (None, format!("{} values", texts.len())),
+        };
+        let more = (texts.len() > TEXTS_MAX).then(|| "…".to_owned());
+        let parts = range
+            .into_iter()
+            .chain(texts.into_iter().take(TEXTS_MAX))
+            .chain(more);
+        let (real, simulated) = (text(real), Vec::from_iter(parts).join(" or "));
+        let origin = (origin_ms > 0.0).then(|| format!(" after {} s", origin_ms / 1e3));
+        Row {
+            name: name.to_owned() + &origin.unwrap_or_default(),
+            is_trivial: real == simulated && ["0", "none"].contains(&&*real),
+            real,
+            simulated,
+            width,
+            agrees,
+        }
+    }
+}
+
+/// Joins the items with `separator`, or returns `none`.
+fn list(items: impl IntoIterator<Item: ToString>, separator: &str) -> String {
+    let items = Vec::from_iter(items.into_iter().map(|item| item.to_string()));
+    if items.is_empty() {
+        "none".to_owned()
+    } else {
+        items.join(separator)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_rule_decides_every_row() {
+        let agree = |name, seeds: [i64; 2], origin_ms, reals: [i64; 4]| {
+            let seeds = seeds.map(Value::from);
+            reals.map(|real| Row::new(name, &real.into(), &seeds.each_ref(), origin_ms).agrees)
+        };
+        for results in [
+            agree("count", [100, 200], 0.0, [84, 85, 230, 231]),
+            agree("count", [1, 2], 0.0, [0, 1, 2, 3]),
+            agree("gap_ms", [2_000, 20_000], 0.0, [999, 1_000, 23_000, 23_001]),
+            agree(
+                "at_ms",
+                [62_000; 2],
+                60_000.0,
+                [60_999, 61_000, 63_000, 63_001],
+            ),
+        ] {
+            assert_eq!(results, [false, true, true, false]);
+        }
+        let values = [Value::Null, 0.into(), "a".into(), "b".into()];
+        for real in &values {
+            for seed in &values {
+                assert_eq!(Row::new("at_ms", real, &[seed], 0.0).agrees, real == seed);
             }
         }
-        let stats = simulated.capacity.zip(observed.capacity);
-        let spec = scenario.cluster_spec(&scenario.profiles()[0])?;
-        let totals = if has_wide_reader(&spec) {
-            Some(capacity::progress(
-                &spec,
-                [&simulated.progress, &observed.progress],
-            ))
-        } else {
-            stats.map(|stats| capacity::totals(stats.into()))
-        };
-        let spread = match totals {
-            Some(_) => None,
-            None => Spread::new(&observed, scenario)?,
-        };
-        let differences = match (&totals, &spread) {
-            (Some(totals), _) => {
-                let differing = totals.iter().filter(|total| !total.agrees);
-                differing.map(|total| total.name.clone()).collect()
-            }
-            (_, Some(spread)) => spread.differences(),
-            _ => tolerance::differences(&recording.actions, &observed, &simulated),
-        };
-        Ok(Comparison {
-            recording,
-            observed,
-            simulated,
-            spread,
-            totals,
-            differences,
-        })
     }
 }

@@ -1,111 +1,121 @@
-//! Simulates a scenario, and collects the events that a recording also has.
+//! Simulates one seed, and collects what the recorder collects from a real run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use isrlab_scenarios::Scenario;
 use isrlab_sim::Simulation;
+use isrlab_sim::cluster::spec::{BrokerSpec, ClusterSpec};
 use isrlab_sim::cluster::{
     BatchOutcome, BrokerChangeKind, Change, Event, Interest, IsrAuthor, LagParts, Observer,
     RunOptions,
 };
-use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::{Findings, RecordEvent};
+use isrlab_sim::engine::{SimDuration, SimTime, Streams};
+use isrlab_sim::history::RecordEvent;
 use isrlab_sim::protocol::TimeMs;
 use isrlab_sim::protocol::mirror::LagRule;
 
-use super::timeline::{
-    BrokerEvent, BrokerEventKind, ChangedBy, IsrEvent, LeaderEvent, PartitionTimeline, Timeline,
-};
+use super::events;
+use super::measurements::{Delivery, Measurements};
 use crate::limits::{has_share_group_or_mirror, has_wide_reader};
-use crate::network::hide_socket_buffers;
-use crate::recording::CapacityStats;
+use crate::recording::{self, Observed, Values};
 use crate::{Error, Result};
 
-struct TimelineBuilder {
-    timeline: Timeline,
-    has_wide_reader: bool,
-    /// The current leader of each partition; -1 if it has none.
-    leaders: Vec<i32>,
-    /// The time of each partition's latest acknowledgement; 0 before the first.
-    last_ack_ms: Vec<i64>,
-    /// The time at which a consumer last read from each partition; 0 before the first read.
-    last_read_ms: Vec<i64>,
-    /// The index of a mirror's target partition.
-    target: Option<usize>,
-    /// The timestamps in a mirror's source.
-    source_timestamps: BTreeSet<TimeMs>,
-    /// The index of a mirror's consumer. A recording has only the reads of the scenario's own consumer.
-    mirror_consumer: Option<u32>,
-    /// The end of the records that the mirror has read, and how many it has read again.
-    mirror_reads: (i64, u64),
-    /// The time and the number of records of each read.
-    reads: Vec<(u64, u64)>,
-}
+/// A producer does not retry after these errors.
+const FINAL_ERRORS: [&str; 3] = [
+    "RECORD_LIST_TOO_LARGE",
+    "INVALID_TIMESTAMP",
+    "MESSAGE_TOO_LARGE",
+];
 
-/// Simulates the first profile of a scenario. Socket buffers limit nothing if a real run would have proxies.
-///
-/// # Errors
-/// If the scenario is invalid, or the simulator fails a self-check.
-pub fn simulate(scenario: &Scenario, seed: u64) -> Result<Timeline> {
-    let profile = scenario.profiles()[0].clone();
-    let mut spec = scenario.cluster_spec(&profile)?;
-    hide_socket_buffers(&mut spec);
-    let topics = spec.topics.iter().enumerate();
-    let partitions = topics
-        .flat_map(|(index, topic)| (0..topic.partitions.len()).map(move |number| (index, number)));
-    let replicas = Vec::from_iter(partitions.map(|partition| spec.replicas_ever(partition)));
-    let mut builder = TimelineBuilder {
-        timeline: Timeline {
-            partitions: vec![PartitionTimeline::default(); replicas.len()],
-            ..Timeline::default()
-        },
-        has_wide_reader: has_wide_reader(&spec),
-        leaders: replicas.iter().map(|replicas| replicas[0]).collect(),
-        last_ack_ms: vec![0; replicas.len()],
-        last_read_ms: vec![0; replicas.len()],
-        target: spec
+/// Returns `None` if `stop` was set.
+pub(super) fn run(
+    spec: &ClusterSpec,
+    warm_up_ms: i64,
+    seed: u64,
+    stop: &AtomicBool,
+) -> Result<Option<Values>> {
+    let spec = &with_random_phases(spec, warm_up_ms, seed);
+    let mut run = Collector {
+        warm_up_ms,
+        has_wide_reader: has_wide_reader(spec),
+        mirror: spec
             .lag
             .mirrors
             .first()
-            .map(|_| spec.topics[0].partitions.len()),
-        source_timestamps: BTreeSet::new(),
-        mirror_consumer: spec.lag.mirrors.first().map(|mirror| mirror.consumer),
-        mirror_reads: (0, 0),
-        reads: Vec::new(),
+            .map(|it| (it.producer, it.consumer)),
+        ..Collector::default()
     };
-    let mut cluster = Simulation::new(&spec, seed)?;
-    // Lags are only reported with samples.
+    // Lags are only reported with samples, and the last sample has the final replicas.
+    let interval = has_share_group_or_mirror(spec).then_some(spec.lag.watch_interval);
     let options = RunOptions {
-        sample_every: has_share_group_or_mirror(&spec).then_some(spec.lag.watch_interval),
+        sample_every: interval.or(Some(spec.duration)),
     };
-    let result = cluster.run(&options, &mut builder, &mut |_| true);
+    let is_running = || !stop.load(Ordering::Relaxed);
+    let result = Simulation::new(spec, seed)?.run(&options, &mut run, &mut |_| is_running());
     let (_, summary) = result.map_err(Error::SelfCheck)?;
-    builder
-        .timeline
-        .partitions
-        .truncate(spec.topics[0].partitions.len());
-    builder.timeline.capacity =
-        CapacityStats::new(&spec, &summary.history, summary.isr_shrinks, builder.reads);
-    let Findings {
-        records,
-        reads,
-        mirrors,
-        ..
-    } = summary.history;
-    if let Some(mirror) = &mut builder.timeline.mirror {
-        mirror.duplicated = mirrors.duplicated as i64;
+    if spec.producers.iter().all(|it| it.settings.retries == 0) {
+        run.measured.errors.clear();
     }
-    builder.timeline.lost = records.lost + reads.missed;
-    builder.timeline.duplicated =
-        (records.duplicated - mirrors.duplicated) + (reads.again - builder.mirror_reads.1);
-    Ok(builder.timeline)
+    run.measured.copies[1] = summary.history.mirrors.duplicated;
+    let mut values = run.measured.values(spec, &summary.history);
+    // Only older recorders measured these.
+    values.insert("records_truncated".into(), summary.records_truncated.into());
+    for (broker, records) in run.written {
+        values.insert(format!("records_written_by_{broker}"), records.into());
+    }
+    let observed = Observed {
+        events: Some(run.events),
+        values,
+        unrecorded: Vec::new(),
+    };
+    Ok(is_running().then(|| events::values(spec, warm_up_ms, &observed)))
 }
 
-fn millis(at: SimTime) -> i64 {
-    at.as_millis() as i64
+/// Keeps only the properties of brokers that can be set up, and draws their first ISR check and first fetch.
+///
+/// The simulator itself draws the phases of heartbeats, session checks and ZooKeeper's ticks.
+fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> ClusterSpec {
+    let (settings, link) = (&spec.replication, &spec.links.follower);
+    let check_period = spec
+        .profile
+        .rules()
+        .check_period(settings.replica_lag_time_max.into());
+    // A real follower is already fetching. A later start would look like a stall, unless it is in the warm-up.
+    let wait = settings
+        .replica_fetch_wait_max
+        .min(TimeMs(warm_up_ms).to_duration());
+    let fetch_period = link.request_latency.mean() + link.response_latency.mean() + wait;
+    let mut random = Streams::new(seed).stream("prediction", "phases");
+    let mut phase =
+        |period: SimDuration| SimTime::from_nanos(random.below(period.as_nanos().max(1)));
+    let brokers = spec.brokers.iter().map(|broker| BrokerSpec {
+        rack: broker.rack.clone(),
+        machine: broker.machine,
+        throttled_replicas: broker.throttled_replicas.clone(),
+        isr_check_first: Some(phase(check_period.to_duration())),
+        first_fetch: phase(fetch_period),
+        ..BrokerSpec::new(broker.id)
+    });
+    ClusterSpec {
+        brokers: brokers.collect(),
+        ..spec.clone()
+    }
 }
 
-impl Observer for TimelineBuilder {
+#[derive(Default)]
+struct Collector {
+    warm_up_ms: i64,
+    has_wide_reader: bool,
+    /// The indexes of a mirror's first producer and first consumer. The scenario's own clients come before them.
+    mirror: Option<(u32, u32)>,
+    source_timestamps: BTreeSet<TimeMs>,
+    events: Vec<(i64, recording::Event)>,
+    measured: Measurements,
+    /// The records that each broker added to its logs.
+    written: BTreeMap<i32, u64>,
+}
+
+impl Observer for Collector {
     fn interest(&self) -> Interest {
         Interest {
             records: true,
@@ -114,151 +124,56 @@ impl Observer for TimelineBuilder {
     }
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
+        let (at_ms, measured) = (at.as_millis() as i64, &mut self.measured);
         match event {
-            Event::Change(Change::Isr(change)) => {
-                let by = match change.by {
-                    IsrAuthor::Leader => ChangedBy::Leader(self.leaders[change.partition]),
-                    IsrAuthor::Controller(_) => ChangedBy::Controller,
-                };
-                let isr = change.new_isr.iter().copied().collect();
-                self.timeline.partitions[change.partition]
-                    .isr
-                    .push(IsrEvent {
-                        at_ms: millis(at),
-                        isr,
-                        by,
-                    });
+            Event::Change(Change::Broker(it)) if it.kind == BrokerChangeKind::Halted => {
+                measured.exited.insert(it.broker);
             }
-            Event::Change(Change::Election(change)) => {
-                self.leaders[change.partition] = change.to.unwrap_or(-1);
-                let event = LeaderEvent {
-                    at_ms: millis(at),
-                    leader: change.to,
-                    epoch: change.leader_epoch,
-                };
-                self.timeline.partitions[change.partition]
-                    .leaders
-                    .push(event);
+            Event::Change(change) => self.events.extend(recorded(change).map(|it| (at_ms, it))),
+            Event::Record(event) if at_ms >= self.warm_up_ms => {
+                self.record(at_ms - self.warm_up_ms, event)
             }
-            Event::Change(Change::Broker(change)) => {
-                let kind = match change.kind {
-                    BrokerChangeKind::Fenced => BrokerEventKind::Fenced,
-                    BrokerChangeKind::Unfenced => BrokerEventKind::Unfenced,
-                    BrokerChangeKind::Registered => BrokerEventKind::Registered,
-                    BrokerChangeKind::RegistrationRefused => BrokerEventKind::RegistrationRefused,
-                    BrokerChangeKind::ShuttingDown => BrokerEventKind::ShuttingDown,
-                    _ => return,
-                };
-                self.timeline.brokers.push(BrokerEvent {
-                    at_ms: millis(at),
-                    broker: change.broker,
-                    kind,
-                });
-            }
-            Event::Change(Change::Truncation(truncation)) => {
-                self.timeline.truncated_records += truncation.from - truncation.to;
-            }
-            &Event::Record(RecordEvent::AttemptFailed {
-                batch,
-                error: Some(error),
-                ..
-            }) => {
-                let (partition, kind) = (batch.stream.partition as usize, error.name());
-                self.timeline.partitions[partition]
-                    .errors
-                    .insert(kind.to_owned());
+            Event::Sample(sample) => {
+                let assigned = sample.replicas.iter().filter(|it| it.is_assigned);
+                let (partition, to) = (sample.partition, assigned.map(|it| it.broker).collect());
+                self.events
+                    .push((at_ms, recording::Event::Replicas { partition, to }));
             }
             Event::Lag(sample) if self.has_wide_reader => {
-                let lag = self.target.map(|_| sample.truth).or(sample.reported);
+                let lag = self.mirror.map(|_| sample.truth).or(sample.reported);
                 let row = lag.map(|lag| [sample.processed as i64, lag]);
-                self.timeline.progress.extend(sample.partition.zip(row));
+                measured.progress.extend(sample.partition.zip(row));
             }
-            Event::Lag(sample) => {
-                let (Some(lag), Some(age_ms)) = (sample.reported, sample.end_age_ms) else {
-                    return;
-                };
-                let report = (millis(at) - age_ms.as_millis(), lag);
+            Event::Lag(sample) if sample.reported.is_some() && sample.end_age_ms.is_some() => {
                 if let LagParts::Share {
                     described: Some(described),
                     ..
                 } = sample.parts
                 {
-                    self.timeline.share_lags.push(report);
-                    self.timeline.share_lags.dedup();
-                    let offsets = &mut self.timeline.share.get_or_insert_default().start_offsets;
-                    offsets.push(described.start_offset);
-                    offsets.dedup();
-                } else if sample.rule == LagRule::Flushed.name() {
-                    self.timeline
-                        .mirror
-                        .get_or_insert_default()
-                        .flushed_lags
-                        .push(report);
-                }
-            }
-            &Event::SharePolled { records, .. } => {
-                self.timeline
-                    .share
-                    .get_or_insert_default()
-                    .deliveries
-                    .push(records);
-            }
-            Event::Timestamps(check) => {
-                if let (Some(target), BatchOutcome::Appended(stored)) = (self.target, check.outcome)
-                {
-                    let timestamps = check
-                        .batch
-                        .records
-                        .iter()
-                        .map(|record| stored.timestamp(record));
-                    if check.partition == target {
-                        let kept = timestamps
-                            .filter(|timestamp| self.source_timestamps.contains(timestamp));
-                        self.timeline.mirror.get_or_insert_default().timestamps_kept +=
-                            kept.count() as i64;
-                    } else {
-                        self.source_timestamps.extend(timestamps);
-                    }
-                }
-                if self.target == Some(check.partition) {
+                    measured.start_offsets.push(described.start_offset);
+                } else if sample.rule != LagRule::Flushed.name() {
                     return;
                 }
-                let timestamps = self.timeline.timestamps.get_or_insert_default();
-                let allowed = check.policy.allowed(check.broker_clock);
-                match (check.outcome, check.batch.records) {
-                    (BatchOutcome::Appended(_), records) => {
-                        timestamps.accepted += records.len() as i64
-                    }
-                    // A batch of several records can be rejected because of another one.
-                    (BatchOutcome::Rejected(_), [record]) => timestamps.record_rejection(
-                        record.timestamp.as_millis(),
-                        allowed.from.as_millis(),
-                        allowed.to.as_millis(),
-                    ),
-                    _ => {}
-                }
+                measured.lags.extend(sample.reported);
             }
-            Event::Record(event) => match *event {
-                RecordEvent::Acknowledged { batch, .. } => {
-                    self.produced(at, batch.stream.partition as usize)
+            &Event::SharePolled { records, .. } => measured.polls.push(records),
+            Event::Timestamps(check) => match (check.outcome, check.batch.records) {
+                (BatchOutcome::Appended(stored), records) if self.mirror.is_some() => {
+                    for timestamp in records.iter().map(|record| stored.timestamp(record)) {
+                        if check.partition == 0 {
+                            self.source_timestamps.insert(timestamp);
+                        } else {
+                            measured.copies[0] += 1;
+                            measured.copies[2] +=
+                                u64::from(self.source_timestamps.contains(&timestamp));
+                        }
+                    }
                 }
-                RecordEvent::Read { consumer, span, .. }
-                    if self.mirror_consumer == Some(consumer) && !self.has_wide_reader =>
-                {
-                    let (end, again) = &mut self.mirror_reads;
-                    *again += (span.end.min(*end) - span.start).max(0) as u64;
-                    *end = span.end.max(*end);
-                }
-                RecordEvent::Read {
-                    partition, span, ..
-                } => {
-                    self.reads.push((at.as_millis(), span.records()));
-                    self.consumed(at, partition as usize)
-                }
-                RecordEvent::Appended { replica, span, .. }
-                    if self.target == Some(replica.partition as usize) =>
-                {
-                    self.timeline.mirror.get_or_insert_default().copied += span.records() as i64;
+                // A batch of several records can be rejected because of another one.
+                (BatchOutcome::Rejected(_), [record]) => {
+                    let allowed = check.policy.allowed(check.broker_clock);
+                    let times = [record.timestamp, allowed.from, allowed.to];
+                    measured.rejections.push(times.map(TimeMs::as_millis));
                 }
                 _ => {}
             },
@@ -267,19 +182,60 @@ impl Observer for TimelineBuilder {
     }
 }
 
-impl TimelineBuilder {
-    fn produced(&mut self, at: SimTime, partition: usize) {
-        let last = std::mem::replace(&mut self.last_ack_ms[partition], millis(at));
-        if last > 0 {
-            let longest = &mut self.timeline.partitions[partition].longest_gap_ms;
-            *longest = (millis(at) - last).max(*longest);
+impl Collector {
+    fn record(&mut self, at_ms: i64, event: &RecordEvent) {
+        let (producers, consumers) = self.mirror.unwrap_or((u32::MAX, u32::MAX));
+        let delivery = |partition, records| Delivery {
+            at_ms,
+            partition: partition as usize,
+            records,
+        };
+        match *event {
+            RecordEvent::Acknowledged { batch, .. } if batch.stream.producer < producers => {
+                self.measured
+                    .acks
+                    .push(delivery(batch.stream.partition, batch.records.into()));
+            }
+            RecordEvent::Read {
+                consumer,
+                partition,
+                span,
+                ..
+            } if consumer < consumers => {
+                self.measured
+                    .reads
+                    .push(delivery(partition, span.records()));
+            }
+            RecordEvent::AttemptFailed {
+                error: Some(error), ..
+            } if !FINAL_ERRORS.contains(&error.name()) => {
+                self.measured.errors.insert(error.name().to_owned());
+            }
+            RecordEvent::Appended { replica, span, .. }
+            | RecordEvent::Replicated { replica, span } => {
+                *self.written.entry(replica.broker).or_default() += span.records();
+            }
+            _ => {}
         }
     }
+}
 
-    fn consumed(&mut self, at: SimTime, partition: usize) {
-        let gap = millis(at) - self.last_read_ms[partition];
-        let longest = &mut self.timeline.partitions[partition].consumer_longest_gap_ms;
-        *longest = gap.max(*longest);
-        self.last_read_ms[partition] = millis(at);
-    }
+/// Returns `None` for a change that recordings do not have.
+fn recorded(change: &Change) -> Option<recording::Event> {
+    use recording::Event::*;
+    Some(match change {
+        Change::Isr(it) => Isr {
+            partition: it.partition,
+            to: it.new_isr.iter().copied().collect(),
+            by_leader: it.by == IsrAuthor::Leader,
+        },
+        Change::Election(it) => Leader {
+            partition: it.partition,
+            to: it.to.unwrap_or(-1),
+            epoch: it.leader_epoch,
+        },
+        Change::Broker(it) if it.kind == BrokerChangeKind::Fenced => Fenced(it.broker),
+        Change::Broker(it) if it.kind == BrokerChangeKind::Unfenced => Unfenced(it.broker),
+        _ => return None,
+    })
 }

@@ -1,0 +1,134 @@
+//! Derives the compared values from the events of a real or a simulated run.
+
+use std::collections::BTreeSet;
+
+use isrlab_sim::cluster::spec::{ClusterSpec, FaultKind};
+use serde_json::Value;
+
+use super::list;
+use crate::recording::{Event, Observed, Values};
+
+struct Partition {
+    leaders: Vec<i32>,
+    replicas: BTreeSet<i32>,
+    isr: BTreeSet<i32>,
+}
+
+/// The times of each kind of event. A change of an ISR has one for each replica that left or joined.
+#[derive(Default)]
+struct Times {
+    shrinks: Vec<i64>,
+    shrinks_by_leader: Vec<i64>,
+    expands: Vec<i64>,
+    elections: Vec<i64>,
+    fenced: Vec<i64>,
+    unfenced: Vec<i64>,
+}
+
+/// Returns all results of a run. Events of the warm-up change the state, but are not counted.
+pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -> Values {
+    let mut values = observed.values.clone();
+    let Some(events) = &observed.events else {
+        return values;
+    };
+    let assigned = spec.topics.iter().flat_map(|topic| &topic.partitions);
+    let mut partitions = Vec::from_iter(assigned.map(|it| Partition {
+        leaders: vec![it.replicas[0]],
+        replicas: it.replicas.iter().copied().collect(),
+        isr: it.replicas.iter().copied().collect(),
+    }));
+    let (mut times, mut ignored) = (Times::default(), Times::default());
+    let (mut epoch_max, mut under_replicated_ms) = (0, 0);
+    let (mut removed, mut fenced) = (BTreeSet::new(), BTreeSet::new());
+    for &(at, ref event) in events {
+        let times = if at < warm_up_ms {
+            &mut ignored
+        } else {
+            &mut times
+        };
+        match *event {
+            // Kafka 4 fences a stopped broker again when its session ends, which changes nothing.
+            Event::Fenced(broker) => times.fenced.extend(fenced.insert(broker).then_some(at)),
+            Event::Unfenced(broker) => {
+                fenced.remove(&broker);
+                times.unfenced.push(at);
+            }
+            Event::Isr {
+                partition,
+                ref to,
+                by_leader,
+            } => {
+                let Partition { isr, replicas, .. } = &mut partitions[partition];
+                for &broker in isr.difference(to) {
+                    removed.extend((at >= warm_up_ms).then_some(broker));
+                    times.shrinks.push(at);
+                    times.shrinks_by_leader.extend(by_leader.then_some(at));
+                }
+                times.expands.extend(to.difference(isr).map(|_| at));
+                // A period counts until the end of the run, and its last change takes back the rest.
+                let rest_ms = spec.duration.as_millis() as i64 - at.max(warm_up_ms);
+                under_replicated_ms +=
+                    rest_ms * (i64::from(to != replicas) - i64::from(isr != replicas));
+                isr.clone_from(to);
+            }
+            Event::Leader {
+                partition,
+                to,
+                epoch,
+            } => {
+                partitions[partition].leaders.push(to);
+                times.elections.push(at);
+                epoch_max = epoch.max(epoch_max);
+            }
+            Event::Replicas { partition, ref to } => partitions[partition].replicas.clone_from(to),
+        }
+    }
+
+    let mut set = |name: &str, value: Value| values.insert(name.to_owned(), value);
+    let moved = partitions.iter().filter(|it| it.leaders.len() > 1);
+    set(
+        "leaders",
+        tally(moved.map(|it| list(&it.leaders, "→").replace("-1", "none"))),
+    );
+    let isrs = partitions
+        .iter()
+        .map(|it| format!("{} of {}", list(&it.isr, ","), list(&it.replicas, ",")));
+    set("isrs_at_end", tally(isrs));
+    set("isr_removed_brokers", list(removed, ",").into());
+    set("isr_shrinks", times.shrinks.len().into());
+    set(
+        "isr_shrinks_by_leader",
+        times.shrinks_by_leader.len().into(),
+    );
+    set("isr_expands", times.expands.len().into());
+    set("isr_shrink_first_ms", times.shrinks.first().copied().into());
+    set("isr_expand_last_ms", times.expands.pop().into());
+    set("election_first_ms", times.elections.first().copied().into());
+    set("election_epoch_max", epoch_max.into());
+    // The events do not show which replicas are being added, and those do not count.
+    if spec
+        .faults
+        .iter()
+        .all(|it| it.kind != FaultKind::Reassignment)
+    {
+        set("under_replicated_ms", under_replicated_ms.into());
+    }
+    if !spec.profile.controller.has_zookeeper() {
+        set("brokers_fenced", times.fenced.len().into());
+        set("fenced_first_ms", times.fenced.first().copied().into());
+        set("unfenced_last_ms", times.unfenced.pop().into());
+    }
+    values.retain(|name, _| !observed.unrecorded.contains(name));
+    values
+}
+
+/// Returns each distinct text with its number of partitions, such as `3→1 ×2; 3→2`.
+fn tally(texts: impl Iterator<Item = String>) -> Value {
+    let mut texts = Vec::from_iter(texts);
+    texts.sort();
+    let groups = texts.chunk_by(String::eq).map(|group| match group {
+        [only] => only.clone(),
+        _ => format!("{} ×{}", group[0], group.len()),
+    });
+    list(groups, "; ").into()
+}
