@@ -69,6 +69,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
         "KAFKA-4485 and ISR rules",
         entries!["library":
             "kafka-4485",
+            "kafka-4485-scaled",
             "kafka-4485-stall",
             "kafka-4485-two-replicas",
             "kafka-4485-bursts",
