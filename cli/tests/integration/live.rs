@@ -18,19 +18,25 @@ fn reproduce(lab: &Lab, scenario: &str, kafka: &str) -> Got {
     let line = format!("reproduce {scenario} --out out --force --format json --kafka");
     let run = || {
         let got = lab.run(&Vec::from_iter(line.split(' ').chain([kafka])));
-        println!("{scenario} on {kafka}: exit code {}", got.code);
+        let results: Value = serde_json::from_str(&got.out).unwrap_or_default();
+        let (code, verdict) = (got.code, &results["verdict"]);
+        println!("{scenario} on {kafka}: exit code {code}, {verdict}");
+        if results.is_null() {
+            println!("{}", got.err);
+        }
         got
     };
     let first = run();
     if first.code == 3 { run() } else { first }
 }
 
+/// Runs all scenarios, even if one fails.
 fn assert_violates(property: &str, scenarios: &[&str]) {
-    for scenario in scenarios {
-        let results = reproduce(&Lab::new(), scenario, "4.4.0").code(1).json();
-        let check = &total(&results, property)["check"];
-        assert_eq!(check["status"], "violated", "{scenario}: {check}");
-    }
+    let missed = Vec::from_iter(scenarios.iter().filter(|scenario| {
+        let got = reproduce(&Lab::new(), scenario, "4.4.0");
+        got.code != 1 || total(&got.json(), property)["check"]["status"] != "violated"
+    }));
+    assert!(missed.is_empty(), "not reproduced: {missed:?}");
 }
 
 /// Checks the rows that the scenario is about. Others, such as the longest wait, depend on the machine.
@@ -63,8 +69,13 @@ fn findings_lose_acknowledged_records() {
 
 #[test]
 #[ignore = "needs Java and Maven: .ci/full brokers"]
-fn findings_prevent_recovery_or_duplicate_records() {
+fn findings_prevent_recovery() {
     assert_violates("recovers", &["cleared-elr", "stuck-reassignment"]);
+}
+
+#[test]
+#[ignore = "needs Java and Maven: .ci/full brokers"]
+fn findings_duplicate_records() {
     let scenarios = ["renumbered-duplicates", "rebootstrap-duplicates"];
     assert_violates("no-duplicates", &scenarios);
 }

@@ -14,8 +14,6 @@ pub struct FaultResult {
     pub name: String,
     /// The time of the scenario; `None` if it never started.
     pub at_ms: Option<u64>,
-    /// The broker whose process it affected.
-    pub broker: Option<i32>,
     /// Whether it happened as the scenario describes.
     pub status: FaultStatus,
 }
@@ -33,7 +31,7 @@ pub enum FaultStatus {
     #[strum(to_string = "refused: {0}")]
     Refused(String),
     /// The event in `after` had not occurred on the real cluster, or never occurred in the simulation.
-    #[strum(to_string = "its trigger had not occurred")]
+    #[strum(to_string = "its trigger had not occurred in time")]
     NotTriggered,
 }
 
@@ -47,10 +45,9 @@ pub(crate) fn results(
 ) -> Vec<FaultResult> {
     let mut results = Vec::new();
     for fault in &plan.written_faults {
-        let result = |at_ms, broker, status| FaultResult {
+        let result = |at_ms, status| FaultResult {
             name: fault.name.clone(),
             at_ms,
-            broker,
             status,
         };
         let events = fault
@@ -71,12 +68,11 @@ pub(crate) fn results(
                 _ if applied.skipped.contains(&index) => FaultStatus::NoEffect,
                 _ => FaultStatus::Applied,
             };
-            let broker = applied.brokers.get(&index).copied();
-            results.push(result(Some(start.at_ms), broker, status));
+            results.push(result(Some(start.at_ms), status));
         }
         if results.len() == count {
             let status = events.map_or(FaultStatus::NoEffect, |_| FaultStatus::NotTriggered);
-            results.push(result(None, None, status));
+            results.push(result(None, status));
         }
     }
     results

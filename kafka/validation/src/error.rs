@@ -20,12 +20,6 @@ pub enum Error {
     /// The caller stopped the run.
     #[error("interrupted")]
     Interrupted,
-    /// A recorded fault is no longer in the scenario.
-    #[error("the recording has a fault {name}, and its scenario has none; record it again")]
-    UnknownFault {
-        /// The fault's name in the recording.
-        name: String,
-    },
     /// A process failed or timed out. The text quotes its output.
     #[error("{0}")]
     Process(String),

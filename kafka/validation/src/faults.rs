@@ -32,6 +32,18 @@ pub(crate) const FAULT_KINDS: &[FaultKind] = {
     ]
 };
 
+/// Says how to replace a kind that the harness cannot apply.
+pub(crate) fn advice(kind: FaultKind) -> &'static str {
+    use FaultKind::*;
+    match kind {
+        PowerLoss => "use crash or disk-loss",
+        RollingRestart => "use a shutdown for each broker",
+        SessionExpiry => "use a partition from the controller",
+        Hold | LagTimeout | LinkLoss | SlowDisk => "use link-stall, link-delay or metadata-delay",
+        _ => "remove it",
+    }
+}
+
 /// Returns whether the proxies apply this fault.
 pub(crate) fn is_network_fault(kind: FaultKind) -> bool {
     use FaultKind::*;
@@ -66,9 +78,8 @@ pub(crate) fn at_fixed_times(
 ) -> Result<Vec<FaultSpec>> {
     let fix = |(index, start): (usize, &FaultStart)| {
         let fault = faults.iter().find(|fault| fault.name == start.name);
-        let fault = fault.ok_or_else(|| Error::UnknownFault {
-            name: start.name.clone(),
-        })?;
+        let unknown = || Error::Invalid(format!("the scenario has no fault {}", start.name));
+        let fault = fault.ok_or_else(unknown)?;
         Ok(FaultSpec {
             name: format!("{}-{index}", fault.name),
             broker: start.subject.map(BrokerRef::Id).or(fault.broker),

@@ -33,17 +33,17 @@ use std::path::Path;
 
 use isrlab_runner::folder::AtomicFile;
 
+pub use build::{Build, Version};
 pub use clients::Clients;
 pub use cluster::Cluster;
+pub use effects::{FaultResult, FaultStatus};
 pub use error::{Error, Result};
 pub use kafka::Kafka;
-pub use build::{Build, Version};
-pub use effects::{FaultResult, FaultStatus};
 pub use plan::Plan;
 pub use process::{Monitor, Phase};
 pub use recording::Action;
-pub use verdict::Trigger;
 pub use run::{RealRun, record};
+pub use verdict::Trigger;
 
 /// Reads a text file.
 ///

@@ -16,7 +16,7 @@ use isrlab_sim::history::{CheckerConfig, RecordEvent};
 use isrlab_sim::protocol::client::OffsetReset;
 
 use crate::disturbance::early_wait_ms;
-use crate::faults::{FAULT_KINDS, at_fixed_times, is_admin_action, is_network_fault};
+use crate::faults::{FAULT_KINDS, advice, at_fixed_times, is_admin_action, is_network_fault};
 use crate::limits::{
     has_share_group_or_mirror, has_throttle, has_wide_reader, is_about_capacity, starts_late,
     throttled_replicas,
@@ -53,7 +53,7 @@ pub struct Plan {
     pub(crate) early_wait_ms: u64,
     /// The faults as the scenario has them.
     pub(crate) written_faults: Vec<FaultSpec>,
-    /// A sentence for each key that only the simulation uses.
+    /// A sentence for each key that only the simulation uses, or that it decides.
     pub notes: Vec<String>,
     /// The partitions of all topics. Elsewhere a partition is an index into this list.
     pub(crate) partitions: Vec<PartitionRef>,
@@ -239,7 +239,7 @@ fn reject(prefix: &str, features: &[(&str, bool)]) -> Result<()> {
 
 fn unsupported<T>(feature: String) -> Result<T> {
     Err(Error::Invalid(format!(
-        "{feature} cannot be applied to a real cluster"
+        "{feature} cannot be applied to a real cluster; remove that from the scenario"
     )))
 }
 
@@ -265,13 +265,20 @@ fn notes(scenario: &Scenario, spec: &ClusterSpec) -> Vec<String> {
     // A proxy accepts every connection.
     let setup = kafka_settings(scenario).find(|(key, _)| key.contains("connection.setup"));
     keys.extend(setup.filter(|_| needs_proxies(spec)).map(|it| it.0));
-    Vec::from_iter(
-        keys.iter()
-            .map(|key| format!("only the simulation uses {key}")),
-    )
+    let triggered = file.faults.iter().filter(|it| it.after.is_some());
+    let triggered = triggered.map(|it| {
+        format!(
+            "fault.{} starts at its simulated time; raise its `delay` if the real event comes later",
+            it.name
+        )
+    });
+    let unused = keys
+        .iter()
+        .map(|key| format!("only the simulation uses {key}"));
+    unused.chain(triggered).collect()
 }
 
-/// Returns the settings of the brokers and of all clients.
+/// Returns the settings of the brokers, the topics and all clients.
 fn kafka_settings(scenario: &Scenario) -> impl Iterator<Item = (String, String)> {
     let file = scenario.file();
     (file.producers.iter().map(|it| &it.settings))
@@ -280,6 +287,11 @@ fn kafka_settings(scenario: &Scenario) -> impl Iterator<Item = (String, String)>
         .chain(file.share_groups.iter().map(|it| &it.settings))
         .chain(&file.settings)
         .flat_map(Settings::to_properties)
+        .chain(
+            file.topics
+                .iter()
+                .flat_map(|it| Settings::of(it).to_properties()),
+        )
 }
 
 fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> Result<()> {
@@ -395,11 +407,6 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
         ];
         reject(&format!("producer.{}.", table.name), &keys)?;
     }
-    for table in &file.topics {
-        let settings = scenario.file().properties_of("topic", &table.name);
-        let keys = [("compression.type", settings.contains("compression.type="))];
-        reject(&format!("topic.{}.", table.name), &keys)?;
-    }
     spec.producers.iter().try_for_each(|producer| {
         let has_several_partitions = spec.topics[producer.topic].partitions.len() > 1;
         reject(
@@ -428,12 +435,17 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
 }
 
 fn check_faults(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
-    let mut tables = scenario.file().faults.iter();
-    if let Some(table) = tables.find(|table| !FAULT_KINDS.contains(&table.kind)) {
-        let (name, kind) = (&table.name, table.kind.name());
+    let tables = scenario.file().faults.iter();
+    let refused = tables.filter(|table| !FAULT_KINDS.contains(&table.kind));
+    let refused = String::from_iter(refused.map(|table| {
+        let (name, kind, advice) = (&table.name, table.kind.name(), advice(table.kind));
+        format!("fault.{name}: the kind {kind:?} cannot be applied to a real cluster; {advice}\n")
+    }));
+    if !refused.is_empty() {
         let accepted = Vec::from_iter(FAULT_KINDS.iter().map(|kind| kind.name())).join(", ");
         return Err(Error::Invalid(format!(
-            "fault.{name}: the kind {kind:?} cannot be applied to a real cluster; accepted are {accepted}"
+            "{refused}accepted are {accepted}\n\
+             help: after `fuzz`, try the shrunk file, whose name lacks `.found`; after `check`, also move the steps seconds apart"
         )));
     }
     let has_zookeeper = spec.profile.controller.has_zookeeper();
@@ -541,8 +553,7 @@ fn topic_settings(scenario: &Scenario, spec: &ClusterSpec, topic: usize) -> Stri
 /// Returns the lines for `server.properties`, and the feature level that the scenario sets.
 fn server_settings(scenario: &Scenario, version: &Version) -> Result<(String, Option<String>)> {
     let settings = scenario.file().settings.as_ref();
-    let level =
-        settings.and_then(|settings| settings.get::<u32>("eligible.leader.replicas.version"));
+    let level = settings.and_then(|settings| settings.get::<u32>(ELR_FEATURE));
     let feature = level
         .filter(|_| version.is_at_least(4, 0))
         .map(|level| format!("{ELR_FEATURE}={level}"));

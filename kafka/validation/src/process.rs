@@ -150,10 +150,15 @@ fn spawn_in_group(command: &mut Command, group: u32) -> Result<Child> {
         .map_err(Error::file(command.get_program().as_ref()))
 }
 
-#[cfg(all(test, unix))]
-#[test]
-fn a_process_is_killed_even_without_a_drop() {
-    let mut process = Process::spawn(Command::new("sleep").arg("20")).unwrap();
-    process.guard.stdin = None;
-    assert_eq!(process.child.wait().unwrap().code(), None);
+#[cfg(unix)]
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_is_killed_even_without_a_drop() {
+        let mut process = Process::spawn(Command::new("sleep").arg("20")).unwrap();
+        process.guard.stdin = None;
+        assert_eq!(process.child.wait().unwrap().code(), None);
+    }
 }

@@ -11,6 +11,7 @@ slow-link 4.4.0 consumer.consumer.start=1s => consumer.consumer: a late start
 slow-link 0.10.1.1 link.controller.latency=5ms => link.controller with ZooKeeper
 healthy 2.8.2 settings.leader.replication.throttled.rate=1MB/s => throttle with ZooKeeper
 healthy 4.4.0 settings.compression.type=gzip => compression.type
+reassignment-limited 4.4.0 topic.cold.compression.type=gzip => compression.type
 healthy 4.4.0 settings.log.retention.hours=1 => retention.ms
 healthy 4.4.0 settings.log.segment.bytes=2MB => segment limit
 healthy 4.4.0 broker.1.startup.time=20s => broker.1.startup.time
@@ -60,7 +61,10 @@ fn unsupported_faults_are_named() {
     for (keys, wanted) in [
         ("kind = 'crash', brokers = [1, 2]", "a list of brokers"),
         ("kind = 'rolling-restart'", "\"rolling-restart\" cannot"),
-        ("kind = 'power-loss', broker = 1", "accepted are pause, "),
+        (
+            "kind = 'power-loss', broker = 1",
+            "use crash or disk-loss\naccepted are pause, ",
+        ),
     ] {
         let text = format!(
             "title = 'T'\nduration = '9s'\nbrokers = 3\ntopic = [{{ name = 't', replicas = [1, 2] }}]\n\
