@@ -133,42 +133,6 @@ impl<'a> Cluster<'a> {
         self.run("formatting the controller", &mut format)
     }
 
-    /// Prepares two log directories for a broker. Returns the settings that [`start`](Self::start) needs for it.
-    ///
-    /// # Errors
-    /// If a directory cannot be written.
-    pub fn add_disks(&self, id: i32) -> Result<String> {
-        let disks = self.disks(id);
-        if !self.plan.has_zookeeper() {
-            disks.iter().try_for_each(|disk| format_log_dir(disk, id))?;
-        }
-        Ok(format!(
-            "log.dirs={id}.data-a,{id}.data-b\nmetadata.log.dir={id}.data\n"
-        ))
-    }
-
-    /// Replaces the log directory that holds `partition`, such as `orders-0`, by a file. The broker notices that at
-    /// its next checkpoint, and goes on with its other directory.
-    ///
-    /// # Errors
-    /// If no directory from [`add_disks`](Self::add_disks) holds the partition.
-    pub fn fail_disk(&self, id: i32, partition: &str) -> Result<()> {
-        let [first, second] = self.disks(id);
-        let disk = if first.join(partition).exists() {
-            first
-        } else {
-            second
-        };
-        std::fs::metadata(disk.join(partition))
-            .and_then(|_| std::fs::rename(&disk, disk.with_extension("failed")))
-            .map_err(Error::file(&disk.join(partition)))?;
-        write(&disk, "")
-    }
-
-    fn disks(&self, id: i32) -> [PathBuf; 2] {
-        ["a", "b"].map(|disk| self.folder.join(format!("{id}.data-{disk}")))
-    }
-
     /// Starts the Connect worker, and waits until a task runs. The task's flush timer starts then.
     pub(crate) fn start_mirror(&mut self, id: i32) -> Result<()> {
         let mut settings =
@@ -419,7 +383,10 @@ impl<'a> Cluster<'a> {
 }
 
 /// Prepares an empty log directory of a KRaft broker.
-fn format_log_dir(folder: &Path, id: i32) -> Result<()> {
+///
+/// # Errors
+/// If the directory cannot be written.
+pub fn format_log_dir(folder: &Path, id: i32) -> Result<()> {
     let text = format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={id}\n");
     write(&folder.join("meta.properties"), &text)
 }

@@ -34,9 +34,9 @@ pub enum Error {
         /// The reason.
         source: io::Error,
     },
-    /// A file could not be replaced atomically.
+    /// The simulations could not be run.
     #[error(transparent)]
-    Write(#[from] RunError),
+    Runner(#[from] RunError),
     /// The scenario cannot be loaded for this release.
     #[error(transparent)]
     Scenario(#[from] LoadError),

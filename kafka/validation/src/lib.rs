@@ -31,11 +31,9 @@ mod verdict;
 
 use std::path::Path;
 
-use isrlab_runner::folder::AtomicFile;
-
 pub use build::{Build, Version};
 pub use clients::Clients;
-pub use cluster::Cluster;
+pub use cluster::{Cluster, format_log_dir};
 pub use effects::{FaultResult, FaultStatus};
 pub use error::{Error, Result};
 pub use kafka::Kafka;
@@ -53,14 +51,14 @@ pub fn read(path: &Path) -> Result<String> {
     std::fs::read_to_string(path).map_err(Error::file(path))
 }
 
-/// Replaces a file atomically, and creates its folder if needed.
+/// Writes a file, and creates its folder if needed.
 ///
 /// # Errors
 /// If the folder cannot be created or the file cannot be written.
 pub fn write(path: &Path, text: &str) -> Result<()> {
     let folder = path.parent().unwrap_or(Path::new("."));
     std::fs::create_dir_all(folder).map_err(Error::file(folder))?;
-    Ok(AtomicFile::write(path, text.as_bytes())?)
+    std::fs::write(path, text).map_err(Error::file(path))
 }
 
 /// Returns the number that follows the first `prefix` in a log line.

@@ -1,13 +1,11 @@
 //! The files from which `Clients.java` builds the producers and consumers of a scenario.
 
-use std::fmt::Write;
 use std::ops::Range;
 
 use isrlab_scenarios::Scenario;
-use isrlab_sim::cluster::spec::{ClusterSpec, PartitionRef};
 use isrlab_sim::engine::SimTime;
-use isrlab_sim::history::CheckerConfig;
 
+use crate::Plan;
 use crate::limits::{starts_late, throttle_rates};
 
 /// The warm-up has the scenario's mean rate, but its gaps stay in this range of nanoseconds.
@@ -22,63 +20,63 @@ pub(crate) struct Arrival {
     pub records: u32,
 }
 
-/// The clients of a scenario, and the arrivals of a simulated run.
-pub(crate) struct Load<'a> {
-    pub scenario: &'a Scenario,
-    pub spec: &'a ClusterSpec,
-    pub checker: &'a CheckerConfig,
-    pub partitions: &'a [PartitionRef],
-    pub arrivals: &'a [Arrival],
-}
-
-impl Load<'_> {
+impl Plan {
     /// Returns the name and the content of each client's properties file.
-    pub(crate) fn files(&self) -> Vec<(String, String)> {
-        let tables = self.scenario.file().producers.iter();
+    pub(crate) fn client_files(
+        &self,
+        scenario: &Scenario,
+        arrivals: &[Arrival],
+    ) -> Vec<(String, String)> {
+        let file = scenario.file();
+        // The clones of a producer share its table.
         let tables =
-            tables.flat_map(|table| std::iter::repeat_n(&table.name, table.count.unwrap_or(1)));
-        let producers = tables
-            .enumerate()
-            .map(|(index, table)| (format!("producer-{index}"), self.producer(index, table)));
-        let consumers = (0..self.spec.consumers.len())
-            .map(|index| (format!("consumer-{index}"), self.consumer(index)));
+            (file.producers.iter()).flat_map(|table| vec![&table.name; table.count.unwrap_or(1)]);
+        let producers = tables.enumerate().map(|(index, table)| {
+            let settings = file.properties_of("producer", table);
+            (
+                format!("producer-{index}"),
+                self.producer(index, &settings, arrivals),
+            )
+        });
+        let consumers = self.spec.consumers.iter().enumerate().map(|(index, it)| {
+            (
+                format!("consumer-{index}"),
+                self.consumer(index) + &file.properties_of("consumer", &it.name),
+            )
+        });
         producers.chain(consumers).collect()
     }
 
-    /// Returns the lines of `load.properties` with the stored records and the rates of throttles.
-    pub(crate) fn preparation(&self) -> String {
+    /// Returns the lines of `load.properties` with the numbers of clients, the stored records and the rates of throttles.
+    pub(crate) fn load(&self) -> String {
         let stored = self.partitions.iter().filter_map(|&(topic, number)| {
             let topic = &self.spec.topics[topic];
             let (records, bytes) = (topic.stored_records(number), topic.storage.record_bytes);
             (records > 0).then(|| format!(" {} {number} {records} {bytes}", topic.name))
         });
-        let rates = throttle_rates(self.spec);
+        let rates = throttle_rates(&self.spec);
         let settings = (self.spec.brokers.iter())
             .flat_map(|broker| rates.iter().map(|rate| format!(" {} {rate}", broker.id)));
         format!(
-            "stored={}\nbroker.settings={}\n",
+            "producers={}\nconsumers={}\ntopic={}\nstored={}\nbroker.settings={}\n",
+            self.spec.producers.len(),
+            self.spec.consumers.len(),
+            self.spec.topics[0].name,
             String::from_iter(stored),
             String::from_iter(settings)
         )
     }
 
-    /// `table` is the name of the producer's table, which its clones share.
-    fn producer(&self, index: usize, table: &str) -> String {
+    fn producer(&self, index: usize, settings: &str, arrivals: &[Arrival]) -> String {
         let producer = &self.spec.producers[index];
         let partitions = self.checker.producers[index].partitions.clone();
         let numbers = partitions.map(|partition| self.partitions[partition as usize].1);
-        let (mut arrivals, mut count) = (String::new(), 0);
-        for arrival in self
-            .arrivals
-            .iter()
-            .filter(|arrival| arrival.producer == index)
-        {
-            let (at_ns, number) = (arrival.at.as_nanos(), self.partitions[arrival.partition].1);
-            write!(arrivals, " {at_ns} {number} {}", arrival.records)
-                .expect("writing to a String cannot fail");
-            count += 1;
-        }
-        let gap_ns = self.spec.duration.as_nanos() / u64::max(count, 1);
+        let own = arrivals.iter().filter(|it| it.producer == index);
+        let gap_ns = self.spec.duration.as_nanos() / own.clone().count().max(1) as u64;
+        let arrivals = String::from_iter(own.map(|it| {
+            let number = self.partitions[it.partition].1;
+            format!(" {} {number} {}", it.at.as_nanos(), it.records)
+        }));
         // A request has one batch per partition. A batch of size 0 takes one record, and a large one waits for a flush.
         let batching = match producer.records_per_arrival {
             _ if !producer.settings.arrival_is_request => "",
@@ -86,10 +84,9 @@ impl Load<'_> {
             _ => "batch.size=1048576\nlinger.ms=10000\nisrlab.flush=true\n",
         };
         format!(
-            "{}{}{batching}isrlab.record.bytes={}\nisrlab.clock.offset.ns={}\nisrlab.clock.drift.ppm={}\n\
+            "{}{settings}{batching}isrlab.record.bytes={}\nisrlab.clock.offset.ns={}\nisrlab.clock.drift.ppm={}\n\
              isrlab.warm.up.gap.ns={}\nisrlab.arrivals={arrivals}\n",
             self.client(&producer.name, producer.topic, numbers),
-            self.scenario.file().properties_of("producer", table),
             producer.record_bytes,
             producer.timestamps.clock.offset_ns,
             producer.timestamps.clock.drift_ppm,
@@ -101,15 +98,12 @@ impl Load<'_> {
         let consumer = &self.spec.consumers[index];
         let all = 0..self.spec.topics[consumer.topic].partitions.len();
         let numbers = all.filter(|number| consumer.partition.is_none_or(|only| only == *number));
-        let start = starts_late(self.spec, consumer)
+        let start = starts_late(&self.spec, consumer)
             .then(|| format!("isrlab.start.ns={}\n", consumer.start.as_nanos()));
         format!(
-            "{}enable.auto.commit=false\n{}{}",
+            "{}enable.auto.commit=false\n{}",
             self.client(&consumer.name, consumer.topic, numbers),
             start.unwrap_or_default(),
-            self.scenario
-                .file()
-                .properties_of("consumer", &consumer.name)
         )
     }
 

@@ -14,6 +14,7 @@ use isrlab_sim::cluster::{Change, Event, Interest, Observer, RunOptions};
 use isrlab_sim::engine::{SimDuration, SimTime};
 use isrlab_sim::history::{CheckerConfig, RecordEvent};
 use isrlab_sim::protocol::client::OffsetReset;
+use serde::Serialize;
 
 use crate::disturbance::early_wait_ms;
 use crate::faults::{FAULT_KINDS, advice, at_fixed_times, is_admin_action, is_network_fault};
@@ -21,7 +22,7 @@ use crate::limits::{
     has_share_group_or_mirror, has_throttle, has_wide_reader, is_about_capacity, starts_late,
     throttled_replicas,
 };
-use crate::load::{Arrival, Load};
+use crate::load::Arrival;
 use crate::network::{custom_links, hide_socket_buffers, needs_proxies};
 use crate::recording::FaultStart;
 use crate::{Error, Result, Version};
@@ -157,32 +158,8 @@ impl Plan {
             (0..topic.partitions.len()).map(move |number| (index, number))
         });
         let partitions = Vec::from_iter(partitions);
-        let load = Load {
-            scenario,
-            spec: &spec,
-            checker: &checker,
-            partitions: &partitions,
-            arrivals: &schedule.arrivals,
-        };
-        let mut client_properties = load.files();
-        let common = format!(
-            "producers={}\nconsumers={}\ntopic={}\n{}{share_load}{mirror_load}",
-            spec.producers.len(),
-            spec.consumers.len(),
-            spec.topics[0].name,
-            load.preparation()
-        );
-        client_properties.extend([
-            ("load".to_owned(), common),
-            ("member".to_owned(), for_members),
-            (
-                "observer".to_owned(),
-                "enable.auto.commit=false\n".to_owned(),
-            ),
-        ]);
-
         let mut free_ids = (1..).filter(|id| spec.brokers.iter().all(|broker| broker.id != *id));
-        Ok(Plan {
+        let mut plan = Plan {
             name: scenario.name().to_owned(),
             controller: free_ids.next().expect("a free id"),
             mirror: free_ids.next().filter(|_| !spec.lag.mirrors.is_empty()),
@@ -198,9 +175,19 @@ impl Plan {
                 (0..spec.topics.len()).map(|topic| topic_settings(scenario, &spec, topic)),
             ),
             mirror_properties,
-            client_properties,
+            client_properties: vec![
+                ("member".to_owned(), for_members),
+                (
+                    "observer".to_owned(),
+                    "enable.auto.commit=false\n".to_owned(),
+                ),
+            ],
             spec,
-        })
+        };
+        let mut files = plan.client_files(scenario, &schedule.arrivals);
+        files.push(("load".to_owned(), plan.load() + &share_load + &mirror_load));
+        plan.client_properties.extend(files);
+        Ok(plan)
     }
 
     /// Returns a name such as `orders-0`.
@@ -235,6 +222,12 @@ fn reject(prefix: &str, features: &[(&str, bool)]) -> Result<()> {
     used.map_or(Ok(()), |(feature, _)| {
         unsupported(format!("{prefix}{feature}"))
     })
+}
+
+/// Fails if a table of the scenario has one of these keys.
+fn reject_keys(name: &str, table: &impl Serialize, keys: &[&str]) -> Result<()> {
+    let used = keys.iter().find(|key| Settings::of(table).has(key));
+    used.map_or(Ok(()), |key| unsupported(format!("{name}.{key}")))
 }
 
 fn unsupported<T>(feature: String) -> Result<T> {
@@ -381,12 +374,8 @@ fn check_cluster(scenario: &Scenario, spec: &ClusterSpec, version: &Version) -> 
 fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
     let file = scenario.file();
     for table in &file.consumers {
-        let keys = [
-            ("rate", table.rate.is_some()),
-            ("network.bandwidth", table.network_bandwidth.is_some()),
-            ("client.version", table.client_version.is_some()),
-        ];
-        reject(&format!("consumer.{}.", table.name), &keys)?;
+        let keys = ["rate", "network.bandwidth", "client.version"];
+        reject_keys(&format!("consumer.{}", table.name), table, &keys)?;
     }
     for consumer in &spec.consumers {
         let reads_all = consumer.client.consumer.auto_offset_reset == OffsetReset::Earliest;
@@ -397,15 +386,11 @@ fn check_clients(scenario: &Scenario, spec: &ClusterSpec) -> Result<()> {
         reject(&format!("consumer.{}: ", consumer.name), &keys)?;
     }
     for table in &file.producers {
-        let keys = [
-            ("client.version", table.client_version.is_some()),
-            ("network.bandwidth", table.network_bandwidth.is_some()),
-            (
-                "client.library",
-                table.client_library == Some(ClientLibrary::Librdkafka),
-            ),
-        ];
-        reject(&format!("producer.{}.", table.name), &keys)?;
+        let name = format!("producer.{}", table.name);
+        reject_keys(&name, table, &["client.version", "network.bandwidth"])?;
+        if table.client_library == Some(ClientLibrary::Librdkafka) {
+            return unsupported(name + ".client.library");
+        }
     }
     spec.producers.iter().try_for_each(|producer| {
         let has_several_partitions = spec.topics[producer.topic].partitions.len() > 1;
@@ -605,8 +590,18 @@ fn share_group(
     if let Some(line) = settings.lines().find(is_group_setting) {
         return unsupported(format!("the group's setting {line}"));
     }
+    let name = format!("share-group.{}", group.name);
+    let keys = [
+        "rules",
+        "defect",
+        "forget.every",
+        "fail.overs",
+        "log.start.at",
+        "alter.at",
+    ];
+    reject_keys(&name, table, &keys)?;
     reject(
-        &format!("share-group.{}", group.name),
+        &name,
         &[
             (" before Kafka 4.2", !version.is_at_least(4, 2)),
             (
@@ -617,16 +612,10 @@ fn share_group(
                 " on a topic other than the first",
                 group.topic != 0 || spec.producers[0].topic != 0,
             ),
-            (".rules", table.rules.is_some()),
-            (".defect", table.defect.is_some()),
             (".start", group.start != SimTime::ZERO),
-            (".forget.every", group.forget_every.is_some()),
             (".write.latency", !group.write_latency.is_zero()),
             (".describe.gap", !group.describe_gap.is_zero()),
             (".state.version", group.written_before_upgrade),
-            (".fail.overs", !group.fail_overs.is_empty()),
-            (".log.start.at", !group.log_starts.is_empty()),
-            (".alter.at", !group.alterations.is_empty()),
         ],
     )?;
     let times = group.process_times.iter().zip(&group.record_process_times);

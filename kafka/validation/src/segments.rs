@@ -4,6 +4,7 @@ use std::path::Path;
 
 use isrlab_sim::protocol::Offset;
 
+use crate::build::files;
 use crate::{Error, Result, read};
 
 /// The position of the format version in a batch, after its offset and length.
@@ -27,10 +28,8 @@ impl FinalLog {
         if !folder.exists() {
             return Ok(FinalLog::default());
         }
-        let entries = std::fs::read_dir(&folder).map_err(Error::file(&folder))?;
-        let mut segments = Vec::from_iter(entries.flatten().map(|entry| entry.path()));
+        let mut segments = files(&folder)?;
         segments.retain(|path| path.extension().is_some_and(|end| end == "log"));
-        segments.sort();
         let mut records = Vec::new();
         for path in &segments {
             records.extend(parse(&std::fs::read(path).map_err(Error::file(path))?));

@@ -13,7 +13,7 @@ use isrlab_runner::folder::AtomicFile;
 use isrlab_scenarios::Scenario;
 use isrlab_validation::recording::Event;
 use isrlab_validation::{
-    Action, Build, Clients, Cluster, Kafka, Monitor, Plan, Result, read, write,
+    Action, Build, Clients, Cluster, Kafka, Monitor, Plan, Result, format_log_dir, read, write,
 };
 
 use crate::recordings::{Run, stored};
@@ -36,6 +36,8 @@ const SESSION_END: Duration = Duration::from_secs(13);
 const STEP: Duration = Duration::from_secs(3);
 /// A broker logs this when it becomes the leader.
 const LEADS: &str = "] Leader orders-0 ";
+/// The log directories of broker 1.
+const DISKS: [&str; 2] = ["1.data-a", "1.data-b"];
 
 struct Incident {
     name: &'static str,
@@ -53,7 +55,11 @@ const INCIDENTS: [Incident; 4] = [
         name: "failed-log-directory",
         settings: "",
         inject: |cluster, _| {
-            cluster.fail_disk(1, "orders-0")?;
+            // The broker notices the file at its next checkpoint, and goes on with its other directory.
+            let mut disks = DISKS.iter().map(|name| cluster.folder.join(name));
+            let disk = disks.find(|it| it.join("orders-0").exists()).unwrap();
+            std::fs::rename(&disk, disk.with_extension("failed")).unwrap();
+            write(&disk, "")?;
             cluster.wait_for(2, LEADS)
         },
         isr: &[2],
@@ -123,7 +129,12 @@ impl Incident {
         let mut kafka = Kafka::open(&build, &plan, Monitor { stop, progress })?;
         kafka.log_config = include_str!("../../log4j2-default-levels.xml");
         let mut cluster = Cluster::new(&kafka, &plan, work.path(), None)?;
-        let disks = cluster.add_disks(1)?;
+        if release == KRAFT {
+            for disk in DISKS {
+                format_log_dir(&cluster.folder.join(disk), 1)?;
+            }
+        }
+        let disks = format!("log.dirs={}\nmetadata.log.dir=1.data\n", DISKS.join(","));
         cluster.start(|id| {
             [
                 SESSION_SETTINGS,
@@ -147,7 +158,7 @@ impl Incident {
             let kept = String::from_iter(text.split_inclusive('\n').filter(is_kept));
             gzip.write_all(kept.as_bytes()).unwrap();
             let path = folder.join(format!("node-{id}.log.gz"));
-            AtomicFile::write(&path, &gzip.finish().unwrap())?;
+            AtomicFile::write(&path, &gzip.finish().unwrap()).unwrap();
         }
         Ok(())
     }
