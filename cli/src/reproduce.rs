@@ -8,9 +8,7 @@ use isrlab_kafka::logs::Period;
 use isrlab_reports::table::{RunTables, logs_tables, write_checks};
 use isrlab_reports::{document, figure};
 use isrlab_runner::folder::{AtomicFile, Folder, FolderKind, Manifest, REPORT_FILE, RUN_PREFIX};
-use isrlab_runner::{
-    Check, CheckKind, CheckTotal, ExitCode, HEADLINES, Plan, Results, RunError, Status,
-};
+use isrlab_runner::{ExitCode, Plan, Reproduction, Results, RunError, RunRecord};
 use isrlab_scenarios::{ByDefault, key_value};
 use isrlab_validation::compare::{Prediction, SEEDS};
 use isrlab_validation::{self as real, Build, Kafka, Monitor, Phase, RealRun, Trigger};
@@ -20,7 +18,7 @@ use crate::args::OutputOptions;
 use crate::output::Error;
 use crate::progress::Display;
 use crate::scenario::{self, ScenarioArgs};
-use crate::{interrupt, paths};
+use crate::{interrupt, output, paths};
 
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
@@ -69,16 +67,9 @@ pub(crate) struct ReproduceArgs {
 impl ReproduceArgs {
     fn plan(&self) -> Result<(Plan, Build), Error> {
         let written = scenario::read(&self.scenario, false)?;
-        let profile = self
-            .profile
-            .as_ref()
-            .map(|name| written.profile(name))
-            .transpose();
-        let build = Build::find(
-            &self.kafka,
-            &self.classpath,
-            profile.map_err(RunError::refused)?,
-        )?;
+        let profile = self.profile.as_ref().map(|name| written.profile(name));
+        let profile = profile.transpose().map_err(RunError::refused)?;
+        let build = Build::find(&self.kafka, &self.classpath, profile)?;
         let input = ScenarioArgs {
             profile: vec![build.version.profile.name().to_owned()],
             seed: self.seed,
@@ -90,20 +81,20 @@ impl ReproduceArgs {
         let mut plan = Plan::replay(scenario, &self.scenario);
         (plan.kind, plan.seeds.count, plan.strict) =
             (FolderKind::Reproduce, self.repeat, self.strict);
-        plan.build.push(("--kafka", self.kafka.clone()));
-        plan.build.extend(
-            self.classpath
-                .iter()
-                .map(|it| ("--classpath", it.display().to_string())),
-        );
+        let options = &mut plan.real_options;
+        options.push(("--kafka", self.kafka.clone()));
+        for path in &self.classpath {
+            options.push(("--classpath", path.display().to_string()));
+        }
+        options.extend((self.repeat > 1).then(|| ("--repeat", self.repeat.to_string())));
         Ok((plan, build))
     }
 
-    fn claim_folder(&self, plan: &Plan) -> Result<Folder, RunError> {
-        let default = format!(
-            "{}-reproduce",
-            scenario::default_folder(&plan.scenario).display()
-        );
+    /// The default folder names the build, so that a run with a patch keeps the logs of the run without it.
+    fn claim_folder(&self, plan: &Plan, real: &Reproduction) -> Result<Folder, RunError> {
+        let mut default = scenario::default_folder(&plan.scenario).into_os_string();
+        let patched = if real.is_patched { "-patched" } else { "" };
+        default.push(format!("-{}{patched}", real.kafka));
         let path = self.out.clone().unwrap_or(default.into());
         paths::check_folder(&path)?;
         let mut folder =
@@ -118,134 +109,102 @@ pub(crate) fn reproduce(args: &ReproduceArgs) -> Result<ExitCode, Error> {
     let stop = &interrupt::catch();
     let (plan, build) = args.plan()?;
     let staged = real::Plan::new(&plan.scenario, &build.version)?;
-    staged
-        .notes
-        .iter()
-        .for_each(|note| args.output.note(&format!("note: {note}")));
+    for note in &staged.notes {
+        args.output.note(&format!("note: {note}"));
+    }
     let cell = plan.prepare(0)?;
     let trigger = Trigger::new(&cell, interrupt::is_caught)?;
-    let mut folder = args.claim_folder(&plan)?;
-    let display = Display::new(!args.output.quiet, "{msg}");
-    let last_phase = std::cell::Cell::new(None);
-    let progress = &|phase: Phase| {
-        let is_new = last_phase.replace(Some(discriminant(&phase))) != Some(discriminant(&phase));
-        match phase {
-            _ if is_new => display.suspend(|| args.output.note(&phase.to_string())),
-            Phase::Running { elapsed_ms } => display
-                .update(|_| format!("{}s of {}", elapsed_ms / 1_000, plan.scenario.duration())),
-            _ => {}
-        }
-    };
+    let progress = &progress(&args.output, &plan);
+    // This can refuse the command, so it comes before an earlier result is removed.
     let kafka = Kafka::open(&build, &staged, Monitor { stop, progress })?;
-    let hashes = kafka
-        .hashes
-        .iter()
-        .map(|(path, hash)| format!("{hash}  {}\n", path.display()));
-    folder.write("jars.sha256", String::from_iter(hashes).as_bytes())?;
-
-    let (mut records, mut failure) = (Vec::new(), None);
-    let mut worst: Option<(_, u64, RealRun)> = None;
-    for number in 1..=args.repeat {
-        if args.repeat > 1 {
-            display.suspend(|| {
-                args.output
-                    .note(&format!("run {number} of {}", args.repeat))
-            });
-        }
-        let path = folder.add(&format!("{RUN_PREFIX}{number}"))?;
-        let mut run = match real::record(&kafka, &staged, &path) {
-            Ok(run) => run,
-            Err(real::Error::Interrupted) => break,
-            Err(error) if records.is_empty() => return Err(error.into()),
-            // The violations of earlier runs still count.
-            Err(error) => {
-                failure = Some(Check::new(
-                    CheckKind::Completion,
-                    "a cluster failed",
-                    Status::Undecided,
-                    error.to_string(),
-                ));
-                break;
-            }
-        };
-        write_run(&mut run, &plan, &path)?;
-        let record = trigger.judge(&run);
-        let outcome = record.outcome(plan.strict);
-        if worst.as_ref().is_none_or(|(other, ..)| outcome > *other) {
-            worst = Some((outcome, number, run));
-        }
-        records.push(record);
-    }
-    let mut tables = RunTables::create(&mut folder, &plan, None)?;
-    let mut results = Results::of(
-        &plan,
-        records.into_iter().map(|it| tables.add(&it).map(|()| it)),
-    )?;
-    tables.commit()?;
-    results
-        .checks
-        .extend(failure.map(|check| CheckTotal::new(check, plan.strict)));
-    write_checks(&mut folder, &results)?;
-
-    let (mut rows, mut figures, mut findings) = (Vec::new(), Vec::new(), Vec::new());
-    if let Some((_, number, run)) = &worst {
-        display.suspend(|| args.output.note(&format!("simulating {SEEDS} seeds")));
-        let (profile, threads) = (&build.version.profile, isrlab_runner::cores());
-        match Prediction::new(&plan.scenario, profile, &run.recording.setup, threads, stop) {
-            Ok(prediction) => rows.extend(
-                prediction
-                    .iter()
-                    .flat_map(|it| it.compare(&run.recording.observed)),
-            ),
-            Err(error) => findings.push(format!("The simulation failed: {error}.")),
-        }
-        figures.extend(figure::observed(&run.logs));
-        if args.repeat > 1 {
-            let (failed, finished) = (results.cells[0].runs_failed, results.runs_finished);
-            let flapped =
-                results.cells[0].metric("flapped").mean().unwrap_or(0.0) * finished as f64;
-            findings.push(format!(
-                "{failed} of {finished} runs failed a check. Replicas left the ISR and came back in {flapped:.0}. \
-                 The table and the figure show run {number}."
-            ));
-        }
-        findings.extend(trigger.violation.map(|it| {
-            let (profile, property, cause) = (profile.name(), it.property.name(), it.cause.name());
-            format!("The simulation of {profile} violates {property} (cause: {cause}).")
-        }));
-    }
-    // The terminal has room only for the first rows.
-    let rank = |name: &str| {
-        HEADLINES
-            .iter()
-            .position(|it| it.metric == name)
-            .unwrap_or(usize::MAX)
+    let mut real = Reproduction {
+        kafka: build.version.name,
+        is_patched: !args.classpath.is_empty(),
+        ..Reproduction::default()
     };
-    rows.sort_by_key(|row| (row.agrees, rank(&row.name)));
-    let shown = rows.iter().filter(|row| !row.is_trivial);
-    let shown = Vec::from_iter(shown.map(|row| {
-        (
-            [&row.name, &row.real, &row.simulated].map(String::clone),
-            row.agrees,
-        )
-    }));
-    let patched = if args.classpath.is_empty() {
-        ""
-    } else {
-        " with patched classes"
-    };
-    let name = format!("real Kafka {}{patched}", build.version.name);
+    let mut folder = args.claim_folder(&plan, &real)?;
+    let hashes = kafka.hashes.iter();
+    let lines = hashes.map(|(path, hash)| format!("{hash}  {}\n", path.display()));
+    folder.write("jars.sha256", String::from_iter(lines).as_bytes())?;
+
+    let (results, worst) = repeat(args, &plan, &mut folder, &mut real, |path| {
+        let mut run = real::record(&kafka, &staged, path)?;
+        write_run(&mut run, &plan, path)?;
+        Ok((trigger.judge(&run), run))
+    })?;
+    if let Some(run) = &worst {
+        args.output.note(&format!("simulating {SEEDS} seeds"));
+        let (setup, threads) = (&run.recording.setup, isrlab_runner::cores());
+        match Prediction::new(&plan.scenario, &cell.spec.profile, setup, threads, stop) {
+            Ok(Some(prediction)) => real.comparison = prediction.compare(&run.recording.observed),
+            Ok(None) => {}
+            Err(error) => output::note(&format!("note: the simulation failed: {error}")),
+        }
+        real.simulated = trigger.violation;
+    }
+    let figures = Vec::from_iter(worst.and_then(|run| figure::observed(&run.logs)));
     folder.add(REPORT_FILE)?;
-    let mut document = document::reproduction(&results, &name, &shown, &figures, &folder);
-    document.verdict.findings = findings;
+    let document = document::reproduction(&results, &real, &figures, Some(&folder));
     folder.write(REPORT_FILE, document.page().as_bytes())?;
     if results.is_complete() {
         folder.finish(results.outcome().exit_code())?;
     }
-    let data = json!({ "kafka": build.version.name, "comparison": rows });
     Ok(args
         .output
-        .report_runs(document, results, Some(&folder), data))
+        .report_runs(document, results, Some(&folder), json!(real)))
+}
+
+/// Prints each new phase, and the time of the scenario.
+fn progress(options: &OutputOptions, plan: &Plan) -> impl Fn(Phase) {
+    let display = Display::new(!options.quiet, "{msg}");
+    let (last, length) = (std::cell::Cell::new(None), plan.scenario.duration());
+    move |phase| {
+        let kind = Some(discriminant(&phase));
+        if last.replace(kind) != kind {
+            display.suspend(|| options.note(&phase.to_string()));
+        } else if let Phase::Running { elapsed_ms } = phase {
+            display.update(|_| format!("{}s of {length}", elapsed_ms / 1_000));
+        }
+    }
+}
+
+/// Calls `run_in` with the subfolder of each run, and writes the tables. Also returns the worst run.
+fn repeat(
+    args: &ReproduceArgs,
+    plan: &Plan,
+    folder: &mut Folder,
+    real: &mut Reproduction,
+    run_in: impl Fn(&Path) -> real::Result<(RunRecord, RealRun)>,
+) -> Result<(Results, Option<RealRun>), Error> {
+    let (mut records, mut worst) = (Vec::new(), None);
+    for number in 1..=args.repeat {
+        if args.repeat > 1 {
+            args.output
+                .note(&format!("run {number} of {}", args.repeat));
+        }
+        let (record, run) = match run_in(&folder.add(&format!("{RUN_PREFIX}{number}"))?) {
+            Ok(finished) => finished,
+            Err(real::Error::Interrupted) => break,
+            Err(error) if records.is_empty() => return Err(error.into()),
+            // The results are incomplete, but the violations of earlier runs still count.
+            Err(error) => {
+                output::error(&error.to_string());
+                break;
+            }
+        };
+        let outcome = record.outcome(plan.strict);
+        if real.outcomes.iter().all(|earlier| outcome > *earlier) {
+            (worst, real.compared_run) = (Some(run), number);
+        }
+        real.outcomes.push(outcome);
+        records.push(record);
+    }
+    let mut tables = RunTables::create(folder, plan, None)?;
+    let records = records.into_iter().map(|it| tables.add(&it).map(|()| it));
+    let results = Results::of(plan, records)?;
+    tables.commit()?;
+    write_checks(folder, &results)?;
+    Ok((results, worst))
 }
 
 /// Adds the recording, the tables and the timeline to the logs of a run. Their times count from the scenario's start.
@@ -255,11 +214,8 @@ fn write_run(run: &mut RealRun, plan: &Plan, folder: &Path) -> Result<(), RunErr
         last_ms: run.start_ms + plan.scenario.duration().as_millis() as i64,
     });
     let mut files = logs_tables(&run.logs);
-    files.extend(
-        figure::observed(&run.logs)
-            .map(|it| it.svg_file())
-            .map(|(name, svg)| (name, svg.into())),
-    );
+    let timeline = figure::observed(&run.logs).map(|it| it.svg_file());
+    files.extend(timeline.map(|(name, svg)| (name, svg.into())));
     files.push(("recording.json".into(), run.recording.to_json().into()));
     files.push(("offsets.csv".into(), run.offsets.clone().into()));
     files

@@ -117,19 +117,18 @@ pub(crate) fn evidence(check: &Check) -> String {
     } else {
         human::counted(*records, "record") + " "
     };
-    let colon = if check.cause == Cause::Unknown.name() {
-        ""
-    } else {
-        ":"
+    let cause = match check.cause.as_str() {
+        "" => String::new(),
+        name if name == Cause::Unknown.name() => format!("; cause {name}"),
+        name => format!("; cause: {name}"),
     };
     let allowed = allowed_by
         .as_ref()
         .map_or(String::new(), |setting| format!("; allowed by {setting}"));
     let separator = if check.evidence.is_empty() { "" } else { "; " };
     format!(
-        "{records}in {partition}{others}, {} {at}; cause{colon} {}{allowed}{separator}{}",
+        "{records}in {partition}{others}, {} {at}{cause}{allowed}{separator}{}",
         time_label(check),
-        check.cause,
         check.evidence
     )
 }

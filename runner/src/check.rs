@@ -99,7 +99,7 @@ pub struct Check {
     pub name: String,
     /// The result, which does not depend on `--strict`.
     pub status: Status,
-    /// The name of a [`Cause`], if a built-in property is violated; otherwise empty.
+    /// The name of a [`Cause`], if a built-in property is violated; otherwise empty. A real run may show none.
     pub cause: String,
     /// The values or the reason behind the status; may be empty. The first line is a summary.
     pub evidence: String,

@@ -37,7 +37,7 @@ pub use finding::{EXPECTATION, Finding};
 pub use headline::{HEADLINES, Harm, Headline};
 pub use parts::{Parts, work};
 pub use plan::{Cell, Plan, Seeds, plottable, quoted};
-pub use real::NOT_OBSERVED;
+pub use real::{NOT_OBSERVED, Reproduction, Row};
 pub use results::{CellResult, Results};
 pub use run::{Run, RunRecord, run, run_unobserved, simulate};
 pub use share::{SHARES, Share};

@@ -51,8 +51,8 @@ pub struct Plan {
     pub allow: Vec<String>,
     /// `--no-shrink`: a search saves its examples only as they were found.
     pub no_shrink: bool,
-    /// The options that select a real build of Kafka, each with its value.
-    pub build: Vec<(&'static str, String)>,
+    /// The options that only `reproduce` has, each with its value.
+    pub real_options: Vec<(&'static str, String)>,
 }
 
 /// Consecutive seeds.
@@ -125,7 +125,7 @@ impl Plan {
             budget: None,
             allow: Vec::new(),
             no_shrink: false,
-            build: Vec::new(),
+            real_options: Vec::new(),
             scenario,
         }
     }
@@ -270,10 +270,11 @@ impl Plan {
         self.axes
             .iter()
             .for_each(|axis| option("--vary", axis.source_text()));
-        self.build
-            .iter()
-            .for_each(|(name, value)| option(name, value));
-        if self.kind != FolderKind::Reproduce {
+        for (name, value) in &self.real_options {
+            option(name, value);
+        }
+        let is_simulated = self.kind != FolderKind::Reproduce;
+        if is_simulated {
             option("--seed", &self.seeds.first.to_string());
         }
         if let Some(budget) = self.budget {
@@ -281,11 +282,7 @@ impl Plan {
                 "--budget",
                 &SimDuration::from_millis(budget.as_millis() as u64).to_string(),
             );
-        } else if self.kind == FolderKind::Reproduce {
-            if self.seeds.count > 1 {
-                option("--repeat", &self.seeds.count.to_string());
-            }
-        } else if self.kind != FolderKind::Replay || self.seeds.count > 1 {
+        } else if is_simulated && (self.kind != FolderKind::Replay || self.seeds.count > 1) {
             option("--seeds", &self.seeds.count.to_string());
         }
         for name in &self.allow {

@@ -1,10 +1,12 @@
 //! Judges a run on real brokers. It has the checks of a simulated run, as far as they were observed.
 
-use isrlab_scenarios::ExpectationObserver;
+use isrlab_scenarios::{Expectation, ExpectationObserver};
 use isrlab_sim::cluster::{METRICS, RunSummary};
+use isrlab_sim::history::{Cause, Violation};
 use isrlab_sim::properties::Property::{self, *};
+use serde::Serialize;
 
-use crate::{Cell, Check, CheckKind, Run, RunRecord, Status};
+use crate::{Cell, Check, CheckKind, Outcome, Run, RunRecord, Status};
 
 /// The reason why a real run has not tested a check.
 pub const NOT_OBSERVED: &str = "not observed on real brokers";
@@ -26,69 +28,115 @@ const OBSERVED_METRICS: &[&str] = &[
     "isr_shrinks", "isr_expands", "isr_flaps", "isr_stayed_out", "under_replicated_clock_ms",
 ];
 
+/// The facts about runs on real brokers that [`Results`](crate::Results) lacks.
+#[derive(Debug, Default, Serialize)]
+pub struct Reproduction {
+    /// The version of the build.
+    pub kafka: String,
+    /// Whether other classes were loaded before its own.
+    pub is_patched: bool,
+    /// The outcome of each finished run, in order.
+    pub outcomes: Vec<Outcome>,
+    /// The number of the first run with the worst outcome, from 1.
+    pub compared_run: u64,
+    /// That run beside its prediction; empty if the simulations did not finish.
+    pub comparison: Vec<Row>,
+    /// The most serious violation of a guarantee in the simulation.
+    #[serde(skip)]
+    pub simulated: Option<Violation>,
+}
+
+/// One result of a real run beside its prediction.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Row {
+    /// The name of the metric, if there is one. The time of an event counts from the fault before it, which the name gives.
+    pub name: String,
+    /// A number, a text or `never`.
+    pub real: String,
+    /// The range of the seeds, or their distinct values.
+    pub simulated: String,
+    /// The width of the range as a share of its larger end, or the number of distinct values.
+    pub width: String,
+    /// A number must be in the range, widened by 15 % and for times by at least 1 s. Any other value must occur in a seed.
+    pub agrees: bool,
+    /// Whether the real run and all seeds have 0 or `none`.
+    pub is_trivial: bool,
+}
+
 impl RunRecord {
     /// Evaluates a run on real brokers. No violated guarantee counts as expected, and nothing unobserved passes.
     pub fn real(cell: &Cell, summary: RunSummary) -> Self {
         let (scenario, observer) = (&cell.scenario, ExpectationObserver::default());
         let ideal = scenario.evaluate(&cell.spec.profile, &observer, &without_harm(&summary));
-        let mut ideal = ideal.into_iter();
         let mut record = Run::new(cell, scenario.seed(), &observer, summary).record;
-        let is_observed = |metric: &str| OBSERVED_METRICS.contains(&metric);
         for (value, metric) in record.metrics.iter_mut().zip(METRICS) {
             value.take_if(|_| !is_observed(metric.name));
         }
         record.not_validated.clear();
-        record.checks.retain(|check| match check.kind {
-            CheckKind::SelfCheck => check.violation.is_some(),
-            CheckKind::Harm => is_observed(&check.name),
-            _ => true,
-        });
-        for check in &mut record.checks {
-            let reason = match check.kind {
-                CheckKind::Guarantee if check.violation.is_some() => {
-                    check.status = Status::Violated;
-                    continue;
-                }
-                CheckKind::Guarantee if PROPERTIES.iter().all(|it| it.name() != check.name) => {
-                    NOT_OBSERVED
-                }
-                CheckKind::Expectation => {
-                    let ideal = ideal.next().expect("the same expectations apply");
-                    let expectation = &scenario.expectations()[ideal.index];
-                    let metrics = expectation.metrics();
-                    let violates = &scenario.file().expectations[ideal.index].violates;
-                    if violates.as_ref().is_some_and(|name| name != "nothing") {
-                        check.kind = CheckKind::Probe;
-                        "no build has to violate a property"
-                    } else if metrics.is_empty()
-                        || expectation.is_conditional()
-                        || !metrics.iter().all(|it| is_observed(it.name))
-                    {
-                        NOT_OBSERVED
-                    } else if [check.status, ideal.status] == [Status::Violated; 2] {
-                        &format!(
-                            "it requires harm, which no build has to show; {}",
-                            check.evidence
-                        )
-                    } else {
-                        continue;
-                    }
-                }
-                _ => continue,
-            };
-            (check.status, check.evidence) = (Status::NotTested, reason.to_owned());
+        let mut checks = std::mem::take(&mut record.checks);
+        checks.retain_mut(keep_observed);
+        let expectations = checks
+            .iter_mut()
+            .filter(|it| it.kind == CheckKind::Expectation);
+        for (check, ideal) in expectations.zip(ideal) {
+            let expectation = &scenario.expectations()[ideal.index];
+            let violates = &scenario.file().expectations[ideal.index].violates;
+            let metrics = expectation.metrics();
+            if violates.as_ref().is_some_and(|name| name != "nothing") {
+                check.kind = CheckKind::Probe;
+                skip(check, "no build has to violate a property");
+            } else if metrics.is_empty()
+                || expectation.is_conditional()
+                || !metrics.iter().all(|it| is_observed(it.name))
+            {
+                skip(check, NOT_OBSERVED);
+            } else if [check.status, ideal.status] == [Status::Violated; 2]
+                && !record.exceeds_limit(expectation)
+            {
+                let reason = "it requires harm or an exact count, which no build has to show";
+                skip(check, &format!("{reason}; {}", check.evidence));
+            }
         }
-        let invariants = scenario.invariants_under(&cell.spec.profile).into_iter();
-        record.checks.extend(invariants.map(|it| {
-            Check::new(
-                CheckKind::Invariant,
-                it.name,
-                Status::NotTested,
-                NOT_OBSERVED,
-            )
-        }));
-        record
+        for it in scenario.invariants_under(&cell.spec.profile) {
+            let kind = CheckKind::Invariant;
+            checks.push(Check::new(kind, it.name, Status::NotTested, NOT_OBSERVED));
+        }
+        RunRecord { checks, ..record }
     }
+
+    /// Whether a metric that the expectation allows to be 0 is above its limit.
+    fn exceeds_limit(&self, expectation: &Expectation) -> bool {
+        OBSERVED_METRICS.iter().any(|name| {
+            let bounds = expectation.bounds(name);
+            bounds.is_some_and(|(low, high)| low <= 0.0 && self.value(name) > Some(high))
+        })
+    }
+}
+
+fn is_observed(metric: &str) -> bool {
+    OBSERVED_METRICS.contains(&metric)
+}
+
+fn skip(check: &mut Check, reason: &str) {
+    (check.status, check.evidence) = (Status::NotTested, reason.to_owned());
+}
+
+/// Reduces a built-in check to the part that was observed. Returns whether any part remains.
+fn keep_observed(check: &mut Check) -> bool {
+    // In a simulation, `unknown` rules out the known causes. Real brokers do not show most of those.
+    if check.cause == Cause::Unknown.name() {
+        check.cause.clear();
+    }
+    match check.kind {
+        CheckKind::SelfCheck => return check.violation.is_some(),
+        CheckKind::Harm => return is_observed(&check.name),
+        CheckKind::Guarantee if check.violation.is_some() => check.status = Status::Violated,
+        CheckKind::Guarantee if PROPERTIES.iter().all(|it| it.name() != check.name) => {
+            skip(check, NOT_OBSERVED)
+        }
+        _ => {}
+    }
+    true
 }
 
 /// Returns a run that keeps more records than any real one, and in which nothing else happens.

@@ -78,11 +78,11 @@ impl RunRecord {
         )
     }
 
-    /// Returns each of [`SHARES`] as 0 or 1, and then each metric that has a value.
+    /// Returns each of [`SHARES`] as 0 or 1, and then each metric. It omits those without a value.
     pub fn values(&self) -> impl Iterator<Item = (&'static str, f64)> {
         let shares = SHARES
             .iter()
-            .map(|share| (share.name, f64::from(self.value(share.metric) > Some(0.0))));
+            .filter_map(|share| Some((share.name, f64::from(self.value(share.metric)? > 0.0))));
         shares.chain(
             (0..)
                 .zip(METRICS.iter())

@@ -1,6 +1,12 @@
 //! `isrlab reproduce` without Java.
 
-use crate::common::{Got, Lab};
+use isrlab_reports::document::reproduction;
+use isrlab_runner::folder::FolderKind;
+use isrlab_runner::{Outcome, Plan, Reproduction, Results, Row, RunRecord, run};
+use isrlab_sim::cluster::NoObserver;
+use isrlab_sim::history::Cause;
+
+use crate::common::{Got, Lab, unwrapped};
 
 #[test]
 fn bad_input_and_missing_programs_give_no_verdict() {
@@ -23,5 +29,43 @@ fn bad_input_and_missing_programs_give_no_verdict() {
             .code(2)
             .out_is("")
             .err_has(message);
+        assert!(!lab.path("isrlab-out").exists(), "{options}");
+    }
+}
+
+#[test]
+fn the_report_counts_the_runs_and_shows_only_observed_facts() {
+    let scenario = isrlab_scenarios::Scenario::from_library("forgotten-proposal");
+    let mut plan = Plan::replay(scenario.unwrap(), "t");
+    (plan.kind, plan.seeds.count) = (FolderKind::Reproduce, 3);
+    let cell = plan.prepare(0).unwrap();
+    let run = run(&cell, 1, false, &mut NoObserver, &mut |_| true);
+    let mut summary = run.unwrap().unwrap().summary;
+    let real = Reproduction {
+        outcomes: vec![Outcome::Passed, Outcome::Failed, Outcome::Incomplete],
+        compared_run: 2,
+        comparison: vec![Row {
+            name: "election_first_ms after 7 s".into(),
+            real: "198".into(),
+            simulated: "500 to 2000".into(),
+            width: "75 %".into(),
+            agrees: true,
+            is_trivial: false,
+        }],
+        simulated: summary.history.violations.first().copied(),
+        ..Reproduction::default()
+    };
+    for violation in &mut summary.history.violations {
+        violation.cause = Cause::Unknown;
+    }
+    let results = Results::of::<()>(&plan, [Ok(RunRecord::real(&cell, summary))]).unwrap();
+    assert_eq!(results.cells[0].metric("hw_stalled").count(), 0);
+    let text = unwrapped(&reproduction(&results, &real, &[], None).text());
+    for part in [
+        "A violation occurred in 1 of 3 runs; 1 had no verdict. The table shows run-2.",
+        "There the cause is forgotten-proposal.",
+        "first election, from 7 s 198 ms 500 ms to 2 s 75 % yes",
+    ] {
+        assert!(text.contains(part) && !text.contains("unknown"), "{text}");
     }
 }

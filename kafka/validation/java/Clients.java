@@ -87,7 +87,7 @@ public class Clients {
             while (words.hasMoreTokens()) {
                 String topic = words.nextToken();
                 int partition = Integer.parseInt(words.nextToken()), records = Integer.parseInt(words.nextToken());
-                var record = new ProducerRecord<>(topic, partition, -1L, padding(Long.parseLong(words.nextToken())));
+                var record = new ProducerRecord<>(topic, partition, -Long.MAX_VALUE, padding(Long.parseLong(words.nextToken())));
                 // A new partition can refuse the first request, which would disorder the later ones.
                 producer.send(record).get();
                 for (var response : Stream.generate(() -> producer.send(record)).limit(records - 1).toList()) {

@@ -92,6 +92,11 @@ fn finish(
             PartitionMetadata::from_kraft(plan, partition, &texts, window.end)
         }
     }));
+    // Without these lines, the log of a former leader would count as the final one, and show a loss.
+    if !plan.has_zookeeper() && metadata.iter().any(|it| it.leader_starts.len() == 1) {
+        let problem = "this build does not log `Leader … starts at leader epoch`, so its history cannot be checked";
+        return Err(crate::Error::Process(problem.to_owned()));
+    }
     let final_logs = partitions.map(|partition| cluster.final_logs(partition));
     let observations = Observations {
         window,

@@ -8,7 +8,7 @@ use isrlab_sim::engine::SimTime;
 use isrlab_sim::history::{Cause, Recovery, Violation};
 use isrlab_sim::properties::Property;
 
-use crate::metadata::PartitionMetadata;
+use crate::metadata::{PartitionMetadata, PartitionState};
 use crate::network::hide_socket_buffers;
 use crate::{FaultStatus, RealRun};
 
@@ -32,23 +32,21 @@ enum Step {
 struct Steps(Vec<(usize, i64, Step)>);
 
 impl Steps {
-    fn add(
-        &mut self,
-        partition: usize,
-        at_ms: i64,
-        old: &[i32],
-        new: &[i32],
-        elected: Option<i32>,
-    ) {
-        let left = old
-            .iter()
-            .filter(|id| !new.contains(id))
-            .map(|&id| Step::Left(id));
-        let joined = new
-            .iter()
-            .filter(|id| !old.contains(id))
-            .map(|&id| Step::Joined(id));
-        let steps = left.chain(joined).chain(elected.map(Step::Elected));
+    fn of(run: &RealRun) -> Steps {
+        let mut steps = Steps::default();
+        for (partition, [old, new]) in changes(run) {
+            let at_ms = new.at - run.start_ms;
+            let elected = new.leader.filter(|_| new.leader != old.leader);
+            steps.add(partition, at_ms, [&old.isr, &new.isr], elected);
+        }
+        steps
+    }
+
+    fn add(&mut self, partition: usize, at_ms: i64, [old, new]: [&[i32]; 2], elected: Option<i32>) {
+        let left = old.iter().copied().filter(|id| !new.contains(id));
+        let joined = new.iter().copied().filter(|id| !old.contains(id));
+        let steps = left.map(Step::Left).chain(joined.map(Step::Joined));
+        let steps = steps.chain(elected.map(Step::Elected));
         self.0.extend(steps.map(|step| (partition, at_ms, step)));
     }
 
@@ -71,9 +69,9 @@ impl Observer for Steps {
         let at_ms = at.as_millis() as i64;
         match event {
             Event::Change(Change::Isr(it)) => {
-                self.add(it.partition, at_ms, &it.old_isr, &it.new_isr, None)
+                self.add(it.partition, at_ms, [&it.old_isr, &it.new_isr], None)
             }
-            Event::Change(Change::Election(it)) => self.add(it.partition, at_ms, &[], &[], it.to),
+            Event::Change(Change::Election(it)) => self.add(it.partition, at_ms, [&[]; 2], it.to),
             _ => {}
         }
     }
@@ -146,20 +144,18 @@ impl<'a> Trigger<'a> {
 
     /// Returns the metrics and the checks of a run.
     pub fn judge(&self, run: &RealRun) -> RunRecord {
-        let (summary, steps) = self.summarise(run);
-        let mut missed = self.missed_faults(run);
+        let steps = Steps::of(run);
+        let (summary, mut missed) = (self.summarise(run, &steps), self.missed_faults(run));
+        let disturbances = &run.recording.disturbances;
+        let is_disturbed = !(disturbances.is_empty() && run.exited.is_empty() && missed.is_empty());
         if summary.records_acked == 0 && self.simulated.records_acked > 0 {
             missed.push("no record was acknowledged".to_owned());
         }
         let is_clean = summary.history.forbidden().next().is_none();
         let mut record = RunRecord::real(self.cell, summary);
-        let is_disturbed = !run.recording.disturbances.is_empty() || !run.exited.is_empty();
-        for check in record
-            .checks
-            .iter_mut()
-            .filter(|it| is_disturbed && it.status == Status::Violated)
-        {
-            // No delay excuses a lost or duplicated record.
+        let checks = record.checks.iter_mut();
+        for check in checks.filter(|it| is_disturbed && it.status == Status::Violated) {
+            // Nothing excuses a lost or duplicated record.
             if check.kind == CheckKind::Expectation
                 || (check.name == Property::Recovers.name() && !self.is_stuck(run))
             {
@@ -184,10 +180,7 @@ impl<'a> Trigger<'a> {
             .map(|id| format!("see {id}.log and {id}.out"));
         for (name, reasons) in [
             ("a process of Kafka ended without a fault", exited.collect()),
-            (
-                "the machine was too slow",
-                run.recording.disturbances.clone(),
-            ),
+            ("the machine was too slow", disturbances.clone()),
             ("the trigger never occurred", missed),
             ("the run cannot show the simulated violation", untested),
         ] {
@@ -203,7 +196,7 @@ impl<'a> Trigger<'a> {
     }
 
     /// The simulation supplies only reasons for which a check is not tested or undecided.
-    fn summarise(&self, run: &RealRun) -> (RunSummary, Steps) {
+    fn summarise(&self, run: &RealRun, steps: &Steps) -> RunSummary {
         let (simulated, records) = (&self.simulated, run.findings.records);
         let acknowledged = (records.kept + records.lost).saturating_sub(records.stored);
         let mut summary = RunSummary {
@@ -223,32 +216,21 @@ impl<'a> Trigger<'a> {
         summary.exercised.faults = faults
             .map(|(name, _)| (name.clone(), applied(run, name)))
             .collect();
-        // The logs do not show that a follower is still catching up.
+        // The logs do not show that a follower is still catching up. That needs a leader.
+        let history = &mut summary.history;
         if let reason @ (Recovery::CatchingUp | Recovery::AtCapacity) = simulated.history.recovery
+            && history.recovery == Recovery::Violated
+            && run.metadata.iter().all(|it| it.state().leader.is_some())
             && !self.is_stuck(run)
         {
-            summary.history.recovery = reason;
-            summary
-                .history
+            history.recovery = reason;
+            history
                 .violations
                 .retain(|it| it.property != Property::Recovers);
         }
-        let (mut steps, mut outside) = (Steps::default(), BTreeSet::new());
-        for (partition, metadata) in run.metadata.iter().enumerate() {
-            for (old, new) in metadata.states.iter().zip(&metadata.states[1..]) {
-                let elected = new.leader.filter(|_| new.leader != old.leader);
-                summary.leader_changes +=
-                    u64::from(new.leader != old.leader && new.at >= run.start_ms);
-                steps.add(
-                    partition,
-                    new.at - run.start_ms,
-                    &old.isr,
-                    &new.isr,
-                    elected,
-                );
-            }
-        }
-        steps.0.retain(|(_, at_ms, _)| *at_ms >= 0);
+        let elections = changes(run).filter(|(_, [old, new])| old.leader != new.leader);
+        summary.leader_changes = elections.count() as u64;
+        let mut outside = BTreeSet::new();
         for &(partition, _, step) in &steps.0 {
             match step {
                 Step::Left(id) => summary.isr_shrinks += u64::from(outside.insert((partition, id))),
@@ -261,7 +243,7 @@ impl<'a> Trigger<'a> {
         }
         outside.retain(|(partition, id)| run.metadata[*partition].state().replicas.contains(id));
         summary.replicas_stayed_out = outside.len() as u64;
-        (summary, steps)
+        summary
     }
 
     /// Whether a partition only waits for the controller: for an election, or for the end of a reassignment.
@@ -346,6 +328,14 @@ impl<'a> Trigger<'a> {
     }
 }
 
+/// Returns each change after the warm-up, as its partition and the states before and after.
+fn changes(run: &RealRun) -> impl Iterator<Item = (usize, &[PartitionState; 2])> {
+    let partitions = run.metadata.iter().enumerate();
+    partitions
+        .flat_map(|(index, it)| std::iter::repeat(index).zip(it.states.array_windows()))
+        .filter(|(_, [_, new])| new.at >= run.start_ms)
+}
+
 fn applied(run: &RealRun, fault: &str) -> u64 {
     let faults = run.faults.iter();
     faults
@@ -386,7 +376,6 @@ mod tests {
         let faults = cell.spec.faults.iter().map(|it| FaultResult {
             name: it.name.clone(),
             at_ms: Some(0),
-            broker: None,
             status: FaultStatus::Applied,
         });
         let mut run = RealRun {
@@ -435,12 +424,20 @@ mod tests {
     }
 
     #[test]
+    fn a_missed_fault_leaves_a_failed_expectation_undecided() {
+        let table = "[[expect]]\nthat = 'it'\nholds = 'isr_flaps == 0'";
+        let miss = |run: &mut RealRun, _| run.faults[5].status = FaultStatus::NotTriggered;
+        assert_eq!(exit_code(table, false, miss), 3);
+    }
+
+    #[test]
     fn only_observed_limits_on_harm_fail() {
         for (holds, codes) in [
             ("isr_flaps == 2", [0, 0]),
             ("isr_flaps == 0", [1, 1]),
             ("records_acked > 500", [1, 1]),
             ("records_lost > 0", [0, 3]),
+            ("isr_shrinks > 0 && isr_flaps == 0", [1, 1]),
             ("unavailable_ms_max < 1s", [0, 3]),
         ] {
             let table = format!("[[expect]]\nthat = 'it'\nholds = '{holds}'");

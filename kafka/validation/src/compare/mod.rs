@@ -9,11 +9,11 @@ mod simulate;
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
+pub use isrlab_runner::Row;
 use isrlab_runner::parallel;
 use isrlab_scenarios::Scenario;
 use isrlab_sim::cluster::spec::ClusterSpec;
 use isrlab_sim::protocol::Profile;
-use serde::Serialize;
 use serde_json::Value;
 
 use crate::Result;
@@ -35,23 +35,6 @@ pub struct Prediction {
     spec: ClusterSpec,
     warm_up_ms: i64,
     runs: Vec<Values>,
-}
-
-/// One result of a real run beside its prediction.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Row {
-    /// The name of the metric, if there is one. The time of an event counts from the fault before it, which the name gives.
-    pub name: String,
-    /// A number, a text or `never`.
-    pub real: String,
-    /// The range of the seeds, or their distinct values.
-    pub simulated: String,
-    /// The width of the range as a share of its larger end, or the number of distinct values.
-    pub width: String,
-    /// A number must be in the range, widened by 15 % and for times by at least 1 s. Any other value must occur in a seed.
-    pub agrees: bool,
-    /// Whether the real run and all seeds have 0 or `none`.
-    pub is_trivial: bool,
 }
 
 impl Prediction {
@@ -100,7 +83,7 @@ impl Prediction {
                 .as_f64()
                 .filter(|_| is_event)
                 .map_or(0.0, |at| self.fault_before(at));
-            Some(Row::new(name, real, &seeds, origin_ms))
+            Some(row(name, real, &seeds, origin_ms))
         });
         rows.collect()
     }
@@ -118,56 +101,53 @@ impl Prediction {
     }
 }
 
-impl Row {
-    /// All numbers count from `origin_ms`.
-    fn new(name: &str, real: &Value, seeds: &[&Value], origin_ms: f64) -> Row {
-        let number = |value: &Value| Some(value.as_f64()? - origin_ms);
-        let text = |value: &Value| match number(value) {
-            Some(number) => number.to_string(),
-            None => value.as_str().unwrap_or("never").to_owned(),
-        };
-        let numbers = seeds.iter().filter_map(|it| number(it));
-        let range = numbers
-            .clone()
-            .reduce(f64::min)
-            .zip(numbers.reduce(f64::max));
-        let margin_min = if name.contains("_ms") {
-            MARGIN_MIN_MS
-        } else {
-            0.0
-        };
-        let margin = |end: f64| (end.abs() * MARGIN).max(margin_min);
-        let agrees = match number(real).zip(range) {
-            Some((real, (low, high))) => (low - margin(low)..=high + margin(high)).contains(&real),
-            None => seeds.contains(&real),
-        };
+/// All numbers count from `origin_ms`.
+fn row(name: &str, real: &Value, seeds: &[&Value], origin_ms: f64) -> Row {
+    let number = |value: &Value| Some(value.as_f64()? - origin_ms);
+    let text = |value: &Value| match number(value) {
+        Some(number) => number.to_string(),
+        None => value.as_str().unwrap_or("never").to_owned(),
+    };
+    let numbers = seeds.iter().filter_map(|it| number(it));
+    let range = numbers
+        .clone()
+        .reduce(f64::min)
+        .zip(numbers.reduce(f64::max));
+    let margin_min = if name.contains("_ms") {
+        MARGIN_MIN_MS
+    } else {
+        0.0
+    };
+    let margin = |end: f64| (end.abs() * MARGIN).max(margin_min);
+    let agrees = match number(real).zip(range) {
+        Some((real, (low, high))) => (low - margin(low)..=high + margin(high)).contains(&real),
+        None => seeds.contains(&real),
+    };
 
-        let texts =
-            BTreeSet::from_iter(seeds.iter().filter(|it| !it.is_number()).map(|it| text(it)));
-        let (range, width) = match range {
-            Some((low, high)) if low < high => {
-                let percent = 100.0 * (high - low) / high.max(-low);
-                (Some(format!("{low} to {high}")), format!("{percent:.0} %"))
-            }
-            Some((only, _)) => (Some(only.to_string()), "0 %".to_owned()),
-            None if texts.len() == 1 => (None, "1 value".to_owned()),
-            None => (None, format!("{} values", texts.len())),
-        };
-        let more = (texts.len() > TEXTS_MAX).then(|| "…".to_owned());
-        let parts = range
-            .into_iter()
-            .chain(texts.into_iter().take(TEXTS_MAX))
-            .chain(more);
-        let (real, simulated) = (text(real), Vec::from_iter(parts).join(" or "));
-        let origin = (origin_ms > 0.0).then(|| format!(" after {} s", origin_ms / 1e3));
-        Row {
-            name: name.to_owned() + &origin.unwrap_or_default(),
-            is_trivial: real == simulated && ["0", "none"].contains(&&*real),
-            real,
-            simulated,
-            width,
-            agrees,
+    let texts = BTreeSet::from_iter(seeds.iter().filter(|it| !it.is_number()).map(|it| text(it)));
+    let (range, width) = match range {
+        Some((low, high)) if low < high => {
+            let percent = 100.0 * (high - low) / high.max(-low);
+            (Some(format!("{low} to {high}")), format!("{percent:.0} %"))
         }
+        Some((only, _)) => (Some(only.to_string()), "0 %".to_owned()),
+        None if texts.len() == 1 => (None, "1 value".to_owned()),
+        None => (None, format!("{} values", texts.len())),
+    };
+    let more = (texts.len() > TEXTS_MAX).then(|| "…".to_owned());
+    let parts = range
+        .into_iter()
+        .chain(texts.into_iter().take(TEXTS_MAX))
+        .chain(more);
+    let (real, simulated) = (text(real), Vec::from_iter(parts).join(" or "));
+    let origin = (origin_ms > 0.0).then(|| format!(" after {} s", origin_ms / 1e3));
+    Row {
+        name: name.to_owned() + &origin.unwrap_or_default(),
+        is_trivial: real == simulated && ["0", "none"].contains(&&*real),
+        real,
+        simulated,
+        width,
+        agrees,
     }
 }
 
@@ -189,7 +169,7 @@ mod tests {
     fn one_rule_decides_every_row() {
         let agree = |name, seeds: [i64; 2], origin_ms, reals: [i64; 4]| {
             let seeds = seeds.map(Value::from);
-            reals.map(|real| Row::new(name, &real.into(), &seeds.each_ref(), origin_ms).agrees)
+            reals.map(|real| row(name, &real.into(), &seeds.each_ref(), origin_ms).agrees)
         };
         for results in [
             agree("count", [100, 200], 0.0, [84, 85, 230, 231]),
@@ -207,7 +187,7 @@ mod tests {
         let values = [Value::Null, 0.into(), "a".into(), "b".into()];
         for real in &values {
             for seed in &values {
-                assert_eq!(Row::new("at_ms", real, &[seed], 0.0).agrees, real == seed);
+                assert_eq!(row("at_ms", real, &[seed], 0.0).agrees, real == seed);
             }
         }
     }

@@ -64,7 +64,15 @@ pub(crate) fn check(plan: &Plan, run: &Observations<'_>) -> Findings {
     for (at, event) in &events {
         checker.event(time(*at), event);
     }
-    checker.finish(time(end))
+    let mut findings = checker.finish(time(end));
+    // Reads of the warm-up's records are checked, but not counted.
+    let id = |it: &ClientEvent<'_>| (it.partition, it.number);
+    let sent = run.clients.events("sent").filter(|it| it.number < 0);
+    let warm_up = BTreeSet::from_iter(sent.map(|it| id(&it)));
+    let reads = run.clients.events("read").filter(|it| it.at < end);
+    let uncounted = reads.filter(|it| warm_up.contains(&id(it))).count();
+    findings.reads.read = findings.reads.read.saturating_sub(uncounted as u64);
+    findings
 }
 
 /// Returns a CSV table of the acknowledged records that the final log lacks, and of the further copies in it.
@@ -427,12 +435,23 @@ impl<'a> PartitionHistory<'a> {
                 Step::DiskLost(broker) => self.truncate(broker, 0, Removal::DiskLoss),
                 Step::Written(copy) => {
                     let followers = state.isr.iter().filter(|_| copy.is_committed);
-                    for &broker in [&leader.broker].into_iter().chain(followers) {
+                    // A replaced leader can still acknowledge records, but not commit them.
+                    let writer = match self.last_drop(&copy) {
+                        Some([before, after]) if after.at <= at && !copy.is_committed => before,
+                        _ => &leader,
+                    };
+                    for &broker in [&writer.broker].into_iter().chain(followers) {
                         self.insert(broker, copy);
                     }
                 }
             }
         }
+    }
+
+    /// Returns the leaders before and after the last change that could drop a copy.
+    fn last_drop(&self, copy: &Sighting) -> Option<&'a [LeaderStart; 2]> {
+        let mut changes = self.metadata.leader_starts.array_windows();
+        changes.rfind(|[_, after]| after.offset <= copy.offset)
     }
 
     /// Returns a time at which the leader had a dropped copy. Usually that is when a client saw it. But a response can
@@ -442,8 +461,7 @@ impl<'a> PartitionHistory<'a> {
             .records
             .get(&copy.key)
             .map_or(0, |record| record.sent_at);
-        let mut changes = self.metadata.leader_starts.windows(2);
-        match changes.rfind(|pair| pair[1].offset <= copy.offset) {
+        match self.last_drop(copy) {
             Some([before, after]) if (sent_at..=copy.at).contains(&after.at) => {
                 before.at.max(sent_at)
             }

@@ -125,6 +125,11 @@ fn a_loss_is_allowed_only_by_a_setting() {
         acks_one.losses(),
         [(1, Cause::AcksOne, Some(Allowance::AcksOne))]
     );
+    let replaced_leader = Case {
+        clients: &[("sent", 1, 15, ""), ("ack", 1, 15, "2")],
+        ..acks_one
+    };
+    assert_eq!(replaced_leader.losses(), acks_one.losses());
 
     let last_known_leader = Case {
         changes: &[(3, SHRINK), (10, UNCLEAN)],
@@ -189,6 +194,21 @@ fn a_record_that_moved_is_kept_but_its_read_is_lost() {
         ..second_record_lost()
     };
     assert_eq!(moved.violated(), [Property::ReadIsKept].into());
+}
+
+#[test]
+fn reads_of_the_warm_up_are_not_counted() {
+    let clients = &[
+        ("sent", -1, 0, ""),
+        ("sent", 0, 1, ""),
+        ("read", -1, 2, "0 0"),
+        ("read", 0, 2, "0 1"),
+    ];
+    let case = Case {
+        clients,
+        ..second_record_lost()
+    };
+    assert_eq!(case.check().reads.read, 1);
 }
 
 #[test]

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 
 use isrlab_runner::folder::FolderKind::Reproduce;
 use isrlab_runner::{CheckKind, CheckTotal, NOT_OBSERVED, Outcome, Results, Status};
-use isrlab_sim::history::Cause;
 use itertools::Itertools;
 
 use crate::document::{self, Block, Item};
@@ -147,10 +146,11 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
     );
     let describe = |total: &CheckTotal| match (total.seed, evidence(&total.check)) {
         (Some(_), evidence) if plan.seeds.count > 1 && plan.kind == Reproduce => {
-            format!(
-                "in {} of {} runs; {evidence}",
-                total.runs, results.runs_finished
-            )
+            let runs = format!("in {} of {} runs", total.runs, results.runs_finished);
+            [runs, evidence]
+                .iter()
+                .filter(|it| !it.is_empty())
+                .join("; ")
         }
         (Some(seed), evidence) if plan.seeds.count > 1 && check.status != Status::NotTested => {
             format!(
@@ -191,10 +191,7 @@ fn item(results: &Results, totals: &[&CheckTotal]) -> Item {
     let lines = lines.filter(|line| plan.cells() > 1 || *line != totals[0].profile);
     let more = (quoted.len() > QUOTED_MAX)
         .then(|| format!("checks.csv has {} more", count(quoted.len() - QUOTED_MAX)));
-    // Real brokers do not show the mechanism of most known causes.
-    let is_hidden = plan.kind == Reproduce && check.cause == Cause::Unknown.name();
-    let explanation =
-        (check.kind != CheckKind::SelfCheck && !is_hidden).then(|| check.explanation().to_owned());
+    let explanation = (check.kind != CheckKind::SelfCheck).then(|| check.explanation().to_owned());
     Item {
         status: document::Status::from(*outcome),
         text,

@@ -59,11 +59,9 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
     let (results, outcome) = (grid.results, grid.results.outcome());
     let (plan, mut harms) = (&results.plan, harms(results));
     let has_loss = harms.first().is_some_and(|(name, _)| *name == LOSS);
-    let mut clauses = Vec::from_iter(worst_check(results, !harms.is_empty(), has_loss));
-    let is_real = plan.kind == FolderKind::Reproduce;
-    if is_real && outcome <= Outcome::Skipped {
-        clauses.clear();
-    }
+    let is_real_pass = plan.kind == FolderKind::Reproduce && outcome <= Outcome::Skipped;
+    let worst = worst_check(results, !harms.is_empty(), has_loss);
+    let mut clauses = Vec::from_iter(worst.filter(|_| !is_real_pass));
     let mut findings = Vec::new();
     if results.search.is_some() {
         findings.extend(
@@ -84,7 +82,7 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
             harms.swap(room - 1, index);
         }
         clauses.extend(harms.iter().take(room).map(|(name, cells)| match *name {
-            LOSS if !is_real => harm_clause(grid, name, cells) + &loss_causes(results),
+            LOSS => harm_clause(grid, name, cells) + &loss_causes(results),
             _ => harm_clause(grid, name, cells),
         }));
         // A loss matters more than a check that does not fail the command.
@@ -95,13 +93,15 @@ pub(crate) fn verdict(grid: &Grid<'_>) -> Verdict {
             let shown = harms.iter().take(room).map(|it| it.0).collect_vec();
             clauses.extend(fact(results, &shown, clauses.is_empty()));
         }
-        if is_real && outcome <= Outcome::Skipped {
-            clauses.insert(0, "no tested guarantee is violated".to_owned());
-            clauses.extend(
-                harms
-                    .is_empty()
-                    .then(|| "no replica fell out of an ISR".to_owned()),
-            );
+        if is_real_pass {
+            let first = match results.checks.iter().any(|it| it.check.violation.is_some()) {
+                true => "the settings allow each violation",
+                false => "no tested guarantee is violated",
+            };
+            clauses.insert(0, first.to_owned());
+            if harms.is_empty() {
+                clauses.push("no replica fell out of an ISR".to_owned());
+            }
         } else if harms.is_empty() && outcome == Outcome::Passed {
             clauses.push("no client was harmed, and no replica fell out of an ISR".to_owned());
         }
@@ -189,8 +189,8 @@ fn in_brackets(prefix: &str, mut parts: impl Iterator<Item = impl Display>) -> S
 
 fn loss_causes(results: &Results) -> String {
     let checks = results.checks.iter().map(|total| &total.check);
-    let losses = checks
-        .filter(|it| it.name == Property::AcknowledgedIsKept.name() && it.violation.is_some());
+    let losses =
+        checks.filter(|it| it.name == Property::AcknowledgedIsKept.name() && !it.cause.is_empty());
     in_brackets("cause: ", losses.map(|it| &it.cause).unique())
 }
 

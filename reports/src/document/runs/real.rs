@@ -1,51 +1,119 @@
 //! The document of runs on real brokers: that of a replay, with the simulation beside the results.
 
-use isrlab_runner::Results;
-use isrlab_runner::folder::Folder;
+use isrlab_runner::folder::{Folder, RUN_PREFIX};
+use isrlab_runner::{HEADLINES, Outcome, Reproduction, Results, Row};
+use isrlab_sim::history::Violation;
+use itertools::Itertools;
 
 use crate::document::{Block, Document, Section, TableBuilder};
 use crate::figure::Figure;
-use crate::human;
 use crate::run_log::Details;
+use crate::{human, wording};
 
 /// The rows that fit on a screen below the checks.
 const ROWS_MAX: usize = 12;
 
-/// Builds the document. Each of `rows` has a name, the real value and the simulated range, and whether they agree.
+/// The rows that are not in [`HEADLINES`], and whose name is not plain English.
+#[rustfmt::skip]
+const LABELS: &[(&str, &str)] = &[
+    ("ack_gap_ms_worst", "longest ack gap"), ("ack_gap_ms_best", "ack gap, best partition"),
+    ("read_gap_ms_worst", "longest read gap"), ("loss_with_acks_all", "loss with acks=all"),
+    ("election_first_ms", "first election"), ("election_epoch_max", "last elected epoch"),
+    ("fenced_first_ms", "first fencing"), ("unfenced_last_ms", "last unfencing"),
+    ("isr_expand_last_ms", "last expand"), ("isr_shrinks_by_leader", "shrinks by leaders"),
+    ("isr_removed_brokers", "brokers that left an ISR"), ("isrs_at_end", "final ISRs"),
+    ("under_replicated_ms", "UnderReplicated, sum"), ("backfill_ms", "backfill"),
+];
+
+/// Builds the document of `isrlab reproduce`.
 pub fn reproduction(
     results: &Results,
-    build: &str,
-    rows: &[([String; 3], bool)],
+    real: &Reproduction,
     figures: &[Figure],
-    folder: &Folder,
+    folder: Option<&Folder>,
 ) -> Document {
-    let table = |rows: &[([String; 3], bool)]| {
-        TableBuilder::new("Real and simulated", rows)
-            .text("result", |row| row.0[0].clone())
-            .text("real", |row| row.0[1].clone())
-            .text("range of simulations", |row| row.0[2].clone())
-            .text("agrees", |row| if row.1 { "yes" } else { "no" })
-            .build()
-    };
-    let (first, more) = rows.split_at(rows.len().min(ROWS_MAX));
-    let mut blocks = vec![table(first), Block::collapsed("More rows", [table(more)])];
-    blocks.extend((!more.is_empty()).then(|| {
-        Block::Rendered(
-            format!(
-                "report.html has {}.\n",
-                human::counted(more.len(), "more row")
-            ),
-            Default::default(),
-        )
-    }));
-    let mut document = super::runs(results, &Details::default(), figures, Some(folder));
+    let mut document = super::runs(results, &Details::default(), figures, folder);
     let sections = &mut document.sections;
     sections.retain(|it| it.id != "results");
-    if !rows.is_empty() {
-        sections.insert(0, Section::new("results", "Real and simulated", blocks));
+    if !real.comparison.is_empty() {
+        sections.insert(0, comparison(&real.comparison));
     }
     sections.sort_by_key(|it| it.id != "checks");
-    let length = human::length(results.plan.scenario.duration());
-    document.scope = format!("{length} on {build}, seed {}", results.plan.seeds.first);
+    let (plan, findings) = (&results.plan, &mut document.verdict.findings);
+    findings.extend((real.outcomes.len() > 1).then(|| frequency(results, real)));
+    findings.extend(real.simulated.map(|it| simulated(results, it)));
+    let (length, seed) = (human::length(plan.scenario.duration()), plan.seeds.first);
+    let patched = real.is_patched.then_some(" with patched classes");
+    let build = real.kafka.clone() + patched.unwrap_or_default();
+    document.scope = format!("{length} on real Kafka {build}, seed {seed}");
     document
+}
+
+fn frequency(results: &Results, real: &Reproduction) -> String {
+    let runs = real.outcomes.len();
+    let count = |outcome| real.outcomes.iter().filter(|it| **it == outcome).count();
+    let (failed, undecided) = (count(Outcome::Failed), count(Outcome::Incomplete));
+    let mut text = format!("A violation occurred in {failed} of {runs} runs");
+    text.extend((undecided > 0).then(|| format!("; {undecided} had no verdict")));
+    let flapped = results.cells[0].metric("flapped").mean().unwrap_or(0.0) * runs as f64;
+    // Flapping violates no guarantee, but can be the reason for the runs.
+    if failed == 0 && flapped > 0.0 {
+        text += &format!(". Replicas left the ISR and came back in {flapped:.0} of {runs}");
+    }
+    format!("{text}. The table shows {RUN_PREFIX}{}.", real.compared_run)
+}
+
+fn simulated(results: &Results, violation: Violation) -> String {
+    let (property, cause) = (violation.property.name(), violation.cause.name());
+    let subject = format!("The simulation of {}", results.plan.profiles[0].name());
+    let mut checks = results.checks.iter().map(|it| &it.check);
+    if checks.any(|it| it.name == property && it.violation.is_some()) {
+        format!("{subject} also violates {property}. There the cause is {cause}.")
+    } else {
+        format!("{subject} violates {property} (cause: {cause}), but no real run did.")
+    }
+}
+
+/// The rows that differ come first, and then the most serious ones.
+fn comparison(rows: &[Row]) -> Section {
+    let rank = |row: &Row| HEADLINES.iter().position(|it| it.metric == row.name);
+    let mut rows = rows.iter().filter(|row| !row.is_trivial).collect_vec();
+    rows.sort_by_key(|row| (row.agrees, rank(row).unwrap_or(usize::MAX)));
+    let (first, more) = rows.split_at(rows.len().min(ROWS_MAX));
+    let agreeing = rows.iter().filter(|row| row.agrees).count();
+    let mut tally = format!(
+        "{agreeing} of {} rows agree within 15 % (times: at least 1 s).",
+        rows.len()
+    );
+    tally.extend((!more.is_empty()).then_some(" report.html has all of them."));
+    let more = Block::collapsed("More rows", [table(more)]);
+    let blocks = [table(first), more, Block::Note(tally)];
+    Section::new("results", "Real and simulated", blocks)
+}
+
+fn table(rows: &[&Row]) -> Block {
+    TableBuilder::new("Real and simulated", rows)
+        .text("result", |row| label(&row.name))
+        .text("real", |row| with_units(row, &row.real))
+        .text("simulated", |row| with_units(row, &row.simulated))
+        .text("width", |row| row.width.clone())
+        .help("The range of the seeds as a share of its upper end, or the number of their values.")
+        .text("agrees", |row| if row.agrees { "yes" } else { "no" })
+        .build()
+}
+
+fn label(name: &str) -> String {
+    if let Some((name, origin)) = name.split_once(" after ") {
+        return format!("{}, from {origin}", label(name));
+    }
+    let own = LABELS.iter().find(|it| it.0 == name).map(|it| it.1);
+    own.unwrap_or(wording::label(name)).replace('_', " ")
+}
+
+fn with_units(row: &Row, value: &str) -> String {
+    let word = |word: &str| match word.parse() {
+        Ok(ms) if row.name.contains("_ms") => human::duration(ms),
+        _ => word.to_owned(),
+    };
+    value.split(' ').map(word).join(" ")
 }
