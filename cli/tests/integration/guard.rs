@@ -17,12 +17,11 @@ use snapbox::{assert_data_eq, file};
 use crate::common::Lab;
 
 /// The prefix of the names in the table, and the folder with the scenarios.
-const GROUPS: [(&str, &str); 7] = [
+const GROUPS: [(&str, &str); 6] = [
     ("library", "scenarios/library"),
     ("verdict", "cli/tests/cases"),
     ("simulator", "cli/tests/simulator"),
     ("case", "scenarios/tests/cases"),
-    ("recorded", "cli/tests/recorded"),
     ("outcome", "kafka/validation/recordings/outcomes"),
     ("timing", "kafka/validation/scenarios"),
 ];

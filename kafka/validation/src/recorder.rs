@@ -171,6 +171,7 @@ fn measure(run: &Observations<'_>, applied: &Applied, client_log: &str) -> Measu
     let progress =
         all("progress").filter_map(|it| Some((it.partition, [it.number, it.detail.parse().ok()?])));
     Measurements {
+        warm_up_ms: 0,
         acks: deliveries("ack", 0),
         reads: deliveries("read", i64::MIN),
         errors: errors.collect(),

@@ -12,6 +12,8 @@ struct Partition {
     leaders: Vec<i32>,
     replicas: BTreeSet<i32>,
     isr: BTreeSet<i32>,
+    /// The brokers that left the ISR at some time.
+    removed: BTreeSet<i32>,
 }
 
 /// The times of each kind of event. A change of an ISR has one for each replica that left or joined.
@@ -36,10 +38,11 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
         leaders: vec![it.replicas[0]],
         replicas: it.replicas.iter().copied().collect(),
         isr: it.replicas.iter().copied().collect(),
+        removed: BTreeSet::new(),
     }));
     let (mut times, mut ignored) = (Times::default(), Times::default());
     let (mut epoch_max, mut under_replicated_ms) = (0, 0);
-    let (mut removed, mut fenced) = (BTreeSet::new(), BTreeSet::new());
+    let mut fenced = BTreeSet::new();
     for &(at, ref event) in events {
         let times = if at < warm_up_ms {
             &mut ignored
@@ -58,7 +61,12 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
                 ref to,
                 by_leader,
             } => {
-                let Partition { isr, replicas, .. } = &mut partitions[partition];
+                let Partition {
+                    isr,
+                    replicas,
+                    removed,
+                    ..
+                } = &mut partitions[partition];
                 for &broker in isr.difference(to) {
                     removed.extend((at >= warm_up_ms).then_some(broker));
                     times.shrinks.push(at);
@@ -94,7 +102,11 @@ pub(super) fn values(spec: &ClusterSpec, warm_up_ms: i64, observed: &Observed) -
         .iter()
         .map(|it| format!("{} of {}", list(&it.isr, ","), list(&it.replicas, ",")));
     set("isrs_at_end", tally(isrs));
-    set("isr_removed_brokers", list(removed, ",").into());
+    let shrunk = partitions.iter().filter(|it| !it.removed.is_empty());
+    set(
+        "isr_removed_brokers",
+        tally(shrunk.map(|it| list(&it.removed, ","))),
+    );
     set("isr_shrinks", times.shrinks.len().into());
     set(
         "isr_shrinks_by_leader",

@@ -34,6 +34,7 @@ pub(crate) struct Delivery {
 /// The raw measurements of one run. Lists are in order of time.
 #[derive(Default)]
 pub(crate) struct Measurements {
+    pub warm_up_ms: i64,
     /// Without those of a mirror, like `reads`.
     pub acks: Vec<Delivery>,
     pub reads: Vec<Delivery>,
@@ -97,6 +98,7 @@ impl Measurements {
         set("produce_wait_ms_max", findings.wait_max.as_millis().into());
         set("retried_errors", list(&self.errors, ", ").into());
         set("exited_nodes", list(&self.exited, ",").into());
+        self.end_open_gaps(spec, findings);
         let gaps = longest_gaps(&self.acks, None);
         set("ack_gap_ms_worst", gaps.last().copied().into());
         if gaps.len() > 1 {
@@ -142,6 +144,22 @@ impl Measurements {
         );
         self.add_reader(spec, set);
         values
+    }
+
+    /// Adds an empty delivery at the end of each partition's last stall, so that an outage counts even if it never ends.
+    fn end_open_gaps(&mut self, spec: &ClusterSpec, findings: &Findings) {
+        let mut ends = BTreeMap::new();
+        for stall in &findings.stalls {
+            let until_ms = stall.until.as_millis().min(spec.duration.as_millis());
+            ends.insert(stall.partition, until_ms as i64 - self.warm_up_ms);
+        }
+        ends.retain(|partition, _| self.acks.iter().any(|it| it.partition == *partition));
+        self.acks
+            .extend(ends.into_iter().map(|(partition, at_ms)| Delivery {
+                at_ms,
+                partition,
+                records: 0,
+            }));
     }
 
     /// Adds the values of a mirror or a share group.

@@ -36,7 +36,6 @@ pub(super) fn run(
 ) -> Result<Option<Values>> {
     let spec = &with_random_phases(spec, warm_up_ms, seed);
     let mut run = Collector {
-        warm_up_ms,
         has_wide_reader: has_wide_reader(spec),
         mirror: spec
             .lag
@@ -45,6 +44,7 @@ pub(super) fn run(
             .map(|it| (it.producer, it.consumer)),
         ..Collector::default()
     };
+    run.measured.warm_up_ms = warm_up_ms;
     // Lags are only reported with samples, and the last sample has the final replicas.
     let interval = has_share_group_or_mirror(spec).then_some(spec.lag.watch_interval);
     let options = RunOptions {
@@ -104,7 +104,6 @@ fn with_random_phases(spec: &ClusterSpec, warm_up_ms: i64, seed: u64) -> Cluster
 
 #[derive(Default)]
 struct Collector {
-    warm_up_ms: i64,
     has_wide_reader: bool,
     /// The indexes of a mirror's first producer and first consumer. The scenario's own clients come before them.
     mirror: Option<(u32, u32)>,
@@ -130,8 +129,8 @@ impl Observer for Collector {
                 measured.exited.insert(it.broker);
             }
             Event::Change(change) => self.events.extend(recorded(change).map(|it| (at_ms, it))),
-            Event::Record(event) if at_ms >= self.warm_up_ms => {
-                self.record(at_ms - self.warm_up_ms, event)
+            Event::Record(event) if at_ms >= measured.warm_up_ms => {
+                self.record(at_ms - self.measured.warm_up_ms, event)
             }
             Event::Sample(sample) => {
                 let assigned = sample.replicas.iter().filter(|it| it.is_assigned);

@@ -19,7 +19,7 @@ const RECORD_BYTES: i64 = 1_021;
 /// Returns the text of the scenario, and the recording.
 pub(crate) fn import(name: &str, run: &Value) -> (String, Recording) {
     let (kafka, warm_up_ms, scenario, mut observed);
-    if run["setup"].is_object() {
+    if run["setup"]["what"].is_string() {
         let setup = without(&run["setup"], "unfenced_at_s");
         warm_up_ms = LOAD_MS.max(1_000 - scaled(&setup["shutdown_at_s"], 1e3).unwrap_or(0));
         (kafka, scenario) = ("4.4.0", capacity_scenario(&setup, warm_up_ms));
@@ -28,6 +28,10 @@ pub(crate) fn import(name: &str, run: &Value) -> (String, Recording) {
         (kafka, warm_up_ms, observed) = ("3.9.0", 0, kraft_results(run));
         scenario = kraft_scenario(["settings", "start", "load", "actions"].map(|key| &run[key]));
     } else {
+        assert!(
+            run["isr_changes"].is_array(),
+            "{name}.json has none of the formats in samples/README.md"
+        );
         (kafka, warm_up_ms, observed) = (text(&run["version"]), IDLE_MS, zookeeper_results(run));
         let setup = [
             "end_ms",
@@ -75,6 +79,7 @@ fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
 }
 
+#[track_caller]
 fn text(value: &Value) -> &str {
     value.as_str().expect("a string")
 }
@@ -83,6 +88,7 @@ fn scaled(value: &Value, factor: f64) -> Option<i64> {
     Some((value.as_f64()? * factor).round() as i64)
 }
 
+#[track_caller]
 fn number(value: &Value) -> i64 {
     scaled(value, 1.0).expect("a number")
 }
@@ -153,7 +159,10 @@ fn faults(actions: &[(i64, &str, String)], end_ms: i64) -> String {
                     ("shutdown", "restart.after", Some(0))
                 }
                 "term" | "SIGTERM" => ("shutdown", "restart.after", start),
-                _ => return None,
+                "resume" | "SIGCONT" | "start" | "exited" | "process ended" => return None,
+                // The load has these records.
+                other if other.starts_with("send ") => return None,
+                other => panic!("unknown action {other:?}; see samples/README.md"),
             };
             let name = format!("{kind}-{index}");
             let length = length.map_or(String::new(), |ms| format!("\n{key} = '{}ms'", ms.max(1)));
@@ -181,13 +190,20 @@ fn kraft_scenario([settings, start, load, actions]: [&Value; 4]) -> String {
         )
     });
     let has_elr = settings["eligible.leader.replicas.enable"] == true;
+    let implied = [
+        "partitions",
+        "replication.factor",
+        "metadata.version",
+        "eligible.leader.replicas.enable",
+    ];
+    let settings = entries(settings).filter(|(key, _)| !implied.contains(&key.as_str()));
     // The producer got one record for each partition at a time.
     format!(
         "duration = '{end_ms}ms'\ntopic = [{{ name = 't', replicas = {replicas} }}]\nconsumer = [{{ name = 'consumer' }}]\n\n\
-         [settings]\nmin.insync.replicas = {}\neligible.leader.replicas.version = {}\n\n\
+         [settings]\n{}eligible.leader.replicas.version = {}\n\n\
          [[producer]]\nname = 'producer'\npartition = 'round-robin'\nacks = {}\nrecord.bytes = {}\n\
          arrivals = {{ kind = 'on-off', interval = '1us', on = '{count}us', off = '{}us' }}\n{}",
-        settings["min.insync.replicas"],
+        String::from_iter(settings.map(|(key, value)| format!("{key} = {value}\n"))),
         u8::from(has_elr),
         load["acks"],
         load["recordBytes"],

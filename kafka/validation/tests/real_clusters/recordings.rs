@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 
 use isrlab_scenarios::Scenario;
 use isrlab_validation::compare::{Prediction, Row};
-use isrlab_validation::recording::Recording;
+use isrlab_validation::recording::{Event, Recording};
 use isrlab_validation::{Version, read};
 use snapbox::{Data, assert_data_eq};
 
@@ -38,6 +38,11 @@ impl Run {
         self.predict(threads, false)
             .unwrap()
             .compare(&self.recording.observed)
+    }
+
+    fn row(&self, name: &str) -> Row {
+        let mut rows = self.rows(1).into_iter();
+        rows.find(|it| it.name.starts_with(name)).unwrap()
     }
 }
 
@@ -87,6 +92,7 @@ pub(crate) fn stored(group: &str) -> Vec<Run> {
 
 fn imported(folder: &Path) -> Vec<Run> {
     let runs = files(folder).into_iter().map(|(id, json)| {
+        println!("importing {id}.json");
         let (text, recording) = crate::import::import(&id, &serde_json::from_str(&json).unwrap());
         let scenario = Scenario::parse(&text, &id).unwrap_or_else(|error| panic!("{error}"));
         Run {
@@ -98,71 +104,122 @@ fn imported(folder: &Path) -> Vec<Run> {
     runs.collect()
 }
 
-/// Returns a line of the tally, and a page with it and with all rows that are not trivial.
-fn report(runs: &[Run]) -> (String, String) {
-    let inputs = |run: &Run| {
-        (
-            run.recording.name.clone(),
-            run.recording.kafka.clone(),
-            run.recording.setup.clone(),
-        )
+/// Returns a section for each run, with all rows that are not trivial.
+fn tables(runs: &[Run]) -> String {
+    let have_same_input = |one: &Run, other: &Run| {
+        one.scenario.source_text() == other.scenario.source_text()
+            && one.recording.kafka == other.recording.kafka
+            && one.recording.setup == other.recording.setup
     };
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let (mut tables, mut all, mut agreeing) = (String::new(), Vec::new(), 0);
-    for repetitions in runs.chunk_by(|one, other| inputs(one) == inputs(other)) {
+    let mut tables = String::new();
+    for repetitions in runs.chunk_by(have_same_input) {
         let prediction = repetitions[0].predict(threads, false).unwrap();
         for Run { id, recording, .. } in repetitions {
-            let mut rows = prediction.compare(&recording.observed);
-            rows.retain(|row| !row.is_trivial);
-            agreeing += usize::from(rows.iter().all(|row| row.agrees));
             tables += &format!("\n## {id}\n\n");
-            tables.extend(
-                recording
-                    .disturbances
-                    .iter()
-                    .map(|it| format!("Too slow: {it}.\n\n")),
-            );
+            for disturbance in &recording.disturbances {
+                tables += &format!("Too slow: {disturbance}.\n\n");
+            }
             tables += "| row | real | 50 seeds | width | |\n| --- | --- | --- | --- | --- |\n";
-            for row in &rows {
+            let rows = prediction.compare(&recording.observed);
+            for row in rows.iter().filter(|row| !row.is_trivial) {
                 let mark = if row.agrees { "" } else { "**differs** " };
                 tables += &format!(
                     "| {} | {} | {} | {} | {mark}|\n",
                     row.name, row.real, row.simulated, row.width
                 );
             }
-            all.extend(rows);
         }
     }
-    let mut widths = Vec::from_iter(
-        all.iter()
-            .filter_map(|row| row.width.strip_suffix(" %")?.parse::<u32>().ok()),
-    );
+    tables
+}
+
+/// Returns the line of `validation.md` for these tables. It reads their text, which is all that `blind.md` has.
+fn tally(tables: &str) -> String {
+    let runs = Vec::from_iter(tables.split("| --- | --- | --- | --- | --- |\n").skip(1));
+    let lines = runs
+        .iter()
+        .flat_map(|run| run.lines().take_while(|it| !it.is_empty()));
+    let (mut all, mut agreeing, mut easy, mut widths) = (0, 0, 0, Vec::new());
+    for line in lines {
+        let [_, name, real, _, width, mark, _] = Vec::from_iter(line.split('|').map(str::trim))[..]
+        else {
+            panic!("not a row: {line}");
+        };
+        let is_short = name.contains("_ms") && real.parse().is_ok_and(|ms: i64| ms < 1_000);
+        all += 1;
+        if mark.is_empty() {
+            agreeing += 1;
+            easy += usize::from(is_short || ["records_acked", "isrs_at_end"].contains(&name));
+        }
+        widths.extend(width.trim_end_matches(" %").parse::<u32>());
+    }
     widths.sort_unstable();
     let [median, high] =
         [50, 90].map(|percent| widths.get(widths.len() * percent / 100).unwrap_or(&0));
-    let rows = all.iter().filter(|row| row.agrees).count();
-    let tally = format!(
-        "| {rows} of {} | {agreeing} of {} | {median} %, {high} % |",
-        all.len(),
+    format!(
+        "| {agreeing} of {all} | {} of {} | {} of {} | {median} %, {high} % |",
+        agreeing - easy,
+        all - easy,
+        runs.iter()
+            .filter(|run| !run.contains("**differs**"))
+            .count(),
         runs.len()
-    );
-    let head = "| rows that agree | runs in which all do | width: median, 90th percentile |\n| --- | --- | --- |";
-    let page = format!("{head}\n{tally}\n{tables}");
-    (tally, page)
+    )
+}
+
+fn page(title: &str, runs: &[Run]) -> String {
+    let tables = tables(runs);
+    format!(
+        "\n# Results: {title}\n\n| rows that agree | without easy rows | runs in which all agree | width: median, 90th percentile |\n\
+         | --- | --- | --- | --- |\n{}\n{tables}",
+        tally(&tables)
+    )
 }
 
 fn assert_is_documented(group: &str) {
-    let (tally, page) = report(&stored(group));
-    let page = format!(
-        "<!-- Generated by kafka/validation/tests/real_clusters. Do not edit. -->\n\n# Results: {group}\n\n{page}"
-    );
+    let comment = "<!-- Generated by kafka/validation/tests/real_clusters. Do not edit. -->\n";
     assert_data_eq!(
-        page,
+        comment.to_owned() + &page(group, &stored(group)),
         Data::read_from(&folder(group).join("results.md"), None).raw()
     );
-    let line = format!("{group}/results.md) {tally}");
+}
+
+#[test]
+fn the_summary_has_the_tally_of_every_table() {
     let summary = read(&in_repository("docs/findings/validation.md")).unwrap();
-    assert!(summary.contains(&line), "validation.md must have: {line}");
+    let groups = [
+        "new",
+        "faults",
+        "outcomes",
+        "capacity",
+        "kafka-3.9",
+        "kafka-0.10",
+    ];
+    let paths = groups.map(|group| format!("{group}/results.md"));
+    for path in paths.iter().map(String::as_str).chain(["new/blind.md"]) {
+        let line = format!("{path}) {}", tally(&read(&folder(path)).unwrap()));
+        assert!(summary.contains(&line), "validation.md must have: {line}");
+    }
+}
+
+/// These runs cover the parts of the simulator that `new` and `outcomes` do not.
+#[test]
+fn samples_of_the_slow_folders_have_their_stored_rows() {
+    for (group, id) in [
+        ("faults", "small-requests-0.10.1.1-1"),
+        ("faults", "small-requests-0.10.2.2-1"),
+        ("faults", "mirror-restarts-4.3.2-1"),
+        ("faults", "share-lag-4.4.0-1"),
+        ("faults", "timestamps-4.4.0-1"),
+        ("capacity", "reassign"),
+        ("kafka-3.9", "kill-restart-at-once-1"),
+        ("kafka-0.10", "I-0.10.2.1-3"),
+    ] {
+        let table = tables(&[load(group, id)]);
+        let stored = read(&folder(group).join("results.md")).unwrap();
+        assert!(stored.contains(&table), "{group}/results.md lacks {table}");
+    }
 }
 
 #[test]
@@ -214,10 +271,10 @@ fn recorded_clusters_and_capacity_runs_are_imported() {
     }
     let lists = ["RECORDED_CLUSTERS", "RECORDED_CAPACITY"].map(std::env::var_os);
     for folder in lists.iter().flatten().flat_map(std::env::split_paths) {
-        let (runs, name) = (imported(&folder), folder.display());
+        let (runs, name) = (imported(&folder), folder.to_string_lossy());
         assert!(!runs.is_empty(), "{name} has no .json file");
         // The test runner would capture `println!`.
-        writeln!(std::io::stdout(), "\n# {name}\n\n{}", report(&runs).1).unwrap();
+        writeln!(std::io::stdout(), "{}", page(&name, &runs)).unwrap();
     }
 }
 
@@ -247,28 +304,47 @@ fn wrong_settings_give_differences() {
         ),
     ] {
         let mut run = load(group, id);
-        let agrees = |run: &Run| {
-            run.rows(1)
-                .iter()
-                .find(|it| it.name.starts_with(row))
-                .unwrap()
-                .agrees
-        };
-        assert!(agrees(&run), "{id}");
+        assert!(run.row(row).agrees, "{id}");
         run.scenario = run.scenario.with_overrides(&[(key, value)]).unwrap();
-        assert!(!agrees(&run), "{id} with {key} = {value}");
+        assert!(!run.row(row).agrees, "{id} with {key} = {value}");
     }
+}
+
+/// Brokers 2 and 4 are paused, and both leave other ISRs.
+#[test]
+fn removed_brokers_are_compared_for_each_partition() {
+    let mut run = load("new", "overlapping-pauses-4.4.0");
+    assert!(run.row("isr_removed_brokers").agrees);
+    for (_, event) in run.recording.observed.events.as_mut().unwrap() {
+        if let Event::Isr {
+            partition: 1, to, ..
+        } = event
+        {
+            to.insert(2);
+        }
+    }
+    assert!(!run.row("isr_removed_brokers").agrees);
+}
+
+#[test]
+fn an_outage_until_the_end_is_a_gap() {
+    let mut run = load("faults", "slow-link-4.4.0-1");
+    let text = "title = 't'\nduration = '30s'\nbrokers = 1\ntopic = [{ name = 't', replicas = [1] }]\n\
+                producer = [{ name = 'p', rate = '10/s' }]\n\
+                fault = [{ name = 'f', kind = 'crash', broker = 1, at = '10s' }]";
+    run.scenario = Scenario::parse(text, "outage").unwrap();
+    run.recording
+        .observed
+        .values
+        .insert("ack_gap_ms_worst".into(), 20_000.into());
+    assert!(run.row("ack_gap_ms_worst").agrees);
 }
 
 /// The ranges are those of the timers: a check every 5 s, and ticks of 3 s after pings every 2 s.
 #[test]
 fn seeds_vary_the_phases_of_isr_checks_and_zookeeper_sessions() {
     for (id, width_min_ms) in [("K-0.10.2.1-1", 4_000), ("D-0.10.2.1-1", 3_000)] {
-        let rows = load("kafka-0.10", id).rows(1);
-        let row = rows
-            .iter()
-            .find(|it| it.name.starts_with("isr_shrink_first_ms"))
-            .unwrap();
+        let row = load("kafka-0.10", id).row("isr_shrink_first_ms");
         let ends = Vec::from_iter(
             row.simulated
                 .split(' ')
@@ -298,6 +374,5 @@ fn socket_buffers_do_not_limit_a_run_with_proxies() {
                 topic = [{ name = 't', replicas = [1, 2] }]\n\
                 producer = [{ name = 'p', acks = '1', rate = '30/s', 'record.bytes' = '100kB' }]";
     run.scenario = Scenario::parse(text, "far").unwrap();
-    let row = run.rows(1).into_iter().find(|it| it.name == "isr_shrinks");
-    assert_eq!(row.unwrap().simulated, "0");
+    assert_eq!(run.row("isr_shrinks").simulated, "0");
 }
