@@ -45,9 +45,9 @@ const CASES: [(&str, i32, &[&str]); 20] = [
         "grey-green-tick",
         0,
         &[
-            "! Records waited for up to 114.9 s",
-            "t-0, t-3 1 114.9 s",
-            "kafka-3.7 114.9 s 5 s 106.8 s",
+            "! Records waited for up to 111.2 s",
+            "t-0, t-3 1 111.2 s",
+            "kafka-3.7 111.2 s 8.575 s 104.2 s",
         ],
     ),
     (
@@ -90,7 +90,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "loss-missing-in-table",
         0,
-        &["were lost: 250 of 1,200 (cause: acks=1)", "a-0 1 → 2 251 "],
+        &["were lost: 250 of 1,200 (cause: acks=1)", "a-0 1 → 2 250 "],
     ),
     (
         "lost-undercounted",
@@ -109,7 +109,7 @@ const CASES: [(&str, i32, &[&str]); 20] = [
     (
         "slow-disk-is-green",
         0,
-        &["! Records waited for up to 65.412 s"],
+        &["! Records waited for up to 65.017 s"],
     ),
     ("two-outage-lengths", 0, &["55.073 s 55.611 s"]),
     (

@@ -152,6 +152,7 @@ impl Handlers {
                 min_insync_replicas: bounds.min_isr.into(),
                 ..LeaderSettings::with_controller(&profile)
             },
+            min_isr_capped_by: None,
             fetcher: 0,
             cached_bytes: u64::MAX,
             max_message_bytes: u32::MAX,

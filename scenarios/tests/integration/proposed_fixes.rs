@@ -61,6 +61,12 @@ fn a_leader_without_the_new_min_isr_cannot_shrink_the_isr() {
 }
 
 #[test]
+fn a_min_isr_for_each_partition_loses_nothing() {
+    let text = include_str!("../../../kafka/validation/scenarios/min-isr-of-partition-0.toml");
+    assert_fixed(text, "min-isr-of-partition-0", "cleared-elr");
+}
+
+#[test]
 fn an_elr_that_survives_a_new_min_isr_provides_a_leader() {
     for text in [
         include_str!("../../library/cleared-elr.toml"),

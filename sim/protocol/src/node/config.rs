@@ -3,7 +3,7 @@
 //! A *slot* is the index of a replica among the replicas of its partition.
 
 use super::ReplicaIndex;
-use crate::controller::BrokerId;
+use crate::controller::{BrokerId, PartitionIndex};
 use crate::profile::Defect;
 use crate::settings::ReplicationSettings;
 use crate::time::SimDuration;
@@ -18,7 +18,7 @@ pub struct Config {
     pub settings: ReplicationSettings,
     /// The number of brokers.
     pub brokers: usize,
-    /// Indexed by [`PartitionIndex`](crate::controller::PartitionIndex).
+    /// Indexed by [`PartitionIndex`].
     pub partitions: Vec<PartitionConfig>,
 }
 
@@ -39,6 +39,8 @@ pub struct PartitionConfig {
     pub hosts: Vec<Host>,
     /// Without the profile's custom rule, which each replica adds to its settings.
     pub leader: LeaderSettings<'static>,
+    /// Partition 0 of its topic under [`Defect::MinIsrOfPartition0`], and `None` otherwise.
+    pub min_isr_capped_by: Option<PartitionIndex>,
     /// The fetcher thread that replicates this partition; see [`fetcher_number`].
     pub fetcher: u32,
     /// The bytes at the end of its log that are in the page cache.

@@ -4,7 +4,7 @@ use super::{CLOCK_AT_START_MS, Config, PartitionConfig, REPLICAS_MAX};
 use crate::controller::kraft::{
     BrokerEpoch, BrokerHeartbeat, BrokerRegistration, ControllerSettings, TopicSettings,
 };
-use crate::controller::{BrokerId, Controller};
+use crate::controller::{BrokerId, Controller, PartitionIndex};
 use crate::{FollowerLog, Offset, PartitionLeader, ReplicaSet, TimeMs};
 
 /// Returns a controller with all brokers unfenced and all partitions created, and the broker epochs.
@@ -27,7 +27,7 @@ pub fn controller(
     let epochs = add_brokers(&mut controller, config.brokers);
     // The controller treats each partition as its own topic, so that partitions of one topic can
     // have different settings.
-    for (partition, count) in config.partitions.iter().zip(replica_counts) {
+    for ((partition, index), count) in config.partitions.iter().zip(0..).zip(replica_counts) {
         let replicas = Vec::from_iter(partition.hosts[..count].iter().map(|host| host.broker));
         let settings = TopicSettings {
             min_insync_replicas: Some(partition.leader.min_insync_replicas),
@@ -36,6 +36,10 @@ pub fn controller(
         controller
             .create_partition(&replicas, settings)
             .expect("a valid assignment");
+        if let (Controller::Kraft(kraft), Some(by)) = (&mut controller, partition.min_isr_capped_by)
+        {
+            kraft.cap_min_isr(PartitionIndex(index), by);
+        }
     }
     (controller, epochs)
 }

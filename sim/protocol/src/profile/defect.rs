@@ -128,6 +128,9 @@ defects! {
     ClearedElr, "cleared-elr",
         "A change of min.insync.replicas deletes the eligible leader replicas and the last known leader, even if \
          the ISR is still too small. A partition that has no leader then needs an unclean election.";
+    MinIsrOfPartition0, "min-isr-of-partition-0",
+        "The controller caps min.insync.replicas by the replicas of partition 0. A partition with more replicas \
+         then gets too few eligible leader replicas, and one lost disk can destroy acknowledged records.";
     RebootstrapDuplicates, "rebootstrap-duplicates",
         "A producer that could reach no broker forgets the leader epochs, and returns to a former leader. That \
          broker refuses its sequence numbers, so it sends stored batches again with new ones (clients from 4.0 on).";
@@ -212,6 +215,7 @@ impl Defect {
             | Defect::Kafka19522
             | Defect::ForgottenProposal
             | Defect::RemovedReplicaElected
+            | Defect::MinIsrOfPartition0
             | Defect::StuckReassignment
             | Defect::NoMinIsrGuard
             | Defect::NoUncleanCheck

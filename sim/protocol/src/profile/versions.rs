@@ -231,7 +231,7 @@ impl Profile {
             "kafka-3.9", "unclean.leader.election.enable has an effect in KRaft, too. The last version with \
                           ZooKeeper.", {
                 controller = kraft(3, 9);
-                defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected]);
+                defects = profile.defects.with(&[Kafka19522, RemovedReplicaElected, MinIsrOfPartition0]);
             }
             "kafka-4.0", "KRaft only. A broker cannot register again before its old session has ended, even after a \
                           controlled shutdown. It repeats a failed heartbeat or registration after the heartbeat \

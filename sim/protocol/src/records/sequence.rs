@@ -38,8 +38,8 @@ struct Header {
 #[derive(Clone, Debug, Default)]
 struct Headers {
     latest: SmallVec<[Header; RETAINED + 2]>,
-    /// Older batches of this term were dropped from `latest`.
-    has_older: bool,
+    /// The first batch of this term, once it was dropped from `latest`.
+    oldest: Option<Header>,
 }
 
 /// The producers that have written in one term. Their ids are close together, so they are stored in
@@ -127,7 +127,12 @@ impl Records {
                 is_new_epoch &= !sequence_precedes(sequence, header.to);
                 seen += 1;
             }
-            if headers.has_older || seen == RETAINED {
+            if let Some(oldest) = headers.oldest.filter(|oldest| oldest.end <= run.end) {
+                // Even a log that ends before all of `latest` knows the producer.
+                is_new_epoch &= seen > 0 || !sequence_precedes(sequence, oldest.to);
+                seen = RETAINED;
+            }
+            if seen == RETAINED {
                 break;
             }
         }
@@ -153,14 +158,13 @@ impl Records {
             self.sequences.len().max(term.index() + 1),
             Sequences::default,
         );
-        let Headers { latest, has_older } = self.sequences[term.index()].entry(batch.producer);
+        let Headers { latest, oldest } = self.sequences[term.index()].entry(batch.producer);
         let obsolete = latest
             .iter()
             .skip(RETAINED)
             .take_while(|header| header.end <= high_watermark)
             .count();
-        *has_older |= obsolete > 0;
-        latest.drain(..obsolete);
+        *oldest = oldest.or(latest.drain(..obsolete).next());
         latest.push(Header {
             from,
             to: sequence_after(from, batch.records),
@@ -229,6 +233,14 @@ mod tests {
                 SequenceCheck::OutOfOrder
             ]
         );
+    }
+
+    #[test]
+    fn a_log_far_below_the_high_watermark_refuses_a_gap() {
+        let (mut records, term) = twelve_batches();
+        records.add_sequence(term, 26, 24, batch(12));
+        let check = records.check_sequence(term, 4, batch(13));
+        assert_eq!(check, SequenceCheck::OutOfOrder);
     }
 
     #[test]

@@ -56,7 +56,11 @@ impl Monitor {
             record.intact = record.intact.union(isr);
         }
         let keeps_former = has_elr && (isr.len() as u32) < min_isr;
-        let eligible = if keeps_former { record.replicas } else { isr };
+        let eligible = if keeps_former {
+            record.replicas.without(record.capped_elr)
+        } else {
+            isr
+        };
         record.intact = record.intact.intersection(eligible).without(record.unclean);
         let exists = !record.intact.is_empty();
         if std::mem::replace(&mut record.has_intact, exists) != exists {

@@ -541,7 +541,12 @@ impl Monitor {
                 self.on_min_isr_changed(partition, value, out)
             }
             Event::Process(broker, kind) => {
-                stats.brokers_fenced += u64::from(kind == BrokerChangeKind::Fenced);
+                // Kafka 4 fences a stopped broker again when its session ends.
+                if kind == BrokerChangeKind::Fenced && !self.is_fenced[broker] {
+                    stats.brokers_fenced += 1;
+                    self.is_fenced[broker] = true;
+                }
+                self.is_fenced[broker] &= kind != BrokerChangeKind::Unfenced;
                 let change = BrokerChange {
                     broker: self.ids[broker],
                     kind,

@@ -16,7 +16,7 @@ use crate::history::{Allowance, Cause, Evidence, Span, Status};
 use crate::properties::Property;
 use crate::properties::partition::PartitionView;
 use crate::protocol::controller::kraft::{LeaderRecovery, PartitionState};
-use crate::protocol::controller::{BrokerId, PartitionIndex};
+use crate::protocol::controller::{BrokerId, ControllerRules, PartitionIndex};
 use crate::protocol::node::broker::Replica;
 use crate::protocol::node::{Config, Host, REPLICAS_MAX, clock_ms};
 use crate::protocol::profile::Defect;
@@ -65,6 +65,8 @@ pub(super) struct PartitionRecord {
     removed_elr: ReplicaSet,
     /// The members that a change of `min.insync.replicas` took from `elr`, while the ISR is too small.
     cleared_elr: ReplicaSet,
+    /// The replicas that `elr` lacks because partition 0 has too few replicas.
+    pub capped_elr: ReplicaSet,
     /// By slot: the partition epochs of its latest stay in the ELR.
     elr_epochs: [Range<i32>; REPLICAS_MAX],
     /// The replicas that a reassignment adds and removes.
@@ -190,6 +192,9 @@ impl Monitor {
     ) {
         let config = out.config;
         let min_isr = self.min_insync_replicas(config, partition);
+        let is_capped = (config.partitions[partition].min_isr_capped_by)
+            .is_some_and(|first| self.partitions[first].replicas.len() <= state.isr.len())
+            && matches!(config.profile.controller, ControllerRules::Kraft(it) if it.eligible_leader_replicas);
         let (assignment, record) = (
             &config.partitions[partition],
             &mut self.partitions[partition],
@@ -226,16 +231,22 @@ impl Monitor {
         (record.leader, record.leader_epoch, record.replicas) =
             (leader, state.leader_epoch, replicas);
         let defect = elected.and_then(|slot| {
-            let others = record.cleared_elr.without(ReplicaSet::only(slot));
+            let skips = |set: ReplicaSet| unclean && !set.is_subset_of(ReplicaSet::only(slot));
             if record.removed_elr.contains(slot) {
                 Some(Defect::RemovedReplicaElected)
+            } else if skips(record.cleared_elr) {
+                Some(Defect::ClearedElr)
             } else {
-                (unclean && !others.is_empty()).then_some(Defect::ClearedElr)
+                skips(record.capped_elr).then_some(Defect::MinIsrOfPartition0)
             }
         });
         if unclean || isr.len() as u32 >= min_isr {
             record.cleared_elr = ReplicaSet::EMPTY;
+            record.capped_elr = ReplicaSet::EMPTY;
+        } else if is_capped {
+            record.capped_elr = record.capped_elr.union(old_isr).union(record.elr);
         }
+        record.capped_elr = record.capped_elr.intersection(replicas).without(isr);
         for slot in elr.without(record.elr).iter() {
             record.elr_epochs[slot] = state.partition_epoch..i32::MAX;
         }

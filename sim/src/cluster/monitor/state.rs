@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 use super::{Monitor, Reporter, View};
-use crate::cluster::observer::{self, BrokerChangeKind, Change, Observer};
+use crate::cluster::observer::{self, Change, Observer};
 use crate::cluster::state::{AbstractState, Condition};
 use crate::engine::{SimDuration, SimTime};
 use crate::protocol::Offset;
@@ -39,12 +39,6 @@ impl Monitor {
                 was_in_isr: false,
                 ..
             } if state.proposed_isr().is_some() => self.changed_states.push(partition),
-            Event::Process(
-                broker,
-                kind @ (BrokerChangeKind::Fenced | BrokerChangeKind::Unfenced),
-            ) => {
-                self.is_fenced[broker] = kind == BrokerChangeKind::Fenced;
-            }
             _ => {}
         }
     }

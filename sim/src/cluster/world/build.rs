@@ -26,6 +26,7 @@ use crate::protocol::node::{
     PartitionConfig, PartitionSegments, Proposal, ReplicaIndex, fetcher_number, setup,
 };
 use crate::protocol::partition::Epochs;
+use crate::protocol::profile::Defect;
 use crate::protocol::records::Records;
 use crate::protocol::{
     FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, Profile, ReplicaSet,
@@ -342,7 +343,9 @@ impl Cluster {
 fn config(spec: &ClusterSpec) -> Config {
     let settings = spec.replication;
     let (mut partitions, mut replica_counts) = (Vec::new(), vec![0; spec.brokers.len()]);
+    let is_capped = spec.profile.defects.contains(Defect::MinIsrOfPartition0);
     for (index, topic) in spec.topics.iter().enumerate() {
+        let first = PartitionIndex(partitions.len() as u32);
         for (number, partition) in topic.partitions.iter().enumerate() {
             let hosts = spec.replicas_ever((index, number)).into_iter().map(|id| {
                 let broker = spec.broker_index(id);
@@ -367,6 +370,7 @@ fn config(spec: &ClusterSpec) -> Config {
             partitions.push(PartitionConfig {
                 hosts: hosts.collect(),
                 leader,
+                min_isr_capped_by: is_capped.then_some(first),
                 fetcher,
                 cached_bytes: 0,
                 max_message_bytes,

@@ -70,6 +70,8 @@ pub struct KraftController {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Partition {
     topic: TopicIndex,
+    /// The partition whose replicas cap `min.insync.replicas` for the ELR.
+    capped_by: PartitionIndex,
     state: PartitionState,
 }
 
@@ -208,13 +210,13 @@ impl KraftController {
         election: Election,
         transition: BrokerTransition,
     ) -> bool {
-        let Partition { topic, state: old } = &self.partitions[partition];
-        let min_isr = self.min_isr(*topic);
+        let old = &self.partitions[partition];
         let builder = PartitionChangeBuilder {
             rules: &self.rules,
-            old,
+            old: &old.state,
             election,
-            min_isr,
+            min_isr: self.min_isr(old.topic, partition),
+            elr_min_isr: self.min_isr(old.topic, old.capped_by),
             restarted: transition.restarted,
         };
         let new = builder.build(wanted, |broker| {

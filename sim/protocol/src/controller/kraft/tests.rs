@@ -514,7 +514,11 @@ fn with_partition(
     controller
         .index
         .update(index, &PartitionState::default(), &state);
-    controller.partitions.push(Partition { topic, state });
+    controller.partitions.push(Partition {
+        topic,
+        capped_by: PartitionIndex(0),
+        state,
+    });
     controller
 }
 

@@ -151,7 +151,7 @@ impl KraftController {
                 continue;
             };
             let mut new = old.clone();
-            if self.rules.clears_elr_below_min_isr || new.isr.len() >= self.min_isr(of) {
+            if self.rules.clears_elr_below_min_isr || new.isr.len() >= self.min_isr(of, index) {
                 new.elr.clear();
                 new.last_known_leader = Default::default();
             }
@@ -170,12 +170,16 @@ impl KraftController {
         }
     }
 
-    /// `min.insync.replicas`, but not more than the topic has replicas.
-    pub(super) fn min_isr(&self, topic: TopicIndex) -> usize {
+    pub(crate) fn cap_min_isr(&mut self, partition: PartitionIndex, by: PartitionIndex) {
+        self.partitions[partition].capped_by = by;
+    }
+
+    /// `min.insync.replicas`, but not more than `capped_by` has replicas.
+    pub(super) fn min_isr(&self, topic: TopicIndex, capped_by: PartitionIndex) -> usize {
         let topic = self.topic(topic);
         let wanted =
             (topic.settings.min_insync_replicas).or(self.topic_defaults.min_insync_replicas);
-        let replicas = self.partitions[topic.partitions[0]].state.replicas.len();
+        let replicas = self.partitions[capped_by].state.replicas.len();
         replicas.min(wanted.unwrap_or(1) as usize)
     }
 
@@ -211,11 +215,12 @@ impl KraftController {
             let partition = PartitionIndex(self.partitions.len() as u32);
             self.index
                 .update(partition, &PartitionState::default(), &state);
+            self.topics[topic].partitions.push(partition);
             self.partitions.push(Partition {
                 topic,
+                capped_by: self.topics[topic].partitions[0],
                 state: state.clone(),
             });
-            self.topics[topic].partitions.push(partition);
             self.log(MetadataChange::PartitionCreated(partition, state));
         }
     }
