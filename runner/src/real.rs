@@ -91,7 +91,7 @@ impl RunRecord {
             {
                 skip(check, NOT_OBSERVED);
             } else if [check.status, ideal.status] == [Status::Violated; 2]
-                && !record.exceeds_limit(expectation)
+                && !record.breaks_limit(expectation)
             {
                 let reason = "it requires harm or an exact count, which no build has to show";
                 skip(check, &format!("{reason}; {}", check.evidence));
@@ -104,11 +104,16 @@ impl RunRecord {
         RunRecord { checks, ..record }
     }
 
-    /// Whether a metric that the expectation allows to be 0 is above its limit.
-    fn exceeds_limit(&self, expectation: &Expectation) -> bool {
+    /// Whether a metric is worse than the expectation's range. An exact count above 0 is no limit.
+    fn breaks_limit(&self, expectation: &Expectation) -> bool {
         OBSERVED_METRICS.iter().any(|name| {
-            let bounds = expectation.bounds(name);
-            bounds.is_some_and(|(low, high)| low <= 0.0 && self.value(name) > Some(high))
+            let is_benefit = ["records_acked", "records_kept", "records_read"].contains(name);
+            match expectation.bounds(name).zip(self.value(name)) {
+                Some(((low, high), _)) if low == high && low > 0.0 => false,
+                Some(((low, _), value)) if is_benefit => value < low,
+                Some(((_, high), value)) => value > high,
+                None => false,
+            }
         })
     }
 }

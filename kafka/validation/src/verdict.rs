@@ -438,6 +438,9 @@ mod tests {
             ("records_acked > 500", [1, 1]),
             ("records_lost > 0", [0, 3]),
             ("isr_shrinks > 0 && isr_flaps == 0", [1, 1]),
+            ("isr_shrinks >= 1 && isr_shrinks <= 2", [1, 1]),
+            ("isr_shrinks > 0 && isr_flaps < 2", [1, 1]),
+            ("isr_shrinks > 0 && records_acked > 500", [1, 1]),
             ("unavailable_ms_max < 1s", [0, 3]),
         ] {
             let table = format!("[[expect]]\nthat = 'it'\nholds = '{holds}'");
