@@ -5,6 +5,7 @@ use isrlab_sim::cluster::spec::FaultTrigger;
 
 use crate::driver::Applied;
 use crate::history::Observations;
+use crate::metadata::active_periods;
 use crate::{Plan, number_after};
 
 /// One occurrence of a fault, or a fault that never started.
@@ -87,10 +88,7 @@ fn events(
 ) -> Vec<(i64, i32)> {
     use FaultTrigger::*;
     let logged = |pattern: &str| {
-        // A restarted controller logs all earlier records again before it becomes active.
-        let processes = controller_log.split("Creating new QuorumController");
-        let active = processes.filter_map(|it| it.split_once("Becoming the active controller"));
-        let lines = active.flat_map(|it| it.1.lines());
+        let lines = active_periods(controller_log).flat_map(str::lines);
         let event = |line| Some((parse_time(line, 0)?, number_after(line, "broker ")? as i32));
         Vec::from_iter(lines.filter(|it| it.contains(pattern)).filter_map(event))
     };

@@ -186,3 +186,9 @@ fn parse_ids(text: &str) -> Vec<i32> {
         .filter_map(|id| id.parse().ok())
         .collect()
 }
+
+/// Returns the parts of a KRaft controller's log in which it was active. Before each, it logs all earlier records again.
+pub(crate) fn active_periods(log: &str) -> impl Iterator<Item = &str> {
+    let processes = log.split("Creating new QuorumController");
+    processes.filter_map(|it| Some(it.split_once("Becoming the active controller")?.1))
+}

@@ -54,7 +54,7 @@ pub struct Plan {
     pub(crate) early_wait_ms: u64,
     /// The faults as the scenario has them.
     pub(crate) written_faults: Vec<FaultSpec>,
-    /// A sentence for each key that only the simulation uses, or that it decides.
+    /// A sentence for each key that real brokers ignore, or that the simulation decides.
     pub notes: Vec<String>,
     /// The partitions of all topics. Elsewhere a partition is an index into this list.
     pub(crate) partitions: Vec<PartitionRef>,
@@ -267,7 +267,7 @@ fn notes(scenario: &Scenario, spec: &ClusterSpec) -> Vec<String> {
     });
     let unused = keys
         .iter()
-        .map(|key| format!("only the simulation uses {key}"));
+        .map(|key| format!("{key} has no effect on real brokers"));
     unused.chain(triggered).collect()
 }
 

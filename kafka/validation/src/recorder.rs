@@ -8,6 +8,7 @@ use isrlab_sim::history::Findings;
 use crate::compare::measurements::{Delivery, Measurements};
 use crate::driver::Applied;
 use crate::history::Observations;
+use crate::metadata::active_periods;
 use crate::recording::{Event, Observed, Recording, Setup};
 use crate::{Action, Plan, disturbance, number_after};
 
@@ -113,12 +114,9 @@ fn partition_events(plan: &Plan, run: &Observations<'_>, logs: &Logs) -> Vec<(i6
 }
 
 fn broker_events(run: &Observations<'_>, log: &str) -> impl Iterator<Item = (i64, Event)> {
-    // A restarted controller replays its whole log before it becomes active.
-    let mut is_replaying = false;
-    lines(run, log).filter_map(move |(at_ms, line)| {
-        is_replaying |= line.contains("Creating new QuorumController");
-        is_replaying &= !line.contains("Becoming the active controller");
-        let broker = number_after(line, "broker ").filter(|_| !is_replaying)? as i32;
+    let lines = active_periods(log).flat_map(|period| lines(run, period));
+    lines.filter_map(|(at_ms, line)| {
+        let broker = number_after(line, "broker ")? as i32;
         match number_after(line, ", fenced=")? {
             1 => Some((at_ms, Event::Fenced(broker))),
             -1 => Some((at_ms, Event::Unfenced(broker))),
