@@ -8,6 +8,7 @@ use itertools::Itertools;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use crate::group::grouped;
+use crate::human::counted;
 use crate::wording::{clause, evidence};
 
 /// GitHub shows no more than ten errors of a step.
@@ -85,6 +86,8 @@ fn test_case(class: &str, total: &CheckTotal) -> TestCase {
     test.set_classname(class);
     if total.check.status >= isrlab_runner::Status::Allowed && total.outcome < Outcome::Failed {
         test.set_system_out(message(total));
+    } else if total.check.kind == CheckKind::Premise && total.runs > 0 {
+        test.set_system_out(counted(total.runs, "run"));
     }
     if let Some((file, line)) = total.check.place.rsplit_once(':') {
         test.extra

@@ -71,6 +71,13 @@ impl Invariant {
         self.premise.iter().chain([&self.condition])
     }
 
+    /// Whether it reads an offset or a number of records.
+    pub fn counts_records(&self) -> bool {
+        self.expressions()
+            .flat_map(Expression::quantities)
+            .any(|it| matches!(it.unit(), Unit::Offset | Unit::Records))
+    }
+
     /// Whether it reads `fault("NAME")`, and so needs the faults of its scenario.
     pub fn names_a_fault(&self) -> bool {
         self.expressions()

@@ -98,6 +98,28 @@ fn an_allowed_loss_fails_only_with_strict() {
 }
 
 #[test]
+fn a_failure_that_needs_the_full_load_is_found() {
+    // A follower copies at most 50 kB/s, which is enough for a thin load.
+    let lab = lab_with(
+        "record.bytes = 2000\n[settings]\nreplica.fetch.max.bytes = 20000\n[link.follower]\nlatency = '200ms'\n\
+         [[expect]]\nthat = 'in sync'\nholds = 'isr_shrinks == 0'\n[fuzz]\nkinds = 'metadata-delay'\n",
+    );
+    let search =
+        "isrlab fuzz c.toml --no-shrink --set producer.p.acks=1 --set producer.p.rate=100/s";
+    let got = lab
+        .run_line(&format!("{search} --seeds 40 --out f"))
+        .code(1);
+    let checks = lab.read("f/checks.csv");
+    assert!(checks.contains(",thin runs,"), "{}", got.shown());
+    assert!(!checks.contains("with a finding"), "{checks}");
+    lab.run_line("isrlab replay f/expectation.found.toml")
+        .code(1);
+    lab.run_line(&format!("{search} --seeds 3 --set fuzz.thin=false"))
+        .code(1)
+        .out_has("fuzz.thin is false");
+}
+
+#[test]
 fn the_header_names_a_few_profiles() {
     lab_with("")
         .run_line(

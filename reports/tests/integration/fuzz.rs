@@ -40,11 +40,13 @@ fn plan(text: &str, count: u64, threads: usize) -> Plan {
 
 #[test]
 fn a_budget_gives_the_results_of_a_number_of_seeds() {
-    let mut with_budget = plan(TEXT, 1, 3);
+    // Thin runs, some of which are repeated as written.
+    let text = &(TEXT.replace("1/s", "30/s") + "[[expect]]\nthat = 'e'\nholds = 'isr_shrinks < 2'");
+    let mut with_budget = plan(text, 1, 3);
     with_budget.set_budget(Duration::from_millis(100));
     let timed = run(&with_budget);
     assert!(timed.results.is_complete());
-    let counted = run(&plan(TEXT, timed.results.plan.seeds.count, 1));
+    let counted = run(&plan(text, timed.results.plan.seeds.count, 1));
     assert_eq!(json!(timed.results), json!(counted.results));
     assert_eq!(timed.document.text(), counted.document.text());
 }

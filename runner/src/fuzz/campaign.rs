@@ -3,13 +3,19 @@
 //! The seeds of each profile form *campaigns*. A campaign starts with an empty [`Corpus`], so
 //! campaigns can run on different machines. Its seeds form *batches*. All runs of a batch see the
 //! corpus as it was at the end of the previous batch, so results do not depend on threads.
+//!
+//! Most seeds of a user's cluster run [thin](super::thin), and as written only if that could change the result.
 
+use std::collections::BTreeMap;
 use std::time::Instant;
 
+use isrlab_scenarios::file::Fuzz;
 use isrlab_scenarios::{LoadError, Scenario};
 use isrlab_sim::history::Cause;
+use isrlab_sim::properties::Property;
 use serde::{Deserialize, Serialize};
 
+use super::thin::thin;
 use super::{Corpus, Coverage, Generator, Visit};
 use crate::panic::{Panic, catch_panic};
 use crate::shrink::SeedCount;
@@ -24,6 +30,15 @@ pub const BATCH_SEEDS: usize = 128;
 pub const CAMPAIGN_SEEDS: usize = 32_768;
 /// The number of scenarios that [`check`] draws for each profile.
 const CHECKED_SEEDS: u64 = 16;
+/// One in this many seeds always runs as written, beginning with the first.
+const AS_WRITTEN_ONE_IN: usize = 32;
+
+/// The name of the check that counts the runs with the user's own load. Its evidence says why they cannot be thin.
+pub const AS_WRITTEN: &str = "runs as written";
+/// The name of the check that counts the seeds that only ran thin.
+pub(super) const THIN: &str = "thin runs";
+/// The name of the checks that count the thin runs with a finding, confirmed or not. The cause is the finding.
+pub const THIN_FINDING: &str = "thin runs with a finding";
 
 /// The name of the check of a run in which isrlab panicked. The cause is the place in the source code.
 pub const PANIC: &str = "panic";
@@ -74,23 +89,85 @@ pub struct Example {
     pub fails_without_faults: bool,
 }
 
+/// Returns the number of examples to keep. An unknown cause can hide several bugs.
+fn examples_max(cause: &str) -> u64 {
+    if cause == Cause::Unknown.name() { 3 } else { 1 }
+}
+
 impl Example {
-    /// Keeps the lowest seed of a finding. An unknown cause can hide several, so it keeps three.
+    /// Keeps the lowest seeds of a finding.
     pub(super) fn add_to(self, examples: &mut Vec<Example>) {
         let (finding, mut count) = (self.finding.clone(), 0);
-        let count_max = if finding.cause == Cause::Unknown.name() {
-            3
-        } else {
-            1
-        };
         let index =
             examples.partition_point(|other| (&other.finding, other.seed) <= (&finding, self.seed));
         examples.insert(index, self);
         examples.retain(|example| {
-            count += usize::from(example.finding == finding);
-            example.finding != finding || count <= count_max
+            count += u64::from(example.finding == finding);
+            example.finding != finding || count <= examples_max(&finding.cause)
         });
     }
+}
+
+/// The result of one simulation of a seed.
+#[derive(Default)]
+struct Attempt {
+    checks: Vec<Check>,
+    visits: Vec<Visit>,
+    /// The scenario as written; `None` if it could not be drawn.
+    scenario: Option<Scenario>,
+    is_thin: bool,
+}
+
+impl Attempt {
+    /// An error or a panic becomes a check. Returns `None` after an interrupt.
+    fn new(
+        draw: impl Fn() -> Result<Cell, LoadError>,
+        simulate: impl Fn(&Cell) -> Result<Option<Simulated>, RunError>,
+        limits: &Fuzz,
+        wants_thin: bool,
+    ) -> Option<Self> {
+        let mut attempt = Attempt::default();
+        let result = catch_panic(|| {
+            let mut cell = draw().map_err(|error| RunError::refused(describe(&error)))?;
+            attempt.scenario = Some(cell.scenario.clone());
+            let mut indexes = Vec::new();
+            match (limits.random_cluster != Some(true)).then(|| thin(&cell, limits)) {
+                Some(Ok(thin)) if wants_thin => ((cell, indexes), attempt.is_thin) = (thin, true),
+                Some(thin) => attempt
+                    .checks
+                    .push(counter(AS_WRITTEN, &thin.err().unwrap_or_default())),
+                None => {}
+            }
+            let mut run = simulate(&cell)?;
+            for visit in run.iter_mut().flat_map(|(_, visits)| visits) {
+                visit.partition = *indexes.get(visit.partition).unwrap_or(&visit.partition);
+            }
+            Ok::<_, RunError>(run)
+        });
+        match result {
+            Ok(Ok(run)) => {
+                let (checks, visits) = run?;
+                attempt.checks.extend(checks);
+                attempt.visits = visits;
+            }
+            Ok(Err(reason)) => attempt.checks.push(Check::new(
+                CheckKind::Premise,
+                "a scenario could not be simulated",
+                Status::NotTested,
+                reason.to_string(),
+            )),
+            Err(Panic { location, message }) => attempt.checks.push(Check {
+                cause: location,
+                ..Check::new(CheckKind::SelfCheck, PANIC, Status::Violated, message)
+            }),
+        }
+        Some(attempt)
+    }
+}
+
+/// Returns a check that only counts runs.
+fn counter(name: &str, evidence: &str) -> Check {
+    Check::new(CheckKind::Premise, name, Status::Held, evidence)
 }
 
 /// The first runs of a campaign, added up. Its size is bounded, because the number of states is.
@@ -129,73 +206,111 @@ impl Campaign {
     ) -> Result<(), RunError> {
         let (number, first_seed) = plan.run(first_run);
         let generator = generator(plan, number);
-        let draw = |index: usize, corpus: &Corpus| {
-            let scenario = generator.scenario(first_seed + index as u64, corpus);
-            scenario.map_err(|error| RunError::refused(describe(&error)))
+        self.update_corpus(&generator, first_seed)
+            .map_err(|error| RunError::refused(describe(&error)))?;
+        let limits = plan.scenario.file().fuzz.clone().unwrap_or_default();
+        let attempt = |campaign: &Self, index: usize, wants_thin: bool| {
+            let draw = || {
+                let scenario = generator.scenario(first_seed + index as u64, &campaign.corpus)?;
+                Cell::new(number, scenario, plan.profile(number))
+            };
+            let simulate = |cell: &Cell| simulate(campaign, plan, cell, control);
+            Attempt::new(draw, simulate, &limits, wants_thin)
         };
-        self.update_corpus(draw)?;
         let count = runs_max.min((self.batches + 1) * BATCH_SEEDS) - self.runs;
         let runs = parallel(plan.threads, count, |offset| {
             if control.is_stopped() || (offset > 0 && Instant::now() >= deadline) {
                 return Ok(None);
             }
-            let mut drawn = None;
-            let result = catch_panic(|| {
-                let scenario = drawn.insert(draw(self.runs + offset, &self.corpus)?);
-                simulate(self, plan, number, scenario, control)
-            });
-            let aborted = match result {
-                Ok(Ok(run)) => return Ok(run.map(|(checks, visits)| (checks, visits, drawn))),
-                Ok(Err(reason)) => Check::new(
-                    CheckKind::Premise,
-                    "a scenario could not be simulated",
-                    Status::NotTested,
-                    reason.to_string(),
-                ),
-                Err(Panic { location, message }) => Check {
-                    cause: location,
-                    ..Check::new(CheckKind::SelfCheck, PANIC, Status::Violated, message)
-                },
-            };
-            Ok(Some((vec![aborted], Vec::new(), drawn)))
+            let index = self.runs + offset;
+            let wants_thin = !index.is_multiple_of(AS_WRITTEN_ONE_IN);
+            Ok(attempt(self, index, wants_thin))
         })?;
-        for (checks, visits, scenario) in runs {
-            let seed = first_seed + self.runs as u64;
-            for (finding, scenario) in Finding::all_in(&checks)
-                .into_iter()
-                .zip(scenario.iter().cycle())
-            {
-                let example = Example {
-                    finding,
-                    profile: plan.profile(number).name().to_owned(),
-                    seed,
-                    text: scenario.file().to_toml(),
-                    files: Vec::new(),
-                    other_seeds: None,
-                    fails_without_faults: false,
-                };
-                example.add_to(&mut self.examples);
+        let (mut runs, mut repeats) = (runs.into_iter(), BTreeMap::new());
+        while let Some(mut run) = runs.next() {
+            let needs_repeat = self.needs_repeat(&run);
+            if needs_repeat && !repeats.contains_key(&self.runs) {
+                // The other threads work ahead. Their results count only if they are still needed in their turn.
+                let rest = (self.runs..).zip([&run].into_iter().chain(runs.as_slice()));
+                let needed = rest.filter(|(_, run)| self.needs_repeat(run));
+                let next = Vec::from_iter(needed.map(|it| it.0).take(plan.threads.max(1)));
+                let done = parallel(plan.threads, next.len(), |it| {
+                    Ok(attempt(self, next[it], false))
+                })?;
+                repeats.extend(next.into_iter().zip(done));
             }
-            self.runs_failed += u64::from(
-                checks
-                    .iter()
-                    .any(|check| check.outcome(plan.strict) >= Outcome::Failed),
-            );
-            for check in checks {
-                CheckTotal::of_run(check, seed, plan.strict).add_to(&mut self.checks);
+            if run.is_thin {
+                let findings = Finding::all_in(&run.checks);
+                if !needs_repeat {
+                    run.checks.retain(|check| check.kind == CheckKind::Probe);
+                    run.checks.push(counter(THIN, ""));
+                } else if let Some(repeat) = repeats.remove(&self.runs) {
+                    run.checks = repeat.checks;
+                } else {
+                    // The repetition was interrupted.
+                    break;
+                }
+                run.checks.extend(findings.iter().map(|finding| Check {
+                    cause: finding.to_string(),
+                    ..counter(THIN_FINDING, "")
+                }));
             }
-            self.discoveries
-                .extend((!visits.is_empty()).then_some((self.runs, visits)));
-            self.runs += 1;
+            self.add(run, plan, number, first_seed + self.runs as u64);
         }
         Ok(())
     }
 
+    /// Whether a thin run shows something that can change the result, and that no run as written has shown.
+    fn needs_repeat(&self, run: &Attempt) -> bool {
+        let is_new = |check: &Check| {
+            let must_be_tested = check.kind.is_users()
+                || [Property::Recovers, Property::AcknowledgedIsKept]
+                    .map(Property::name)
+                    .contains(&&*check.name);
+            let known = self.checks.iter().find(|it| it.check.key() == check.key());
+            match check.status {
+                // It could not be simulated.
+                Status::NotTested => check.kind == CheckKind::Premise,
+                Status::Held if !must_be_tested => false,
+                status => known.is_none_or(|it| {
+                    (it.check.status, it.runs) < (status, examples_max(&check.cause))
+                }),
+            }
+        };
+        run.is_thin && run.checks.iter().any(is_new)
+    }
+
+    /// Counts the next run.
+    fn add(&mut self, run: Attempt, plan: &Plan, cell: usize, seed: u64) {
+        let findings = Finding::all_in(&run.checks).into_iter();
+        for (finding, scenario) in findings.zip(run.scenario.iter().cycle()) {
+            let example = Example {
+                finding,
+                profile: plan.profile(cell).name().to_owned(),
+                seed,
+                text: String::new(),
+                files: Vec::new(),
+                other_seeds: None,
+                fails_without_faults: false,
+            };
+            example.add_to(&mut self.examples);
+            // Few examples are kept, and only those need a text.
+            for kept in self.examples.iter_mut().filter(|it| it.text.is_empty()) {
+                kept.text = scenario.source_text().to_owned();
+            }
+        }
+        let fails = |check: &Check| check.outcome(plan.strict) >= Outcome::Failed;
+        self.runs_failed += u64::from(run.checks.iter().any(fails));
+        for check in run.checks {
+            CheckTotal::of_run(check, seed, plan.strict).add_to(&mut self.checks);
+        }
+        self.discoveries
+            .extend((!run.visits.is_empty()).then_some((self.runs, run.visits)));
+        self.runs += 1;
+    }
+
     /// Adds the discoveries of all complete batches. It draws their scenarios again, so it also restores a saved corpus.
-    fn update_corpus(
-        &mut self,
-        draw: impl Fn(usize, &Corpus) -> Result<Scenario, RunError>,
-    ) -> Result<(), RunError> {
+    fn update_corpus(&mut self, generator: &Generator, first_seed: u64) -> Result<(), LoadError> {
         while self.batches < self.runs / BATCH_SEEDS {
             let before = self.corpus.clone();
             for (index, visits) in self
@@ -205,8 +320,8 @@ impl Campaign {
             {
                 visits.retain(|visit| self.corpus.is_improved_by(visit));
                 if !visits.is_empty() {
-                    self.corpus
-                        .add(draw(*index, &before)?.file().clone(), visits);
+                    let file = generator.file(first_seed + *index as u64, &before)?;
+                    self.corpus.add(file, visits);
                 }
             }
             self.batches += 1;
@@ -218,14 +333,12 @@ impl Campaign {
     pub(crate) fn simulate(
         &self,
         plan: &Plan,
-        number: usize,
-        scenario: &Scenario,
+        cell: &Cell,
         control: Control<'_>,
     ) -> Result<Option<Simulated>, RunError> {
-        let cell = Cell::new(number, scenario.clone(), plan.profile(number))
-            .map_err(|error| RunError::refused(describe(&error)))?;
+        let scenario = &cell.scenario;
         let mut coverage = Coverage::default();
-        let run = run(&cell, scenario.seed(), false, &mut coverage, &mut |_| {
+        let run = run(cell, scenario.seed(), false, &mut coverage, &mut |_| {
             !control.is_stopped()
         })?;
         Ok(run.map(|run| {
@@ -247,8 +360,7 @@ impl Campaign {
 
 type Simulated = (Vec<Check>, Vec<Visit>);
 /// [`Campaign::simulate`], or its replacement in a test.
-type Simulate =
-    fn(&Campaign, &Plan, usize, &Scenario, Control<'_>) -> Result<Option<Simulated>, RunError>;
+type Simulate = fn(&Campaign, &Plan, &Cell, Control<'_>) -> Result<Option<Simulated>, RunError>;
 
 /// Adapts the check of a random scenario to the plan. Random faults do harm, and some have no effect.
 fn for_search(mut check: Check, plan: &Plan, drawn: &Scenario) -> Option<Check> {
@@ -296,12 +408,16 @@ producer = [{ name = 'p', rate = '1/s' }]
 fuzz.kinds = ['crash', 'pause']";
 
     fn search(simulate: Simulate) -> Results {
+        search_in(TEXT, simulate)
+    }
+
+    fn search_in(text: &str, simulate: Simulate) -> Results {
         let plan = Plan {
             kind: FolderKind::Fuzz,
             seeds: Seeds { first: 5, count: 5 },
             threads: 2,
             strict: true,
-            ..Plan::replay(Scenario::parse(TEXT, "t").unwrap(), "t")
+            ..Plan::replay(Scenario::parse(text, "t").unwrap(), "t")
         };
         let control = Control {
             stop: &false.into(),
@@ -323,13 +439,11 @@ fuzz.kinds = ['crash', 'pause']";
 
     #[test]
     fn a_panic_and_an_overload_do_not_end_the_search() {
-        let results = search(
-            |campaign, plan, cell, scenario, control| match scenario.seed() {
-                6 | 8 => panic!("as planned"),
-                7 => Err(RunError::refused("too many messages")),
-                _ => campaign.simulate(plan, cell, scenario, control),
-            },
-        );
+        let results = search(|campaign, plan, cell, control| match cell.scenario.seed() {
+            6 | 8 => panic!("as planned"),
+            7 => Err(RunError::refused("too many messages")),
+            _ => campaign.simulate(plan, cell, control),
+        });
         assert_eq!(
             (results.runs_finished, results.outcome()),
             (5, Outcome::Bug)
@@ -343,11 +457,39 @@ fuzz.kinds = ['crash', 'pause']";
     }
 
     #[test]
+    fn only_runs_as_written_decide() {
+        // Seed 5 runs as written, and 6 to 9 begin thin.
+        let results = search_in(&TEXT.replace("1/s", "50/s"), |_, _, cell, _| {
+            let is_thin = cell.spec.producers[0].arrivals.rate() < 50.0;
+            let name = match (cell.scenario.seed(), is_thin) {
+                (5, false) => "full load",
+                (6, true) => "thin load",
+                (7.., _) => "any load",
+                _ => return Ok(Some(Default::default())),
+            };
+            let check = Check::new(CheckKind::Invariant, name, Status::Violated, "");
+            Ok(Some((vec![check], Vec::new())))
+        });
+        assert!(!has(&results, "thin load"));
+        assert_eq!(results.cells[0].runs_failed, 2);
+        let search = results.search.unwrap();
+        assert_eq!((search.runs_as_written, search.runs_thin), (3, 2));
+        let examples = search
+            .examples
+            .iter()
+            .map(|it| (&*it.finding.property, it.seed));
+        assert_eq!(
+            Vec::from_iter(examples),
+            [("any load", 7), ("full load", 5)]
+        );
+    }
+
+    #[test]
     fn a_search_says_if_no_run_tested_recovery() {
         let gap = "no run tested recovery";
         assert!(!has(&search(Campaign::simulate), gap));
-        let results = search(|campaign, plan, cell, scenario, control| {
-            let (mut checks, visits) = campaign.simulate(plan, cell, scenario, control)?.unwrap();
+        let results = search(|campaign, plan, cell, control| {
+            let (mut checks, visits) = campaign.simulate(plan, cell, control)?.unwrap();
             checks.retain(|check| check.name != Property::Recovers.name());
             Ok(Some((checks, visits)))
         });

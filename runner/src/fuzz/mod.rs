@@ -8,8 +8,9 @@ mod campaign;
 mod corpus;
 mod generate;
 mod search;
+mod thin;
 
-pub use campaign::{BATCH_SEEDS, CAMPAIGN_SEEDS, Example, PANIC};
+pub use campaign::{AS_WRITTEN, BATCH_SEEDS, CAMPAIGN_SEEDS, Example, PANIC, THIN_FINDING};
 pub(crate) use campaign::{Campaign, check};
 pub use corpus::{Corpus, Coverage, Visit};
 pub use generate::{Generator, random_cluster};

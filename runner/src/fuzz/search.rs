@@ -6,12 +6,16 @@ use isrlab_sim::cluster::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
 use serde::Serialize;
 
-use super::campaign::{Campaign, Example, generator};
+use super::campaign::{Campaign, Example, THIN, generator};
 use crate::{CellResult, Check, CheckKind, CheckTotal, Plan, Results, RunError, Status};
 
 /// The results that only a search has.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Search {
+    /// The number of runs with the full load and all partitions. Only these decide checks and can fail.
+    pub runs_as_written: u64,
+    /// The number of the other runs.
+    pub runs_thin: u64,
     /// The number of different combinations of conditions that runs reached.
     pub states: usize,
     /// The name of each [`Condition`] that was false in all runs.
@@ -61,7 +65,14 @@ pub(crate) fn results(
     let never_reached = Condition::ALL
         .iter()
         .filter(|&&condition| !states.iter().any(|state| state.contains(condition)));
+    let thin = results
+        .checks
+        .iter()
+        .filter(|it| it.check.kind == CheckKind::Premise && it.check.name == THIN);
+    let runs_thin = thin.map(|it| it.runs).sum();
     results.search = Some(Search {
+        runs_as_written: results.runs_finished - runs_thin,
+        runs_thin,
         states: states.len(),
         conditions_never_reached: never_reached.map(|condition| condition.name()).collect(),
         examples,

@@ -142,19 +142,5 @@ fn merge_arrivals(producer: &mut ProducerSpec, factor: u32) {
     producer.records_per_arrival *= factor;
     let bytes = producer.records_per_arrival * producer.record_bytes;
     producer.settings.batch_size = producer.settings.batch_size.max(bytes);
-    match &mut producer.arrivals {
-        Arrivals::Constant { interval: gap, .. }
-        | Arrivals::OnOff { interval: gap, .. }
-        | Arrivals::Poisson { mean: gap, .. }
-        | Arrivals::Paused { mean: gap, .. } => *gap = *gap * u64::from(factor),
-        Arrivals::Ramp {
-            from_per_s,
-            to_per_s,
-            ..
-        } => {
-            *from_per_s /= f64::from(factor);
-            *to_per_s /= f64::from(factor);
-        }
-        Arrivals::Recorded { .. } => {}
-    }
+    producer.arrivals.slow_down(factor);
 }

@@ -31,6 +31,9 @@ pub struct Fuzz {
     /// brokers crash in that run, and no reassignment is cancelled. No broker loses data if the
     /// settings switch off the eligible leader replicas that the version has by default. Default: `true`.
     pub safe: Option<bool>,
+    /// Whether most runs may have a [lower load and fewer partitions](../guides/fuzzing.md#thin-runs).
+    /// Default: `true`.
+    pub thin: Option<bool>,
     /// Whether to draw brokers, topics, clients and links too, in place of those in the file.
     /// `[settings]` in the file take precedence over random ones. Default: `false`.
     #[serde(rename = "random.cluster")]

@@ -1,6 +1,7 @@
 //! The findings and the coverage of `isrlab fuzz`.
 
 use isrlab_runner::folder::Folder;
+use isrlab_runner::fuzz::{AS_WRITTEN, THIN_FINDING};
 use isrlab_runner::{CheckKind, CheckTotal, Finding, Outcome, Results, Status, quoted};
 use isrlab_sim::history::Cause;
 use isrlab_sim::properties::Property;
@@ -24,8 +25,19 @@ fn findings(results: &Results) -> Vec<(Finding, Vec<&CheckTotal>)> {
     )
 }
 
+fn named<'a>(results: &'a Results, name: &str) -> impl Iterator<Item = &'a CheckTotal> {
+    results
+        .checks
+        .iter()
+        .filter(move |it| it.check.name == name)
+}
+
 pub(crate) fn headline(results: &Results) -> String {
-    let (findings, runs) = (findings(results), counted(results.runs_finished, "run"));
+    let (findings, mut runs) = (findings(results), counted(results.runs_finished, "run"));
+    if let Some(search) = results.search.as_ref().filter(|it| it.runs_thin > 0) {
+        let [written, thin] = [search.runs_as_written, search.runs_thin].map(count);
+        runs += &format!(" ({written} as written, {thin} thin)");
+    }
     let new = if findings
         .iter()
         .any(|(_, totals)| totals[0].check.status == Status::Allowed)
@@ -79,6 +91,13 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
                 .to_string()
                 .into()
         });
+    let thin = || named(results, THIN_FINDING);
+    if thin().next().is_some() {
+        table.number("thin runs", |(finding, _)| {
+            let same = thin().filter(|it| it.check.cause == finding.to_string());
+            Cell::count(same.map(|it| it.runs).sum::<u64>())
+        });
+    }
     if examples().next().is_some() {
         table.text("example", |(finding, _)| {
             example(finding).map_or("", |it| &it.files[0])
@@ -111,6 +130,15 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         .unique()
         .join(", ");
     notes.extend((!unused.is_empty()).then(|| format!("Allowed, but never found: {unused}.")));
+    let unconfirmed = thin()
+        .map(|it| &it.check.cause)
+        .filter(|&name| findings.iter().all(|(it, _)| it.to_string() != *name))
+        .unique()
+        .join(", ");
+    notes.extend(
+        (!unconfirmed.is_empty())
+            .then(|| format!("Only in thin runs, and not confirmed as written: {unconfirmed}.")),
+    );
 
     let mut commands = Vec::new();
     if let Some((example, folder)) = findings
@@ -191,10 +219,8 @@ fn coverage(results: &Results) -> Vec<Block> {
         results.plan.scenario.file(),
     );
     let runs_with = |name: &str| -> u64 {
-        results
-            .checks
-            .iter()
-            .filter(|it| it.check.name == name && it.check.status > Status::NotTested)
+        named(results, name)
+            .filter(|it| it.check.status > Status::NotTested)
             .map(|it| it.runs)
             .sum()
     };
@@ -229,6 +255,16 @@ fn coverage(results: &Results) -> Vec<Block> {
         pairs.push(("runs that tested recovery", count(runs_with(recovers))));
     }
     let mut blocks = vec![Block::definitions(pairs)];
+    if search.runs_thin > 0 {
+        blocks.push(Block::Text(
+            "Thin runs have a lower load, and are repeated as written if they find something new. \
+             Checks count only the runs as written. --set fuzz.thin=false runs all seeds as written."
+                .into(),
+        ));
+    }
+    let reasons = named(results, AS_WRITTEN).map(|it| &it.check.evidence);
+    let reasons = reasons.filter(|it| !it.is_empty()).unique();
+    blocks.extend(reasons.map(|it| Block::Text(format!("Seeds ran as written, because {it}."))));
     if file
         .fuzz
         .as_ref()

@@ -548,6 +548,45 @@ pub enum Arrivals {
     },
 }
 
+impl Arrivals {
+    /// Returns the arrivals per second: the highest rate of a burst or ramp, and the mean of a recording.
+    pub fn rate(&self) -> f64 {
+        match self {
+            Arrivals::Constant { interval: gap, .. }
+            | Arrivals::OnOff { interval: gap, .. }
+            | Arrivals::Poisson { mean: gap, .. }
+            | Arrivals::Paused { mean: gap, .. } => 1e9 / gap.as_nanos() as f64,
+            Arrivals::Ramp {
+                from_per_s,
+                to_per_s,
+                ..
+            } => from_per_s.max(*to_per_s),
+            Arrivals::Recorded { arrivals } => arrivals.last().map_or(0.0, |last| {
+                1e9 * arrivals.len() as f64 / last.at.as_nanos().max(1) as f64
+            }),
+        }
+    }
+
+    /// Divides the rate by `factor`, which is at least 1. A recording stays as it is.
+    pub fn slow_down(&mut self, factor: u32) {
+        match self {
+            Arrivals::Constant { interval: gap, .. }
+            | Arrivals::OnOff { interval: gap, .. }
+            | Arrivals::Poisson { mean: gap, .. }
+            | Arrivals::Paused { mean: gap, .. } => *gap = *gap * u64::from(factor),
+            Arrivals::Ramp {
+                from_per_s,
+                to_per_s,
+                ..
+            } => {
+                *from_per_s /= f64::from(factor);
+                *to_per_s /= f64::from(factor);
+            }
+            Arrivals::Recorded { .. } => {}
+        }
+    }
+}
+
 /// One entry of [`Arrivals::Recorded`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordedArrival {

@@ -35,7 +35,7 @@ impl TopicSpec {
     }
 
     /// Returns its retention, unless that cannot delete anything in a run of this length.
-    pub(crate) fn retention_within(&self, duration: SimDuration) -> Option<Retention> {
+    pub fn retention_within(&self, duration: SimDuration) -> Option<Retention> {
         self.storage.retention.filter(|it| {
             it.bytes.is_some()
                 || self.timestamps.is_some()
