@@ -1,0 +1,276 @@
+//! Measures whole commands, and prints the table of `docs/reference/performance.md`.
+
+use std::error::Error;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Instant;
+use std::{fs, io};
+
+use clap::Parser;
+use wait4::Wait4;
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+/// CPU seconds, wall seconds and peak memory in MB.
+type Cost = [f64; 3];
+
+const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+const COMMANDS: [&str; 5] = [
+    "replay production.toml",
+    "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink",
+    "fuzz --profile kafka-4.4 --seeds 2048 --no-shrink --set fuzz.kinds=KINDS",
+    "fuzz mine.toml --seeds 128 --no-shrink",
+    "sweep flapping-map",
+];
+/// The faults that 1aab4a5a draws. Later builds also draw mirrors, share groups and timestamps.
+const KINDS: &str = "crash,partition,pause,shutdown,reassignment,hold,link-stall,controller-failover,\
+    metadata-delay,disk-loss,cancel-reassignment,preferred-election,min-isr-change,power-loss,slow-disk,\
+    slow-network,link-delay,link-loss,delete-records,offload-records,delete-checkpoints,fetcher-stall";
+const MORE_COMMANDS: [&str; 9] = [
+    "logs server.log",
+    "replay many-partitions.toml",
+    "replay broker-replaced.toml",
+    "replay small-faulty.toml",
+    "replay small-faulty.toml --profile kafka-4.4 --rule equal-leo",
+    "fuzz fuzz.toml --seeds 16384 --no-shrink",
+    "check cluster --disk-losses 1 --every-order",
+    "check cluster --search stale-fetch-offset-fixed",
+    "check cluster --search kafka-4.4-fixed",
+];
+
+/// Relative paths start at the root of this checkout.
+#[derive(Parser)]
+struct Options {
+    /// Measure only the rows whose names contain one of these texts
+    filters: Vec<String>,
+    /// Take turns with this program, or with a release build of this checkout
+    #[arg(long, value_name = "PATH")]
+    baseline: Option<PathBuf>,
+    /// Print the medians of this many measurements
+    #[arg(long, default_value = "1")]
+    rounds: std::num::NonZeroUsize,
+    /// Add long replays, a rule file, logs and model checks
+    #[arg(long)]
+    more: bool,
+    /// Add the README's first two commands, once in a fresh clone of each checkout
+    #[arg(long)]
+    builds: bool,
+    /// Cargo passes this.
+    #[arg(long, hide = true)]
+    bench: bool,
+}
+
+enum Work {
+    /// Arguments and threads.
+    Command(&'static str, usize),
+    /// The text of a scenario to replay.
+    Replay(String),
+    /// The text of a scenario for the playground's server.
+    Click(String),
+}
+
+/// Returns the name and the text of the playground's first scenario in another size, after "Kill".
+fn cluster(brokers: u32, partitions: u32, rate: u32) -> (String, String) {
+    let mut text = isrlab_playground::DEFAULT_SCENARIO.to_owned();
+    for (old, new) in [
+        ("brokers = 3", format!("brokers = {brokers}")),
+        ("partitions = 3", format!("partitions = {partitions}")),
+        ("300/s", format!("{rate}/s")),
+    ] {
+        assert!(text.contains(old), "the scenario lacks {old}");
+        text = text.replace(old, &new);
+    }
+    text +=
+        "[[fault]]\nname = 'kill'\nkind = 'crash'\nbroker = 1\nat = '30s'\nrestart.after = '30s'";
+    let name = format!("{brokers} brokers, {partitions} partitions, {rate} records/s");
+    (name, text)
+}
+
+fn rows(options: &Options) -> Vec<(String, Work)> {
+    let (name, text) = cluster(100, 10_000, 300);
+    let mut rows = vec![(format!("click: {name}"), Work::Click(text))];
+    let command = |line| (format!("`{line}`"), Work::Command(line, 1));
+    rows.extend(COMMANDS.map(command));
+    for threads in (1..=isrlab_runner::cores().ilog2()).map(|power| 1 << power) {
+        let line = "sweep flapping-map";
+        let name = format!("`{line}`, {threads} threads");
+        rows.push((name, Work::Command(line, threads)));
+    }
+    for (what, (name, text)) in [
+        ("base", cluster(10, 1_000, 300)),
+        ("more records", cluster(10, 1_000, 1_500)),
+        ("more records", cluster(10, 1_000, 7_500)),
+        ("more partitions", cluster(10, 10_000, 300)),
+        ("more partitions", cluster(10, 30_000, 300)),
+        ("more brokers", cluster(30, 1_000, 300)),
+        ("more brokers", cluster(100, 1_000, 300)),
+    ] {
+        rows.push((format!("{what}: {name}"), Work::Replay(text)));
+    }
+    if options.more {
+        rows.extend(MORE_COMMANDS.map(command));
+    }
+    let filters = &options.filters;
+    rows.retain(|(name, _)| filters.is_empty() || filters.iter().any(|it| name.contains(it)));
+    rows
+}
+
+/// Returns the exit code and the cost of a process with its children.
+fn wait(child: Child, start: Instant) -> Result<(Option<i32>, Cost)> {
+    let wait4::ResUse { status, rusage } = child.wait4()?;
+    let [cpu, wall] = [rusage.utime + rusage.stime, start.elapsed()].map(|it| it.as_secs_f64());
+    Ok((status.code(), [cpu, wall, rusage.maxrss as f64 / 1e6]))
+}
+
+/// Runs a command with its output in `log`. Fails unless it exits with one of `codes`.
+fn run(command: &mut Command, codes: &[i32], log: &Path) -> Result<Cost> {
+    let (file, start) = (fs::File::create(log)?, Instant::now());
+    let child = command.stdout(file.try_clone()?).stderr(file).spawn()?;
+    let (code, cost) = wait(child, start)?;
+    if !code.is_some_and(|code| codes.contains(&code)) {
+        eprintln!("{}", fs::read_to_string(log)?);
+        return Err(format!("{command:?} exited with {code:?}").into());
+    }
+    Ok(cost)
+}
+
+fn cargo(checkout: &Path, line: &str) -> Result<Cost> {
+    let mut cargo = Command::new("cargo");
+    cargo.args(line.split(' ')).current_dir(checkout);
+    cargo.env("CARGO_TARGET_DIR", checkout.join("target"));
+    run(&mut cargo, &[0], tempfile::NamedTempFile::new()?.path())
+}
+
+/// Asks the playground's server for a run, as the page does after a click.
+fn click(server: &mut Child, text: &str) -> Result<()> {
+    let mut line = String::new();
+    BufReader::new(server.stdout.as_mut().ok_or("no pipe")?).read_line(&mut line)?;
+    let (_, url) = line.trim().split_once("http://").ok_or("no URL")?;
+    let (host, path) = url.split_once('/').ok_or("no path")?;
+    let body = serde_json::json!({ "type": "run", "name": "mine", "profiles": [], "text": text });
+    let (mut stream, length) = (TcpStream::connect(host)?, body.to_string().len());
+    let head = format!("POST /{path}request HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length}");
+    stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes())?;
+    match io::read_to_string(stream)? {
+        response if response.contains(r#""fenced"]"#) => Ok(()),
+        response => Err(format!("the playground responded with {response:.500}").into()),
+    }
+}
+
+/// Writes a broker's log of 500,000 lines, of which one in 100 is an ISR change.
+fn write_log(path: &Path) -> Result<()> {
+    let mut file = io::BufWriter::new(fs::File::create(path)?);
+    let other = "[LocalLog partition=t-7, dir=/var/lib/kafka] Rolled new log segment at offset 81234567 in 2 ms.";
+    for (round, isr) in ["1,2", "1,2,3"].repeat(5).iter().enumerate() {
+        let head = format!("[2026-03-01 00:0{round}:00,000] INFO");
+        let others = format!("{head} {other} (kafka.log.LocalLog)\n").repeat(99);
+        let change = format!("ISR updated to {isr} and version updated to {round}");
+        for id in 0..500 {
+            writeln!(file, "{others}{head} [Partition t-{id} broker=1] {change}")?;
+        }
+    }
+    Ok(file.flush()?)
+}
+
+fn measure(program: &Path, work: &Work) -> Result<Cost> {
+    let folder = tempfile::tempdir()?;
+    let [mine, log] = ["mine.toml", "log"].map(|name| folder.path().join(name));
+    let mut isrlab = Command::new(program);
+    isrlab.current_dir(&folder);
+    let (line, threads) = match work {
+        Work::Click(text) => {
+            isrlab.args(["play", "--port", "0"]).stderr(Stdio::null());
+            let (start, mut server) = (Instant::now(), isrlab.stdout(Stdio::piped()).spawn()?);
+            let clicked = click(&mut server, text);
+            server.kill()?;
+            return clicked.and(Ok(wait(server, start)?.1));
+        }
+        Work::Command(line @ "logs server.log", _) => {
+            write_log(&folder.path().join("server.log"))?;
+            return run(isrlab.args(line.split(' ')), &[0], &log);
+        }
+        Work::Replay(text) => {
+            fs::write(mine, text)?;
+            ("replay mine.toml", 1)
+        }
+        Work::Command(line, threads) => {
+            let template = ["show", "gc-pause"];
+            run(Command::new(program).args(template), &[0], &mine)?;
+            for file in fs::read_dir(format!("{CHECKOUT}/cli/benches/workloads"))? {
+                let file = file?;
+                fs::copy(file.path(), folder.path().join(file.file_name()))?;
+            }
+            (*line, *threads)
+        }
+    };
+    let line = format!("{line} --threads {threads}").replace("KINDS", KINDS);
+    isrlab.args(line.split(' '));
+    // A search exits with 1 if it finds a bug of Kafka.
+    let codes = [0, i32::from(line.starts_with("fuzz"))];
+    run(&mut isrlab, &codes, &log)
+}
+
+/// `rounds` has the cost of each build, this one first.
+fn print_row(name: &str, rounds: &[Vec<Cost>]) {
+    let medians = |build: usize| {
+        [0, 1, 2].map(|column| {
+            let mut values = Vec::from_iter(rounds.iter().map(|round| round[build][column]));
+            values.sort_by(f64::total_cmp);
+            values[values.len() / 2]
+        })
+    };
+    let [cpu, wall, memory] = medians(0);
+    print!("| {name} | {cpu:.2} | {wall:.2} | {memory:.0} |");
+    for [other, _, memory] in (1..rounds[0].len()).map(medians) {
+        print!(" {other:.2} | {memory:.0} | {:.2} |", other / cpu);
+    }
+    println!();
+}
+
+fn measure_builds(checkouts: &[PathBuf]) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let clones = Vec::from_iter((0..checkouts.len()).map(|it| folder.path().join(it.to_string())));
+    for (checkout, clone) in checkouts.iter().zip(&clones) {
+        let (mut git, log) = (Command::new("git"), folder.path().join("log"));
+        run(git.arg("clone").args([checkout, clone]), &[0], &log)?;
+    }
+    for line in ["run -- replay kafka-4485", "test --workspace"] {
+        let costs: Result<_> = clones.iter().map(|clone| cargo(clone, line)).collect();
+        print_row(&format!("`cargo {line}`"), &[costs?]);
+    }
+    Ok(())
+}
+
+fn main() -> Result<()> {
+    let options = Options::parse();
+    let rows = rows(&options);
+    if rows.is_empty() && !options.builds {
+        return Err("no row matches; try click, replay, fuzz, sweep or more".into());
+    }
+    let mut checkouts = vec![PathBuf::from(CHECKOUT)];
+    let mut programs = vec![PathBuf::from(env!("CARGO_BIN_EXE_isrlab"))];
+    let mut header = String::from("| work | CPU s | wall s | peak MB |");
+    if let Some(baseline) = options.baseline.map(|path| checkouts[0].join(path)) {
+        header += " baseline CPU s | baseline MB | times as fast |";
+        if baseline.is_dir() {
+            cargo(&baseline, "build --release")?;
+            programs.push(baseline.join("target/release/isrlab"));
+            checkouts.push(baseline);
+        } else if baseline.is_file() && !options.builds {
+            programs.push(baseline);
+        } else {
+            return Err("--baseline needs a checkout, or without --builds a program".into());
+        }
+    }
+    println!("{header}\n| --- |{}", " --: |".repeat(3 * programs.len()));
+    for (name, work) in rows {
+        let round = |_| programs.iter().map(|it| measure(it, &work)).collect();
+        let rounds: Result<Vec<_>> = (0..options.rounds.get()).map(round).collect();
+        print_row(&name, &rounds?);
+    }
+    if options.builds {
+        measure_builds(&checkouts)?;
+    }
+    Ok(())
+}
