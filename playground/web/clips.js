@@ -6,6 +6,8 @@ isrlab.ClipLoader = class ClipLoader {
   static LENGTH = 30_000;
   /** A run that took longer than this many milliseconds is traced only while it plays. */
   static #QUICK_RUN = 2000;
+  /** So is a cluster with more partitions. Otherwise each click would simulate it twice. */
+  static #QUICK_PARTITIONS = 5000;
 
   /** The virtual times `from` and `until` of the current clip, and `isWhole` if that is the run. */
   #range = null;
@@ -42,7 +44,9 @@ isrlab.ClipLoader = class ClipLoader {
     const { from, until, isWhole } = this.#range;
     const brokers = cards.map(({ broker }) => broker.id).sort();
     const key = `${from} ${until} ${brokers}`;
-    const isSlow = playback.source.elapsed > ClipLoader.#QUICK_RUN;
+    const isSlow =
+      playback.source.elapsed > ClipLoader.#QUICK_RUN ||
+      playback.partitions.length > ClipLoader.#QUICK_PARTITIONS;
     if (playback.clip?.key === key || (isWhole && isSlow && !isPlaying)) return;
     const shown = cards.flatMap(({ broker }) => isrlab.drawing.mostAffected(broker, 4 * rows));
     const clip = { from, until, brokers, partitions: shown.map(({ index }) => index) };

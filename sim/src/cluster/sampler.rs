@@ -2,17 +2,33 @@
 
 use crate::engine::{Distribution, SimDuration, Stream, Streams};
 
+/// The number of samples that are drawn together.
+const AHEAD: usize = 6;
+
 /// Draws durations. A constant distribution needs no stream.
 #[derive(Clone, Debug)]
 pub(crate) enum Sampler {
     Constant(SimDuration),
-    Random(Box<Random>),
+    Random {
+        source: Box<Random>,
+        /// Samples that were drawn ahead. In a large cluster each visit of `source` misses the cache.
+        samples: [SimDuration; AHEAD],
+        /// The index of the next one.
+        next: usize,
+    },
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Random {
     distribution: Distribution,
     stream: Stream,
+}
+
+impl Random {
+    #[inline(never)]
+    fn fill(&mut self, samples: &mut [SimDuration]) {
+        samples.fill_with(|| self.distribution.sample(&mut self.stream));
+    }
 }
 
 impl Sampler {
@@ -24,10 +40,14 @@ impl Sampler {
     ) -> Self {
         match distribution {
             Distribution::Constant(duration) => Sampler::Constant(duration),
-            _ => Sampler::Random(Box::new(Random {
-                distribution,
-                stream: streams.stream(actor, purpose),
-            })),
+            _ => Sampler::Random {
+                source: Box::new(Random {
+                    distribution,
+                    stream: streams.stream(actor, purpose),
+                }),
+                samples: Default::default(),
+                next: AHEAD,
+            },
         }
     }
 
@@ -35,7 +55,18 @@ impl Sampler {
     pub(crate) fn sample(&mut self) -> SimDuration {
         match self {
             Sampler::Constant(duration) => *duration,
-            Sampler::Random(random) => random.distribution.sample(&mut random.stream),
+            Sampler::Random {
+                source,
+                samples,
+                next,
+            } => {
+                if *next >= AHEAD {
+                    source.fill(samples);
+                    *next = 0;
+                }
+                *next += 1;
+                samples[*next - 1]
+            }
         }
     }
 }
