@@ -124,9 +124,9 @@ fn with_story(plan: &Plan, example: &Example) -> Result<String, RunError> {
         false,
         unjudged,
     )?;
-    Ok(ScenarioFile {
+    let file = ScenarioFile {
         about: Some(story.text()),
         ..scenario.file().clone()
-    }
-    .to_toml())
+    };
+    file.to_toml().map_err(RunError::refused)
 }

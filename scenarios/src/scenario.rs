@@ -5,7 +5,7 @@
 //! *Recorded files* are CSV files with the times at which a producer sends, and reassignment plans.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use isrlab_sim::cluster::RunSummary;
 use isrlab_sim::cluster::spec::ClusterSpec;
@@ -72,7 +72,7 @@ pub struct Scenario {
     /// The overrides that a more specific value of the file hides.
     pub(crate) hidden: Vec<UnusedSetting>,
     /// The validated file, from which the cluster for each profile is built.
-    pub(crate) blueprint: Blueprint,
+    pub(crate) blueprint: Arc<Blueprint>,
     /// The last cluster that loading has checked. Most runs need just this one.
     checked: Option<Arc<(Profile, ClusterSpec)>>,
     /// The duration in the file, before overrides.
@@ -85,6 +85,8 @@ pub struct Scenario {
 #[derive(Clone, Debug)]
 pub(crate) struct Input {
     pub sources: Sources,
+    /// For [`Scenario::with_file`], whose `sources` have no text: its layer, written when it is first needed.
+    built: Option<OnceLock<[Layer; 1]>>,
     recordings: Recordings,
     selection: Selection,
     /// The files of `--properties`, for notes. Runs depend only on the layers.
@@ -188,23 +190,21 @@ impl Scenario {
     /// # Errors
     /// If it has a mistake. Positions refer to the text of [`ScenarioFile::to_toml`].
     pub fn from_values(file: ScenarioFile, name: &str) -> Result<Scenario, LoadError> {
-        toml_edit::ser::to_document(&file).map_err(|error| {
-            let help = format!("seeds and counts can be up to {}", i64::MAX);
-            LoadError::in_file(name, error.to_string(), Some(help))
-        })?;
-        Scenario::parse(&file.to_toml(), name)
+        Scenario::parse(&file.to_toml()?, name)
     }
 
-    /// Like [`Scenario::from_values`], with the name and the recorded files of this scenario.
+    /// Like [`Scenario::from_values`], with the name and the recorded files of this scenario. It does
+    /// the same checks, but neither writes nor parses a text.
     ///
     /// # Errors
-    /// If `file` has a mistake.
+    /// If `file` has a mistake. The error has its key, but no position.
     pub fn with_file(&self, file: ScenarioFile) -> Result<Scenario, LoadError> {
-        load_text(
-            &self.layers()[0].file,
-            &file.to_toml(),
-            self.input.recordings.clone(),
-        )
+        let input = Input {
+            built: Some(OnceLock::new()),
+            ..Input::new(self.origin(), "", self.input.recordings.clone())
+        };
+        let document = Document::check(file.to_value()?, None, SchemaNode::root());
+        input.build(document, Scope::FILE)
     }
 
     /// Adds a rule, like `--rule`.
@@ -354,6 +354,7 @@ impl Scenario {
         };
         let input = Input {
             sources: Sources(layers),
+            built: None,
             ..self.input.clone()
         };
         Ok(Scenario {
@@ -365,16 +366,26 @@ impl Scenario {
 
     /// Returns its name in the library, or the name of the file without its extension.
     pub fn name(&self) -> &str {
-        let file = &self.layers()[0].file;
+        let file = self.origin();
         Path::new(file)
             .file_stem()
             .and_then(|stem| stem.to_str())
             .unwrap_or(file)
     }
 
+    fn origin(&self) -> &str {
+        &self.input.sources.0[0].file
+    }
+
     /// Returns its files and overrides, in the order in which they apply. The first is its own file.
     pub fn layers(&self) -> &[Layer] {
-        &self.input.sources.0
+        match &self.input.built {
+            Some(layer) => layer.get_or_init(|| {
+                let text = self.file().to_toml().expect("the values came from TOML");
+                [Layer::scenario(self.origin(), &text)]
+            }),
+            None => &self.input.sources.0,
+        }
     }
 
     /// Returns the text of its own file, without the other layers.
@@ -433,7 +444,7 @@ impl Scenario {
                         .is_ok_and(|it| merged.cluster_spec(&it) == self.cluster_spec(&it))
                 })
             {
-                return Ok(file.to_toml());
+                return file.to_toml();
             }
         }
         let message = "only some of the profiles have these settings, so one text cannot hold them";
@@ -474,14 +485,13 @@ impl Scenario {
         &self.blueprint.expectations
     }
 
-    /// Returns `file:line` of one of its expectations.
+    /// Returns `file:line` of one of its expectations; after [`Scenario::with_file`], a key such as `expect.1`.
     pub fn location_of(&self, expectation: &Expectation) -> String {
-        let line = self
-            .input
-            .sources
-            .position(expectation.span)
-            .map_or(0, |position| position.line);
-        format!("{}:{line}", self.layers()[0].file)
+        if self.input.built.is_some() {
+            return format!("expect.{}", expectation.index() + 1);
+        }
+        let position = self.input.sources.position(expectation.span);
+        format!("{}:{}", self.origin(), position.map_or(0, |it| it.line))
     }
 
     /// Returns the cluster under a profile, with all defaults.
@@ -495,7 +505,7 @@ impl Scenario {
         }
         self.blueprint
             .cluster(profile)
-            .map_err(|problem| problem.resolve(&self.input.sources))
+            .map_err(|problem| self.input.resolve(problem))
     }
 
     /// Whether an expectation that applies to `profile` expects a violation of this run.
@@ -564,27 +574,48 @@ impl ExpectationObserver {
 }
 
 fn load_text(origin: &str, text: &str, recordings: Recordings) -> Result<Scenario, LoadError> {
-    let input = Input {
-        sources: Sources(vec![Layer::scenario(origin, text)]),
-        recordings,
-        selection: Selection::Given(Vec::new()),
-        properties: Arc::default(),
-    };
-    input.load(Scope::FILE)
+    Input::new(origin, text, recordings).load(Scope::FILE)
 }
 
 impl Input {
-    fn load(mut self, scope: Scope<'_>) -> Result<Scenario, LoadError> {
-        let resolve = |problem: Problem| problem.resolve(&self.sources);
+    fn new(origin: &str, text: &str, recordings: Recordings) -> Self {
+        Input {
+            sources: Sources(vec![Layer::scenario(origin, text)]),
+            built: None,
+            recordings,
+            selection: Selection::Given(Vec::new()),
+            properties: Arc::default(),
+        }
+    }
+
+    fn resolve(&self, problem: Problem) -> LoadError {
+        let mut error = problem.resolve(&self.sources);
+        if self.built.is_some() {
+            (error.0.position, error.0.snippet) = (None, None);
+        }
+        error
+    }
+
+    fn load(self, scope: Scope<'_>) -> Result<Scenario, LoadError> {
+        let document = Document::read(&self.sources, SchemaNode::root());
+        self.build(document, scope)
+    }
+
+    fn build(
+        mut self,
+        document: Result<Document<ScenarioFile>, Problem>,
+        scope: Scope<'_>,
+    ) -> Result<Scenario, LoadError> {
         let Document {
             file,
             root,
             notes,
             properties,
             hidden,
-        } = Document::read(&self.sources, SchemaNode::root()).map_err(resolve)?;
-        let blueprint =
-            Blueprint::new(file, root, properties, &mut self.recordings, scope).map_err(resolve)?;
+        } = document.map_err(|problem| self.resolve(problem))?;
+        let blueprint = Blueprint::new(file, root, properties, &mut self.recordings, scope);
+        let resolve = |problem| self.resolve(problem);
+        let blueprint = blueprint.map_err(resolve)?;
         settings::check_properties(&blueprint).map_err(resolve)?;
         let mut checked = None;
         for profile in self.selection.among(&blueprint.compare) {
@@ -600,7 +631,7 @@ impl Input {
             hidden,
             written_duration: blueprint.file.duration.0,
             written_compare: blueprint.listed.clone(),
-            blueprint,
+            blueprint: Arc::new(blueprint),
         })
     }
 }

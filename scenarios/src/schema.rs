@@ -6,7 +6,6 @@
 //! A *kind* is one value of a table's `kind` key, such as `crash` in `[[fault]]`. The module
 //! [`crate::file`] explains the `x-` keywords.
 
-use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
 use schemars::transform::{RecursiveTransform, Transform};
@@ -115,8 +114,8 @@ pub(crate) struct SchemaNode(&'static Node);
 struct Node {
     /// Its own keywords, followed by those that it inherits.
     keywords: Vec<(&'static str, &'static Value)>,
-    subschemas: OnceLock<BTreeMap<&'static str, Node>>,
-    keys: OnceLock<BTreeMap<&'static str, Node>>,
+    subschemas: OnceLock<Vec<(&'static str, Node)>>,
+    keys: OnceLock<Vec<(&'static str, Node)>>,
     key_names: OnceLock<Vec<&'static str>>,
     variants: OnceLock<Vec<Node>>,
     choices: OnceLock<Vec<&'static str>>,
@@ -138,6 +137,11 @@ impl Node {
             ..Node::default()
         }
     }
+}
+
+/// Faster than a map, because the lists are short and most names differ in length.
+fn find<'a, T>(entries: &'a [(&str, T)], name: &str) -> Option<&'a T> {
+    Some(&entries.iter().find(|entry| entry.0 == name)?.1)
 }
 
 fn definition(name: &str) -> &'static Value {
@@ -180,8 +184,7 @@ impl SchemaNode {
 
     /// Returns the value of a keyword, or null.
     pub(crate) fn get(self, keyword: &str) -> &'static Value {
-        let found = self.0.keywords.iter().find(|(name, _)| *name == keyword);
-        found.map_or(&Value::Null, |(_, value)| value)
+        find(&self.0.keywords, keyword).map_or(&Value::Null, |value| value)
     }
 
     /// Returns the value of a keyword that holds a string; empty if it is absent.
@@ -219,7 +222,7 @@ impl SchemaNode {
                 .map(|(name, value)| (name, Node::new(value)))
                 .collect()
         });
-        subschemas.get(keyword).map(Self)
+        find(subschemas, keyword).map(Self)
     }
 
     /// Returns the schema of one key of this table.
@@ -229,7 +232,7 @@ impl SchemaNode {
                 .map(|(name, value)| (name, Node::new(value)))
                 .collect()
         });
-        keys.get(name).map(Self)
+        find(keys, name).map(Self)
     }
 
     /// Returns the keys of a table: the required ones, then the others in alphabetical order.

@@ -406,7 +406,7 @@ proptest! {
     #[test]
     fn replay_and_sweep_agree(seed: u32, is_strict: bool, limit_s in 1..120, profile in "kafka-(0\\.10\\.1|2\\.4|3\\.9|4\\.4)") {
         let generator = Generator::new(&random_cluster(), &profile.parse().unwrap());
-        let text = generator.scenario(seed.into(), &Corpus::default()).unwrap().file().to_toml();
+        let text = generator.scenario(seed.into(), &Corpus::default()).unwrap().source_text().to_owned();
         let lab = Lab::new();
         lab.write("s.toml", format!("{text}\n[[expect]]\nthat = 'short'\nholds = 'produce_wait_ms_max <= {limit_s}s'"));
         let [replay, sweep] = ["replay", "sweep"].map(|verb| {

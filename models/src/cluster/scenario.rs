@@ -42,7 +42,9 @@ impl Replay for Cluster {
                 .confirmed(self, trace)
                 .map_err(ReplayError::Simulation)?
             {
-                return Ok(file.to_toml());
+                return file
+                    .to_toml()
+                    .map_err(|error| ReplayError::Simulation(error.into()));
             }
         }
         Err(ReplayError::Unsupported(

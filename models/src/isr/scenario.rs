@@ -128,7 +128,9 @@ pub fn scenario(witness: &Witness) -> Result<String, ReplayError> {
         ..ScenarioFile::default()
     };
     add_definitions(&mut file, witness, &profile);
-    let mut document = file.to_document();
+    let mut document = file
+        .to_document()
+        .map_err(|error| ReplayError::Simulation(error.into()))?;
     document.comment(
         "settings/replica.fetch.wait.max.ms",
         "Each fetch returns immediately.",

@@ -48,14 +48,14 @@ pub fn write_shrunk(
         story.headline,
         story.text(),
         story.diagram,
-        file.to_toml()
+        file.to_toml().map_err(RunError::refused)?
     );
     file.about = Some(story.text());
     let files = ShrunkFiles {
         scenario: path.to_owned(),
         page: ShrunkFiles::page_of(path),
         story,
-        toml: file.to_toml(),
+        toml: file.to_toml().map_err(RunError::refused)?,
     };
     write(&files.scenario, &files.toml)?;
     write(&files.page, &page)?;

@@ -74,16 +74,15 @@ impl Observer for Coverage {
     }
 }
 
-/// Returns the combinations of up to three of the conditions of `state`. Some come more than once.
-fn combinations(state: AbstractState) -> Vec<u32> {
+/// Passes on each combination of up to three of the conditions of `state`.
+fn combinations(state: AbstractState, mut visit: impl FnMut(u32)) {
     let bits: Vec<u32> = state.singles().map(|single| single.0).collect();
-    let mut all = Vec::new();
     for (first, a) in bits.iter().enumerate() {
-        for (second, b) in bits.iter().enumerate().skip(first) {
-            all.extend(bits[second..].iter().map(|c| a | b | c));
+        visit(*a);
+        for (second, b) in bits.iter().enumerate().skip(first + 1) {
+            bits[second..].iter().for_each(|c| visit(a | b | c));
         }
     }
-    all
 }
 
 /// A scenario of a corpus.
@@ -102,7 +101,7 @@ pub struct Corpus {
     /// In the order in which the combinations were first reached.
     entries: Vec<(Visit, Arc<Parent>)>,
     /// The index in `entries` by the bits of a combination.
-    indexes: BTreeMap<u32, usize>,
+    indexes: foldhash::HashMap<u32, usize>,
 }
 
 impl Corpus {
@@ -110,7 +109,7 @@ impl Corpus {
     pub fn discoveries(&self, coverage: &Coverage) -> Vec<Visit> {
         let mut found = BTreeMap::new();
         for (&state, &first) in &coverage.visits {
-            for state in combinations(state) {
+            combinations(state, |state| {
                 let visit = Visit { state, ..first };
                 if self.is_improved_by(&visit) {
                     let earliest: &mut Visit = found.entry(state).or_insert(visit);
@@ -118,7 +117,7 @@ impl Corpus {
                         *earliest = visit;
                     }
                 }
-            }
+            });
         }
         found.into_values().collect()
     }

@@ -107,7 +107,11 @@ impl<'a> Search<'a> {
         }
         let mut file = self.file().clone();
         edit(&mut file);
-        if file == *self.file() || !self.tried.insert(digest(file.to_toml().as_bytes())) {
+        if file == *self.file()
+            || !file
+                .to_toml()
+                .is_ok_and(|text| self.tried.insert(digest(text.as_bytes())))
+        {
             return false;
         }
         self.budget -= 1;

@@ -36,7 +36,7 @@ pub(crate) struct Case(pub Scenario);
 
 impl fmt::Debug for Case {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "\n{}", self.file().to_toml())
+        write!(f, "\n{}", self.0.source_text())
     }
 }
 

@@ -91,8 +91,10 @@ proptest! {
     #![proptest_config(config(150))]
 
     #[test]
-    fn the_same_seed_gives_the_same_run(case in clusters()) {
-        let ((recording, summary), (again, same)) = (case.record(200), case.record(200));
+    fn the_saved_text_of_a_drawn_scenario_gives_the_same_run(case in clusters()) {
+        let saved = Case(Scenario::parse(case.0.source_text(), "saved.toml").unwrap());
+        prop_assert_eq!(case.spec(), saved.spec());
+        let ((recording, summary), (again, same)) = (case.record(200), saved.record(200));
         recording.assert_same(&again);
         prop_assert_eq!(summary, same);
     }

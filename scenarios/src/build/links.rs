@@ -39,8 +39,7 @@ pub(super) fn build(blueprint: &Blueprint) -> Result<LinksSpec, Problem> {
             .and_then(|it| it.capacity)
             .map(Into::into),
     };
-    for (name, table) in tables {
-        let at = blueprint.root.entry("link").entry(name);
+    for ((name, table), at) in tables.iter().zip(&blueprint.root.entry("link").entries) {
         if name == "rack" && *table != Link::default() && blueprint.brokers[0].rack.is_none() {
             let problem = at.problem("has no effect, because the brokers have no racks");
             return Err(problem.accepted("this table together with `racks` or `broker.rack`"));

@@ -6,10 +6,12 @@
 //! The schema is the JSON Schema derived from the file's types. A short form is, for example, a
 //! single value in place of an array.
 
-use toml::de::{DeArray, DeTable, DeValue};
-use toml::{Spanned, Value};
+use std::borrow::Cow;
 
-use super::{Location, element_count, join, join_dotted_keys, label};
+use toml::de::{DeTable, DeValue};
+use toml::{Spanned, Table, Value};
+
+use super::{KeyPath, Location, element_count, join, join_dotted_keys};
 use crate::diagnostic::Problem;
 use crate::file::{Mirror, NAME_PATTERN};
 use crate::kafka;
@@ -17,44 +19,82 @@ use crate::schema::{KIND, SchemaNode, alternatives};
 use crate::source::Span;
 use crate::suggest::{did_you_mean, excerpt, quoted_list};
 
-/// Returns the value in the form that serde expects, and its location.
+/// The parsed text of a value, which has its positions; `None` if a program has built the value.
+pub(super) type Parsed<'a> = Option<Spanned<DeValue<'a>>>;
+
+/// Drops the positions. An integer that is too large becomes NaN, which [`check`] refuses.
+pub(super) fn to_value(parsed: &DeValue<'_>) -> Value {
+    match parsed {
+        DeValue::String(text) => Value::String(text.to_string()),
+        DeValue::Boolean(flag) => Value::Boolean(*flag),
+        DeValue::Float(number) => Value::Float(number.as_str().parse().unwrap_or(f64::NAN)),
+        DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
+            .map_or(Value::Float(f64::NAN), Value::Integer),
+        DeValue::Datetime(time) => Value::Datetime(*time),
+        DeValue::Array(array) => {
+            Value::Array(array.iter().map(|it| to_value(it.get_ref())).collect())
+        }
+        DeValue::Table(table) => Value::Table(to_table(table)),
+    }
+}
+
+fn to_table(parsed: &DeTable<'_>) -> Table {
+    Table::from_iter(
+        parsed
+            .iter()
+            .map(|(key, value)| (key.get_ref().to_string(), to_value(value.get_ref()))),
+    )
+}
+
+/// Brings the value into the form that serde expects, and returns its location.
 pub(super) fn check(
-    value: Spanned<DeValue<'_>>,
+    value: &mut Value,
+    parsed: Parsed<'_>,
     schema: SchemaNode,
-    path: String,
-) -> Result<(Value, Location), Problem> {
-    let span = value.span();
+    path: KeyPath,
+) -> Result<Location, Problem> {
+    let span = parsed.as_ref().map_or(0..0, Spanned::span);
+    let mut parsed = parsed.map(Spanned::into_inner);
+    if schema.is_one_or_many() && !is_many(value, schema) {
+        *value = Value::Array(vec![value.clone()]);
+        parsed =
+            parsed.map(|it| DeValue::Array([Spanned::new(span.clone(), it)].into_iter().collect()));
+    }
     let mut at = Location {
-        span: span.clone().into(),
+        span: span.into(),
         path,
         schema,
-        entries: Default::default(),
+        entries: vec![],
         elements: vec![],
     };
-    let value = match value.into_inner() {
-        single if schema.is_one_or_many() && !is_many(&single, schema) => {
-            check_array([Spanned::new(span, single)].into_iter().collect(), &mut at)?
+    match value {
+        Value::Array(array) if schema.has_type("array") => check_array(array, parsed, &mut at)?,
+        Value::Table(table) if schema.has_type("object") => check_table(table, parsed, &mut at)?,
+        Value::Float(_) if matches!(parsed, Some(DeValue::Integer(_))) => {
+            return Err(at.invalid("does not fit into a signed 64-bit integer"));
         }
-        DeValue::Array(array) if schema.has_type("array") => check_array(array, &mut at)?,
-        DeValue::Table(table) if schema.has_type("object") => check_table(table, &mut at)?,
         other => check_scalar(other, &at)?,
-    };
-    Ok((value, at))
+    }
+    Ok(at)
 }
 
 /// Whether a key that takes one value or an array of values was given the array. If a single value
 /// is itself an array, as in `replicas`, only an array of arrays counts.
-fn is_many(value: &DeValue<'_>, schema: SchemaNode) -> bool {
+fn is_many(value: &Value, schema: SchemaNode) -> bool {
     match schema
         .subschema("items")
         .and_then(|element| element.subschema("items"))
     {
-        Some(_) => value.get(0).is_some_and(|first| first.get_ref().is_array()),
+        Some(_) => value.get(0).is_some_and(Value::is_array),
         None => value.is_array(),
     }
 }
 
-fn check_array(array: DeArray<'_>, at: &mut Location) -> Result<Value, Problem> {
+fn check_array(
+    array: &mut [Value],
+    parsed: Option<DeValue<'_>>,
+    at: &mut Location,
+) -> Result<(), Problem> {
     let min = at
         .schema
         .get("minItems")
@@ -77,44 +117,67 @@ fn check_array(array: DeArray<'_>, at: &mut Location) -> Result<Value, Problem> 
         .schema
         .subschema("items")
         .expect("arrays have one type of element");
-    let mut values = Vec::new();
+    let mut parsed = match parsed {
+        Some(DeValue::Array(array)) => array.into_iter(),
+        _ => Default::default(),
+    };
+    let section = schema.holds_tables().then(|| at.path.text());
+    at.elements.reserve_exact(array.len());
     for (number, element) in (1..).zip(array) {
-        let path = if schema.holds_tables() {
-            join(
-                &at.path,
-                &label(element.get_ref())
-                    .filter(|name| is_name(name))
-                    .unwrap_or_else(|| number.to_string()),
-            )
-        } else {
-            at.path.clone()
+        let path = match &section {
+            Some(section) => {
+                let name = label(element).filter(|name| is_name(name));
+                KeyPath::table(&join(section, &name.unwrap_or_else(|| number.to_string())))
+            }
+            None => at.path.clone(),
         };
-        let (value, location) = check(element, schema, path)?;
-        values.push(value);
-        at.elements.push(location);
+        at.elements
+            .push(check(element, parsed.next(), schema, path)?);
     }
-    Ok(Value::Array(values))
+    Ok(())
 }
 
-fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Problem> {
-    let schema = at.schema;
-    join_dotted_keys(&mut table, schema, &at.path)?;
-    let kind = kind_of(&table, at)?;
+/// Returns the `name` or `id` of a table in an array.
+pub(super) fn label(table: &Value) -> Option<String> {
+    match table.get("name").or_else(|| table.get("id"))? {
+        Value::String(name) => Some(name.clone()),
+        id => id.as_integer().map(|id| id.to_string()),
+    }
+}
+
+fn check_table(
+    table: &mut Table,
+    parsed: Option<DeValue<'_>>,
+    at: &mut Location,
+) -> Result<(), Problem> {
+    let (schema, table_path) = (at.schema, at.path.text());
+    let parsed = match parsed {
+        Some(DeValue::Table(mut parsed)) => {
+            join_dotted_keys(&mut parsed, schema, &table_path)?;
+            if parsed.keys().map(Spanned::get_ref).ne(table.keys()) {
+                *table = to_table(&parsed);
+            }
+            parsed
+        }
+        _ => DeTable::new(),
+    };
+    let kind = kind_of(table, &parsed, at)?;
     let allowed = kind.map_or_else(|| schema.key_names(), |kind| schema.keys_for(kind));
-    let mut values = toml::Table::with_capacity(table.len());
-    for (key, value) in table {
-        let (span, name) = (Span::from(key.span()), key.into_inner().into_owned());
-        let path = join(&at.path, &excerpt(&name));
-        let key_schema = match (
-            schema.key(&name),
-            schema.subschema("additionalProperties"),
-            kind,
-        ) {
-            (Some(declared), ..) if allowed.contains(&name.as_str()) => declared,
-            (_, Some(additional), _) if is_name(&name) => additional,
+    let additional = schema.subschema("additionalProperties");
+    let mut parsed = parsed.into_iter();
+    at.entries.reserve_exact(table.len());
+    for (name, value) in table {
+        let (key, parsed) = parsed.next().unzip();
+        let span = key.map_or(at.span, |key| key.span().into());
+        let path = || join(&table_path, &excerpt(name));
+        let (key, key_schema) = match (schema.key(name), additional, kind) {
+            (Some(declared), ..) if let Some(&key) = allowed.iter().find(|&key| key == name) => {
+                (Cow::from(key), declared)
+            }
+            (_, Some(additional), _) if is_name(name) => (name.clone().into(), additional),
             (_, Some(_), _) => {
                 let accepted = "a name of 1 to 249 letters, digits, dots, underscores and hyphens";
-                return Err(Problem::new(span, path, "is not a valid name").accepted(accepted));
+                return Err(Problem::new(span, path(), "is not a valid name").accepted(accepted));
             }
             (Some(_), _, Some(kind)) => {
                 let owners = schema
@@ -123,7 +186,7 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
                 let owners: Vec<&str> = owners.map(|owner| owner.text("const")).collect();
                 return Err(Problem::new(
                     span,
-                    path,
+                    path(),
                     format!("does not belong to kind {}", kind.get("const")),
                 )
                 .accepted(allowed.join(", "))
@@ -131,16 +194,18 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
             }
             _ => {
                 return Err(unknown_key(
-                    &full_name(name, value.get_ref()),
+                    &full_name(name.clone(), value),
                     span,
-                    &at.path,
+                    &table_path,
                     allowed,
                 ));
             }
         };
-        let (value, location) = check(value, key_schema, path)?;
-        values.insert(name.clone(), value);
-        at.entries.insert(name, location);
+        let path = KeyPath {
+            table: table_path.clone(),
+            key,
+        };
+        at.entries.push(check(value, parsed, key_schema, path)?);
     }
     let mut required = schema.strings("required");
     required.extend(kind.iter().flat_map(|kind| kind.strings("x-requires")));
@@ -151,30 +216,42 @@ fn check_table(mut table: DeTable<'_>, at: &mut Location) -> Result<Value, Probl
             "is missing",
             schema.key(key).map(SchemaNode::accepts).unwrap_or_default(),
         ),
-        None => Ok(Value::Table(values)),
+        None => Ok(()),
     }
 }
 
 /// Returns the schema of the table's kind. `None` if it has no kinds, or if a required `kind` is missing.
-fn kind_of(table: &DeTable<'_>, at: &Location) -> Result<Option<SchemaNode>, Problem> {
+fn kind_of(
+    table: &mut Table,
+    parsed: &DeTable<'_>,
+    at: &Location,
+) -> Result<Option<SchemaNode>, Problem> {
     let mut kinds = at.schema.kinds();
-    let Some((value, schema)) = table.get(KIND).zip(at.schema.key(KIND)) else {
+    let Some((value, schema)) = table.get_mut(KIND).zip(at.schema.key(KIND)) else {
         return Ok(kinds
             .next()
             .filter(|_| !at.schema.strings("required").contains(&KIND)));
     };
-    let (name, _) = check(value.clone(), schema, join(&at.path, KIND))?;
-    Ok(kinds.find(|kind| name.as_str() == Some(kind.text("const"))))
+    let path = KeyPath {
+        table: at.path.text(),
+        key: KIND.into(),
+    };
+    check(value, parsed.get(KIND).cloned(), schema, path)?;
+    let index = schema
+        .choices()
+        .iter()
+        .position(|&name| value.as_str() == Some(name));
+    Ok(index.and_then(|index| kinds.nth(index)))
 }
 
 /// Restores an unknown key with dots that TOML has split into nested tables.
-fn full_name(name: String, value: &DeValue<'_>) -> String {
+fn full_name(name: String, value: &Value) -> String {
     match value
         .as_table()
         .filter(|table| table.len() == 1)
         .and_then(|table| table.iter().next())
     {
-        Some((key, inner)) => full_name(join(&name, key.get_ref()), inner.get_ref()),
+        Some((key, inner)) => full_name(join(&name, key), inner),
         None => name,
     }
 }
@@ -223,43 +300,39 @@ fn replacement_in_expect(key: &str) -> Option<&'static str> {
     })
 }
 
-fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
-    let value = match value {
-        DeValue::String(text) => Value::String(text.into_owned()),
-        DeValue::Boolean(flag) => Value::Boolean(flag),
-        DeValue::Float(number) => Value::Float(number.as_str().parse().unwrap_or(f64::NAN)),
-        DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
-            .map_err(|_| at.invalid("does not fit into a signed 64-bit integer"))?
-            .into(),
-        DeValue::Datetime(_) => return Err(at.invalid("is a date or time")),
-        DeValue::Array(_) => return Err(at.invalid("is an array")),
-        DeValue::Table(_) => {
+fn check_scalar(value: &mut Value, at: &Location) -> Result<(), Problem> {
+    let accepts = |json_type| at.schema.has_type(json_type);
+    let is_choice = !at.schema.choices().is_empty();
+    match &*value {
+        Value::Datetime(_) => Err(at.invalid("is a date or time")),
+        Value::Array(_) => Err(at.invalid("is an array")),
+        Value::Table(_) => {
             // `given.fault` and `at.most` are removed keys.
-            let key = at
-                .path
+            let path = at.path.text();
+            let key = path
                 .strip_prefix("expect.")
                 .and_then(|it| it.rsplit('.').next());
             let help = key.and_then(replacement_in_expect).map(str::to_owned);
-            return Err(at.invalid("is a table").help(help));
+            Err(at.invalid("is a table").help(help))
         }
-    };
-    let accepts = |json_type| at.schema.has_type(json_type);
-    let is_choice = !at.schema.choices().is_empty();
-    match value {
         Value::String(name) if is_choice => check_choice(name, at),
         // `acks = 1` needs no quotes.
-        Value::Integer(number) if is_choice => check_choice(number.to_string(), at),
-        // Kafka's own files have booleans as strings.
-        Value::String(text) if accepts("boolean") => text
-            .parse()
-            .map(Value::Boolean)
-            .map_err(|_| at.invalid(format!("is \"{}\"", excerpt(&text)))),
-        Value::String(text) if accepts("string") => check_string(text, at),
-        Value::Boolean(_) if accepts("boolean") => Ok(value),
-        Value::Integer(number) if accepts("integer") || accepts("number") => {
-            check_range(number as f64, value, at)
+        Value::Integer(number) if is_choice => {
+            *value = Value::String(number.to_string());
+            check_scalar(value, at)
         }
-        Value::Float(number) if accepts("number") => check_range(number, value, at),
+        // Kafka's own files have booleans as strings.
+        Value::String(text) if accepts("boolean") => {
+            let refuse = |_| at.invalid(format!("is \"{}\"", excerpt(text)));
+            *value = Value::Boolean(text.parse().map_err(refuse)?);
+            Ok(())
+        }
+        Value::String(text) if accepts("string") => check_string(text, at),
+        Value::Boolean(_) if accepts("boolean") => Ok(()),
+        Value::Integer(number) if accepts("integer") || accepts("number") => {
+            check_range(*number as f64, value, at)
+        }
+        Value::Float(number) if accepts("number") => check_range(*number, value, at),
         Value::Integer(number) => {
             let help = match at.schema.text("x-type") {
                 "duration" => Some(format!(
@@ -277,12 +350,12 @@ fn check_scalar(value: DeValue<'_>, at: &Location) -> Result<Value, Problem> {
     }
 }
 
-fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
+fn check_choice(name: &str, at: &Location) -> Result<(), Problem> {
     let choices = at.schema.choices();
-    if choices.contains(&name.as_str()) {
-        return Ok(Value::String(name));
+    if choices.contains(&name) {
+        return Ok(());
     }
-    let suggestion = did_you_mean(&name, choices.iter().copied());
+    let suggestion = did_you_mean(name, choices.iter().copied());
     let help = match at.schema.text("x-type") {
         "profile" => suggestion.or(Some(
             "--profile puts a rule on top of a Kafka version".to_owned(),
@@ -292,29 +365,29 @@ fn check_choice(name: String, at: &Location) -> Result<Value, Problem> {
     Err(at
         .invalid(format!(
             "is \"{}\", which is not one of the accepted values",
-            excerpt(&name)
+            excerpt(name)
         ))
         .help(help))
 }
 
-fn check_string(text: String, at: &Location) -> Result<Value, Problem> {
+fn check_string(text: &str, at: &Location) -> Result<(), Problem> {
     let reason = if text.trim().is_empty() && *at.schema.get("minLength") != 0 {
         return Err(at.invalid("is an empty string"));
     } else if text.contains(|c: char| c.is_control() && !matches!(c, '\n' | '\r' | '\t')) {
         "contains control characters"
-    } else if at.schema.text("pattern") == NAME_PATTERN && !is_name(&text) {
+    } else if at.schema.text("pattern") == NAME_PATTERN && !is_name(text) {
         "is not a name"
     } else {
-        return Ok(Value::String(text));
+        return Ok(());
     };
-    Err(at.invalid(format!("is \"{}\", which {reason}", excerpt(&text))))
+    Err(at.invalid(format!("is \"{}\", which {reason}", excerpt(text))))
 }
 
-fn check_range(number: f64, value: Value, at: &Location) -> Result<Value, Problem> {
+fn check_range(number: f64, value: &Value, at: &Location) -> Result<(), Problem> {
     let min = at.schema.get("minimum").as_f64().unwrap_or(f64::MIN);
     let max = at.schema.get("maximum").as_f64().unwrap_or(f64::MAX);
     if (min..=max).contains(&number) {
-        return Ok(value);
+        return Ok(());
     }
     Err(at.invalid(
         value

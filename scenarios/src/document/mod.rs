@@ -1,7 +1,7 @@
 //! Reads the text of a scenario into a [`ScenarioFile`](crate::file::ScenarioFile), and records where each value is.
 //!
 //! The steps are: parse the TOML with spans, merge the layers, check keys and ranges against the
-//! derived schema, and deserialize.
+//! derived schema, and deserialize. The values that a program has built take only the last two.
 
 mod check;
 mod dotted;
@@ -9,10 +9,12 @@ mod merge;
 mod overrides;
 mod precedence;
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::sync::Arc;
 
 pub(crate) use check::is_name;
 use dotted::join_dotted_keys;
+use itertools::Itertools;
 pub(crate) use merge::rule_name;
 use serde::de::DeserializeOwned;
 use serde_path_to_error::Segment;
@@ -43,13 +45,36 @@ pub(crate) struct Document<T> {
 #[derive(Clone, Debug)]
 pub(crate) struct Location {
     pub span: Span,
-    /// The path in messages, such as `producer.p.acks`.
-    path: String,
+    path: KeyPath,
     schema: SchemaNode,
-    /// The values of a table, by key. Empty for other types.
-    entries: BTreeMap<String, Location>,
+    /// The values of a table, in its order. Empty for other types.
+    pub entries: Vec<Location>,
     /// The elements of an array. Empty for other types.
     pub elements: Vec<Location>,
+}
+
+/// The path of a value in messages, such as `producer.p.acks`. The keys of a table share its part.
+#[derive(Clone, Debug)]
+struct KeyPath {
+    table: Arc<str>,
+    /// Empty for the top level, and for a table in an array.
+    key: Cow<'static, str>,
+}
+
+impl KeyPath {
+    fn table(path: &str) -> Self {
+        KeyPath {
+            table: path.into(),
+            key: Cow::default(),
+        }
+    }
+
+    fn text(&self) -> Arc<str> {
+        match &*self.key {
+            "" => self.table.clone(),
+            key => join(&self.table, &excerpt(key)).into(),
+        }
+    }
 }
 
 impl<T: DeserializeOwned> Document<T> {
@@ -73,7 +98,29 @@ impl<T: DeserializeOwned> Document<T> {
         }
         let hidden = precedence::resolve(&mut table, sources, &mut notes)?;
         let table = Spanned::new(0..0, DeValue::Table(table));
-        let (value, root) = check::check(table, schema, String::new())?;
+        let document = Self::check(check::to_value(table.get_ref()), Some(table), schema)?;
+        let settings = document.root.entry("settings").entries.iter();
+        let properties = settings
+            .filter(|at| sources.layer(at.span).kind == LayerKind::Property)
+            .map(|at| at.path.key.to_string())
+            .collect();
+        notes.extend(document.notes);
+        Ok(Document {
+            notes,
+            properties,
+            hidden,
+            ..document
+        })
+    }
+
+    /// Checks the values of one file. `schema` is that of `T`.
+    pub(crate) fn check(
+        mut value: Value,
+        parsed: check::Parsed<'_>,
+        schema: SchemaNode,
+    ) -> Result<Self, Problem> {
+        let root = check::check(&mut value, parsed, schema, KeyPath::table(""))?;
+        let mut notes = Vec::new();
         root.note_bare_rates(&value, &mut notes);
         let file = serde_path_to_error::deserialize(value).map_err(|error| {
             let at = error
@@ -86,17 +133,12 @@ impl<T: DeserializeOwned> Document<T> {
                 });
             at.invalid(error.inner().message())
         })?;
-        let settings = root.entry("settings").entries.iter();
-        let properties = settings
-            .filter(|(_, at)| sources.layer(at.span).kind == LayerKind::Property)
-            .map(|(key, _)| key.clone())
-            .collect();
         Ok(Document {
             file,
             root,
             notes,
-            properties,
-            hidden,
+            properties: vec![],
+            hidden: vec![],
         })
     }
 }
@@ -105,8 +147,8 @@ impl Location {
     /// Adds a note for each limit below 10 kB/s that has no unit. `value` is the value at this location.
     fn note_bare_rates(&self, value: &Value, notes: &mut Vec<String>) {
         match value {
-            Value::Table(table) => (table.iter())
-                .for_each(|(key, value)| self.entry(key).note_bare_rates(value, notes)),
+            Value::Table(table) => (self.entries.iter().zip(table.values()))
+                .for_each(|(at, value)| at.note_bare_rates(value, notes)),
             Value::Array(array) => (self.elements.iter().zip(array))
                 .for_each(|(at, value)| at.note_bare_rates(value, notes)),
             Value::Integer(rate @ ..10_000)
@@ -117,7 +159,7 @@ impl Location {
             {
                 notes.push(format!(
                     "{} = {rate} means {rate} bytes per second; for megabytes write \"{rate}MB/s\"",
-                    self.path
+                    self.path.text()
                 ));
             }
             _ => {}
@@ -126,7 +168,8 @@ impl Location {
 
     /// Returns the spans of the values within this one that come from overrides.
     pub(crate) fn override_spans(&self) -> Vec<Span> {
-        let children = self.entries.values().chain(&self.elements);
+        let entries = self.entries.iter().sorted_by_key(|at| &at.path.key);
+        let children = entries.chain(&self.elements);
         let own = (self.entries.is_empty() && self.span.is_override()).then_some(self.span);
         children.flat_map(Self::override_spans).chain(own).collect()
     }
@@ -136,21 +179,21 @@ impl Location {
         debug_assert!(
             self.schema.key(key).is_some(),
             "{} has no key {key}",
-            self.path
+            self.path.text()
         );
-        self.entries.contains_key(key)
+        self.entries.iter().any(|at| at.path.key == key)
     }
 
     /// Returns the keys that the table has, in the order of the file.
     pub(crate) fn keys(&self) -> Vec<&str> {
-        let mut keys: Vec<&str> = self.entries.keys().map(String::as_str).collect();
-        keys.sort_by_key(|key| self.entry(key).span);
-        keys
+        let entries = self.entries.iter().sorted_by_key(|at| at.span);
+        entries.map(|at| &*at.path.key).collect()
     }
 
     /// Returns the location of a key's value, or of the table if the key is absent.
     pub(crate) fn entry(&self, key: &str) -> &Location {
-        self.entries.get(key).unwrap_or(self)
+        let found = self.entries.iter().find(|at| at.path.key == key);
+        found.unwrap_or(self)
     }
 
     /// Returns the location of an array element, or of the value if it has no such element.
@@ -169,7 +212,7 @@ impl Location {
 
     /// Returns a problem with this value.
     pub(crate) fn problem(&self, message: impl Into<String>) -> Problem {
-        Problem::new(self.span, &self.path, message)
+        Problem::new(self.span, &*self.path.text(), message)
     }
 
     /// Returns a problem with this value that lists the values its schema accepts.
@@ -184,7 +227,8 @@ impl Location {
         message: impl Into<String>,
         accepted: impl Into<String>,
     ) -> Result<T, Problem> {
-        Err(Problem::new(self.entry(key).span, join(&self.path, key), message).accepted(accepted))
+        let path = join(&self.path.text(), key);
+        Err(Problem::new(self.entry(key).span, path, message).accepted(accepted))
     }
 
     /// Fails unless the table has exactly one of two keys.
@@ -265,11 +309,5 @@ fn join(path: &str, key: &str) -> String {
 
 /// Returns the `name` or `id` of a table in an array.
 fn label(table: &DeValue<'_>) -> Option<String> {
-    match table.get("name").or_else(|| table.get("id"))?.get_ref() {
-        DeValue::String(name) => Some(name.to_string()),
-        DeValue::Integer(id) => i64::from_str_radix(id.as_str(), id.radix())
-            .ok()
-            .map(|id| id.to_string()),
-        _ => None,
-    }
+    check::label(&check::to_value(table))
 }

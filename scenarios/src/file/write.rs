@@ -5,6 +5,7 @@ use std::fmt;
 use toml_edit::{DocumentMut, Item, Table, Value};
 
 use super::ScenarioFile;
+use crate::LoadError;
 use crate::printable::one_line;
 
 /// A scenario as TOML to which comments can be added. `to_string` returns the text.
@@ -14,22 +15,43 @@ pub struct TomlDocument(DocumentMut);
 impl ScenarioFile {
     /// Returns the text of the file. It is not checked; [`Scenario::parse`](crate::Scenario::parse) does that.
     ///
-    /// # Panics
+    /// # Errors
     /// If `seed`, a count or an index is above `i64::MAX`, which TOML cannot hold.
-    pub fn to_toml(&self) -> String {
-        self.to_document().to_string()
+    pub fn to_toml(&self) -> Result<String, LoadError> {
+        Ok(self.to_document()?.to_string())
     }
 
-    /// Like [`ScenarioFile::to_toml`], for writers that add comments. It panics for the same values.
-    pub fn to_document(&self) -> TomlDocument {
-        let mut document =
-            toml_edit::ser::to_document(self).expect("TOML can hold every value of a scenario");
+    /// Like [`ScenarioFile::to_toml`], with the same errors, for writers that add comments.
+    pub fn to_document(&self) -> Result<TomlDocument, LoadError> {
+        let root = Item::Value(editable(self.to_value()?)).into_table();
+        let mut document = DocumentMut::from(root.expect("a struct is a table"));
         lay_out(&mut document, true);
         if let Some(links) = document.get_mut("link").and_then(Item::as_table_mut) {
             lay_out(links, true);
             links.set_implicit(true);
         }
-        TomlDocument(document)
+        Ok(TomlDocument(document))
+    }
+
+    pub(crate) fn to_value(&self) -> Result<toml::Value, LoadError> {
+        toml::Value::try_from(self).map_err(|error| {
+            let help = format!("seeds and counts can be up to {}", i64::MAX);
+            LoadError::in_file("scenario", error.to_string(), Some(help))
+        })
+    }
+}
+
+fn editable(value: toml::Value) -> Value {
+    match value {
+        toml::Value::String(text) => text.into(),
+        toml::Value::Integer(number) => number.into(),
+        toml::Value::Float(number) => number.into(),
+        toml::Value::Boolean(flag) => flag.into(),
+        toml::Value::Datetime(time) => time.into(),
+        toml::Value::Array(array) => array.into_iter().map(editable).collect(),
+        toml::Value::Table(table) => {
+            Value::from_iter(table.into_iter().map(|(key, it)| (key, editable(it))))
+        }
     }
 }
 
@@ -130,7 +152,7 @@ mod tests {
             links: [("follower".to_owned(), link)].into(),
             ..ScenarioFile::default()
         };
-        let mut document = file.to_document();
+        let mut document = file.to_document().unwrap();
         for path in [
             "settings/replica.lag.time.max.ms",
             "link/follower",

@@ -94,7 +94,7 @@ fn a_rate_in_bytes_can_be_set_and_written() {
     // A range of `--vary` writes the second form.
     for value in ["2MB/s", "2000000B"] {
         let changed = scenario.with_overrides(&[("producer.p.rate", value)]);
-        let written = changed.unwrap().file().to_toml();
+        let written = changed.unwrap().file().to_toml().unwrap();
         assert_eq!(spec(&written), spec(&text("rate = '2000/s'", "")));
     }
 }

@@ -265,7 +265,7 @@ fn a_rule_joins_the_compared_profiles() {
     let names = |compare: &str| {
         let text = PAUSE.replace("\"equal-leo\"", compare) + "[[rule]]\nname = 'r'";
         let scenario = Scenario::parse(&text, "s.toml").unwrap_or_else(|error| panic!("{error}"));
-        let again = Scenario::parse(&scenario.file().to_toml(), "s.toml").unwrap();
+        let again = Scenario::parse(&scenario.file().to_toml().unwrap(), "s.toml").unwrap();
         assert_eq!(again.profiles(), scenario.profiles());
         Vec::from_iter(
             scenario

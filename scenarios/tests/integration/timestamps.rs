@@ -89,6 +89,6 @@ fn no_limit_is_written_as_it_was_read() {
         scenario.file().server_properties(),
         "log.message.timestamp.after.max.ms=9223372036854775807\n"
     );
-    let again = Scenario::parse(&scenario.file().to_toml(), "s.toml").unwrap();
+    let again = Scenario::parse(&scenario.file().to_toml().unwrap(), "s.toml").unwrap();
     assert_eq!(again.file(), scenario.file());
 }

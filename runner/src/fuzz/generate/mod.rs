@@ -116,6 +116,11 @@ impl Generator {
     /// # Errors
     /// If the settings of the base scenario contradict the profile or the random settings.
     pub fn scenario(&self, seed: u64, corpus: &Corpus) -> Result<Scenario, LoadError> {
+        self.base.with_file(self.file(seed, corpus)?)
+    }
+
+    /// Like [`Self::scenario`], but does not check the faults.
+    pub(super) fn file(&self, seed: u64, corpus: &Corpus) -> Result<ScenarioFile, LoadError> {
         let random = &mut Random(Streams::new(seed).stream("fuzz", "scenario"));
         let mut kinds = self.swarm(random);
         let parent = corpus.choose(&mut random.0).filter(|_| !random.one_in(5));
@@ -180,7 +185,7 @@ impl Generator {
         }
         file.duration = self.duration(&faults, &spec).into();
         file.faults = faults;
-        self.base.with_file(file)
+        Ok(file)
     }
 
     /// Replaces the cluster of `file`. If that gets a mirror or a share group, `kinds` gets one of its faults.

@@ -210,21 +210,17 @@ impl ShareState {
 
 /// Inserts `new`, and trims the batches that it overlaps.
 fn overlay(batches: &mut Vec<StateBatch>, new: StateBatch) {
-    let mut result = Vec::with_capacity(batches.len() + 2);
-    for old in batches.drain(..) {
-        let part_before =
-            OffsetRange::new(old.range.first, old.range.last.min(new.range.first - 1));
-        let part_after = OffsetRange::new(old.range.first.max(new.range.last + 1), old.range.last);
-        result.extend(
-            [part_before, part_after]
-                .into_iter()
-                .filter(|range| range.first <= range.last)
-                .map(|range| StateBatch { range, ..old }),
-        );
-    }
-    let at = result.partition_point(|old| old.range.first < new.range.first);
-    result.insert(at, new);
-    *batches = result;
+    let start = batches.partition_point(|old| old.range.last < new.range.first);
+    let end = batches.partition_point(|old| old.range.first <= new.range.last);
+    let part = |old: &StateBatch, first, last| {
+        let range = OffsetRange::new(first, last);
+        (first <= last).then_some(StateBatch { range, ..*old })
+    };
+    let overlapped = &batches[start..end];
+    let before =
+        (overlapped.first()).and_then(|old| part(old, old.range.first, new.range.first - 1));
+    let after = (overlapped.last()).and_then(|old| part(old, new.range.last + 1, old.range.last));
+    batches.splice(start..end, before.into_iter().chain([new]).chain(after));
 }
 
 /// Merges adjacent batches with the same state and delivery count.

@@ -352,6 +352,12 @@ pub struct FaultSpec {
 }
 
 impl FaultSpec {
+    /// Whether it waits for an append, or must know the unflushed records whenever its trigger fires.
+    pub(crate) fn watches_records(&self) -> bool {
+        self.after
+            .is_some_and(|it| it.event == FaultTrigger::Append || self.kind == FaultKind::PowerLoss)
+    }
+
     /// Returns the time from the start of an occurrence to its end. It is zero for an instantaneous
     /// fault, and if the end depends on the run.
     pub fn active_time(&self) -> SimDuration {
