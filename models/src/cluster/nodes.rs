@@ -148,10 +148,7 @@ impl Handlers {
         };
         let partition = PartitionConfig {
             hosts: (0..bounds.brokers.into()).map(host).collect(),
-            leader: LeaderSettings {
-                min_insync_replicas: bounds.min_isr.into(),
-                ..LeaderSettings::with_controller(&profile)
-            },
+            min_insync_replicas: bounds.min_isr.into(),
             min_isr_capped_by: None,
             fetcher: 0,
             cached_bytes: u64::MAX,
@@ -166,6 +163,7 @@ impl Handlers {
         };
         Handlers {
             config: Config {
+                leader: LeaderSettings::with_controller(&profile),
                 profile,
                 settings,
                 brokers: bounds.brokers.into(),
@@ -186,7 +184,7 @@ impl Handlers {
         let mut controller = ControllerNode::new(controller, config.brokers);
         let mut states = Vec::from_iter(setup::replicas(partition, replicas, 0));
         let isr = states[0].replicas();
-        let settings = partition.leader.with_rule(config.profile.custom_rule());
+        let settings = config.leader_settings(partition.min_insync_replicas);
         states[0].become_leader(&settings, isr, CLOCK_AT_START_MS);
         let (mut arena, mut races) = (Arena::default(), Choices::default());
         let brokers = partition.hosts.iter().map(|&Host { broker: id, .. }| {
@@ -240,9 +238,7 @@ impl Handlers {
     }
 
     fn writes_zookeeper(&self) -> bool {
-        !self.config.partitions[PARTITION]
-            .leader
-            .uses_alter_partition
+        !self.config.leader.uses_alter_partition
     }
 
     fn call_broker(

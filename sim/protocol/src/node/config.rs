@@ -2,6 +2,8 @@
 //!
 //! A *slot* is the index of a replica among the replicas of its partition.
 
+use smallvec::SmallVec;
+
 use super::ReplicaIndex;
 use crate::controller::{BrokerId, PartitionIndex};
 use crate::profile::Defect;
@@ -16,6 +18,8 @@ pub struct Config {
     pub profile: Profile,
     /// The same for all brokers.
     pub settings: ReplicationSettings,
+    /// The same for all partitions. [`Self::leader_settings`] adds the rest.
+    pub leader: LeaderSettings<'static>,
     /// The number of brokers.
     pub brokers: usize,
     /// Indexed by [`PartitionIndex`].
@@ -36,9 +40,9 @@ impl ReplicationSettings {
 #[derive(Clone, Debug)]
 pub struct PartitionConfig {
     /// All brokers that have a replica at some time, indexed by slot.
-    pub hosts: Vec<Host>,
-    /// Without the profile's custom rule, which each replica adds to its settings.
-    pub leader: LeaderSettings<'static>,
+    pub hosts: SmallVec<[Host; 3]>,
+    /// `min.insync.replicas` at the start.
+    pub min_insync_replicas: u32,
     /// Partition 0 of its topic under [`Defect::MinIsrOfPartition0`], and `None` otherwise.
     pub min_isr_capped_by: Option<PartitionIndex>,
     /// The fetcher thread that replicates this partition; see [`fetcher_number`].
@@ -66,8 +70,12 @@ impl PartitionConfig {
         self.hosts.iter().position(|host| host.broker == broker)
     }
 
+    #[inline]
     pub(super) fn replica_on(&self, broker: BrokerId) -> Option<ReplicaIndex> {
-        self.slot_of(broker).map(|slot| self.hosts[slot].replica)
+        // An early exit would be mispredicted, and delay the loads of the next partitions.
+        self.hosts.iter().fold(None, |found, host| {
+            std::hint::select_unpredictable(host.broker == broker, Some(host.replica), found)
+        })
     }
 
     /// Returns the slots of these brokers, and skips any that never host this partition.
@@ -80,6 +88,16 @@ impl PartitionConfig {
 }
 
 impl Config {
+    /// Returns the settings of a leader with this `min.insync.replicas` and the profile's custom rule.
+    #[inline]
+    pub fn leader_settings(&self, min_insync_replicas: u32) -> LeaderSettings<'_> {
+        LeaderSettings {
+            min_insync_replicas,
+            ..self.leader
+        }
+        .with_rule(self.profile.custom_rule())
+    }
+
     /// Returns the timeout of a broker's session with the KRaft controller or with ZooKeeper.
     pub fn session_timeout(&self) -> SimDuration {
         self.settings.session_timeout(&self.profile)

@@ -8,8 +8,8 @@
 use std::ops::Range;
 
 use super::{
-    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchRequest,
-    FetchResult, Generation, Message, Socket, Timer,
+    Body, ConnectionId, Context, Event, FetchClient, FetchOutcome, FetchPosition, FetchResult,
+    Generation, Message, Socket, Timer,
 };
 use crate::client::{Deadline, Leader, OffsetReset, ProducerSettings};
 use crate::controller::{BrokerId, PartitionIndex};
@@ -437,7 +437,15 @@ impl Consumer {
     }
 
     fn fetch(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
-        let (mut changed, mut retry_at) = (cx.arena.positions.take(), SimTime::MAX);
+        let settings = &self.client.consumer;
+        let mut request = cx.arena.new_fetch(FetchClient::Consumer {
+            min_bytes: settings.fetch_min_bytes.max(1),
+            max_wait: settings.longest_wait(),
+            max_bytes: settings.fetch_max_bytes,
+            partition_max: settings.max_partition_fetch_bytes,
+            checks_epochs: settings.checks_epochs,
+        });
+        let mut retry_at = SimTime::MAX;
         let mut indices = std::mem::take(&mut self.connections[broker].changed);
         indices.sort_unstable();
         indices.dedup();
@@ -453,7 +461,7 @@ impl Consumer {
             if let Some(leader) = position.leader.filter(|_| is_wanted) {
                 position.session = Some(broker);
                 self.connections[broker].partitions += usize::from(!is_member);
-                changed.push(FetchPosition {
+                request.changed.push(FetchPosition {
                     partition: position.partition,
                     leader_epoch: leader.epoch,
                     offset: position.offset,
@@ -467,31 +475,12 @@ impl Consumer {
         let connection = &mut self.connections[broker];
         connection.changed = indices;
         if connection.partitions == 0 {
-            cx.arena.positions.put(changed);
+            cx.arena.fetches.push(request);
             return self.set_timer(broker, ConsumerTimer::Poll, retry_at, cx);
         }
-        let (partitions, forgotten) = (
-            connection.partitions,
-            std::mem::take(&mut connection.forgotten),
-        );
-        let settings = &self.client.consumer;
-        let client = FetchClient::Consumer {
-            min_bytes: settings.fetch_min_bytes.max(1),
-            max_wait: settings.longest_wait(),
-            max_bytes: settings.fetch_max_bytes,
-            partition_max: settings.max_partition_fetch_bytes,
-            checks_epochs: settings.checks_epochs,
-        };
-        self.send_fetch(
-            broker,
-            Body::Fetch(FetchRequest {
-                client,
-                partitions,
-                forgotten,
-                changed,
-            }),
-            cx,
-        );
+        request.partitions = connection.partitions;
+        request.forgotten.append(&mut connection.forgotten);
+        self.send_fetch(broker, Body::Fetch(request), cx);
     }
 
     fn on_fetch_response(

@@ -30,7 +30,7 @@ pub fn controller(
     for ((partition, index), count) in config.partitions.iter().zip(0..).zip(replica_counts) {
         let replicas = Vec::from_iter(partition.hosts[..count].iter().map(|host| host.broker));
         let settings = TopicSettings {
-            min_insync_replicas: Some(partition.leader.min_insync_replicas),
+            min_insync_replicas: Some(partition.min_insync_replicas),
             unclean_leader_election: Some(config.settings.unclean_leader_election),
         };
         controller

@@ -187,7 +187,7 @@ impl Monitor {
         );
         let (state, lag_max) = (
             broker.replica(leader.replica).state(),
-            config.leader.lag.time_max,
+            view.config.leader.lag.time_max,
         );
         let awaited_slots =
             state.awaited(&broker.replica(leader.replica).settings(view.config), clock);

@@ -16,8 +16,9 @@ use crate::protocol::{
 
 type Leader = PartitionLeader<REPLICAS_MAX>;
 
-/// The progress of the followers of a partition's latest leader.
+/// The progress of the followers of a partition's latest leader. Appends and fetches use the same cache line.
 #[derive(Clone, Debug, Default)]
+#[repr(C)]
 pub(super) struct Progress {
     leader: ReplicaSlot,
     /// The time of the last append, or the start of the epoch if that is later.
@@ -87,7 +88,7 @@ impl Monitor {
 
     /// Excuses the current check, because ZooKeeper has refused its change.
     pub(super) fn excuse_refused_removal(&mut self, partition: PartitionIndex) {
-        if !std::mem::take(&mut self.progress[partition].due).is_empty() {
+        if !std::mem::take(&mut self.partitions[partition].progress.due).is_empty() {
             self.suspend_removals("not promised when ZooKeeper refuses the change");
         }
     }
@@ -112,9 +113,9 @@ impl Monitor {
         let mut is_any_due = false;
         for replica in replicas {
             let (state, partition) = (replica.state(), replica.partition());
-            let progress = &mut self.progress[partition];
+            let progress = &mut self.partitions[partition].progress;
             if state.is_leading() && progress.leader == state.slot() {
-                let lag_max = config.partitions[partition].leader.lag.time_max;
+                let lag_max = config.leader.lag.time_max;
                 let overdue = progress.overdue(state, now, lag_max);
                 // A leader has only one proposal at a time.
                 if state.proposed_isr().is_none() {
@@ -137,7 +138,7 @@ impl Monitor {
     ) {
         for replica in broker.replicas() {
             let (state, partition) = (replica.state(), replica.partition());
-            let due = std::mem::take(&mut self.progress[partition].due);
+            let due = std::mem::take(&mut self.partitions[partition].progress.due);
             if due.is_empty() {
                 continue;
             }
