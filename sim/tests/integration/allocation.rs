@@ -240,3 +240,26 @@ fn an_isr_change_allocates_only_its_list_of_replicas() {
         "{long:?} after {short:?}"
     );
 }
+
+#[test]
+fn records_that_wait_at_a_constant_rate_take_no_memory() {
+    for partitioner in [Partitioner::Partition(0), Partitioner::RoundRobin] {
+        let mut spec = busy("kafka-3.9", Acks::All);
+        spec.faults = Vec::from_iter((1..=3).map(|broker| FaultSpec {
+            name: format!("pause {broker}"),
+            ..pause(broker, 1_000, 60_000)
+        }));
+        spec.producers[0].partitioner = partitioner;
+        spec.producers[0].settings.buffer_memory = 50_000;
+        // About 50,000 and 500,000 records wait at the end.
+        let [few, many] = [1_000, 100].map(|micros| {
+            spec.producers[0].arrivals = Arrivals::Constant {
+                first: at_ms(2_000),
+                interval: SimDuration::from_micros(micros),
+                until: None,
+            };
+            run_for(&spec, 52).0.bytes_max
+        });
+        assert!(many <= few + 10_000, "{many} bytes after {few}");
+    }
+}

@@ -296,7 +296,7 @@ impl Producer {
     }
 
     /// Looks up the leader of a partition in a metadata version. With KIP-951 a new leader ends the backoff.
-    #[inline]
+    #[cold]
     pub(super) fn update_leader(
         &mut self,
         partition: u32,

@@ -81,9 +81,10 @@ impl Producer {
     /// broker may still append those in flight. The producer then accepts new records.
     pub fn abort(&mut self, effects: &mut impl ProducerEffects) {
         self.has_blocked = false;
-        self.blocked
-            .drain(..)
-            .for_each(|blocked| effects.refused(blocked.partition, blocked.records));
+        while let Some(first) = self.blocked.front() {
+            effects.refused(first.partition, first.records);
+            self.blocked.remove(first.records);
+        }
         self.expire_in_flight(SimTime::MAX, effects);
         for broker in 0..self.connections.len() {
             if self.connections[broker].in_flight.count > 0 {

@@ -7,6 +7,7 @@
 //! Every `metadata: u32` is a version number of [`VersionedLeaders`](super::VersionedLeaders).
 
 mod accumulate;
+mod blocked;
 mod connections;
 mod expire;
 mod outcome;
@@ -16,10 +17,7 @@ mod sticky;
 #[cfg(test)]
 mod tests;
 
-use std::collections::VecDeque;
-
-use smallvec::{SmallVec, smallvec};
-
+use self::blocked::BlockedQueue;
 use self::connections::{Connection, MetadataRefresh};
 use self::queue::PartitionQueues;
 pub use self::sticky::StickyPartitioner;
@@ -111,15 +109,6 @@ pub trait ProducerEffects {
     fn failed(&mut self, batch: &ProducerBatch, error: ProduceError);
 }
 
-/// Records that wait for `buffer.memory`.
-#[derive(Clone, Copy, Debug)]
-struct Blocked {
-    since: SimTime,
-    partition: u32,
-    records: u32,
-    record_bytes: u32,
-}
-
 /// One producer, which sends to a range of partitions.
 // `repr(C)` keeps the field order. Every record needs the fields from `free_bytes` to the start of
 // `settings`, so they stay together in memory.
@@ -147,13 +136,12 @@ pub struct Producer {
     settings: ProducerSettings,
     /// The pending [`Timer::Retry`].
     retry: Deadline,
-    blocked: VecDeque<Blocked>,
+    blocked: BlockedQueue,
     /// The partition that comes first when the ready lists are rebuilt.
     next_partition: u32,
     refresh: MetadataRefresh,
-    // These are inline, because a pointer costs a cache miss when there are thousands of producers.
     queues: PartitionQueues,
-    connections: SmallVec<[Connection; 3]>,
+    connections: Vec<Connection>,
 }
 
 impl Producer {
@@ -186,11 +174,11 @@ impl Producer {
             batches: BatchTable::default(),
             settings,
             retry: Deadline::NONE,
-            blocked: VecDeque::new(),
+            blocked: BlockedQueue::new(partitions.clone()),
             next_partition: partitions.start,
             refresh: MetadataRefresh::default(),
             queues: PartitionQueues::new(partitions),
-            connections: smallvec![Connection::default(); brokers],
+            connections: vec![Connection::default(); brokers],
         }
     }
 
@@ -199,7 +187,7 @@ impl Producer {
         self.metadata = metadata;
     }
 
-    /// Returns the number of its batches and requests, plus the appends that wait for memory.
+    /// Returns the number of its batches and requests, plus the series of appends that wait for memory.
     pub fn backlog(&self) -> usize {
         self.batches.len() + self.blocked.len()
     }

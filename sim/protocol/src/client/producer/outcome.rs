@@ -195,11 +195,17 @@ impl Producer {
 
     /// Begins a new producer epoch if the log lacks a batch (KIP-360). That is only certain when
     /// nothing of the partition is in flight.
+    #[inline(always)]
     pub(super) fn resolve_sequences(&mut self, partition: u32, effects: &mut impl ProducerEffects) {
-        let queue = &mut self.queues[partition];
-        if queue.unresolved_sequence == NONE || queue.in_flight > 0 {
-            return;
+        let queue = &self.queues[partition];
+        if queue.unresolved_sequence != NONE && queue.in_flight == 0 {
+            self.resolve_idle_partition(partition, effects);
         }
+    }
+
+    #[cold]
+    fn resolve_idle_partition(&mut self, partition: u32, effects: &mut impl ProducerEffects) {
+        let queue = &mut self.queues[partition];
         let mut retries: Vec<_> = queue.batches.retries(&self.batches).collect();
         if !queue.needs_new_epoch && !retries.is_empty() {
             return;

@@ -2,8 +2,6 @@
 
 use std::ops::{Index, IndexMut, Range};
 
-use smallvec::{SmallVec, smallvec};
-
 use crate::client::NONE;
 use crate::client::batch::{BatchQueue, ProducerBatch};
 use crate::produce::sequence_after;
@@ -24,6 +22,7 @@ pub(super) enum QueueState {
 
 /// The unsent batches of one partition, with its leader and its sequence numbers.
 #[derive(Clone, Copy, Debug)]
+#[repr(align(64))] // One cache line.
 pub(super) struct PartitionQueue {
     pub batches: BatchQueue,
     /// When the backoff of the first batch ends.
@@ -90,13 +89,13 @@ impl PartitionQueue {
 #[derive(Clone, Debug)]
 pub(super) struct PartitionQueues {
     pub partitions: Range<u32>,
-    pub all: SmallVec<[PartitionQueue; 1]>,
+    pub all: Vec<PartitionQueue>,
 }
 
 impl PartitionQueues {
     pub(crate) fn new(partitions: Range<u32>) -> Self {
         PartitionQueues {
-            all: smallvec![PartitionQueue::NEW; partitions.len()],
+            all: vec![PartitionQueue::NEW; partitions.len()],
             partitions,
         }
     }

@@ -11,7 +11,7 @@ use crate::produce::sequence_precedes;
 impl Producer {
     /// Adds a partition to its leader's ready list if its first batch may be sent, and returns that
     /// broker. Otherwise it records why the partition waits.
-    #[inline]
+    #[inline(always)]
     pub(super) fn make_ready(
         &mut self,
         partition: u32,
