@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::event::{Event, NodeId, ShareEvent};
 use super::machine::Machine;
 use super::monitor::{Monitor, Reporter};
-use super::network::{Envelope, Network, Peer};
+use super::network::{Envelope, MessageId, Network, Peer};
 use super::observer::{self, Observer};
 use super::timestamps::Timestamps;
 use crate::engine::{Scheduler, SimDuration, SimTime, Stream};
@@ -54,17 +54,25 @@ impl Environment {
         }
     }
 
+    /// Sends a message at the time `at`.
+    #[inline(always)]
     pub(crate) fn send(&mut self, envelope: Envelope, at: SimTime, observer: &mut dyn Observer) {
+        let id = self.network.store(envelope);
+        self.transmit(id, at, observer);
+    }
+
+    fn transmit(&mut self, id: MessageId, at: SimTime, observer: &mut dyn Observer) {
+        let envelope = self.network.peek(id);
         if matches!(envelope.message.body, Body::Closed)
             && let Some(resets) =
                 &mut self.machines[self.network.link(envelope.connection).broker].resets
         {
-            resets.insert(envelope.connection, envelope.message);
+            resets.insert(envelope.connection, self.network.take(id));
             return;
         }
-        let arrives = self.network.arrival(&envelope, at);
-        self.monitor.on_sent(&envelope, &self.network, at, arrives);
-        let id = self.network.store(envelope);
+        let arrives = self.network.arrival(id, at);
+        self.monitor
+            .on_sent(self.network.peek(id), &self.network, at, arrives);
         if self.monitor.interest.messages {
             let (message, departs) = (self.network.describe(id), at);
             observer.emit(
@@ -193,7 +201,7 @@ impl NodeEffects<'_> {
 
     /// Passes an event to the monitor, and applies its effect on the environment.
     #[inline(never)]
-    fn report(&mut self, event: node::Event<'_>) {
+    fn report(&mut self, event: &node::Event<'_>) {
         let (
             now,
             Environment {
@@ -216,7 +224,7 @@ impl NodeEffects<'_> {
                 observer: self.observer,
             },
         );
-        match (event, timestamps) {
+        match (*event, timestamps) {
             (node::Event::Process(broker, BrokerChangeKind::Stopped), _) => {
                 self.environment.on_stopped(broker, self.observer)
             }
@@ -314,7 +322,7 @@ impl Effects for NodeEffects<'_> {
 
     fn emit(&mut self, event: node::Event<'_>) {
         if self.environment.monitor.tally(&event) {
-            self.report(event);
+            self.report(&event);
         }
     }
 

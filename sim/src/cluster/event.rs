@@ -8,10 +8,13 @@ use crate::protocol::controller::{BrokerId, PartitionIndex};
 use crate::protocol::node::broker::BrokerTimer;
 use crate::protocol::node::{Body, ConnectionId, Timer};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// A tag of its own is quicker to match than one that hides in a field.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[repr(u32)]
 pub(crate) enum Event {
     Deliver(MessageId),
     /// A message may have passed the shared resources of its route.
+    #[default]
     Transfer,
     Timer(NodeId, Timer),
     /// An application passes records to this producer.
@@ -73,7 +76,6 @@ impl Event {
 
     /// Returns the broker whose process handles this event, if any. `Body::Connect` needs no
     /// process, because the operating system accepts connections.
-    #[inline(always)]
     pub(super) fn process(self, network: &Network) -> Option<BrokerId> {
         match self {
             Event::Timer(NodeId::Broker(broker), _)

@@ -134,7 +134,7 @@ impl Producer {
         }
     }
 
-    /// The number of its batches, and of the arrivals that wait for memory.
+    /// The number of its batches, and of the series of arrivals that wait for memory.
     pub(crate) fn backlog(&self) -> usize {
         self.client.backlog()
     }
@@ -143,6 +143,7 @@ impl Producer {
         self.client.set_metadata(version);
     }
 
+    #[inline(always)]
     fn schedule_arrival(&mut self, cx: &mut ProducerContext<'_>) {
         if let Some(arrival) = self.arrivals.next() {
             self.next_records = arrival.records.unwrap_or(self.records_per_arrival);
@@ -234,6 +235,7 @@ impl Producer {
             .on_timer(timer, broker.index(), &mut self.sockets.effects(cx));
     }
 
+    #[inline(always)]
     pub(crate) fn on_message(
         &mut self,
         broker: BrokerId,
@@ -270,15 +272,15 @@ struct ClientEffects<'a, 'b> {
 }
 
 impl ClientEffects<'_, '_> {
+    #[inline(always)]
     fn envelope(&self, broker: usize, body: Body) -> Envelope {
-        let message = Message {
-            generation: self.sockets.generations[broker],
-            body,
-        };
         Envelope {
             connection: ConnectionId(self.sockets.first_link.0 + broker as u32),
             is_request: true,
-            message,
+            message: Message {
+                generation: self.sockets.generations[broker],
+                body,
+            },
         }
     }
 
@@ -348,7 +350,9 @@ impl ProducerEffects for ClientEffects<'_, '_> {
         sent: impl Iterator<Item = &'a ProducerBatch>,
     ) {
         let mut batches = self.cx.arena.batches.take();
-        batches.extend(sent.map(|batch| self.batch(batch)));
+        for batch in sent {
+            batches.push(self.batch(batch));
+        }
         let body = Body::Produce(ProduceRequest {
             kind,
             correlation,

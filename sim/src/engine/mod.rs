@@ -7,8 +7,9 @@
 //! ```
 //! use isrlab_sim::engine::{Scheduler, SimTime, Streams};
 //!
-//! #[derive(Clone, Copy, Debug, PartialEq)]
+//! #[derive(Clone, Copy, Debug, Default, PartialEq)]
 //! enum Event {
+//!     #[default]
 //!     Arrival,
 //!     Timeout,
 //! }
@@ -17,7 +18,7 @@
 //! let mut scheduler = Scheduler::default();
 //! scheduler.schedule(SimTime::from_secs(30), Event::Timeout);
 //! scheduler.schedule(SimTime::from_millis(1 + arrivals.below(9)), Event::Arrival);
-//! assert_eq!(scheduler.pop_before(SimTime::MAX), Some(Event::Arrival));
+//! assert_eq!(scheduler.pop_before(SimTime::MAX), Some(&Event::Arrival));
 //! assert!(scheduler.now() < SimTime::from_millis(10));
 //! ```
 

@@ -1,12 +1,13 @@
 //! The virtual clock and the queue of future events.
 
-use std::cmp::Ordering;
-use std::collections::BinaryHeap;
-
 use super::SimTime;
 
 /// The most events in [`Scheduler::soon`].
 const SOON_MAX: usize = 64;
+/// The [`Wheel`] reads a time as a number with [`DIGITS`] digits in this base.
+const BASE: usize = u64::BITS as usize;
+const DIGIT_BITS: u32 = BASE.ilog2();
+const DIGITS: usize = u64::BITS.div_ceil(DIGIT_BITS) as usize;
 
 /// A virtual clock and a queue of pending events.
 ///
@@ -15,62 +16,34 @@ const SOON_MAX: usize = 64;
 #[derive(Clone, Debug)]
 pub struct Scheduler<E> {
     now: SimTime,
-    /// The number of events scheduled so far. It gives each event its sequence number.
-    scheduled: u64,
-    /// The earliest events, sorted so that the next one is last. Most events are due before nearly
-    /// all others. They are inserted near the end here; in a heap they would pass every level twice.
-    soon: Vec<Entry<E>>,
-    /// The other events. Each runs after all of `soon`.
-    later: BinaryHeap<Entry<E>>,
+    /// Events before all of `later`, sorted so that the next one is last. In a small cluster most
+    /// events are due before nearly all others, and are inserted near the end.
+    soon: Box<[(SimTime, E); SOON_MAX]>,
+    /// The length of the part of `soon` that is in use.
+    soon_len: usize,
+    later: Wheel<E>,
 }
 
-/// The greatest entry is the one that runs first.
-#[derive(Clone, Debug)]
-struct Entry<E> {
-    at: SimTime,
-    sequence: u64,
-    event: E,
-}
-
-impl<E> Entry<E> {
-    /// Packs time and sequence number, so that a comparison needs no branch.
-    fn key(&self) -> u128 {
-        u128::from(self.at.as_nanos()) << 64 | u128::from(self.sequence)
-    }
-}
-
-impl<E> Ord for Entry<E> {
-    fn cmp(&self, other: &Self) -> Ordering {
-        other.key().cmp(&self.key())
-    }
-}
-
-impl<E> PartialOrd for Entry<E> {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl<E> PartialEq for Entry<E> {
-    fn eq(&self, other: &Self) -> bool {
-        self.key() == other.key()
-    }
-}
-
-impl<E> Eq for Entry<E> {}
-
-impl<E> Default for Scheduler<E> {
+impl<E: Copy + Default> Default for Scheduler<E> {
     fn default() -> Self {
         Scheduler {
             now: SimTime::ZERO,
-            scheduled: 0,
-            soon: Vec::new(),
-            later: BinaryHeap::new(),
+            soon: Box::new([Default::default(); SOON_MAX]),
+            soon_len: 0,
+            later: Wheel {
+                clock: SimTime::ZERO,
+                earliest: SimTime::MAX,
+                entries: Vec::new(),
+                free: Vec::new(),
+                levels: 0,
+                occupied: [0; DIGITS],
+                buckets: Box::new([[Bucket::default(); BASE]; DIGITS]),
+            },
         }
     }
 }
 
-impl<E> Scheduler<E> {
+impl<E: Copy + Default> Scheduler<E> {
     /// The time of the last event that was popped.
     pub fn now(&self) -> SimTime {
         self.now
@@ -78,53 +51,177 @@ impl<E> Scheduler<E> {
 
     /// The number of events in the queue.
     pub fn pending(&self) -> usize {
-        self.soon.len() + self.later.len()
+        self.soon_len + self.later.entries.len() - self.later.free.len()
     }
 
     /// Adds an event. It runs after those that already have the time `at`.
     ///
     /// # Panics
     /// If `at` is before now.
+    #[inline(always)]
     pub fn schedule(&mut self, at: SimTime, event: E) {
+        // The caller writes the event into its place. Copying fields that were just written is slow.
+        *self.reserve(at) = event;
+    }
+
+    /// Returns the place for a new event.
+    #[inline(never)]
+    fn reserve(&mut self, at: SimTime) -> &mut E {
         assert!(
             at >= self.now,
             "an event was scheduled at {at}, but it is already {}",
             self.now
         );
-        self.scheduled += 1;
-        let entry = Entry {
-            at,
-            sequence: self.scheduled,
-            event,
-        };
-        if self.later.peek().is_some_and(|first| first.at <= at) {
-            return self.later.push(entry);
+        if self.soon_len == SOON_MAX {
+            self.spill();
         }
-        let successor = self.soon.iter().rposition(|other| other.at > at);
-        self.soon
-            .insert(successor.map_or(0, |index| index + 1), entry);
-        if self.soon.len() > SOON_MAX {
-            self.later.push(self.soon.remove(0));
+        if at >= self.later.earliest {
+            return self.later.reserve(at);
         }
+        let mut index = self.soon_len;
+        self.soon_len += 1;
+        let soon = &mut self.soon[..];
+        while index > 0 && soon[index - 1].0 <= at {
+            soon[index] = soon[index - 1];
+            index -= 1;
+        }
+        soon[index].0 = at;
+        &mut soon[index].1
+    }
+
+    /// Moves the later half of the full `soon` to `later`. Events at equal times stay together.
+    #[cold]
+    fn spill(&mut self) {
+        let middle = self.soon[SOON_MAX / 2].0;
+        let count = self.soon.partition_point(|&(at, _)| at >= middle);
+        for &(at, event) in self.soon[..count].iter().rev() {
+            *self.later.reserve(at) = event;
+        }
+        self.soon.copy_within(count.., 0);
+        self.soon_len -= count;
     }
 
     /// Takes the next event and moves the clock to its time. Returns `None` and keeps the clock if
     /// there is no event up to and including `limit`.
-    #[inline]
-    pub fn pop_before(&mut self, limit: SimTime) -> Option<E> {
-        if self.soon.is_empty() {
-            self.refill();
-        }
-        let entry = self.soon.pop_if(|entry| entry.at <= limit)?;
-        self.now = entry.at;
-        Some(entry.event)
+    #[inline(always)]
+    pub fn pop_before(&mut self, limit: SimTime) -> Option<&E> {
+        let (at, event) = match self.soon[..self.soon_len].last() {
+            Some((at, event)) if *at <= limit => {
+                self.soon_len -= 1;
+                (*at, event)
+            }
+            None if self.later.earliest <= limit => (self.later.earliest, self.later.pop()?),
+            _ => return None,
+        };
+        self.now = at;
+        Some(event)
+    }
+}
+
+/// A hierarchical timing wheel (Varghese and Lauck, 1987).
+///
+/// An event's *level* is the highest digit in which its time differs from the clock, and the value
+/// of that digit selects its bucket. When the clock enters a bucket, its events move to lower levels.
+#[derive(Clone, Debug)]
+struct Wheel<E> {
+    /// The time of the last event that it returned.
+    clock: SimTime,
+    /// The time of its next event, or [`SimTime::MAX`].
+    earliest: SimTime,
+    /// An entry stays in its place until it runs. `free` lists the unused ones.
+    entries: Vec<Entry<E>>,
+    free: Vec<u32>,
+    /// A bit for each level that has events.
+    levels: u32,
+    /// By level: a bit for each bucket that has events.
+    occupied: [u64; DIGITS],
+    buckets: Box<[[Bucket; BASE]; DIGITS]>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Entry<E> {
+    at: SimTime,
+    /// The next entry of the same bucket, unless this is the last.
+    next: u32,
+    event: E,
+}
+
+/// A linked list of entries, in the order in which they were scheduled.
+#[derive(Clone, Copy, Debug, Default)]
+struct Bucket {
+    earliest: SimTime,
+    first: u32,
+    last: u32,
+}
+
+impl<E: Default> Wheel<E> {
+    #[inline(never)]
+    fn reserve(&mut self, at: SimTime) -> &mut E {
+        let index = self.free.pop().unwrap_or_else(|| {
+            self.entries.push(Entry::default());
+            self.entries.len() as u32 - 1
+        });
+        self.link(index, at);
+        self.earliest = self.earliest.min(at);
+        let entry = &mut self.entries[index as usize];
+        entry.at = at;
+        &mut entry.event
     }
 
-    /// Fills half of the empty `soon` from `later`.
+    /// Appends an entry to the bucket of its time.
+    #[inline(always)]
+    fn link(&mut self, index: u32, at: SimTime) {
+        let level = ((at.as_nanos() ^ self.clock.as_nanos()) | 1).ilog2() / DIGIT_BITS;
+        let digit = (at.as_nanos() >> (level * DIGIT_BITS)) as usize % BASE;
+        let bucket = &mut self.buckets[level as usize][digit];
+        let occupied = &mut self.occupied[level as usize];
+        if *occupied & 1 << digit == 0 {
+            *occupied |= 1 << digit;
+            self.levels |= 1 << level;
+            (bucket.first, bucket.earliest) = (index, at);
+        } else {
+            self.entries[bucket.last as usize].next = index;
+            bucket.earliest = bucket.earliest.min(at);
+        }
+        bucket.last = index;
+    }
+
+    /// Returns the bucket of the next event, and its level.
+    fn first_bucket(&mut self) -> Option<(&mut Bucket, usize)> {
+        let level = self.levels.trailing_zeros() as usize;
+        let digit = self.occupied.get(level)?.trailing_zeros() as usize;
+        Some((&mut self.buckets[level][digit], level))
+    }
+
     #[inline(never)]
-    fn refill(&mut self) {
-        let earliest = std::iter::from_fn(|| self.later.pop());
-        self.soon.extend(earliest.take(SOON_MAX / 2));
-        self.soon.reverse();
+    fn pop(&mut self) -> Option<&E> {
+        let (&mut bucket, level) = self.first_bucket()?;
+        self.clock = bucket.earliest;
+        let mut due = bucket.first;
+        if level == 0 && due != bucket.last {
+            // At this level, the events of a bucket have the same time.
+            self.first_bucket()?.0.first = self.entries[due as usize].next;
+        } else {
+            self.occupied[level] &= self.occupied[level] - 1;
+            self.levels ^= u32::from(self.occupied[level] == 0) << level;
+            while self.entries[due as usize].at != self.clock {
+                due = self.lower(due);
+            }
+            let (mut done, mut next) = (due, self.entries[due as usize].next);
+            while done != bucket.last {
+                (done, next) = (next, self.lower(next));
+            }
+            self.earliest = self.first_bucket().map_or(SimTime::MAX, |it| it.0.earliest);
+        }
+        self.free.push(due);
+        Some(&self.entries[due as usize].event)
+    }
+
+    /// Moves an entry out of the bucket that the clock has entered. Returns its former successor.
+    #[inline(always)]
+    fn lower(&mut self, index: u32) -> u32 {
+        let Entry { at, next, .. } = self.entries[index as usize];
+        self.link(index, at);
+        next
     }
 }

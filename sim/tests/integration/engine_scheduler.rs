@@ -11,23 +11,24 @@ proptest! {
         let (mut scheduler, mut expected) = (Scheduler::default(), Vec::from_iter(delays.into_iter().zip(0..)));
         expected.iter().for_each(|&event| scheduler.schedule(SimTime::from_nanos(event.0), event));
         expected.sort();
-        prop_assert_eq!(Vec::from_iter(std::iter::from_fn(|| scheduler.pop_before(SimTime::MAX))), expected);
+        prop_assert_eq!(Vec::from_iter(std::iter::from_fn(|| scheduler.pop_before(SimTime::MAX).copied())), expected);
     }
 
     #[test]
     fn the_order_holds_when_events_are_scheduled_during_the_run(
-        rounds in prop::collection::vec((prop::collection::vec(0..40u64, 0..100), 0..100usize), 0..12),
+        rounds in prop::collection::vec((prop::collection::vec((0..40u64, 0..8u32), 0..100), 0..100usize), 0..12),
+        bits in 0..10u32,
     ) {
         let (mut scheduler, mut expected, mut number) = (Scheduler::default(), BTreeSet::new(), 0);
         for (delays, pops) in rounds {
-            for delay in delays {
-                let event = (scheduler.now().as_nanos() + delay, number);
+            for (delay, scale) in delays {
+                let event = (scheduler.now().as_nanos().saturating_add(delay << (scale * bits)), number);
                 scheduler.schedule(SimTime::from_nanos(event.0), event);
                 expected.insert(event);
                 number += 1;
             }
             for _ in 0..pops {
-                prop_assert_eq!(scheduler.pop_before(SimTime::MAX), expected.pop_first());
+                prop_assert_eq!(scheduler.pop_before(SimTime::MAX).copied(), expected.pop_first());
             }
             prop_assert_eq!(scheduler.pending(), expected.len());
         }
@@ -39,13 +40,13 @@ fn an_event_at_the_limit_runs_and_one_after_it_stays() {
     let mut scheduler = Scheduler::default();
     scheduler.schedule(SimTime::from_millis(5), 'a');
     scheduler.schedule(SimTime::from_nanos(5_000_001), 'b');
-    assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), Some('a'));
+    assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), Some(&'a'));
     assert_eq!(scheduler.pop_before(SimTime::from_millis(5)), None);
     assert_eq!(
         (scheduler.now(), scheduler.pending()),
         (SimTime::from_millis(5), 1)
     );
-    assert_eq!(scheduler.pop_before(SimTime::MAX), Some('b'));
+    assert_eq!(scheduler.pop_before(SimTime::MAX), Some(&'b'));
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod hold;
 mod transfer;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem::ManuallyDrop;
 
 use direction::{Direction, Loss, Window};
 use hold::Hold;
@@ -63,6 +64,16 @@ pub(super) struct Envelope {
     pub message: Message,
 }
 
+/// The content of an unused [`MessageId`].
+const UNUSED: Envelope = Envelope {
+    connection: ConnectionId(0),
+    is_request: false,
+    message: Message {
+        generation: Generation(0),
+        body: Body::Lost,
+    },
+};
+
 /// Identifies a message in flight. Numbers are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MessageId(pub u32);
@@ -90,8 +101,8 @@ pub(super) struct Network {
     links: Vec<Link>,
     /// By follower, leader and fetcher number.
     fetchers: BTreeMap<(BrokerId, BrokerId, u32), ConnectionId>,
-    /// Indexed by `MessageId`. `free` lists the empty entries.
-    in_flight: Vec<Option<Envelope>>,
+    /// Indexed by `MessageId`. `free` lists the unused entries, whose body is `Lost`.
+    in_flight: Vec<Envelope>,
     free: Vec<MessageId>,
     faults: Vec<ActiveFault>,
     holds: Vec<Hold>,
@@ -374,7 +385,8 @@ impl Network {
     /// Transmits a message at `now`, and returns its arrival time. Returns `None` if that depends on
     /// other messages; pass it to [`Self::enqueue`] then.
     #[inline]
-    pub(crate) fn arrival(&mut self, envelope: &Envelope, now: SimTime) -> Option<SimTime> {
+    pub(crate) fn arrival(&mut self, id: MessageId, now: SimTime) -> Option<SimTime> {
+        let envelope = &self.in_flight[id.0 as usize];
         let (link, body) = (&mut self.links[envelope.connection], &envelope.message.body);
         let scripted = link
             .script
@@ -404,18 +416,22 @@ impl Network {
     /// Keeps a message in flight until [`Self::take`] removes it.
     #[inline(always)]
     pub(crate) fn store(&mut self, envelope: Envelope) -> MessageId {
+        // Without destructors to run, the compiler builds the envelope in its place.
+        let envelope = ManuallyDrop::new(envelope);
         let id = self.free.pop().unwrap_or_else(|| {
-            self.in_flight.push(None);
+            self.in_flight.push(UNUSED);
             MessageId(self.in_flight.len() as u32 - 1)
         });
-        self.in_flight[id.0 as usize] = Some(envelope);
+        let unused = &mut self.in_flight[id.0 as usize];
+        std::mem::forget(std::mem::replace(
+            unused,
+            ManuallyDrop::into_inner(envelope),
+        ));
         id
     }
 
     pub(crate) fn peek(&self, id: MessageId) -> &Envelope {
-        self.in_flight[id.0 as usize]
-            .as_ref()
-            .expect("a message is delivered once")
+        &self.in_flight[id.0 as usize]
     }
 
     /// Describes a message in flight for an observer.
@@ -434,16 +450,15 @@ impl Network {
         }
     }
 
-    /// Removes a message. Returns `None` if it was lost with its connection.
+    /// Removes a message, and frees its id.
     #[inline(always)]
-    pub(crate) fn take(&mut self, id: MessageId) -> Option<Envelope> {
+    pub(crate) fn take(&mut self, id: MessageId) -> Message {
         self.free.push(id);
-        let is_lost = self.is_lost(self.peek(id));
-        self.in_flight[id.0 as usize].take().filter(|_| !is_lost)
+        std::mem::replace(&mut self.in_flight[id.0 as usize].message, UNUSED.message)
     }
 
     /// Whether a message belongs to a fetcher's connection that has been closed.
-    fn is_lost(
+    pub(crate) fn is_lost(
         &self,
         Envelope {
             connection,
@@ -460,7 +475,7 @@ impl Network {
     pub(crate) fn in_flight(&mut self) -> impl Iterator<Item = (&Link, &mut Envelope)> {
         self.in_flight
             .iter_mut()
-            .flatten()
+            .filter(|envelope| !matches!(envelope.message.body, Body::Lost))
             .map(|envelope| (&self.links[envelope.connection], envelope))
     }
 

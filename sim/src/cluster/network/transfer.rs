@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::flows::{Flows, ResourceId, Transfer};
-use super::{Envelope, MessageId, Network, Peer};
+use super::{MessageId, Network, Peer};
 use crate::cluster::observer::{Event, Observer};
 use crate::cluster::resource::{Resource, ResourceUsage};
 use crate::cluster::spec::{ClusterSpec, FaultKind, Node};
@@ -163,14 +163,17 @@ impl Network {
             let Some(route) = route else { continue };
             let first = route.queue.front().copied();
             route.queue.retain(|&(id, _)| {
-                let slot = &mut self.in_flight[id.0 as usize];
-                let dropped = slot.take_if(|Envelope { message, .. }| match &message.body {
+                let message = &mut self.in_flight[id.0 as usize].message;
+                let is_dropped = match &message.body {
                     Body::Closed => false,
                     Body::Produce(it) if it.batches.iter().any(|it| it.acks == Acks::None) => false,
                     _ => message.generation == generation,
-                });
-                self.free.extend(dropped.is_some().then_some(id));
-                dropped.is_none()
+                };
+                if is_dropped {
+                    message.body = Body::Lost;
+                    self.free.push(id);
+                }
+                !is_dropped
             });
             if route.queue.front().copied() != first {
                 route.is_flowing = false;
@@ -214,8 +217,7 @@ impl Network {
             let route = link.routes[path.1].as_mut().expect("it is shared");
             let direction = &mut link.directions[path.1];
             while let (false, Some((id, at))) = (route.is_flowing, route.queue.front_mut()) {
-                let envelope = self.in_flight[id.0 as usize].as_ref();
-                let body = &envelope.expect("it is in flight").message.body;
+                let body = &self.in_flight[id.0 as usize].message.body;
                 let (start, bytes) = (now.max(*at), body.bytes());
                 let sent = direction.transmit(start, bytes);
                 *at = sent.max(start + transfers.flows.queueing_delay(&route.resources));

@@ -29,8 +29,8 @@ use crate::protocol::partition::Epochs;
 use crate::protocol::profile::Defect;
 use crate::protocol::records::Records;
 use crate::protocol::{
-    FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, Profile, ReplicaSet,
-    TermId, TimeMs, UNKNOWN_OFFSET,
+    FollowerLog, FollowerState, LeaderSettings, Offset, PartitionLeader, ReplicaSet, TermId,
+    TimeMs, UNKNOWN_OFFSET,
 };
 
 /// A replica's log and role, and the term of its last record. A term is the run of records that
@@ -63,7 +63,7 @@ impl Cluster {
                 initial_states(
                     partition_spec,
                     &config.partitions[partition],
-                    &config.profile,
+                    &config,
                     (stored_term, stored),
                     &mut arena.records,
                 ),
@@ -161,6 +161,7 @@ impl Cluster {
             consumers: Vec::new(),
             operators: Default::default(),
             stalls: Vec::new(),
+            has_paused: false,
             faults: spec
                 .faults
                 .iter()
@@ -294,7 +295,7 @@ impl Cluster {
                     .iter()
                     .map(|host| spec.brokers[host.broker].id)
                     .collect(),
-                min_insync_replicas: partition.leader.min_insync_replicas,
+                min_insync_replicas: partition.min_insync_replicas,
             });
         let producers = (0..)
             .zip(&spec.producers)
@@ -355,21 +356,13 @@ fn config(spec: &ClusterSpec) -> Config {
                     replica: ReplicaIndex(replica_counts[broker] - 1),
                 }
             });
-            let leader = LeaderSettings {
-                lag: LagLimits {
-                    time_max: TimeMs::from(settings.replica_lag_time_max),
-                    messages_max: settings.replica_lag_max_messages,
-                },
-                min_insync_replicas: partition
-                    .min_insync_replicas
-                    .unwrap_or(settings.min_insync_replicas),
-                ..LeaderSettings::with_controller(&spec.profile)
-            };
             let fetcher = fetcher_number(&topic.name, number as u32, settings.num_replica_fetchers);
             let [max_message_bytes, segment_bytes] = topic.batch_limits(&settings);
             partitions.push(PartitionConfig {
                 hosts: hosts.collect(),
-                leader,
+                min_insync_replicas: partition
+                    .min_insync_replicas
+                    .unwrap_or(settings.min_insync_replicas),
                 min_isr_capped_by: is_capped.then_some(first),
                 fetcher,
                 cached_bytes: 0,
@@ -381,7 +374,14 @@ fn config(spec: &ClusterSpec) -> Config {
     divide_page_caches(spec, &mut partitions);
     Config {
         profile: spec.profile.clone(),
-        settings: spec.replication,
+        settings,
+        leader: LeaderSettings {
+            lag: LagLimits {
+                time_max: TimeMs::from(settings.replica_lag_time_max),
+                messages_max: settings.replica_lag_max_messages,
+            },
+            ..LeaderSettings::with_controller(&spec.profile)
+        },
         brokers: spec.brokers.len(),
         partitions,
     }
@@ -446,7 +446,7 @@ fn set_isr(
 fn initial_states(
     spec: &PartitionSpec,
     config: &PartitionConfig,
-    profile: &Profile,
+    cluster: &Config,
     (stored_term, stored): (TermId, Offset),
     records: &mut Records,
 ) -> Vec<ReplicaState> {
@@ -487,7 +487,7 @@ fn initial_states(
             *follower_term = records.history.at(*term, follower.log_end_offset);
         }
     }
-    let settings = config.leader.with_rule(profile.custom_rule());
+    let settings = cluster.leader_settings(config.min_insync_replicas);
     leader.become_leader(&settings, isr, clock);
     if spec.start == PartitionStart::Established {
         let caught_up = FollowerState {

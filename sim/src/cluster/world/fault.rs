@@ -325,6 +325,7 @@ impl Cluster {
         match spec.kind {
             Pause if !self.brokers[id].is_running() => false,
             Pause => {
+                self.has_paused = true;
                 if self.environment.machines[id].pause(index) {
                     self.emit_process_event(id, BrokerChangeKind::Paused, observer);
                 }
@@ -539,7 +540,7 @@ impl Cluster {
             MetadataDelay => self.release_metadata(index, id, observer),
             Hold => {
                 for message in self.environment.network.release(index) {
-                    self.arrive(Event::Deliver(message), observer);
+                    self.arrive(&Event::Deliver(message), observer);
                 }
             }
             FetcherStall if !spec.length.is_zero() => {
@@ -596,7 +597,7 @@ impl Cluster {
     }
 
     fn hosts(&self, partition: PartitionIndex) -> Vec<Host> {
-        self.config.partitions[partition].hosts.clone()
+        self.config.partitions[partition].hosts.to_vec()
     }
 
     fn host_on(&self, id: BrokerId, partition: PartitionIndex) -> Option<Host> {
@@ -633,7 +634,7 @@ impl Cluster {
             }
         }
         while let Some(event) = self.environment.machines[id].deferred.pop_front() {
-            self.dispatch(event, observer);
+            self.dispatch(&event, observer);
         }
     }
 
@@ -701,8 +702,7 @@ impl Cluster {
                 is_request: false,
                 message,
             };
-            self.environment.report_direct(&envelope, observer);
-            self.deliver(envelope, observer);
+            self.deliver_directly(envelope, observer);
         }
         self.controller(observer, |node, cx| node.administer(cx, |_| true));
     }

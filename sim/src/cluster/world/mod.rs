@@ -13,7 +13,7 @@ use self::operator::Operator;
 use crate::cluster::environment::Environment;
 use crate::cluster::event::{Event, NodeId, ShareEvent};
 use crate::cluster::lag::{LagActors, MirrorClients, MirrorTask, ShareContext, ShareGroup};
-use crate::cluster::network::{Envelope, HoldOutcome, Peer};
+use crate::cluster::network::{Envelope, HoldOutcome, Link, MessageId, Peer};
 use crate::cluster::observer::{self, Observer};
 use crate::cluster::producer::{Producer, ProducerContext};
 use crate::cluster::spec::ClusterSpec;
@@ -42,6 +42,8 @@ pub(crate) struct Cluster {
     operators: BTreeMap<u32, Operator>,
     /// The replicas that a `fetcher-stall` without an end still stops, each with that fault.
     stalls: Vec<(u32, Host)>,
+    /// A broker has been paused, so events may have to wait. An ISR check clears it once none has to.
+    has_paused: bool,
     environment: Environment,
 }
 
@@ -125,8 +127,8 @@ impl Cluster {
             let limit = next_sample.map_or(Some(end), |at| {
                 at.as_nanos().checked_sub(1).map(SimTime::from_nanos)
             });
-            let now = if let Some(event) =
-                limit.and_then(|limit| self.environment.scheduler.pop_before(limit.min(end)))
+            let now = if let Some(limit) = limit
+                && let Some(&event) = self.environment.scheduler.pop_before(limit.min(end))
             {
                 let (now, stats) = (self.now(), &mut self.environment.monitor.stats);
                 (stats.events, work) = (stats.events + 1, work + 1);
@@ -137,7 +139,7 @@ impl Cluster {
                 if self.environment.monitor.has_invariants() {
                     self.environment.monitor.check_due(view!(self), now);
                 }
-                self.arrive(event, observer);
+                self.arrive(&event, observer);
                 if self.environment.monitor.is_backlog_due(now) {
                     self.read_backlog(now);
                 }
@@ -230,55 +232,68 @@ impl Cluster {
 
     /// Handles an event that is due, unless it is a message that a fault holds back.
     #[inline(always)]
-    fn arrive(&mut self, event: Event, observer: &mut dyn Observer) {
+    fn arrive(&mut self, event: &Event, observer: &mut dyn Observer) {
         let (now, network) = (self.now(), &mut self.environment.network);
-        let event = match event {
-            Event::Deliver(id) if network.has_holds() => match network.hold(id, now) {
-                HoldOutcome::Passes => event,
-                HoldOutcome::Taken(fault) => Event::FaultStarts(fault),
+        if network.has_holds()
+            && let Event::Deliver(id) = *event
+        {
+            match network.hold(id, now) {
+                HoldOutcome::Passes => {}
+                HoldOutcome::Taken(fault) => {
+                    return self.dispatch(&Event::FaultStarts(fault), observer);
+                }
                 HoldOutcome::Queued => return,
-            },
-            _ => event,
-        };
+            }
+        }
         self.dispatch(event, observer);
     }
 
-    /// Handles an event, or defers it while its broker is paused.
-    fn dispatch(&mut self, event: Event, observer: &mut dyn Observer) {
-        let Environment {
-            scheduler,
-            machines,
-            network,
-            monitor,
-            ..
-        } = &mut self.environment;
-        let now = scheduler.now();
-        if let Event::IsrCheck(broker) = event
-            && let Some(at) = machines[broker].advance_check(now)
-        {
-            scheduler.schedule(at, event);
-        }
+    /// Queues an event while its broker is paused, and returns whether it did. Reports each message.
+    #[inline(never)]
+    fn defer(&mut self, event: Event, observer: &mut dyn Observer) -> bool {
+        let (now, environment) = (self.now(), &mut self.environment);
+        let network = &environment.network;
         let queue = event
             .process(network)
-            .and_then(|broker| machines[broker].queue_for(event, network));
-        if monitor.interest.messages
+            .and_then(|broker| environment.machines[broker].queue_for(event, network));
+        let is_deferred = queue.map(|queue| queue.push_back(event)).is_some();
+        if environment.monitor.interest.messages
             && let Event::Deliver(id) = event
         {
+            let message = network.describe(id);
             observer.emit(
                 now,
                 observer::Event::MessageArrived {
-                    message: network.describe(id),
-                    is_deferred: queue.is_some(),
+                    message,
+                    is_deferred,
                 },
             );
         }
-        if let Some(queue) = queue {
-            return queue.push_back(event);
+        is_deferred
+    }
+
+    /// Handles an event, or defers it while its broker is paused.
+    fn dispatch(&mut self, event: &Event, observer: &mut dyn Observer) {
+        let now = self.now();
+        if let Event::IsrCheck(broker) = *event
+            && let Some(at) = self.environment.machines[broker].advance_check(now)
+        {
+            self.environment.scheduler.schedule(at, *event);
+            let mut machines = self.environment.machines.iter();
+            self.has_paused =
+                self.has_paused && machines.any(|it| it.is_paused() || !it.asleep.is_empty());
         }
-        match event {
+        if (self.has_paused || self.environment.monitor.interest.messages)
+            && self.defer(*event, observer)
+        {
+            return;
+        }
+        match *event {
             Event::Deliver(id) => {
-                if let Some(envelope) = self.environment.network.take(id) {
-                    self.deliver(envelope, observer);
+                let network = &mut self.environment.network;
+                match network.is_lost(network.peek(id)) {
+                    true => drop(network.take(id)),
+                    false => self.deliver(id, observer),
                 }
             }
             Event::Timer(NodeId::Broker(id), Timer::Broker(incarnation, timer)) => {
@@ -317,7 +332,7 @@ impl Cluster {
             Event::Wake(id, link) => {
                 let waiting = self.environment.machines[id].asleep.remove(&link);
                 for event in waiting.unwrap_or_default() {
-                    self.dispatch(event, observer);
+                    self.dispatch(&event, observer);
                 }
             }
             Event::FaultStarts(fault) => {
@@ -397,29 +412,42 @@ impl Cluster {
                 (self.environment.network).abort(envelope.connection, envelope.message.generation);
                 self.environment.advance_transfers();
             }
-            self.environment.report_direct(&envelope, observer);
-            self.deliver(envelope, observer);
+            self.deliver_directly(envelope, observer);
         }
     }
 
+    /// Delivers a message that bypasses the network.
+    #[inline(never)]
+    fn deliver_directly(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
+        self.environment.report_direct(&envelope, observer);
+        let id = self.environment.network.store(envelope);
+        self.deliver(id, observer);
+    }
+
     #[inline(always)]
-    fn deliver(&mut self, envelope: Envelope, observer: &mut dyn Observer) {
+    fn deliver(&mut self, id: MessageId, observer: &mut dyn Observer) {
+        let network = &mut self.environment.network;
         let Envelope {
             connection,
             is_request,
-            message,
-        } = envelope;
-        let link = self.environment.network.link(connection);
-        match (link.peer, is_request, link.broker) {
+            ..
+        } = *network.peek(id);
+        let Link { peer, broker, .. } = *network.link(connection);
+        // Each arm takes the message itself, so that it is copied only once.
+        let mut take = || network.take(id);
+        match (peer, is_request, broker) {
             (Peer::Controller, true, from) => {
+                let message = take();
                 self.controller(observer, |node, cx| node.on_message(from, message, cx))
             }
             (Peer::Producer(id), false, from) => {
+                let message = take();
                 self.producer(id, observer, |producer, cx| {
                     producer.on_message(from, message, cx)
                 });
             }
             (Peer::Consumer(id), false, from) => {
+                let message = take();
                 let polled = self.consumer(id, observer, |consumer, cx| {
                     consumer.on_message(from, message, cx)
                 });
@@ -432,6 +460,7 @@ impl Cluster {
                 }
             }
             (Peer::Member(group, id), false, from) => {
+                let message = take();
                 self.share(observer, |groups, cx| {
                     groups[usize::from(group)]
                         .member(id)
@@ -439,6 +468,7 @@ impl Cluster {
                 });
             }
             (Peer::Member(group, id), true, to) => {
+                let message = take();
                 self.broker(to, observer, |broker, cx| {
                     broker.on_message(connection, message.clone(), cx)
                 });
@@ -447,6 +477,7 @@ impl Cluster {
                 });
             }
             (Peer::Fetcher(id, _), false, _) | (_, _, id) => {
+                let message = take();
                 self.broker(id, observer, |broker, cx| {
                     broker.on_message(connection, message, cx)
                 });
@@ -492,6 +523,7 @@ impl Cluster {
             })
     }
 
+    #[inline(always)]
     fn producer(
         &mut self,
         id: u32,
