@@ -112,7 +112,7 @@ impl Simulation {
     ) -> Result<(RunEnd, RunSummary), Box<SelfCheckFailure>> {
         let mut tee = Tee::new(&mut self.checker, observer);
         let (end, mut summary) = self.cluster.run(options, &mut tee, keep_going);
-        let mut checker = self.checker.clone();
+        let checker = &mut self.checker;
         for (partition, at) in self.cluster.last_at_capacity(&summary).enumerate() {
             checker.was_at_capacity(partition, at);
         }

@@ -251,7 +251,7 @@ impl Observer for RunLog {
     fn interest(&self) -> Interest {
         let window = self.window.as_ref();
         Interest {
-            records: true,
+            records: self.write_filter.is_some(),
             divergence: true,
             messages: window.is_some(),
             samples_from: window.map_or(SimTime::ZERO, |it| it.time.start),

@@ -28,15 +28,20 @@ pub trait Observer {
 
 impl dyn Observer + '_ {
     #[inline(always)]
-    pub(crate) fn emit<'a>(&mut self, at: SimTime, event: impl Into<Event<'a>>) {
-        self.event(at, &event.into());
+    pub(crate) fn emit<'a, E: Into<Event<'a>>>(&mut self, at: SimTime, event: E) {
+        let event = event.into();
+        self.event(at, &event);
+        // The compiler would call the destructor of `Event` for each record.
+        if !std::mem::needs_drop::<E>() {
+            std::mem::forget(event);
+        }
     }
 }
 
 /// Selects the frequent events, which slow a run down. Every observer gets the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Interest {
-    /// [`Event::Record`].
+    /// [`Event::Record`]. Every observer gets those of failed attempts and batches.
     pub records: bool,
     /// [`Event::Step`] and [`Event::IsrCheck`].
     pub leaders: bool,
@@ -217,7 +222,7 @@ impl Observer for HistoryChecker {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         match event {
             Event::Record(event) => self.on_record(at, event),
@@ -263,7 +268,12 @@ impl<A: Observer> Observer for Tee<'_, A> {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>) {
         self.first.event(at, event);
-        if self.second_wants_records || !matches!(event, Event::Record(_)) {
+        let is_wanted = match event {
+            Event::Record(RecordEvent::AttemptFailed { .. } | RecordEvent::Failed { .. }) => true,
+            Event::Record(_) => self.second_wants_records,
+            _ => true,
+        };
+        if is_wanted {
             self.second.event(at, event);
         }
     }

@@ -64,34 +64,35 @@ fn upper_bound(bucket: usize) -> u64 {
 }
 
 impl LatencyRecorder {
-    #[inline]
+    #[inline(always)]
     pub(crate) fn record(&mut self, latency_ns: u64, records: u64) {
-        self.add(bucket_of(latency_ns), records);
+        let bucket = bucket_of(latency_ns);
+        self.page(bucket / PAGE_BUCKETS)[bucket % PAGE_BUCKETS] += records;
         self.sum_ns += u128::from(latency_ns) * u128::from(records);
         self.min_ns = self.min_ns.min(latency_ns);
         self.max_ns = self.max_ns.max(latency_ns);
     }
 
-    #[inline]
-    fn add(&mut self, bucket: usize, records: u64) {
-        let number = bucket / PAGE_BUCKETS;
+    #[inline(always)]
+    fn page(&mut self, number: usize) -> &mut [u64; PAGE_BUCKETS] {
+        let known = self.page_table.get(number).copied().flatten();
+        let index = known.unwrap_or_else(|| self.add_page(number));
+        &mut self.pages[usize::from(index)]
+    }
+
+    #[cold]
+    fn add_page(&mut self, number: usize) -> u16 {
         if self.page_table.len() <= number {
             self.page_table.resize(number + 1, None);
         }
-        let index = *self.page_table[number].get_or_insert_with(|| {
-            self.pages.push([0; PAGE_BUCKETS]);
-            self.pages.len() as u16 - 1
-        });
-        self.pages[usize::from(index)][bucket % PAGE_BUCKETS] += records;
+        self.pages.push([0; PAGE_BUCKETS]);
+        *self.page_table[number].insert(self.pages.len() as u16 - 1)
     }
 
-    /// Returns the buckets that have records, in ascending order, each with its number of records.
-    fn buckets(&self) -> impl Iterator<Item = (usize, u64)> {
+    /// Returns the pages that have records, in ascending order, each with its number.
+    fn used_pages(&self) -> impl Iterator<Item = (usize, &[u64; PAGE_BUCKETS])> {
         let pages = self.page_table.iter().enumerate();
-        pages
-            .filter_map(|(number, &index)| Some((number, &self.pages[usize::from(index?)])))
-            .flat_map(|(number, page)| (number * PAGE_BUCKETS..).zip(page.iter().copied()))
-            .filter(|&(_, records)| records > 0)
+        pages.filter_map(|(number, &index)| Some((number, &self.pages[usize::from(index?)])))
     }
 
     pub(crate) fn max_ns(&self) -> u64 {
@@ -99,10 +100,13 @@ impl LatencyRecorder {
     }
 
     pub(crate) fn sum<'a>(all: impl IntoIterator<Item = &'a Self>) -> Self {
-        let mut sum = Self::default();
+        let mut all = all.into_iter().filter(|one| !one.pages.is_empty());
+        let mut sum = all.next().cloned().unwrap_or_default();
         for one in all {
-            one.buckets()
-                .for_each(|(bucket, records)| sum.add(bucket, records));
+            for (number, page) in one.used_pages() {
+                let buckets = sum.page(number).iter_mut().zip(page);
+                buckets.for_each(|(sum, records)| *sum += records);
+            }
             sum.sum_ns += one.sum_ns;
             (sum.min_ns, sum.max_ns) = (sum.min_ns.min(one.min_ns), sum.max_ns.max(one.max_ns));
         }
@@ -115,7 +119,10 @@ impl LatencyRecorder {
             return LatencyQuantiles::default();
         }
         let (min_ns, max_ns) = (self.min_ns, self.max_ns);
-        let (mut buckets, mut bucket, mut seen) = (self.buckets(), 0, 0);
+        let mut buckets = (self.used_pages())
+            .flat_map(|(number, page)| (number * PAGE_BUCKETS..).zip(page))
+            .filter(|(_, records)| **records > 0);
+        let (mut bucket, mut seen) = (0, 0);
         // The shares ascend, so each search continues the one before.
         let quantile = |share: f64| {
             let rank = (share * count as f64).ceil() as u64;

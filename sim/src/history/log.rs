@@ -24,7 +24,7 @@ impl Log {
         self.last.map_or(0, |last| last.end)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn append(&mut self, span: Span) {
         match &mut self.last {
             Some(last) if last.term == span.term => last.end = span.end,

@@ -3,24 +3,15 @@
 //! This sequence is called a stream. Its records are numbered from 0, in the order in which they
 //! enter the producer's buffer.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use smallvec::SmallVec;
 
-use super::deque::InlineDeque;
+use super::Batch;
 use super::log::{Log, Span};
-use super::{Batch, Contradiction};
-use crate::engine::SimTime;
+use super::offers::{Offer, Offers};
+use crate::protocol::TermId;
 use crate::protocol::profile::Defect;
-
-/// Records that the application passed to the producer together.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Offer {
-    pub at: SimTime,
-    pub records: u32,
-    /// They waited for `buffer.memory`.
-    pub was_blocked: bool,
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
@@ -62,8 +53,6 @@ pub(super) struct AppendAnomalies {
 /// The parts of a stream that are empty in a healthy cluster.
 #[derive(Clone, Debug, Default)]
 struct Irregularities {
-    /// Offers that wait for `buffer.memory`, oldest first.
-    blocked: VecDeque<Offer>,
     /// Batches with an outcome that may need a check at the end, by their first record number.
     /// The others were appended once and acknowledged, or failed and were never appended.
     irregular: BTreeMap<u64, Copies>,
@@ -73,120 +62,46 @@ struct Irregularities {
     unchecked: Vec<(u64, Span)>,
 }
 
-#[derive(Clone, Debug, Default)]
+/// A large cluster has tens of thousands of streams. A healthy one uses only its first two cache lines.
+#[derive(Clone, Debug)]
+#[repr(C, align(64))]
 pub(super) struct StreamHistory {
-    /// The number of the next record that enters the producer's buffer.
-    next: u64,
-    /// Buffered records without an outcome, by the number of the first one.
-    buffered: InlineDeque<(u64, Offer)>,
-    /// Batches without an outcome that were appended, or may be.
-    open: InlineDeque<Copies>,
+    /// The records in the producer's buffer that have no outcome.
+    pub buffered: Offers,
+    /// Batches without an outcome that were appended, or may be, in any order.
+    pub open: Vec<Copies>,
     irregularities: Option<Box<Irregularities>>,
-    /// Every irregular batch starts below this record number. Later batches skip the lookup.
-    irregular_end: u64,
     /// The latest append that was in order: the number of its first record, and its offsets.
-    newest: Option<(u64, Span)>,
+    newest: (u64, Span),
+    /// The records that wait for `buffer.memory`.
+    pub blocked: Offers,
 }
 
 impl StreamHistory {
-    #[inline]
-    pub(crate) fn buffer(&mut self, offer: Offer) {
-        self.buffered.push_back((self.next, offer));
-        self.next += u64::from(offer.records);
-    }
-
-    pub(crate) fn block(&mut self, offer: Offer) {
-        self.irregularities
-            .get_or_insert_default()
-            .blocked
-            .push_back(offer);
-    }
-
-    /// Removes records from the oldest blocked offer.
-    pub(crate) fn unblock(&mut self, records: u32) -> Result<Offer, Contradiction> {
-        let blocked = &mut self.irregularities.as_mut().ok_or(Contradiction)?.blocked;
-        let oldest = blocked
-            .front_mut()
-            .filter(|oldest| oldest.records >= records)
-            .ok_or(Contradiction)?;
-        oldest.records -= records;
-        let offer = Offer { records, ..*oldest };
-        blocked.pop_front_if(|oldest| oldest.records == 0);
-        Ok(offer)
-    }
-
-    /// Removes the records of a batch from the buffer, and calls `each` for the offers that they
-    /// are part of.
-    #[inline]
-    pub(crate) fn complete(
-        &mut self,
-        batch: Batch,
-        mut each: impl FnMut(Offer),
-    ) -> Result<(), Contradiction> {
-        let (mut next, end) = (batch.first, batch.first + u64::from(batch.records));
-        let is_before =
-            |(first, offer): &(u64, Offer)| first + u64::from(offer.records) <= batch.first;
-        let mut index = self.buffered.partition_point(is_before);
-        while next < end {
-            let (first, offer) = *self
-                .buffered
-                .get_mut(index)
-                .filter(|(first, _)| *first <= next)
-                .ok_or(Contradiction)?;
-            let (before, offer_end) = ((next - first) as u32, first + u64::from(offer.records));
-            let until = end.min(offer_end);
-            each(Offer {
-                records: (until - next) as u32,
-                ..offer
-            });
-            // An offer can be spread over several batches.
-            self.buffered.remove(index);
-            if until < offer_end {
-                self.buffered.insert(
-                    index,
-                    (
-                        until,
-                        Offer {
-                            records: (offer_end - until) as u32,
-                            ..offer
-                        },
-                    ),
-                );
-            }
-            if before > 0 {
-                self.buffered.insert(
-                    index,
-                    (
-                        first,
-                        Offer {
-                            records: before,
-                            ..offer
-                        },
-                    ),
-                );
-                index += 1;
-            }
-            next = until;
+    pub(crate) fn new() -> Self {
+        let (term, start, end) = (TermId::EMPTY, 0, 0);
+        StreamHistory {
+            buffered: Offers::default(),
+            open: Vec::new(),
+            irregularities: None,
+            newest: (0, Span { term, start, end }),
+            blocked: Offers::default(),
         }
-        Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn copies(&mut self, batch: Batch) -> &mut Copies {
-        let irregularities = self
-            .irregularities
-            .as_mut()
-            .filter(|_| batch.first < self.irregular_end);
-        if let Some(copies) = irregularities.and_then(|state| state.irregular.get_mut(&batch.first))
+        if let Some(state) = &mut self.irregularities
+            && let Some(copies) = state.irregular.get_mut(&batch.first)
         {
             return copies;
         }
-        let open_index = self.open.iter().position(|open| open.first == batch.first);
-        let index = open_index.unwrap_or(self.open.len());
-        if open_index.is_none() {
-            self.open.push_back(Copies::of(batch));
+        let found = self.open.iter().position(|it| it.first == batch.first);
+        let index = found.unwrap_or(self.open.len());
+        if found.is_none() {
+            self.open.resize_with(index + 1, || Copies::of(batch));
         }
-        self.open.get_mut(index).expect("it was found or added")
+        &mut self.open[index]
     }
 
     pub(crate) fn mark_uncertain(&mut self, batch: Batch) {
@@ -194,7 +109,7 @@ impl StreamHistory {
     }
 
     pub(crate) fn mark_misrouted(&mut self) {
-        self.irregularities.get_or_insert_default().misrouted_end = self.next;
+        self.irregularities.get_or_insert_default().misrouted_end = self.buffered.end();
     }
 
     pub(crate) fn mark_renumbered(&mut self, batch: Batch) {
@@ -235,6 +150,14 @@ impl StreamHistory {
         }
     }
 
+    /// Whether `log` has the newest append, or an open batch that starts after the record `first`.
+    #[cold]
+    fn has_later(&self, first: u64, log: &Log) -> bool {
+        let later = self.open.iter().filter(|open| open.first > first);
+        let mut spans = later.flat_map(|open| &open.spans).chain([&self.newest.1]);
+        spans.any(|&span| log.overlaps(span))
+    }
+
     /// A leader whose log is `log` appends a batch.
     #[inline]
     pub(crate) fn append(&mut self, batch: Batch, span: Span, log: &Log) -> AppendAnomalies {
@@ -244,16 +167,9 @@ impl StreamHistory {
         // The batch may have been split since an uncertain attempt.
         copies.records = batch.records;
         copies.spans.push(span);
-        let is_out_of_order = self.newest.is_some_and(|(first, newest)| {
-            let later = self
-                .open
-                .iter()
-                .filter(|open| open.first > batch.first)
-                .flat_map(|open| &open.spans);
-            first > batch.first && later.chain([&newest]).any(|&span| log.overlaps(span))
-        });
+        let is_out_of_order = self.newest.0 > batch.first && self.has_later(batch.first, log);
         if !is_out_of_order {
-            self.newest = Some((batch.first, span));
+            self.newest = (batch.first, span);
         }
         AppendAnomalies {
             is_retry,
@@ -271,12 +187,11 @@ impl StreamHistory {
     pub(crate) fn settle(&mut self, batch: Batch, outcome: Outcome) {
         let index = self.open.iter().position(|open| open.first == batch.first);
         let copies = index
-            .and_then(|index| self.open.remove(index))
+            .map(|index| self.open.swap_remove(index))
             .unwrap_or_else(|| Copies::of(batch));
         if copies.is_uncertain
             || copies.spans.len() != usize::from(outcome == Outcome::Acknowledged)
         {
-            self.irregular_end = self.irregular_end.max(batch.first + 1);
             self.irregularities
                 .get_or_insert_default()
                 .irregular
@@ -295,12 +210,7 @@ impl StreamHistory {
 
     /// The records without an outcome.
     pub(crate) fn pending(&self) -> impl Iterator<Item = Offer> + '_ {
-        self.buffered.iter().map(|(_, offer)| *offer).chain(
-            self.irregularities
-                .iter()
-                .flat_map(|state| &state.blocked)
-                .copied(),
-        )
+        self.buffered.iter().chain(self.blocked.iter())
     }
 }
 

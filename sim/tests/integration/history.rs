@@ -145,7 +145,7 @@ impl Script {
     }
 
     fn violations(&self) -> Vec<(Property, Cause, Option<Allowance>)> {
-        let found = self.checker.clone().finish(at_ms(100_000)).violations;
+        let found = self.checker.finish(at_ms(100_000)).violations;
         found
             .iter()
             .map(|violation| (violation.property, violation.cause, violation.allowed_by))

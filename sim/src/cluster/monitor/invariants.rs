@@ -253,13 +253,7 @@ impl Reading<'_> {
             Replicas => Some(record.replicas.len() as i64),
             Leo => leader.map(|state| state.log_end_offset()),
             HighWatermark => leader.map(|state| state.high_watermark()),
-            LagTimeMax => Some(
-                view.config.partitions[partition]
-                    .leader
-                    .lag
-                    .time_max
-                    .as_millis(),
-            ),
+            LagTimeMax => Some(view.config.leader.lag.time_max.as_millis()),
             Follower => Some(self.id(slot).into()),
             InIsr => Some(record.isr.contains(slot).into()),
             Offset => offset(),

@@ -88,8 +88,8 @@ pub(super) struct Monitor {
     has_limits: bool,
     /// `None` unless the cluster has invariants.
     invariants: Option<Box<InvariantChecker>>,
-    /// Whether any fault has a trigger. If not, faults get only truncations and deletions.
-    has_triggers: bool,
+    /// Whether a fault needs the events of records. If not, faults get only changes.
+    faults_watch_records: bool,
     /// The events that the faults have not received yet.
     pub for_triggers: Vec<observer::Event<'static>>,
     /// The `broker.id` of each broker, indexed by `BrokerId`.
@@ -99,8 +99,6 @@ pub(super) struct Monitor {
     /// By stream of a mirror: the number of the record after its latest committed batch.
     pub committed: std::collections::BTreeMap<Stream, u64>,
     partitions: Vec<PartitionRecord>,
-    /// By partition.
-    progress: Vec<Progress>,
     retries: Retries,
     backlog: catch_up::BacklogReadings,
     /// The changes that [`Self::flush`] has not reported yet.
@@ -146,7 +144,6 @@ impl Monitor {
             brokers[partition.hosts[0].broker.index()].replica(partition.hosts[0].replica)
         });
         let mut partitions: Vec<_> = leaders
-            .clone()
             .map(|leader| PartitionRecord::new(leader, config))
             .collect();
         for Stream {
@@ -165,14 +162,11 @@ impl Monitor {
             checks_properties: spec.checks_properties,
             has_limits: spec.has_limits(),
             invariants: InvariantChecker::new(spec, partitions.len()),
-            has_triggers: spec.faults.iter().any(|fault| fault.after.is_some()),
+            faults_watch_records: spec.faults.iter().any(|fault| fault.watches_records()),
             ids: spec.brokers.iter().map(|broker| broker.id).collect(),
             producers: spec.producers.len(),
             committed: spec.copies().map(|(_, stream)| (stream, 0)).collect(),
             partitions,
-            progress: leaders
-                .map(|leader| Progress::new(leader.state(), SimTime::ZERO))
-                .collect(),
             retries: Retries::new(spec),
             is_serving: vec![true; brokers.len()],
             is_fenced: vec![false; brokers.len()],
@@ -191,11 +185,7 @@ impl Monitor {
     fn publish(&mut self, event: impl Into<observer::Event<'static>>, out: &mut Reporter<'_>) {
         let event = event.into();
         out.observer.event(out.now, &event);
-        let shortens_log = matches!(
-            event,
-            observer::Event::Change(Change::Truncation(_) | Change::LogDeleted { .. })
-        );
-        if self.has_triggers || shortens_log {
+        if self.faults_watch_records || matches!(event, observer::Event::Change(_)) {
             self.for_triggers.push(event);
         }
     }
@@ -299,6 +289,7 @@ impl Monitor {
         match event {
             Event::FetchServed => self.stats.fetches += 1,
             Event::FetchWaits => self.stats.fetches_delayed += 1,
+            Event::BatchCommitted(_) => return !self.committed.is_empty(),
             _ => return true,
         }
         false
@@ -306,7 +297,8 @@ impl Monitor {
 
     /// Handles an event after [`Self::tally`]. `broker` is the node that emits it, if that is a
     /// broker.
-    pub(crate) fn on_event(&mut self, event: Event<'_>, broker: BrokerId, out: &mut Reporter<'_>) {
+    #[inline(always)]
+    pub(crate) fn on_event(&mut self, event: &Event<'_>, broker: BrokerId, out: &mut Reporter<'_>) {
         if self.interest.states {
             self.record_state_change(event, out.now);
         }
@@ -314,7 +306,7 @@ impl Monitor {
             self.report_leader(event, self.ids[broker], out);
         }
         if self.has_invariants() {
-            self.touch(event, broker, out.config);
+            self.touch(*event, broker, out.config);
         }
         let Reporter { config, now, .. } = *out;
         let (broker_id, stats) = (self.ids[broker], &mut self.stats);
@@ -322,7 +314,7 @@ impl Monitor {
             partition: replica.partition().0,
             broker: broker_id,
         };
-        match event {
+        match *event {
             Event::BatchCommitted(batch) => {
                 let (producer, partition) = (batch.producer, batch.partition.0);
                 if let Some(end) = self.committed.get_mut(&Stream {
@@ -340,10 +332,11 @@ impl Monitor {
             } => {
                 stats.records_appended += records as u64;
                 stats.bytes_appended += bytes;
-                self.partitions[replica.partition()].behind_since[replica.slot()]
-                    .get_or_insert(now);
+                let record = &mut self.partitions[replica.partition()];
+                let since = &mut record.behind_since[replica.slot()];
+                *since = now.min(*since);
                 let (term, end) = (replica.term(), replica.log().log_end_offset);
-                self.progress[replica.partition()].on_append(now);
+                record.progress.on_append(now);
                 self.retries.on_append(batch, term, end - 1);
                 self.judge_retry(batch, false, out);
                 self.publish(
@@ -363,8 +356,9 @@ impl Monitor {
                 let (log, record) = (replica.log(), &mut self.partitions[replica.partition()]);
                 record.end_stall(replica.slot(), now, stats);
                 record.committed = record.committed.max(log.high_watermark);
-                record.behind_since[replica.slot()] =
-                    (log.high_watermark < log.log_end_offset).then_some(now);
+                if log.high_watermark < log.log_end_offset {
+                    record.behind_since[replica.slot()] = now;
+                }
                 out.emit(RecordEvent::HighWatermark {
                     replica: id(replica),
                     from: Some(from),
@@ -381,14 +375,14 @@ impl Monitor {
                 ..
             } => {
                 let offset = state.follower(slot).log_end_offset;
-                self.progress[partition].on_fetch(slot, offset);
+                self.partitions[partition].progress.on_fetch(slot, offset);
                 stats.max_lag_messages = stats.max_lag_messages.max(log.log_end_offset - offset);
                 if !was_in_isr {
                     stats.exercised.join_attempts += 1;
                     self.changed_partitions
                         .extend(self.has_limits.then_some(partition));
                     // With the fix for KAFKA-19996, reaching a frozen high watermark is not enough.
-                    let rules = &out.config.partitions[partition].leader;
+                    let rules = &out.config.leader;
                     let needs_log_end = rules.joins_caught_up_below_min_isr
                         && (state.isr().len() as u32)
                             < self.min_insync_replicas(out.config, partition);
@@ -637,9 +631,9 @@ impl Monitor {
 
     /// Reports the steps and the decisions of the leader `broker`.
     #[inline(never)]
-    fn report_leader(&self, event: Event<'_>, broker: i32, out: &mut Reporter<'_>) {
+    fn report_leader(&self, event: &Event<'_>, broker: i32, out: &mut Reporter<'_>) {
         let Reporter { config, now, .. } = *out;
-        let (leader, kind) = match event {
+        let (leader, kind) = match *event {
             Event::Appended {
                 replica, records, ..
             } => (replica.state(), StepKind::Appended { records }),
@@ -722,7 +716,7 @@ impl Monitor {
             }
             if record.epochs[record.latest] <= epoch || record.latest == slot {
                 (record.latest, record.final_log) = (slot, None);
-                self.progress[partition] = Progress::new(state.state(), now);
+                record.progress = Progress::new(state.state(), now);
             }
             record.epochs[slot] = epoch;
         } else {
@@ -873,7 +867,7 @@ impl Monitor {
             let state = &self.partitions[partition];
             if !state.is_writable(now) {
                 self.stats.ends_unavailable = true;
-                self.stats.ends_stalled |= state.behind_since.iter().any(Option::is_some);
+                self.stats.ends_stalled |= state.behind_since.iter().any(|&at| at < SimTime::MAX);
             }
             for slot in state.removed.intersection(state.replicas).iter() {
                 if now - state.removed_at[slot] < REJOIN_TIME {

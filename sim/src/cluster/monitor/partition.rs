@@ -5,6 +5,7 @@
 use std::ops::Range;
 
 use super::availability::Outage;
+use super::removal::Progress;
 use super::{Monitor, Reporter, View};
 use crate::cluster::observer::{
     Change, Event, IsrAuthor, IsrCause, IsrChange, IsrChangeKind, IsrChangeReplica, LeaderChange,
@@ -25,12 +26,16 @@ use crate::protocol::{FollowerLog, FollowerState, Offset, ReplicaSet, ReplicaSlo
 /// A high watermark has stalled if it stays below the log end offset for longer than this.
 const HW_STALL_THRESHOLD: SimDuration = SimDuration::from_secs(1);
 
-/// The monitor's state of one partition.
+/// The monitor's state of one partition. The fields that each batch changes come first, in two cache lines.
 #[derive(Clone, Debug, Default)]
+#[repr(C, align(64))]
 pub(super) struct PartitionRecord {
+    /// The highest high watermark of any leader.
+    pub committed: Offset,
     /// By slot of the leader: the time since which its high watermark has been below its log end
-    /// offset without advancing.
-    pub behind_since: [Option<SimTime>; REPLICAS_MAX],
+    /// offset without advancing. `SimTime::MAX` if it is not below.
+    pub behind_since: [SimTime; REPLICAS_MAX],
+    pub progress: Progress,
     /// By slot: the latest epoch in which that replica led, or -1 if it never did.
     pub epochs: [i32; REPLICAS_MAX],
     /// The replica that began to lead in the highest epoch.
@@ -72,8 +77,6 @@ pub(super) struct PartitionRecord {
     /// The replicas that a reassignment adds and removes.
     pub adding: ReplicaSet,
     pub removing: ReplicaSet,
-    /// The highest high watermark of any leader.
-    pub committed: Offset,
     /// The time and the metadata offset of its latest change.
     pub last_change: (SimTime, Offset),
     pub partition_epoch: i32,
@@ -114,6 +117,8 @@ impl PartitionRecord {
     pub(crate) fn new(leader: &Replica, config: &Config) -> Self {
         let (state, min_isr) = (leader.state(), leader.settings(config).min_insync_replicas);
         let mut record = PartitionRecord {
+            behind_since: [SimTime::MAX; REPLICAS_MAX],
+            progress: Progress::new(state, SimTime::ZERO),
             epochs: [-1; REPLICAS_MAX],
             leader: Some(0),
             leader_epoch: leader.leader_epoch(),
@@ -128,8 +133,9 @@ impl PartitionRecord {
             ..Self::default()
         };
         record.epochs[0] = record.leader_epoch;
-        record.behind_since[0] =
-            (state.high_watermark() < state.log_end_offset()).then_some(SimTime::ZERO);
+        if state.high_watermark() < state.log_end_offset() {
+            record.behind_since[0] = SimTime::ZERO;
+        }
         record
     }
 
@@ -150,9 +156,8 @@ impl PartitionRecord {
 
     /// Counts a stall of a leader's high watermark, if it lasted long enough.
     pub(crate) fn end_stall(&mut self, slot: ReplicaSlot, now: SimTime, stats: &mut RunSummary) {
-        let length = self.behind_since[slot]
-            .take()
-            .map_or(0, |since| (now - since).as_nanos());
+        let since = std::mem::replace(&mut self.behind_since[slot], SimTime::MAX);
+        let length = (now - since).as_nanos();
         if length > HW_STALL_THRESHOLD.as_nanos() {
             stats.hw_stalls += 1;
             stats.hw_stalled_ns += length;
@@ -463,7 +468,7 @@ impl Monitor {
             let follower = follower_state(slot);
             let (since_caught_up_ms, limit) = (
                 lag_ms(follower, now).filter(|_| leader != Some(slot)),
-                config.partitions[partition].leader.lag.time_max,
+                config.leader.lag.time_max,
             );
             let cause = match (by, kind) {
                 (IsrAuthor::Controller(_), _) => IsrCause::Controller,
@@ -499,7 +504,7 @@ impl Monitor {
     /// Returns the effective `min.insync.replicas`. From Kafka 3.7 on it is at most the number of
     /// replicas.
     pub(super) fn min_insync_replicas(&self, config: &Config, partition: PartitionIndex) -> u32 {
-        let settings = &config.partitions[partition].leader;
+        let settings = &config.leader;
         let cap = if settings.min_isr_capped_by_replicas {
             self.partitions[partition].replicas.len() as u32
         } else {

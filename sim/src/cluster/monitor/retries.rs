@@ -17,9 +17,25 @@ struct Append {
     offset: Offset,
 }
 
-/// The latest appends by any leader in the current producer epoch, newest first. A log that has one of them has
-/// it among its last five.
-type Latest = [Option<Append>; 5];
+/// The latest appends by any leader in the current producer epoch. A log that has one of them has it among its
+/// last five.
+#[derive(Clone, Copy, Debug)]
+struct Latest {
+    /// The number of appends in the epoch. Each overwrites the oldest entry.
+    count: usize,
+    appends: [Append; 5],
+}
+
+impl Latest {
+    const EMPTY: Self = Latest {
+        count: 0,
+        appends: [Append {
+            sequence: 0,
+            term: TermId::EMPTY,
+            offset: 0,
+        }; 5],
+    };
+}
 
 /// Identifies one attempt to send a batch.
 type Attempt = (u32, PartitionIndex, u64, u16);
@@ -48,7 +64,7 @@ impl Retries {
             let is_promised =
                 producer.settings.enable_idempotence && spec.profile.keeps_five_batches;
             let count = if is_promised { partitions.len() } else { 0 };
-            (partitions.start, vec![Latest::default(); count])
+            (partitions.start, vec![Latest::EMPTY; count])
         });
         Retries {
             producers: producers.collect(),
@@ -68,14 +84,14 @@ impl Retries {
             && let Some(latest) = self.latest(batch)
         {
             if batch.is_first_of_epoch {
-                *latest = Latest::default();
+                latest.count = 0;
             }
-            latest.copy_within(..4, 1);
-            latest[0] = Some(Append {
+            latest.appends[latest.count % 5] = Append {
                 sequence,
                 term,
                 offset,
-            });
+            };
+            latest.count += 1;
         }
     }
 
@@ -85,7 +101,8 @@ impl Retries {
         batch: &ProduceBatch,
         is_in_log: impl Fn(TermId, Offset) -> bool,
     ) {
-        let mut appends = self.latest(batch).into_iter().flatten().flatten();
+        let latest = self.latest(batch).into_iter();
+        let mut appends = latest.flat_map(|it| it.appends.iter().take(it.count));
         let is_stored =
             appends.any(|it| Some(it.sequence) == batch.sequence && is_in_log(it.term, it.offset));
         self.duplicate = is_stored.then(|| attempt(batch));
@@ -121,7 +138,7 @@ mod tests {
             error: None,
         };
         let mut retries = Retries {
-            producers: vec![(3, vec![Latest::default()])],
+            producers: vec![(3, vec![Latest::EMPTY])],
             duplicate: None,
         };
         (0..7).for_each(|number| retries.on_append(&batch(number), TermId::EMPTY, number.into()));

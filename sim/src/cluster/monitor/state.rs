@@ -15,8 +15,8 @@ const DELAY_MIN: SimDuration = SimDuration::from_millis(200);
 
 impl Monitor {
     /// Records the changes of abstract states that do not affect availability.
-    pub(super) fn record_state_change(&mut self, event: Event<'_>, now: SimTime) {
-        match event {
+    pub(super) fn record_state_change(&mut self, event: &Event<'_>, now: SimTime) {
+        match *event {
             Event::PartitionChanged {
                 partition,
                 state,
