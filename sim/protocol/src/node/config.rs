@@ -72,10 +72,8 @@ impl PartitionConfig {
 
     #[inline]
     pub(super) fn replica_on(&self, broker: BrokerId) -> Option<ReplicaIndex> {
-        // An early exit would be mispredicted, and delay the loads of the next partitions.
-        self.hosts.iter().fold(None, |found, host| {
-            std::hint::select_unpredictable(host.broker == broker, Some(host.replica), found)
-        })
+        let host = self.hosts.iter().find(|host| host.broker == broker)?;
+        Some(host.replica)
     }
 
     /// Returns the slots of these brokers, and skips any that never host this partition.
