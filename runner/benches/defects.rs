@@ -14,7 +14,6 @@ use isrlab_runner::{CheckKind, Finding, Plan, cores, parallel, run};
 use isrlab_scenarios::Scenario;
 use isrlab_sim::protocol::Profile;
 use isrlab_sim::protocol::profile::Defect;
-use rustix::time::{ClockId, clock_gettime};
 
 const HEADER: &str = "| defect | version | guided: runs | CPU s | uniform: runs | CPU s | first violation | faults, \
     found → shrunk | brokers |\n| --- | --- | ---: | ---: | ---: | ---: | --- | ---: | ---: |";
@@ -107,7 +106,7 @@ fn limit(target: &Target, uniform: bool) -> Duration {
 }
 
 fn thread_cpu_time() -> Duration {
-    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).expect("CPU time is positive")
+    cpu_time::ThreadTime::now().as_duration()
 }
 
 /// Does what `isrlab fuzz --profile P --set defects=D --seed FIRST --threads 1` does.

@@ -116,7 +116,11 @@ fn every_scenario_has_its_stored_results() {
         {
             let scenario = format!("{group}/{}", path.file_stem().unwrap().display());
             let results = results(path);
-            // Overwriting the table must not accept a library scenario that fails.
+            // Overwriting the table must not accept a scenario of these groups that fails.
+            assert!(
+                group != "simulator" || results[0].2 == 0,
+                "{scenario} fails"
+            );
             assert!(
                 group != "library" || results[1].2 == 0,
                 "{scenario} fails with --strict"

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use crate::common::Lab;
 
-/// Each file exits with 0, so its expectations hold and no property is violated.
+/// The guard replays these files, and requires exit code 0.
 #[test]
-fn every_case_replays_and_can_be_traced() {
+fn every_case_can_be_traced() {
     let lab = Lab::new();
     for file in Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/simulator")
@@ -15,7 +15,6 @@ fn every_case_replays_and_can_be_traced() {
     {
         let path = file.unwrap().path();
         let path = path.to_str().unwrap();
-        lab.run(&["replay", path, "--no-files"]).code(0);
         let profile = std::fs::read_to_string(path)
             .unwrap()
             .contains("compare = [")

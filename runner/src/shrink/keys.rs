@@ -131,7 +131,7 @@ pub(crate) fn reduce_counts(search: &mut Search<'_>) {
 fn edit<T>(file: &mut ScenarioFile, path: &[Step], change: impl FnOnce(&mut Value) -> Option<T>) {
     let mut root = to_value(file);
     if value_at(&mut root, path).and_then(change).is_some()
-        && let Ok(changed) = root.try_into()
+        && let Some(changed) = ScenarioFile::from_value(root)
     {
         *file = changed;
         file.settings.take_if(|all| *all == Default::default());

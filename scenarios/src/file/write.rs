@@ -33,6 +33,12 @@ impl ScenarioFile {
         Ok(TomlDocument(document))
     }
 
+    /// Converts a table without the loader's checks; `None` if a key is missing or has the wrong type.
+    pub fn from_value(value: toml::Value) -> Option<Self> {
+        // The loader uses this deserializer too. With another one, every type would be compiled twice.
+        serde_path_to_error::deserialize(value).ok()
+    }
+
     pub(crate) fn to_value(&self) -> Result<toml::Value, LoadError> {
         toml::Value::try_from(self).map_err(|error| {
             let help = format!("seeds and counts can be up to {}", i64::MAX);

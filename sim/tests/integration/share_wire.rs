@@ -5,8 +5,9 @@ use isrlab_sim::protocol::share::ShareOffset;
 use isrlab_sim::protocol::share::wire::{
     DescribeShareGroupOffsets, DescribedGroup, DescribedPartition, DescribedTopic, WireError,
 };
-use kafka_protocol::messages::DescribeShareGroupOffsetsResponse;
-use kafka_protocol::protocol::{Decodable, Encodable};
+use kafka_protocol::messages::describe_share_group_offsets_response::*;
+use kafka_protocol::messages::{GroupId, TopicName};
+use kafka_protocol::protocol::Encodable;
 
 const ID: [u8; 16] = [
     0xa0, 0xa1, 0xa2, 0xa3, 0xa4, 0xa5, 0xa6, 0xa7, 0xa8, 0xa9, 0xaa, 0xab, 0xac, 0xad, 0xae, 0xaf,
@@ -106,25 +107,28 @@ fn version_0_has_no_lag_and_decodes_as_minus_one() {
 }
 
 #[test]
-fn version_0_is_what_the_kafka_protocol_crate_reads_and_writes() {
-    let ours = response().encode(0).unwrap();
-    let theirs = DescribeShareGroupOffsetsResponse::decode(&mut ours.as_slice(), 0).unwrap();
-    let partitions = &theirs.groups[0].topics[0].partitions;
-    assert_eq!((theirs.throttle_time_ms, partitions.len()), (3, 2));
-    assert_eq!(
-        (partitions[0].start_offset, partitions[0].leader_epoch),
-        (40, 7)
-    );
-    assert_eq!(
-        (
-            partitions[1].error_code,
-            partitions[1].error_message.as_deref()
-        ),
-        (15, Some("no"))
-    );
-    let mut again = Vec::new();
-    theirs.encode(&mut again, 0).unwrap();
-    assert_eq!(again, ours);
+fn version_0_is_what_the_kafka_protocol_crate_writes() {
+    let good = DescribeShareGroupOffsetsResponsePartition::default()
+        .with_start_offset(40)
+        .with_leader_epoch(7);
+    let failed = DescribeShareGroupOffsetsResponsePartition::default()
+        .with_partition_index(1)
+        .with_start_offset(-1)
+        .with_error_code(15)
+        .with_error_message(Some("no".into()));
+    let topic = DescribeShareGroupOffsetsResponseTopic::default()
+        .with_topic_name(TopicName("t".into()))
+        .with_topic_id(ID.to_vec().try_into().unwrap())
+        .with_partitions(vec![good, failed]);
+    let group = DescribeShareGroupOffsetsResponseGroup::default()
+        .with_group_id(GroupId("g1".into()))
+        .with_topics(vec![topic]);
+    let theirs = DescribeShareGroupOffsetsResponse::default()
+        .with_throttle_time_ms(3)
+        .with_groups(vec![group]);
+    let mut expected = Vec::new();
+    theirs.encode(&mut expected, 0).unwrap();
+    assert_eq!(response().encode(0), Ok(expected));
     assert!(
         theirs.encode(&mut Vec::new(), 1).is_err(),
         "the crate has learnt version 1: use it"
