@@ -16,13 +16,6 @@ const GENERATIONS: &str = "replication --replicas 2 --log-size 2 --profile trunc
                            --profile kip-320-first-try --profile kip-320";
 
 #[test]
-fn the_summary_of_two_replicas() {
-    let (code, out, _) = run(GENERATIONS);
-    assert_data_eq!(out, file!["../golden/check-replication.txt"].raw());
-    assert_eq!(code, ExitCode::Violated as u8);
-}
-
-#[test]
 fn monotone_lag_can_be_required_alone() {
     let check = |rest| run(&format!("mirror-lag --allow all --require monotone {rest}")).0;
     assert_eq!(check("--profile jira --condition no-fault"), 0);
@@ -59,9 +52,10 @@ fn a_violated_guarantee_fails_everywhere() {
 }
 
 #[test]
-fn the_last_line_is_a_command_that_shows_the_counterexample() {
+fn the_summary_ends_with_a_command_that_shows_the_counterexample() {
     let (code, out, _) = run(GENERATIONS);
     assert_eq!(code, ExitCode::Violated as u8, "{out}");
+    assert_data_eq!(&out, file!["../golden/check-replication.txt"].raw());
     let last = out.lines().last().expect("a command");
     let command = last
         .trim_start_matches("  isrlab check ")

@@ -27,20 +27,6 @@ fn a_library_scenario_holds_and_writes_its_folder() {
 }
 
 #[test]
-fn quiet_says_nothing_when_all_held() {
-    let lab = Lab::new();
-    lab.run(&["replay", "kafka-4485-stall", "--quiet", "--no-files"])
-        .code(0)
-        .out_is("")
-        .err_is("");
-    assert!(
-        lab.names(".").is_empty(),
-        "--no-files wrote {:?}",
-        lab.names(".")
-    );
-}
-
-#[test]
 fn another_profile_skips_the_expectations_of_the_library() {
     let lab = Lab::new();
     let args = [
@@ -87,6 +73,7 @@ fn completions_know_every_verb() {
     let lab = Lab::new();
     for shell in ["bash", "zsh", "fish"] {
         let got = lab.run(&["completions", shell]).code(0).err_is("");
+        assert!(shell != "bash" || got.out.contains("text jsonl"));
         for word in [
             "isrlab",
             "replay",
@@ -107,7 +94,7 @@ fn completions_know_every_verb() {
 }
 
 #[test]
-fn what_show_prints_is_a_scenario_file() {
+fn what_show_prints_replays_quietly_and_without_files() {
     let lab = Lab::new();
     let text = lab
         .run(&["show", "kafka-4485-stall"])
@@ -120,7 +107,9 @@ fn what_show_prints_is_a_scenario_file() {
         .out_has("mine.toml: valid scenario: KAFKA-4485");
     lab.run(&["replay", "mine.toml", "--quiet", "--no-files"])
         .code(0)
-        .out_is("");
+        .out_is("")
+        .err_is("");
+    assert_eq!(lab.names("."), ["mine.toml"], "--no-files wrote files");
 }
 
 #[test]

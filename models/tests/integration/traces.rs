@@ -23,6 +23,8 @@ fn assert_is_a_path<M: Describe>(model: &M, trace: &Trace) {
         .find(|s| model.variables(s) == trace.steps[0].state);
     let mut state = first.expect("the first step is an initial state");
     for step in &trace.steps[1..] {
+        let [names, initial] = [step, &trace.steps[0]].map(|it| it.state.iter().map(|v| &v.name));
+        assert!(names.eq(initial), "every state names the same variables");
         let before = state;
         let mut steps = model.next_steps(&before).into_iter();
         let next = steps.find(|(action, next)| {
@@ -87,22 +89,6 @@ fn counterexamples_of_three_replicas_are_paths_of_the_model() {
         for trace in counterexamples(&model) {
             assert_is_a_path(&model, &trace);
         }
-    }
-}
-
-#[test]
-fn every_state_names_the_same_variables() {
-    let model = Replication::new(ReplicationProfile::Kip101, Constants::new(2, 2, 2, 2), true)
-        .expect("fits");
-    for trace in counterexamples(&model) {
-        let names = |step: usize| {
-            trace.steps[step]
-                .state
-                .iter()
-                .map(|v| &v.name)
-                .collect::<Vec<_>>()
-        };
-        assert!((1..trace.steps.len()).all(|step| names(step) == names(0)));
     }
 }
 

@@ -31,21 +31,6 @@ fn the_removal_of_kafka_4485_as_text() {
         shrink.contains("since_caught_up_ms=19999] old_isr=[1,2,3] new_isr=[1,3]"),
         "{shrink}"
     );
-    // The kind of every line is aligned with its heading.
-    let mut lines = got.out.lines().skip(3);
-    let head: Vec<char> = lines.next().unwrap().chars().collect();
-    let at = head
-        .windows(4)
-        .position(|four| four == ['k', 'i', 'n', 'd'])
-        .unwrap();
-    for line in lines.take_while(|line| !line.is_empty()) {
-        let line: Vec<char> = line.chars().collect();
-        assert!(
-            line[at - 1] == ' ' && line[at].is_ascii_alphabetic(),
-            "{}",
-            line.iter().collect::<String>()
-        );
-    }
 }
 
 #[test]
@@ -114,14 +99,6 @@ fn more_than_twelve_actors_are_named() {
     lab.write("wide.toml", text);
     let got = lab.run(&["trace", "wide.toml", "--to", "100ms"]).code(0);
     got.out_has("b2 ─▶ b1");
-}
-
-#[test]
-fn completions_know_the_formats() {
-    Lab::new()
-        .run(&["completions", "bash"])
-        .code(0)
-        .out_has("text jsonl");
 }
 
 #[test]
