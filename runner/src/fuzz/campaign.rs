@@ -39,6 +39,8 @@ pub const AS_WRITTEN: &str = "runs as written";
 pub(super) const THIN: &str = "thin runs";
 /// The name of the checks that count the thin runs with a finding, confirmed or not. The cause is the finding.
 pub const THIN_FINDING: &str = "thin runs with a finding";
+/// The evidence of such a check, unless the finding is allowed.
+pub(super) const FAILS: &str = "it fails the search if it is confirmed";
 
 /// The name of the check of a run in which isrlab panicked. The cause is the place in the source code.
 pub const PANIC: &str = "panic";
@@ -239,8 +241,11 @@ impl Campaign {
                 })?;
                 repeats.extend(next.into_iter().zip(done));
             }
+            let seed = first_seed + self.runs as u64;
             if run.is_thin {
                 let findings = Finding::all_in(&run.checks);
+                let mut failures = run.checks.clone();
+                failures.retain(|check| check.outcome(plan.strict) >= Outcome::Failed);
                 if !needs_repeat {
                     run.checks.retain(|check| check.kind == CheckKind::Probe);
                     run.checks.push(counter(THIN, ""));
@@ -250,12 +255,30 @@ impl Campaign {
                     // The repetition was interrupted.
                     break;
                 }
-                run.checks.extend(findings.iter().map(|finding| Check {
-                    cause: finding.to_string(),
-                    ..counter(THIN_FINDING, "")
-                }));
+                let failing = Finding::all_in(&failures);
+                for finding in findings {
+                    let evidence = if failing.contains(&finding) {
+                        FAILS
+                    } else {
+                        ""
+                    };
+                    run.checks.push(Check {
+                        cause: finding.to_string(),
+                        ..counter(THIN_FINDING, evidence)
+                    });
+                }
+                // A bug of isrlab needs no confirmation. It gets no example, because no file describes a thin run.
+                for mut check in failures {
+                    if check.kind == CheckKind::SelfCheck
+                        && needs_repeat
+                        && run.checks.iter().all(|it| it.key() != check.key())
+                    {
+                        check.evidence.insert_str(0, "in a thin run: ");
+                        CheckTotal::of_run(check, seed, plan.strict).add_to(&mut self.checks);
+                    }
+                }
             }
-            self.add(run, plan, number, first_seed + self.runs as u64);
+            self.add(run, plan, number, seed);
         }
         Ok(())
     }
@@ -482,6 +505,27 @@ fuzz.kinds = ['crash', 'pause']";
             Vec::from_iter(examples),
             [("any load", 7), ("full load", 5)]
         );
+    }
+
+    #[test]
+    fn a_failure_of_thin_runs_alone_is_no_pass() {
+        fn is_thin(cell: &Cell) -> bool {
+            cell.spec.producers[0].arrivals.rate() < 50.0
+        }
+        let outcome = |simulate| search_in(&TEXT.replace("1/s", "50/s"), simulate).outcome();
+        let violates: Simulate = |campaign, plan, cell, control| {
+            let (mut checks, visits) = campaign.simulate(plan, cell, control)?.unwrap();
+            let check = Check::new(CheckKind::Invariant, "i", Status::Violated, "");
+            checks.extend(is_thin(cell).then_some(check));
+            Ok(Some((checks, visits)))
+        };
+        let panics: Simulate = |campaign, plan, cell, control| {
+            assert!(!is_thin(cell), "as planned");
+            campaign.simulate(plan, cell, control)
+        };
+        assert_eq!(outcome(violates), Outcome::Incomplete);
+        assert_eq!(outcome(panics), Outcome::Bug);
+        assert!(outcome(Campaign::simulate) < Outcome::Incomplete);
     }
 
     #[test]

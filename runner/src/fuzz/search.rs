@@ -6,8 +6,8 @@ use isrlab_sim::cluster::{AbstractState, Condition};
 use isrlab_sim::properties::Property;
 use serde::Serialize;
 
-use super::campaign::{Campaign, Example, THIN, generator};
-use crate::{CellResult, Check, CheckKind, CheckTotal, Plan, Results, RunError, Status};
+use super::campaign::{Campaign, Example, FAILS, THIN, THIN_FINDING, generator};
+use crate::{CellResult, Check, CheckKind, CheckTotal, Finding, Plan, Results, RunError, Status};
 
 /// The results that only a search has.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -115,6 +115,16 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
     }
     if lacks(Property::Recovers) {
         gaps.push(gap(CheckKind::Premise, "no run tested recovery", ""));
+    }
+    let confirmed = Vec::from_iter(tested().filter_map(Finding::of).map(|it| it.to_string()));
+    if tested()
+        .any(|it| it.name == THIN_FINDING && it.evidence == FAILS && !confirmed.contains(&it.cause))
+    {
+        gaps.push(gap(
+            CheckKind::Premise,
+            "a failure of thin runs was not confirmed",
+            "try more seeds, or a lower rate with fuzz.thin = false",
+        ));
     }
     gaps
 }
