@@ -90,6 +90,7 @@ impl Offers {
         };
         if (offer.records, offer.was_blocked) == (1, last.was_blocked)
             && !elapsed.is_zero()
+            && last.records < u32::MAX
             && elapsed == interval * u64::from(last.records)
         {
             (self.last.interval, self.last.records) = (interval, last.records + 1);

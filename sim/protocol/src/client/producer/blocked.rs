@@ -14,7 +14,7 @@ pub(super) struct Blocked {
     pub record_bytes: u32,
 }
 
-/// One append, or appends of one record each at a constant interval.
+/// One append, or appends of one record each at a constant interval above zero.
 #[derive(Clone, Copy, Debug)]
 struct Series {
     first: Blocked,
@@ -64,6 +64,7 @@ impl BlockedQueue {
     pub(crate) fn push(&mut self, append: Blocked) {
         if let Some(last) = self.series.back_mut()
             && append.records == 1
+            && append.since > last.first.since
             && last.count < u32::MAX
         {
             if last.count == 1 {
@@ -103,6 +104,21 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    /// The history checker stores each of them, so the limit for overload must count each.
+    #[test]
+    fn appends_at_one_time_are_not_a_series() {
+        let mut queue = BlockedQueue::new(0..1);
+        for _ in 0..3 {
+            queue.push(Blocked {
+                since: SimTime::ZERO,
+                partition: 0,
+                records: 1,
+                record_bytes: 1,
+            });
+        }
+        assert_eq!(queue.len(), 3);
+    }
 
     proptest! {
         #[test]
