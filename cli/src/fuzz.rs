@@ -16,7 +16,7 @@ use crate::scenario::apply;
 
 #[derive(Debug, Args)]
 #[command(
-    mut_arg("scenario", |arg| arg.required(false).help("Keep the cluster of this built-in scenario or file, and draw only faults [default: draw clusters too, under the newest profile]")),
+    mut_arg("scenario", |arg| arg.required(false).help("Keep the cluster of this built-in scenario or file, and draw only faults. Most seeds run with a thinner load, unless fuzz.thin is false [default: draw clusters too, under the newest profile]")),
     mut_arg("duration", |arg| arg.help("Virtual time in which faults are scheduled; those that follow events or repeat can start later [default: the scenario's]")),
 )]
 pub(crate) struct FuzzArgs {

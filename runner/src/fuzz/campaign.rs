@@ -41,6 +41,8 @@ pub(super) const THIN: &str = "thin runs";
 pub const THIN_FINDING: &str = "thin runs with a finding";
 /// The evidence of such a check, unless the finding is allowed.
 pub(super) const FAILS: &str = "it fails the search if it is confirmed";
+/// Begins the evidence of a bug of isrlab that only a thin run had.
+const IN_THIN_RUN: &str = "in a thin run: ";
 
 /// The name of the check of a run in which isrlab panicked. The cause is the place in the source code.
 pub const PANIC: &str = "panic";
@@ -118,6 +120,8 @@ struct Attempt {
     /// The scenario as written; `None` if it could not be drawn.
     scenario: Option<Scenario>,
     is_thin: bool,
+    /// Bugs of isrlab that only the thin run had. They get no example, because no file describes that run.
+    thin_bugs: Vec<Check>,
 }
 
 impl Attempt {
@@ -241,7 +245,6 @@ impl Campaign {
                 })?;
                 repeats.extend(next.into_iter().zip(done));
             }
-            let seed = first_seed + self.runs as u64;
             if run.is_thin {
                 let findings = Finding::all_in(&run.checks);
                 let mut failures = run.checks.clone();
@@ -267,18 +270,18 @@ impl Campaign {
                         ..counter(THIN_FINDING, evidence)
                     });
                 }
-                // A bug of isrlab needs no confirmation. It gets no example, because no file describes a thin run.
+                // A bug of isrlab needs no confirmation.
                 for mut check in failures {
                     if check.kind == CheckKind::SelfCheck
                         && needs_repeat
                         && run.checks.iter().all(|it| it.key() != check.key())
                     {
-                        check.evidence.insert_str(0, "in a thin run: ");
-                        CheckTotal::of_run(check, seed, plan.strict).add_to(&mut self.checks);
+                        check.evidence.insert_str(0, IN_THIN_RUN);
+                        run.thin_bugs.push(check);
                     }
                 }
             }
-            self.add(run, plan, number, seed);
+            self.add(run, plan, number, first_seed + self.runs as u64);
         }
         Ok(())
     }
@@ -291,6 +294,7 @@ impl Campaign {
                     .map(Property::name)
                     .contains(&&*check.name);
             let known = self.checks.iter().find(|it| it.check.key() == check.key());
+            let known = known.filter(|it| !it.check.evidence.starts_with(IN_THIN_RUN));
             match check.status {
                 // It could not be simulated.
                 Status::NotTested => check.kind == CheckKind::Premise,
@@ -304,7 +308,7 @@ impl Campaign {
     }
 
     /// Counts the next run.
-    fn add(&mut self, run: Attempt, plan: &Plan, cell: usize, seed: u64) {
+    fn add(&mut self, mut run: Attempt, plan: &Plan, cell: usize, seed: u64) {
         let findings = Finding::all_in(&run.checks).into_iter();
         for (finding, scenario) in findings.zip(run.scenario.iter().cycle()) {
             let example = Example {
@@ -322,6 +326,7 @@ impl Campaign {
                 kept.text = scenario.source_text().to_owned();
             }
         }
+        run.checks.append(&mut run.thin_bugs);
         let fails = |check: &Check| check.outcome(plan.strict) >= Outcome::Failed;
         self.runs_failed += u64::from(run.checks.iter().any(fails));
         for check in run.checks {
@@ -512,7 +517,7 @@ fuzz.kinds = ['crash', 'pause']";
         fn is_thin(cell: &Cell) -> bool {
             cell.spec.producers[0].arrivals.rate() < 50.0
         }
-        let outcome = |simulate| search_in(&TEXT.replace("1/s", "50/s"), simulate).outcome();
+        let search = |simulate| search_in(&TEXT.replace("1/s", "50/s"), simulate);
         let violates: Simulate = |campaign, plan, cell, control| {
             let (mut checks, visits) = campaign.simulate(plan, cell, control)?.unwrap();
             let check = Check::new(CheckKind::Invariant, "i", Status::Violated, "");
@@ -523,9 +528,18 @@ fuzz.kinds = ['crash', 'pause']";
             assert!(!is_thin(cell), "as planned");
             campaign.simulate(plan, cell, control)
         };
-        assert_eq!(outcome(violates), Outcome::Incomplete);
-        assert_eq!(outcome(panics), Outcome::Bug);
-        assert!(outcome(Campaign::simulate) < Outcome::Incomplete);
+        let without_strict = |results: Results| {
+            results
+                .checks
+                .iter()
+                .map(|it| it.check.outcome(false))
+                .max()
+        };
+        assert_eq!(without_strict(search(violates)), Some(Outcome::Incomplete));
+        assert!(search(Campaign::simulate).outcome() < Outcome::Incomplete);
+        let results = search(panics);
+        assert_eq!(results.outcome(), Outcome::Bug);
+        assert_eq!(results.cells[0].runs_failed, 4);
     }
 
     #[test]

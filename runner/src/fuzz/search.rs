@@ -12,7 +12,7 @@ use crate::{CellResult, Check, CheckKind, CheckTotal, Finding, Plan, Results, Ru
 /// The results that only a search has.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Search {
-    /// The number of runs with the full load and all partitions. Only these decide checks and can fail.
+    /// The number of runs with the full load and all partitions. Only these decide properties and expectations.
     pub runs_as_written: u64,
     /// The number of the other runs.
     pub runs_thin: u64,
@@ -121,9 +121,9 @@ fn gaps(plan: &Plan, cell: usize, totals: &[CheckTotal]) -> Vec<Check> {
         .any(|it| it.name == THIN_FINDING && it.evidence == FAILS && !confirmed.contains(&it.cause))
     {
         gaps.push(gap(
-            CheckKind::Premise,
+            CheckKind::Completion,
             "a failure of thin runs was not confirmed",
-            "try more seeds, or a lower rate with fuzz.thin = false",
+            "try more seeds, or --set fuzz.thin=false",
         ));
     }
     gaps

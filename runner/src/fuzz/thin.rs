@@ -1,6 +1,6 @@
 //! Thin runs: the faults of a scenario with a lower load and fewer equal partitions.
 //!
-//! A thin run decides no check. It only guides the search, and selects seeds to run as written.
+//! A thin run decides no property or expectation. It guides the search, and selects seeds to run as written.
 //! docs/guides/fuzzing.md gives the reasons for the rules here.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -179,8 +179,11 @@ fn lower_rates(spec: &mut ClusterSpec) {
         let gap = (SECOND * count / partitions.max(RATE_MIN)).min(SECOND);
         for (rank, arrivals) in (0..).zip(group) {
             arrivals.slow_down((arrivals.rate() * gap.as_nanos() as f64 / 1e9).max(1.0) as u32);
-            // Clones would otherwise write to the same partition at the same time.
-            if let Arrivals::Constant { first, .. } = arrivals {
+            // Clones would otherwise write to the same partition at the same time. A delay could silence one that stops.
+            if let Arrivals::Constant {
+                first, until: None, ..
+            } = arrivals
+            {
                 *first += gap * partitions / count * rank;
             }
         }

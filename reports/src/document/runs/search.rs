@@ -93,7 +93,7 @@ pub(crate) fn sections(results: &Results, folder: Option<&Folder>) -> Vec<Sectio
         });
     let thin = || named(results, THIN_FINDING);
     if thin().next().is_some() {
-        table.number("thin runs", |(finding, _)| {
+        table.number("seen thin", |(finding, _)| {
             let same = thin().filter(|it| it.check.cause == finding.to_string());
             Cell::count(same.map(|it| it.runs).sum::<u64>())
         });
@@ -258,7 +258,7 @@ fn coverage(results: &Results) -> Vec<Block> {
     if search.runs_thin > 0 {
         blocks.push(Block::Text(
             "Thin runs have a lower load, and are repeated as written if they find something new. \
-             Checks count only the runs as written. --set fuzz.thin=false runs all seeds as written."
+             Only runs as written decide properties and expectations. --set fuzz.thin=false runs all seeds as written."
                 .into(),
         ));
     }
