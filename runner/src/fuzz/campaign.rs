@@ -250,7 +250,9 @@ impl Campaign {
                 let mut failures = run.checks.clone();
                 failures.retain(|check| check.outcome(plan.strict) >= Outcome::Failed);
                 if !needs_repeat {
-                    run.checks.retain(|check| check.kind == CheckKind::Probe);
+                    run.checks = Vec::from_iter(
+                        run.checks.into_iter().filter_map(|it| self.of_thin_run(it)),
+                    );
                     run.checks.push(counter(THIN, ""));
                 } else if let Some(repeat) = repeats.remove(&self.runs) {
                     run.checks = repeat.checks;
@@ -284,6 +286,23 @@ impl Campaign {
             self.add(run, plan, number, first_seed + self.runs as u64);
         }
         Ok(())
+    }
+
+    /// Returns what remains of a check of a seed that only ran thin.
+    fn of_thin_run(&self, check: Check) -> Option<Check> {
+        match check.kind {
+            CheckKind::Probe => Some(check),
+            CheckKind::Guarantee if self.checks.iter().all(|it| it.check.name != check.name) => {
+                let reason = "no run as written reached it";
+                Some(Check::new(
+                    check.kind,
+                    check.name,
+                    Status::NotTested,
+                    reason,
+                ))
+            }
+            _ => None,
+        }
     }
 
     /// Whether a thin run shows something that can change the result, and that no run as written has shown.
@@ -540,6 +559,17 @@ fuzz.kinds = ['crash', 'pause']";
         let results = search(panics);
         assert_eq!(results.outcome(), Outcome::Bug);
         assert_eq!(results.cells[0].runs_failed, 4);
+    }
+
+    #[test]
+    fn a_guarantee_of_thin_runs_alone_is_listed_as_not_tested() {
+        let results = search_in(&TEXT.replace("1/s", "50/s"), |_, _, cell, _| {
+            let check = Check::new(CheckKind::Guarantee, "g", Status::Held, "");
+            let checks = (cell.scenario.seed() == 6).then_some(check);
+            Ok(Some((Vec::from_iter(checks), Vec::new())))
+        });
+        let total = results.checks.iter().find(|it| it.check.name == "g");
+        assert_eq!(total.unwrap().check.status, Status::NotTested);
     }
 
     #[test]
