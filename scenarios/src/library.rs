@@ -30,7 +30,7 @@ macro_rules! entries {
 const GROUPS: &[(&str, &[LibraryEntry])] = &[
     (
         "Incidents",
-        entries!["library":
+        entries!["library/incidents":
             "broker-killed",
             "zombie-leader",
             "availability-zone-lost",
@@ -50,7 +50,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     ),
     (
         "Bugs in Kafka 4.4",
-        entries!["library":
+        entries!["library/open-bugs":
             "removed-replica-elected",
             "forgotten-proposal",
             "stale-fetch-offset",
@@ -67,7 +67,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     ),
     (
         "KAFKA-4485 and ISR rules",
-        entries!["library":
+        entries!["library/isr-rules":
             "kafka-4485",
             "kafka-4485-scaled",
             "kafka-4485-stall",
@@ -85,7 +85,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     ),
     (
         "Bugs in earlier versions",
-        entries!["library":
+        entries!["library/earlier-bugs":
             "kafka-15021",
             "kafka-13141",
             "kafka-1097",
@@ -112,7 +112,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     ),
     (
         "Lag of mirrors and share groups",
-        entries!["library":
+        entries!["library/lag":
             "mirror-lag",
             "mirror-backlog",
             "mirror-lag-idle",
@@ -127,7 +127,7 @@ const GROUPS: &[(&str, &[LibraryEntry])] = &[
     ),
     (
         "Timestamps",
-        entries!["library":
+        entries!["library/timestamps":
             "timestamps",
             "timestamps-failover",
             "timestamps-units",
@@ -173,6 +173,7 @@ mod tests {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/library");
         let mut files: Vec<String> = std::fs::read_dir(folder)
             .unwrap()
+            .flat_map(|subject| std::fs::read_dir(subject.unwrap().path()).unwrap())
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
             .collect();
         files.sort();

@@ -30,6 +30,11 @@ fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let entries = folder.read_dir().unwrap();
+    entries.map(|entry| entry.unwrap().path()).collect()
+}
+
 /// Returns the profile, the name and the value of each result of a scenario.
 fn results(path: &Path) -> Vec<(String, String, Value)> {
     let replay = [
@@ -104,12 +109,11 @@ fn results(path: &Path) -> Vec<(String, String, Value)> {
 fn every_scenario_has_its_stored_results() {
     let mut rows = Vec::new();
     for (group, folder) in GROUPS {
-        let paths = BTreeSet::from_iter(
-            in_repository(folder)
-                .read_dir()
-                .unwrap()
-                .map(|entry| entry.unwrap().path()),
-        );
+        let mut paths = entries(&in_repository(folder));
+        if group == "library" {
+            paths = paths.iter().flat_map(|subject| entries(subject)).collect();
+        }
+        paths.sort_by(|one, other| one.file_name().cmp(&other.file_name()));
         for path in paths
             .iter()
             .filter(|path| path.extension() == Some("toml".as_ref()))
@@ -176,9 +180,7 @@ fn runs_have_the_same_events_on_every_platform() {
         "mirror-backlog",
         "broker-replaced",
     ] {
-        let text =
-            std::fs::read_to_string(in_repository(&format!("scenarios/library/{name}.toml")));
-        let scenario = Scenario::parse(&text.unwrap(), name).unwrap();
+        let scenario = Scenario::from_library(name).unwrap();
         let spec = scenario.cluster_spec(&scenario.profiles()[0]).unwrap();
         let mut events = EventDigest(Sha256::new());
         let options = RunOptions { sample_every: None };

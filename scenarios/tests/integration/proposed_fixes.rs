@@ -32,14 +32,14 @@ fn assert_fixed(text: &str, defect: &str, other_defect: &str) {
 
 #[test]
 fn a_leader_that_keeps_its_proposal_loses_nothing() {
-    let text = include_str!("../../library/forgotten-proposal.toml");
+    let text = include_str!("../../library/open-bugs/forgotten-proposal.toml");
     assert_fixed(text, "forgotten-proposal", "removed-replica-elected");
 }
 
 #[test]
 fn a_removed_replica_that_leaves_the_elr_does_no_harm() {
     for text in [
-        include_str!("../../library/removed-replica-elected.toml"),
+        include_str!("../../library/open-bugs/removed-replica-elected.toml"),
         include_str!("../cases/removed-replica-cancelled.toml"),
         include_str!("../cases/removed-replica-fewer-replicas.toml"),
         include_str!("../cases/removed-replica-no-leader.toml"),
@@ -50,7 +50,7 @@ fn a_removed_replica_that_leaves_the_elr_does_no_harm() {
 
 #[test]
 fn a_leader_that_applies_a_higher_min_isr_first_loses_nothing() {
-    let text = include_str!("../../library/stale-min-isr.toml");
+    let text = include_str!("../../library/open-bugs/stale-min-isr.toml");
     assert_fixed(text, "stale-min-isr", "cleared-elr");
 }
 
@@ -69,7 +69,7 @@ fn a_min_isr_for_each_partition_loses_nothing() {
 #[test]
 fn an_elr_that_survives_a_new_min_isr_provides_a_leader() {
     for text in [
-        include_str!("../../library/cleared-elr.toml"),
+        include_str!("../../library/open-bugs/cleared-elr.toml"),
         include_str!("../cases/cleared-elr-disk-loss.toml"),
     ] {
         assert_fixed(text, "cleared-elr", "stale-min-isr");
@@ -78,15 +78,15 @@ fn an_elr_that_survives_a_new_min_isr_provides_a_leader() {
 
 #[test]
 fn a_producer_that_keeps_the_leader_epoch_writes_no_duplicates() {
-    let text = include_str!("../../library/rebootstrap-duplicates.toml");
+    let text = include_str!("../../library/open-bugs/rebootstrap-duplicates.toml");
     assert_fixed(text, "rebootstrap-duplicates", "stale-min-isr");
 }
 
 #[test]
 fn a_producer_that_fails_possibly_stored_batches_writes_no_duplicates() {
     for text in [
-        include_str!("../../library/renumbered-duplicates.toml"),
-        include_str!("../../library/evicted-batches.toml"),
+        include_str!("../../library/open-bugs/renumbered-duplicates.toml"),
+        include_str!("../../library/open-bugs/evicted-batches.toml"),
     ] {
         assert_fixed(text, "renumbered-duplicates", "rebootstrap-duplicates");
     }
@@ -94,20 +94,20 @@ fn a_producer_that_fails_possibly_stored_batches_writes_no_duplicates() {
 
 #[test]
 fn a_leader_that_insists_on_the_first_batch_keeps_the_order() {
-    let text = include_str!("../../library/kafka-14359.toml");
+    let text = include_str!("../../library/open-bugs/kafka-14359.toml");
     assert_fixed(text, "KAFKA-14359", "renumbered-duplicates");
 }
 
 #[test]
 fn a_reassignment_that_replaces_both_lists_completes() {
-    let text = include_str!("../../library/stuck-reassignment.toml");
+    let text = include_str!("../../library/open-bugs/stuck-reassignment.toml");
     assert_fixed(text, "stuck-reassignment", "cleared-elr");
 }
 
 #[test]
 fn a_reassignment_that_waits_for_min_isr_keeps_enough_copies() {
     for text in [
-        include_str!("../../library/reassigned-below-min-isr.toml"),
+        include_str!("../../library/open-bugs/reassigned-below-min-isr.toml"),
         include_str!("../cases/reassigned-below-min-isr-3.toml"),
     ] {
         assert_fixed(text, "reassigned-below-min-isr", "removed-replica-elected");
@@ -125,7 +125,7 @@ fn a_copy_that_a_cancellation_deletes_is_not_blamed_on_a_completed_reassignment(
 
 #[test]
 fn a_leader_that_forgets_old_fetch_offsets_loses_nothing() {
-    let text = include_str!("../../library/stale-fetch-offset.toml");
+    let text = include_str!("../../library/open-bugs/stale-fetch-offset.toml");
     assert_fixed(text, "stale-fetch-offset", "forgotten-proposal");
 }
 
@@ -146,7 +146,7 @@ fn a_leader_that_merges_metadata_loses_a_record_only_without_the_fix() {
 
 #[test]
 fn a_known_defect_does_not_mask_a_new_bug() {
-    let text = include_str!("../../library/stale-min-isr.toml");
+    let text = include_str!("../../library/open-bugs/stale-min-isr.toml");
     let text = format!("{text}\n[[consumer]]\nname = 'c'\ntopic = 'orders'");
     assert_eq!(causes(&text), ["stale-min-isr"; 2]);
     // With this bug the fix prevents the acknowledgement, but the consumer still reads the lost record.
@@ -156,7 +156,7 @@ fn a_known_defect_does_not_mask_a_new_bug() {
 
 #[test]
 fn lost_data_is_a_cause_only_if_the_version_cannot_survive_it() {
-    let text = include_str!("../../library/kip-966-last-replica.toml");
+    let text = include_str!("../../library/incidents/kip-966-last-replica.toml");
     assert_eq!(
         causes(&format!("defects = \"no-unclean-check\"\n{text}")),
         ["unknown"]
