@@ -1,4 +1,5 @@
-//! Compares the exact bounds with the formulas of `docs/findings/isr.md`, and tests their confirmation.
+//! Compares the exact bounds with their formulas, and tests their confirmation.
+//! `docs/findings/isr.md` explains the letters.
 
 use isrlab_models::isr::{
     Behaviour, Bound, Budget, Graph, LimitedReads, Measure, Mismatch, Setting, Start, exact_bound,

@@ -118,6 +118,7 @@ fn each_defect_has_a_counterexample() {
     };
     assert!(extra("bug-19859", "2 records, 1 log start move").contains("start-offset-never-back"));
     assert!(extra("bug-18494", "2 records, 1 fail-over").contains("no-record-lost"));
+    assert!(extra("bug-19476", "2 records, 1 lost write").contains("acquired-until-expiry"));
     assert!(extra("broken-no-fencing", "2 records, 1 fail-over").contains("never-understated"));
     assert!(extra("broken-read-order", "2 records").contains("never-negative"));
 }

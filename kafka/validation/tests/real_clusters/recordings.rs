@@ -198,7 +198,7 @@ fn the_summary_has_the_tally_of_every_table() {
     ];
     let paths = groups.map(|group| format!("{group}/results.md"));
     for path in paths.iter().map(String::as_str).chain(["new/blind.md"]) {
-        let line = format!("{path}) {}", tally(&read(&folder(path)).unwrap()));
+        let line = format!("`{path}` {}", tally(&read(&folder(path)).unwrap()));
         assert!(summary.contains(&line), "validation.md must have: {line}");
     }
 }
