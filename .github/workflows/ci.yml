@@ -21,6 +21,17 @@ jobs:
             ~/.cargo/registry
             target
           key: ${{ runner.os }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml') }}
-      - name: micromamba, which installs cargo-deny and Ruff
+      - name: micromamba, which installs cargo-deny, mdBook and Ruff
         uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
+
+  minimum-rust:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - name: Test with the rust-version of Cargo.toml
+        run: |
+          version=$(sed -n 's/^rust-version = "\(.*\)"/\1.0/p' Cargo.toml)
+          rustup toolchain install "$version" --profile minimal
+          cargo "+$version" test --locked --workspace

@@ -13,11 +13,26 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [searches, seeds, readers, recorder, brokers, python, browser, wasm]
+        part: [searches, seeds, readers, recorder, brokers, python, browser, wasm, package]
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
       - name: Toolchain of rust-toolchain.toml
         run: rustup toolchain install
+      - name: micromamba, which installs mdBook
+        if: matrix.part == 'wasm'
+        uses: mamba-org/setup-micromamba@v2
+      - name: Allow user namespaces, which Ubuntu restricts since 24.04
+        if: matrix.part == 'brokers'
+        run: unshare -rn true || sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/full ${{ matrix.part }}
+
+  advisories:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install
+      - uses: mamba-org/setup-micromamba@v2
+      - run: source .ci/common && cargo_deny advisories

@@ -1,4 +1,4 @@
-# Publishes the playground as a static site. In the repository's settings, the source of Pages must be "GitHub Actions".
+# Publishes the book and the playground. In the repository's settings, the source of Pages must be "GitHub Actions".
 name: Pages
 
 on:
@@ -24,11 +24,12 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/configure-pages@v5
-      - run: rustup toolchain install && rustup target add wasm32-unknown-unknown
-      - run: cargo build --locked -p isrlab-playground --target wasm32-unknown-unknown --profile web
-      - run: cargo run --locked -- play --export site --module target/wasm32-unknown-unknown/web/isrlab_playground.wasm
+      - run: rustup toolchain install
+      - name: micromamba, which installs mdBook
+        uses: mamba-org/setup-micromamba@v2
+      - run: .ci/site
       - uses: actions/upload-pages-artifact@v3
-        with: { path: site }
+        with: { path: target/site }
 
   deploy:
     needs: build

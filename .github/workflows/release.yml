@@ -1,4 +1,5 @@
-# A tag such as v0.1.0 publishes wheels and archives. Started by hand, this only builds and tests them.
+# A tag such as v0.1.0 publishes archives, wheels and a source distribution.
+# Started by hand, this only builds and tests them.
 name: Release
 
 on:
@@ -20,9 +21,11 @@ jobs:
       - uses: actions/checkout@v4
       - name: The tag is the version
         if: github.ref_type == 'tag'
-        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      - run: rustup toolchain install && rustup target add wasm32-unknown-unknown
-      - run: cargo build --locked -p isrlab-playground --target wasm32-unknown-unknown --profile web
+        run: |
+          grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+          grep -Fx "version: ${GITHUB_REF_NAME#v}" CITATION.cff
+      - run: rustup toolchain install
+      - run: source .ci/common && build_module
       - uses: actions/upload-artifact@v4
         with:
           name: playground
@@ -41,8 +44,8 @@ jobs:
           - { runner: windows-latest, target: x86_64-pc-windows-msvc }
     runs-on: ${{ matrix.runner }}
     steps:
-      # Built-in scenarios must have the same bytes on every system.
-      - run: git config --global core.autocrlf false
+      # Built-in scenarios must have the same bytes on every system, and cli/LICENSE is a link.
+      - run: git config --global core.autocrlf false && git config --global core.symlinks true
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with: { python-version: "3.12" }
@@ -54,6 +57,7 @@ jobs:
           target: ${{ matrix.target }}
           manylinux: "2014"
           args: --locked --profile dist --manifest-path cli/Cargo.toml --out wheels
+      # action.yml downloads the archive by this name.
       - run: .ci/archive wheels/*.whl isrlab-${{ matrix.target }}
       - uses: actions/upload-artifact@v4
         with:
@@ -62,9 +66,22 @@ jobs:
             wheels/*.whl
             isrlab-*.tar.gz
 
+  sources:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with: { python-version: "3.10" }
+      - run: rustup toolchain install
+      - run: cargo package --locked --workspace
+      - run: pip install 'maturin>=1.9,<2' && maturin sdist --manifest-path cli/Cargo.toml --out wheels
+      - run: pip install wheels/*.tar.gz && python .ci/installed.py "$(command -v isrlab)"
+      - uses: actions/upload-artifact@v4
+        with: { name: sdist, path: wheels }
+
   publish:
     if: github.event_name == 'push'
-    needs: build
+    needs: [build, sources]
     runs-on: ubuntu-latest
     environment: pypi
     permissions:
@@ -73,7 +90,9 @@ jobs:
     steps:
       - uses: actions/download-artifact@v4
         with: { pattern: release-*, merge-multiple: true }
-      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --generate-notes wheels/*.whl isrlab-*.tar.gz
+      - uses: actions/download-artifact@v4
+        with: { name: sdist, path: wheels }
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --generate-notes wheels/* isrlab-*.tar.gz
         env:
           GH_TOKEN: ${{ github.token }}
       - uses: pypa/gh-action-pypi-publish@release/v1

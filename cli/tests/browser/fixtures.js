@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import path from "node:path";
 import { createInterface } from "node:readline";
@@ -20,13 +20,35 @@ export const LAPTOP = { ...DESKTOP, name: "laptop", viewport: { width: 1440, hei
 export const VIEWS = [DESKTOP, DESKTOP_DARK, PHONE, PHONE_DARK];
 
 /** Reads a path from the environment. A relative path starts where the user ran npm. */
-const envPath = (name) =>
+export const envPath = (name) =>
   process.env[name] && path.resolve(process.env.INIT_CWD ?? "", process.env[name]);
 
 const PROGRAM =
   envPath("ISRLAB") || fileURLToPath(new URL("../../../target/debug/isrlab", import.meta.url));
 
 const words = (text) => text.split(" ").filter(Boolean);
+
+const CONTENT_TYPES = {
+  ".css": "text/css",
+  ".html": "text/html",
+  ".js": "text/javascript",
+  ".svg": "image/svg+xml",
+  ".wasm": "application/wasm",
+};
+
+/** Serves a folder while `use(url)` runs. As on GitHub Pages, it is not at the server's root. */
+export async function serveFolder(folder, use) {
+  const root = "/isrlab/";
+  const server = createServer(({ url }, response) => {
+    const file = path.join(folder, url.slice(root.length), url.endsWith("/") ? "index.html" : "");
+    if (!url.startsWith(root) || !existsSync(file)) return response.writeHead(404).end();
+    const type = CONTENT_TYPES[path.extname(file)] ?? "application/octet-stream";
+    response.writeHead(200, { "Content-Type": type }).end(readFileSync(file));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  await use(`http://127.0.0.1:${server.address().port}${root}`);
+  server.close().closeAllConnections();
+}
 
 export const test = base.extend({
   /** Runs isrlab in the test's own directory, checks the exit code and returns stdout. */
@@ -68,26 +90,9 @@ export const test = base.extend({
   /** The URL of an exported playground on a static web server. */
   moduleUrl: async ({ isrlab, playOptions }, use, testInfo) => {
     const module = envPath("ISRLAB_PLAY_MODULE");
-    if (!module)
-      throw new Error(
-        "ISRLAB_PLAY_MODULE is not set; docs/guides/play.md explains how to build the module",
-      );
+    if (!module) throw new Error("ISRLAB_PLAY_MODULE is not set; run .ci/full wasm");
     isrlab(["play", "--export", "site", "--module", module, ...words(playOptions)]);
-    const files = {
-      "/": ["index.html", "text/html"],
-      "/worker.js": ["worker.js", "text/javascript"],
-      "/isrlab.wasm": ["isrlab.wasm", "application/wasm"],
-    };
-    const server = createServer(({ url }, response) => {
-      if (!files[url]) return response.writeHead(404).end();
-      const [name, type] = files[url];
-      response
-        .writeHead(200, { "Content-Type": type })
-        .end(readFileSync(testInfo.outputPath("site", name)));
-    });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    await use(`http://127.0.0.1:${server.address().port}/`);
-    server.close().closeAllConnections();
+    await serveFolder(testInfo.outputPath("site"), use);
   },
 
   /** Exceptions, console messages, log entries and foreign requests. Any that remain fail the test. */

@@ -3,6 +3,7 @@
 // ISRLAB              The program. Default: target/debug/isrlab.
 // ISRLAB_CHROMIUM     The browser. Default: the first of CHROMIUM_NAMES on PATH.
 // ISRLAB_PLAY_MODULE  The WebAssembly module. Tests tagged @wasm fail without it.
+// ISRLAB_SITE         The folder that .ci/site builds, for site.spec.js.
 // ISRLAB_SCREENSHOTS  A directory that receives a screenshot of each opened page.
 // ISRLAB_BENCHMARK    Set it to run the tests tagged @benchmark instead of the others.
 

@@ -11,7 +11,7 @@ topic = [{ name = 't', replicas = [1] }]
 ";
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    isrlab_fuzz::with_file(bytes, |files| {
+    reader_fuzzing::with_file(bytes, |files| {
         let scenario = Scenario::parse(SCENARIO, "t").expect("a scenario");
         if let Err(error) = scenario.with_properties(files) {
             drop(error.to_string());

@@ -4,7 +4,7 @@
 use isrlab_kafka::logs::{Logs, Summary};
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    isrlab_fuzz::with_file(bytes, |files| {
+    reader_fuzzing::with_file(bytes, |files| {
         if let Ok(logs) = Logs::read(files) {
             Summary::of(&logs.history);
         }
