@@ -1,4 +1,4 @@
-//! Measures whole commands, and prints the table of `docs/reference/performance.md`.
+//! Measures whole commands, and prints the figures for `docs/reference/performance.md`.
 
 use std::error::Error;
 use std::io::{BufRead, BufReader, Write};

@@ -11,7 +11,7 @@ use crate::file::{Mirror, Settings};
 /// Kafka's names, each with a phrase such as "`200`; `2000` from kafka-4.1 on".
 pub(crate) type Defaults = BTreeMap<String, String>;
 
-pub(crate) fn of_brokers() -> Defaults {
+fn of_brokers() -> Defaults {
     describe(
         "",
         &Profile::VERSIONS.map(|it| (it.base_name(), it.defaults)),

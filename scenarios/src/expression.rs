@@ -210,7 +210,7 @@ impl<Q: Quantity> Parser<'_, Q> {
             let help = did_you_mean(name, names());
             let more = names()
                 .nth(NAMES_MAX)
-                .map(|_| "… (docs/reference/scenarios.md lists all)");
+                .map(|_| "… (docs/reference/output.md lists all)");
             let shown = if help.is_some() && more.is_some() {
                 3
             } else {

@@ -3,6 +3,8 @@
 use itertools::Itertools;
 
 /// Returns a Markdown table with an empty line before it; nothing if it has no rows.
+///
+/// Rows that differ only in their first cell become one row.
 pub fn table<const N: usize>(
     header: [&str; N],
     rows: impl IntoIterator<Item = [String; N]>,
@@ -13,7 +15,14 @@ pub fn table<const N: usize>(
             cells.map(|cell| cell.replace('|', "\\|")).join(" | ")
         )
     };
-    let body = String::from_iter(rows.into_iter().map(line));
+    let mut merged: Vec<[String; N]> = Vec::new();
+    for row in rows {
+        match merged.iter_mut().find(|it| it[1..] == row[1..]) {
+            Some(same) => same[0] += &format!(", {}", row[0]),
+            None => merged.push(row),
+        }
+    }
+    let body = String::from_iter(merged.into_iter().map(line));
     if body.is_empty() {
         return body;
     }

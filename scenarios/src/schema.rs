@@ -29,8 +29,8 @@ pub(crate) fn alternatives(key: &str) -> &'static [&'static str] {
 /// The tables below the top level, in the order of the reference page.
 const TABLES: [&str; 18] = [
     "Settings",
-    "Broker",
     "Machine",
+    "Broker",
     "Topic",
     "Producer",
     "Arrivals",
@@ -100,7 +100,8 @@ fn adapt_to_toml(schema: &mut Schema) {
             .or_insert(if format == "int64" { 1 << 53 } else { INT_MAX }.into());
     }
     if let Some(Value::String(description)) = schema.get_mut("description") {
-        *description = description.replace('\n', " ");
+        let paragraphs = description.split("\n\n").map(|it| it.replace('\n', " "));
+        *description = Vec::from_iter(paragraphs).join("\n\n");
     }
 }
 
@@ -304,13 +305,16 @@ impl SchemaNode {
         })
     }
 
-    /// Splits the description of a key into its meaning and its default, if it has one.
-    pub(crate) fn meaning_and_default(self) -> (&'static str, Option<&'static str>) {
-        let description = self.text("description");
-        let parts = description.rsplit_once(" Default: ");
-        parts.map_or((description, None), |(meaning, default)| {
-            (meaning, default.strip_suffix('.'))
-        })
+    /// Returns the first paragraph of the description, without the default.
+    pub(crate) fn summary(self) -> &'static str {
+        let paragraph = self.text("description").lines().next().unwrap_or_default();
+        paragraph.split(" Default: ").next().unwrap_or_default()
+    }
+
+    /// Returns the default that ends the description; `None` for a required key.
+    pub(crate) fn default_text(self) -> Option<&'static str> {
+        let (_, default) = self.text("description").rsplit_once(" Default: ")?;
+        default.strip_suffix('.')
     }
 
     /// Describes the accepted values as a phrase.

@@ -58,7 +58,7 @@ pub fn similar_metrics<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> 
     } else {
         format!("did you mean {}? ", near.join(" or "))
     };
-    format!("{hint}docs/reference/csv.md describes all metrics, under summary.csv")
+    format!("{hint}docs/reference/output.md describes all metrics")
 }
 
 /// Returns `"a", "b" or "c"`.
@@ -133,8 +133,10 @@ mod tests {
             "produce_latency_p99_ms",
         ];
         let hint = |name: &str| similar_metrics(name, known.into_iter());
-        assert!(hint("isr_shrink").starts_with("did you mean isr_shrinks? docs/reference/csv.md"));
+        assert!(
+            hint("isr_shrink").starts_with("did you mean isr_shrinks? docs/reference/output.md")
+        );
         assert!(hint("latency").starts_with("did you mean produce_latency_p99_ms? "));
-        assert!(hint("colour").starts_with("docs/reference/csv.md"));
+        assert!(hint("colour").starts_with("docs/reference/output.md"));
     }
 }

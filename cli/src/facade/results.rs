@@ -47,7 +47,7 @@ impl Results {
     }
 }
 
-/// One finished run. Its metrics are the columns of `summary.csv` in `docs/reference/csv.md`.
+/// One finished run. Its metrics are the columns of `summary.csv` in `docs/reference/output.md`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Run {
     /// Such as `kafka-4.4` or `kafka-4.4+hybrid`.

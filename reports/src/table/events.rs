@@ -10,15 +10,14 @@ use serde_json::Value;
 
 use super::format::{Millis, Place, Table, columns, doc, schema};
 
-/// One row is one change of a partition, a broker or a fault. Each field of [an event](#events) is a further column,
-/// which is empty for the other events. Lists are written as `1;2;3`. In pandas,
-/// `events.query("event == 'election'").dropna(axis=1, how="all")` is the table of elections.
+/// One row is one change of a partition, a broker or a fault. The fields of [the events](#events)
+/// are further columns.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "events")]
 pub(crate) struct EventRow<'a> {
     /// Virtual time of the change.
     time_ms: Option<Millis>,
-    /// The name of the event, followed by its `kind` if it has one: `election`, `isr-shrink`, `broker-fenced`.
+    /// Its name and `kind`, as in `isr-shrink`.
     event: String,
     /// The topic, if the event is about a partition.
     topic: Option<&'a str>,

@@ -30,12 +30,9 @@ impl Table {
         }
     }
 
-    pub(crate) fn header<'a>(&'a self, identity: &'a [Column]) -> Vec<&'a String> {
-        identity
-            .iter()
-            .chain(&self.columns)
-            .map(|column| &column.0)
-            .collect()
+    pub(crate) fn header<'a>(&'a self, identity: &[&'a str]) -> Vec<&'a str> {
+        let own = self.columns.iter().map(|(name, _)| name.as_str());
+        identity.iter().copied().chain(own).collect()
     }
 }
 

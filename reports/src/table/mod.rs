@@ -14,4 +14,4 @@ mod results;
 mod run;
 
 pub use files::{EventFiles, RunTables, logs_tables, write_checks};
-pub use reference::csv_reference;
+pub use reference::output_reference;

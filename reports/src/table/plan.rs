@@ -5,17 +5,12 @@ use isrlab_runner::folder::FolderKind;
 use isrlab_scenarios::Axis;
 use isrlab_sim::cluster::{ClusterSpec, METRICS, Metric};
 
-use super::format::Column;
-
 /// Returns the leading columns of every table, which identify the run or the cell of a sweep.
-pub(crate) fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<Column> {
-    let cell = "The cell, counted from 0. The profile varies fastest, then the last varied key.";
-    let profile = "The profile, such as `kafka-0.10.1` or `pre-4485`.";
-    (sweep.map(|_| ("cell", cell)).into_iter())
-        .chain([("scenario", "The scenario."), ("profile", profile)])
-        .chain(has_seed.then_some(("seed", "The seed of the run.")))
-        .chain(sweep.into_iter().flatten().map(|axis| (axis.column(), "")))
-        .map(|(name, doc)| (name.into(), doc.into()))
+pub(crate) fn identity_columns(sweep: Option<&[Axis]>, has_seed: bool) -> Vec<&str> {
+    (sweep.map(|_| "cell").into_iter())
+        .chain(["scenario", "profile"])
+        .chain(has_seed.then_some("seed"))
+        .chain(sweep.into_iter().flatten().map(Axis::column))
         .collect()
 }
 

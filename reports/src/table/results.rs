@@ -9,8 +9,7 @@ use serde::Serialize;
 use super::format::{Digits, Millis, Table};
 use crate::wording::{evidence, unit};
 
-/// One row is one run. The columns after `duration_ms` are the metrics, which expectations can use, too. Metrics of
-/// mirrors, share groups, timestamps and limits are left out if the scenario has none of these.
+/// One row is one run. The [metrics](#metrics) that apply to the scenario are further columns.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "summary")]
 pub(crate) struct SummaryRow {
@@ -51,8 +50,7 @@ impl SummaryRow {
     }
 }
 
-/// One row is one check over all seeds of a cell. A check of the whole command has no profile.
-/// [Verdicts](./verdicts.md) explains the checks.
+/// One row is one [check](verdicts.md) over all seeds of a cell.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "checks")]
 pub(crate) struct CheckRow<'a> {
@@ -77,8 +75,8 @@ pub(crate) struct CheckRow<'a> {
     cause: &'a str,
     /// The setting that allows the violation.
     allowed_by: Option<&'a str>,
-    /// Virtual time of the first violation. For `no-divergence` and `recovers`: when it was found, often
-    /// at the end of the run.
+    /// Virtual time of the first violation. For `no-divergence` and `recovers`: when it was found,
+    /// often at the end of the run.
     time_ms: Option<Millis>,
     /// Records that the violation affects.
     records: Option<u64>,
@@ -111,39 +109,37 @@ impl<'a> CheckRow<'a> {
     }
 }
 
-/// One row is one metric, or one share of runs, over all seeds of a cell. A sweep and a replay of several seeds write
-/// it. Quantiles are interpolated as in NumPy and R (type 7). With more than 10,000 different values, they are exact
-/// to 0.1 %.
+/// One row is one metric, or one share of runs, over all seeds of a cell.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "cells")]
 pub(crate) struct CellRow {
     /// A column of `summary.csv`, or a share.
     metric: &'static str,
-    /// The unit of the statistics: `count`, `ms`, `1/s` or `share`. A share counts each run as 0 or 1.
+    /// The unit of the statistics: `count`, `ms`, `1/s` or `share`.
     unit: &'static str,
-    /// Runs in which the metric has a value. If there are none, there is no row.
+    /// Runs in which the metric has a value.
     runs: u64,
     /// The arithmetic mean.
     mean: Option<Digits>,
-    /// With n − 1. Empty for one run.
+    /// The sample standard deviation.
     standard_deviation: Option<Digits>,
-    /// The smallest value.
+    /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     min: Option<Digits>,
-    /// The 5 % quantile.
+    /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     p05: Option<Digits>,
-    /// The 25 % quantile.
+    /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     p25: Option<Digits>,
-    /// The median.
+    /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     p50: Option<Digits>,
-    /// The 75 % quantile.
+    /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     p75: Option<Digits>,
-    /// The 95 % quantile.
+    /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     p95: Option<Digits>,
-    /// The largest value.
+    /// Quantiles as in NumPy; within 0.1 % above 10,000 distinct values.
     max: Option<Digits>,
-    /// Lower end of the 95 % interval: Student's t for a mean, and Wilson's for a share.
+    /// The 95 % interval: Student's t for a mean, and Wilson's for a share.
     interval_low: Option<Digits>,
-    /// Upper end of that interval.
+    /// The 95 % interval: Student's t for a mean, and Wilson's for a share.
     interval_high: Option<Digits>,
 }
 

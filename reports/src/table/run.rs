@@ -35,7 +35,7 @@ pub(crate) fn tables(any: impl Fn(fn(&ClusterSpec) -> bool) -> bool) -> Vec<Tabl
     tables
 }
 
-/// One row is all clients and partitions in one interval. A run has at most 300 rows. `overview.svg` draws them.
+/// One row is the whole cluster in one interval, dated by its start.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "overview")]
 struct OverviewRow {
@@ -43,47 +43,46 @@ struct OverviewRow {
     time_ms: Millis,
     /// The length of the interval.
     length_ms: Millis,
-    /// Records that applications passed to producers.
+    /// The [metrics](#metrics), within the interval.
     records_offered: u64,
-    /// Records that were acknowledged.
+    /// The [metrics](#metrics), within the interval.
     records_acked: u64,
-    /// Records that failed.
+    /// The [metrics](#metrics), within the interval.
     records_failed: u64,
     /// Acknowledged records, at the time of the election or fault that lost them.
     records_lost: u64,
-    /// Records that consumers received.
+    /// The [metrics](#metrics), within the interval.
     records_read: u64,
-    /// Mean wait of the records that were offered in the interval, whatever their outcome.
+    /// Waits of the records offered in the interval.
     produce_wait_mean_ms: Option<Millis>,
-    /// The longest wait of these records.
+    /// Waits of the records offered in the interval.
     produce_wait_max_ms: Option<Millis>,
-    /// Highest number of under-replicated partitions.
+    /// The highest number of such partitions.
     under_replicated_partitions: u32,
-    /// Highest number of partitions without a leader.
+    /// The highest number of such partitions.
     offline_partitions: u32,
-    /// Highest number of partitions that a failure kept from committing.
+    /// The highest number of such partitions.
     unavailable_partitions: u32,
 }
 
-/// One row is one incident: a period in which records waited, failed or were lost, or leaders changed. An incident
-/// ends after 10 quiet seconds. A run has at most 20 rows: the last one also covers all later incidents.
+/// One row is a period with waits, failures, losses or elections, which ends after 10 quiet
+/// seconds. The 20th row covers all later ones.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "incidents")]
 struct IncidentRow {
-    /// Virtual time at which it began.
+    /// Its start and end.
     from_ms: Millis,
-    /// Virtual time at which it ended.
+    /// Its start and end.
     until_ms: Millis,
     /// The ids of the brokers that stopped, paused or were fenced.
     brokers: String,
     /// Number of partitions that it affected.
     partitions: usize,
-    /// The longest time for which one of these partitions could not commit.
+    /// The longest outage of a partition.
     unavailable_max_ms: Millis,
     /// The longest wait of a record; 0 if none waited for more than a second.
     produce_wait_max_ms: Millis,
-    /// The reasons for the unavailability and the waits. With `event limit reached`, the run had too many changes to
-    /// keep in memory, and its later outages, elections and errors may be missing.
+    /// Why records waited. After `event limit reached`, later events may be missing.
     reasons: String,
     /// Failed attempts to send a batch to these partitions.
     produce_errors: u64,
@@ -91,14 +90,14 @@ struct IncidentRow {
     produce_error_names: String,
     /// Acknowledged records that are not in the final log.
     records_lost: u64,
-    /// The causes of the losses, such as `unclean-election` or a defect of Kafka.
+    /// The causes of the losses.
     loss_causes: String,
     /// Records that were appended twice.
     records_duplicated: u64,
 }
 
-/// One row is one replica that left an ISR or joined it. A check that removes two replicas writes two rows.
-/// If an election replaces the whole ISR, the new leader has no row of its own, and appears in `new_isr`.
+/// One row is one replica that left an ISR or joined it. A leader elected from outside appears only
+/// in `new_isr`.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "isr_changes")]
 pub(crate) struct IsrRow<'a> {
@@ -106,31 +105,28 @@ pub(crate) struct IsrRow<'a> {
     time_ms: Option<Millis>,
     #[schemars(flatten)]
     place: Place<'a>,
-    /// `shrink`: the replica left. `expand`: it joined.
+    /// `shrink` or `expand`.
     change: String,
-    /// The broker id of the replica that left or joined.
+    /// Its broker id.
     replica: String,
-    /// The ISR before the change, such as `1;2;3`, in the order of the assignment.
+    /// The ISR before and after.
     old_isr: String,
-    /// The ISR after the change.
+    /// The ISR before and after.
     new_isr: String,
-    /// `lag-time`: not caught up for longer than `replica.lag.time.max.ms`. `lag-messages`: more than
-    /// `replica.lag.max.messages` behind. `rule`: a custom ISR rule removed it. `fetch`: a fetch showed that it may
-    /// join. `controller`: the controller decided it.
+    /// `lag-time`, `lag-messages`, your `rule`, a `fetch`, or the `controller`.
     cause: String,
     /// The leader's log end offset.
     leo: String,
     /// The high watermark after the change. At an election, this and `leo` are those of the old leader.
     hw: String,
-    /// The replica's log end offset as the leader knows it. Empty if the leader does not know it.
+    /// The replica's log end offset as the leader knows it.
     replica_leo: String,
-    /// Time since the replica was last caught up, as the leader knows it. For `max-messages`: since its last fetch.
-    /// Empty if it has never been caught up under this leader.
+    /// Time since the replica was last caught up, or under `max-messages` last fetched.
     since_caught_up_ms: String,
-    /// `leader`, or the controller's operation, such as `fence`, `unfence`, `register`, `shutdown`, `reassign` or `preferred-election`.
+    /// `leader`, or the controller's operation, such as `fence`.
     by: String,
-    /// Always `confirmed` in a simulation. `isrlab logs` also has
-    /// [`written`, `proposed` and `refused`](../guides/logs.md#isr-changes).
+    /// Always `confirmed` in a simulation. `isrlab logs` also has `written`, `proposed` and
+    /// `refused`.
     status: &'a str,
 }
 
@@ -150,23 +146,22 @@ struct TimelineRow<'a> {
     hw: i64,
     /// Number of ISR members, the leader included.
     isr_size: usize,
-    /// The broker id of the replica that the following columns describe.
+    /// The replica's broker id.
     replica: i32,
     /// The end offset of the replica's own log.
     replica_leo: i64,
-    /// The replica's log end offset as the leader knows it. Empty if the leader does not know it.
+    /// The replica's log end offset as the leader knows it.
     replica_known_leo: Option<i64>,
     /// Records that the leader has and the replica does not.
     lag_messages: i64,
-    /// Time since the replica was last caught up, as the leader knows it; 0 for the leader. Empty if it has never
-    /// been caught up under this leader, or if no broker leads.
+    /// Time since the replica was last caught up, as the leader knows it.
     lag_ms: Option<i64>,
-    /// Whether the replica is in the ISR: `true` or `false`.
+    /// Whether the replica is in the ISR.
     in_isr: bool,
 }
 
-/// One row is one record of a batch whose timestamps a leader checked. Clocks and timestamps are milliseconds
-/// since 1970. Only scenarios with a timestamp policy for a topic have this file.
+/// One row is one record of a batch whose timestamps a leader checked. Clocks and timestamps are
+/// milliseconds since 1970.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "timestamps")]
 struct TimestampRow<'a> {
@@ -174,7 +169,7 @@ struct TimestampRow<'a> {
     time_ms: Millis,
     #[schemars(flatten)]
     place: Place<'a>,
-    /// The record's offset. Empty if its batch was rejected.
+    /// The record's offset.
     offset: Option<i64>,
     /// The topic's timestamp rules, `message.timestamp.type` and limits.
     policy: &'a str,
@@ -182,21 +177,20 @@ struct TimestampRow<'a> {
     made_ms: i64,
     /// The time on the leader's clock.
     broker_clock_ms: i64,
-    /// The timestamp that the producer sent. Empty for none (−1).
+    /// The timestamp that the producer sent.
     sent_ms: Option<i64>,
-    /// The timestamp that a consumer reads. Empty if none was stored.
+    /// The timestamp that a consumer reads.
     stored_ms: Option<i64>,
-    /// A batch is `appended` or `rejected` as a whole, including its valid records.
+    /// A batch is `appended` or `rejected` as a whole.
     outcome: &'a str,
-    /// Kafka's name for the error in the response. Empty if there was none.
+    /// Kafka's name for the error in the response.
     error: Option<&'a str>,
-    /// Why this record is invalid: `out-of-range`, `marked-log-append-time` or `negative`. Empty if it is valid.
+    /// Why this record is invalid: `out-of-range`, `marked-log-append-time` or `negative`.
     fault: Option<&'a str>,
 }
 
-/// One row is the lag of one mirror by one rule, or of one share group, in one partition or in total, every
-/// `sample.every`. By default, large clusters have more samples of totals than of partitions. Only scenarios with
-/// mirrors or share groups have this file.
+/// One row is the lag of one mirror by one rule, or of one share group, in one partition or in
+/// total, every `sample.every`. Large clusters sample partitions less often.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "lag")]
 struct LagRow<'a> {
@@ -212,38 +206,35 @@ struct LagRow<'a> {
     actor: &'a str,
     /// The rule that computes the lag.
     rule: &'a str,
-    /// The reported lag. Empty if unknown. A sum omits the unknown ones.
+    /// The reported lag. A sum omits the unknown ones.
     reported_records: Option<i64>,
     /// Records still to be replicated or delivered.
     true_records: i64,
-    /// Reported minus true lag. Empty if unknown.
+    /// Reported minus true lag.
     error_records: Option<i64>,
-    /// Age of the end offset that the rule uses. Empty if it has none.
+    /// Ages of the end offset and of the progress that the rule uses.
     end_age_ms: Option<i64>,
-    /// Age of the progress that the rule uses: a mirror's last callback, or a share group's last summary. Empty if
-    /// it has none.
+    /// Ages of the end offset and of the progress that the rule uses.
     progress_age_ms: Option<i64>,
     /// `exact`; `stale` if the lag differs only because its inputs are old; `wrong`; or `unknown`.
     accuracy: &'a str,
     /// Records copied, accepted or rejected since time 0.
     processed_records: u64,
-    /// The start offset in the group coordinator's last response. Empty if there is none, and for a mirror.
+    /// A share group's last reported start offset.
     start_offset: Option<i64>,
 }
 
-/// One row is one network card, disk or link between racks since the previous sample. Samples come every
-/// `sample.every`, or about 300 times if that is more often (but then at most once a second). Only scenarios whose
-/// machines have limits have this file. `overview.svg` draws the fullest resources.
+/// One row is one network card, disk or link between racks since the previous sample.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "utilisation")]
 struct UtilisationRow {
     /// Virtual time of the sample.
     time_ms: Millis,
-    /// The resource, such as `the inbound network of broker 3`.
+    /// Its name.
     resource: String,
     /// Mean rate since the previous sample.
     used_bytes_per_s: u64,
-    /// The capacity. A fault can lower it. Empty while there is no limit.
+    /// The current limit.
     capacity_bytes_per_s: Option<u64>,
     /// The part of the capacity that was used, from 0 to 1.
     used_share: Digits,

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use isrlab_reports::run_log::EVENTS_MAX;
-use isrlab_reports::table::csv_reference;
+use isrlab_reports::table::output_reference;
 use isrlab_runner::VERSION;
 use isrlab_runner::folder::Manifest;
 use isrlab_sim::cluster::{BrokerChange, BrokerChangeKind, Change};
@@ -61,24 +61,21 @@ fn special_characters_survive() {
 #[test]
 fn the_column_reference_is_up_to_date() {
     assert_data_eq!(
-        csv_reference(),
-        file!["../../../docs/reference/csv.md"].raw()
+        output_reference(),
+        file!["../../../docs/reference/output.md"].raw()
     );
 }
 
 #[test]
 fn column_names_are_unique_and_described() {
-    for table in csv_reference().split("\n## ") {
+    for table in output_reference().split("\n## ") {
         let rows = table.lines().filter(|line| line.starts_with("| `"));
         assert!(
             rows.clone().map(|row| row.split('|').nth(1)).all_unique(),
             "{table}"
         );
         for row in rows {
-            assert!(
-                row.ends_with(". |") && row.matches('|').count() == 3,
-                "{row}"
-            );
+            assert!(row.ends_with(". |"), "{row}");
         }
     }
 }

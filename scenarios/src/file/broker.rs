@@ -21,8 +21,7 @@ pub struct Machine {
     /// The capacity for sending alone. Default: `network.bandwidth`.
     #[serde(rename = "network.outbound")]
     pub network_outbound: Option<Bandwidth>,
-    /// The sustained throughput of the disk. Appends as a leader or follower share it with reads that
-    /// miss the page cache. Default: no limit.
+    /// Disk throughput, shared by appends and by reads that miss the page cache. Default: no limit.
     #[serde(rename = "disk.throughput")]
     pub disk_throughput: Option<Bandwidth>,
     /// The memory for the latest records. The partitions that have a producer get equal parts; all
@@ -38,14 +37,16 @@ pub struct Machine {
 pub struct Broker {
     /// Unique id of the broker.
     pub id: i32,
-    /// Its rack or availability zone. If one broker has a rack, all need one. Default: set by `racks`.
+    /// Its rack or availability zone.
+    ///
+    /// If one broker has a rack, all need one. Default: set by `racks`.
     #[serde(rename = "broker.rack")]
     #[schemars(pattern(NAME_PATTERN))]
     pub broker_rack: Option<String>,
-    /// Whether `replication.factor` places no replica on it, as on a broker that has just joined. A
-    /// reassignment can move partitions to it. Default: `false`.
+    /// Whether `replication.factor` places no replica on it. A reassignment can move partitions to
+    /// it. Default: `false`.
     pub empty: Option<bool>,
-    /// The capacity of its network card in each direction. All connections share it, and the
+    /// The capacity of the network card in each direction. All connections share it, and the
     /// headers of Ethernet, IP and TCP take 4.4 % of it. Default: that of `[machine]`.
     #[serde(rename = "network.bandwidth")]
     pub network_bandwidth: Option<Bandwidth>,
@@ -55,8 +56,8 @@ pub struct Broker {
     /// The capacity for sending alone. Default: `network.bandwidth`.
     #[serde(rename = "network.outbound")]
     pub network_outbound: Option<Bandwidth>,
-    /// The sustained throughput of its disk. Appends as a leader or follower share it with reads that
-    /// miss the page cache. Default: that of `[machine]`.
+    /// Disk throughput, shared by appends and by reads that miss the page cache. Default: that of
+    /// `[machine]`.
     #[serde(rename = "disk.throughput")]
     pub disk_throughput: Option<Bandwidth>,
     /// The memory for the latest records. The partitions that have a producer get equal parts; all
@@ -76,8 +77,9 @@ pub struct Broker {
     /// Shifts the ISR checks by this time. Default: `"0s"`.
     #[serde(rename = "isr.check.phase")]
     pub isr_check_phase: Option<Duration>,
-    /// When the first ISR check runs. The others follow, one every period. Default: one period
-    /// after `isr.check.phase`.
+    /// When the first ISR check runs.
+    ///
+    /// The others follow, one every period. Default: one period after `isr.check.phase`.
     #[serde(rename = "isr.check.first")]
     pub isr_check_first: Option<Duration>,
     /// Exact times, in rising order, at which its fetches reach the leader; link latency is ignored. A time is
@@ -90,12 +92,15 @@ pub struct Broker {
     /// Extra startup time after a crash. Default: `"0s"`.
     #[serde(rename = "recovery.time")]
     pub recovery_time: Option<Delay>,
-    /// When it applies metadata, how much longer it needs to resign or follow than to lead. Records
-    /// that an old leader acknowledges meanwhile with `acks=1` are lost. Default: log-normal, with
-    /// a third of `metadata.time` as its median, and sigma 0.5 (fitted).
+    /// How much longer it needs to resign or follow than to lead.
+    ///
+    /// Records that an old leader acknowledges meanwhile with `acks=1` are lost. The default has a
+    /// third of `metadata.time` as its median, and sigma 0.5. Default: a fitted share of
+    /// `metadata.time`.
     #[serde(rename = "handover.time")]
     pub handover_time: Option<Delay>,
     /// In a controlled shutdown, the time from its last request to the end of its process.
+    ///
     /// `restart.after` counts from then. Small real brokers took 0.3 to 3 s. Default: `"0s"`.
     #[serde(rename = "shutdown.time")]
     pub shutdown_time: Option<Delay>,
@@ -103,12 +108,12 @@ pub struct Broker {
     /// `broker.heartbeat.interval.ms`.
     #[serde(rename = "heartbeat.phase")]
     pub heartbeat_phase: Option<Duration>,
-    /// How far its clock is ahead at the start of the run; negative if it is behind. Only
-    /// timestamps use this clock. Default: `"0s"`.
+    /// How far its clock for timestamps is ahead; negative if behind. Default: `"0s"`.
     #[serde(rename = "clock.offset")]
     pub clock_offset: Option<SignedDuration>,
-    /// Clock drift in parts per million; negative if the clock is slow. 100 is 8.64 s a day.
-    /// Default: `0`.
+    /// Clock drift in parts per million.
+    ///
+    /// It is negative if the clock is slow. 100 is 8.64 s a day. Default: `0`.
     #[serde(rename = "clock.drift.ppm")]
     #[schemars(range(min = ClockSpec::DRIFT_PPM_MIN, max = ClockSpec::DRIFT_PPM_MAX))]
     pub clock_drift_ppm: Option<i64>,

@@ -11,7 +11,9 @@ use super::{Bandwidth, ClientVersion, Duration, NAME_PATTERN, Rate, Settings};
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields, title = "[[consumer]]")]
 pub struct Consumer {
-    /// Name of the consumer. No producer may have the same.
+    /// Name of the consumer.
+    ///
+    /// No producer may have the same.
     #[schemars(pattern(NAME_PATTERN))]
     pub name: String,
     /// The topic that it reads. Default: the only topic.
@@ -20,20 +22,20 @@ pub struct Consumer {
     pub partition: Option<usize>,
     /// When it begins to read. Default: 0 s.
     pub start: Option<Duration>,
-    /// Maximum number of records that it can process per second, such as `"5000/s"`, or of bytes,
-    /// such as `"50MB/s"`. Bytes are converted with the `record.bytes` of the topic and its producers.
-    /// Default: no limit.
+    /// The most records or bytes that it processes per second.
+    ///
+    /// Bytes are converted with the `record.bytes` of the topic and its producers. Default: no
+    /// limit.
     pub rate: Option<Rate>,
-    /// The version of the consumer, which may differ from the brokers'. It decides all defaults
-    /// below and how the consumer behaves; [versions.md](versions.md) lists the changes. Default:
-    /// that of the brokers; `0.11` if an ISR profile is compared.
+    /// The [client's version](versions.md#clients), such as `"3.5"`, which decides its defaults and
+    /// behaviour. Default: that of the brokers; `0.11` if an ISR profile is compared.
     #[serde(rename = "client.version")]
     pub client_version: Option<ClientVersion>,
     /// The keys of [`ConsumerSettings`].
     #[serde(flatten)]
     #[schemars(with = "Option<ConsumerSettings>")]
     pub settings: Settings,
-    /// The rack or availability zone in which it runs. Default: none, so `[link.rack]` does not apply.
+    /// The rack or availability zone in which it runs. Default: none.
     #[serde(rename = "client.rack")]
     pub client_rack: Option<String>,
     /// The capacity of its network card. Default: no limit.

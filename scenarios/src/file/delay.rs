@@ -31,8 +31,10 @@ struct DistributionTable {
     mean: Option<Duration>,
     /// Half of the durations are longer. Default: none.
     median: Option<Duration>,
-    /// Standard deviation of the logarithm. With 0.5, one duration in six is longer than 1.65
-    /// medians, and one in 43 longer than 2.7. Default: none.
+    /// Standard deviation of the logarithm.
+    ///
+    /// With 0.5, one duration in six is longer than 1.65 medians, and one in 43 longer than 2.7.
+    /// Default: none.
     #[schemars(range(min = 0))]
     sigma: Option<f64>,
 }
@@ -48,7 +50,7 @@ enum DistributionKind {
     /// Short durations are the most likely, and there is no upper limit.
     #[schemars(extend("x-requires" = ["mean"]))]
     Exponential,
-    /// Most durations are near the median, and a few are far longer, as in real networks.
+    /// Most durations are near the median, and a few far longer.
     #[schemars(extend("x-requires" = ["median", "sigma"]))]
     LogNormal,
 }
@@ -143,6 +145,7 @@ impl JsonSchema for Delay {
             "type": ["string", "object"],
             "anyOf": [generator.subschema_for::<Duration>(), generator.subschema_for::<DistributionTable>()],
             "x-type": "duration",
+            "x-label": "delay",
             "x-accepts": "a duration such as \"2ms\", or a distribution such as { kind = \"log-normal\", \
                           median = \"2ms\", sigma = 0.4 } (kinds uniform, exponential, log-normal)",
         })

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::{Duration, ExpectationScope, ProfileName};
 
 /// A check of a run's results. It has exactly one of `holds`, `events` and `violates`.
-/// [Verdicts](verdicts.md#expectations) has examples, and says when it is undecided or not tested.
+/// [Verdicts](verdicts.md#expectations) has an example, and says when it is undecided or not
+/// tested.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[expect]]")]
@@ -14,39 +15,43 @@ pub struct Expect {
     /// The expectation as one sentence.
     pub that: String,
     /// The profiles under which it must hold. All of them must be in `compare`. Default: set by
-    /// `expectations.scope`: every profile that is run.
+    /// `expectations.scope`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub under: Vec<ProfileName>,
     /// Whether it also applies to a cluster that `--set` or a sweep has changed. Default:
     /// `expectations.scope`.
     pub scope: Option<ExpectationScope>,
-    /// A condition on faults or metrics, such as `fault("a")` or `isr_shrinks > 0`. If it is false, the
-    /// result is "not tested". One that names only faults does not excuse a failure. Default: none.
+    /// A premise on faults or metrics, such as `fault("a")`.
+    ///
+    /// If it is false, the result is "not tested". One that names only faults does not excuse a
+    /// failure. Default: none.
     pub given: Option<String>,
-    /// The subject. For metrics about timestamps it is a topic. With `events` or `at` it is a
-    /// partition, such as `orders-0`. With `at` it can also be `share-group NAME` or
-    /// `mirror NAME by RULE` for the total, or either with `on orders-0` for one partition. A total of
-    /// several partitions has no offsets. Default: the whole cluster, or its only partition.
+    /// The subject: a topic for timestamp metrics, or a partition such as `orders-0`. With `at`
+    /// also `share-group NAME` or `mirror NAME by RULE`, optionally followed by `on orders-0`.
+    ///
+    /// A total of several partitions has no offsets. Default: the whole cluster, or its only
+    /// partition.
     pub of: Option<String>,
-    /// The time of the sample that `holds` or `violates` is about, before the events of that time.
-    /// A multiple of `sample.every`. Default: the whole run.
+    /// The time of the sample to check; a multiple of `sample.every`.
+    ///
+    /// The sample precedes the events of that time. Default: the whole run.
     pub at: Option<Duration>,
-    /// A [condition](#expressions) on the [metrics](#metrics), such as
-    /// `isr_shrinks >= 1 && unavailable_ms_max <= 10s`. With `at` it reads a sample instead.
-    /// Default: another check.
+    /// A [condition](#expressions) on the [metrics](output.md#metrics), or with `at` on a sample.
+    /// Default: none.
     pub holds: Option<String>,
-    /// A property or an invariant that the run must violate. The run then exits with 0 although it
-    /// does. With `at`: `read-consistent`, `candidates-complete`, `no-divergence`, or `nothing` if all
-    /// three hold. There, a record counts as committed once a sample has shown it below a leader's
-    /// high watermark. Default: another check.
+    /// A property or an invariant that the run must violate. With `at`: `read-consistent`,
+    /// `candidates-complete`, `no-divergence`, or `nothing` if all three hold.
+    ///
+    /// The run then exits with 0 although it does. There, a record counts as committed once a
+    /// sample has shown it below a leader's high watermark. Default: none.
     pub violates: Option<String>,
     /// The cause that the violation must have, such as `KAFKA-1211`. Default: any cause.
     pub cause: Option<String>,
     /// Tolerance of the times in `events`. Default: `"0s"`.
     pub within: Option<Duration>,
     /// The changes of a partition. Types of change that are not listed are not checked. Default:
-    /// another check.
+    /// none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1))]
     pub events: Vec<ExpectedEvents>,

@@ -12,7 +12,8 @@ use super::{
     ThrottleRate, Wait,
 };
 
-/// A failure or an admin action. Its `kind` decides which other keys it has.
+/// A failure or an admin action. The second table lists the keys that belong to each `kind`. The
+/// others apply to all kinds.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[fault]]")]
@@ -24,26 +25,30 @@ pub struct Fault {
     pub kind: FaultKind,
     /// Time of the first occurrence; before the end of the run.
     pub at: Duration,
-    /// The fault follows the first such event from `at` to `until`, in any partition. Without such
-    /// an event it never happens. `broker = "subject"` names the broker that the event is about: the
-    /// follower that joins or leaves, the new or appending leader, the truncating, fenced or
-    /// registered broker, or an added (or else removed) replica. Default: no event.
+    /// The fault waits for the first such event from `at` on. Without such an event it never
+    /// happens. `broker = "subject"` names the broker that the event is about: the follower that
+    /// joins or leaves, the new or appending leader, the truncating, fenced or registered broker,
+    /// or an added (or else removed) replica. Default: no event.
     pub after: Option<FaultTrigger>,
     /// Time from the event in `after` to the fault. Default: no delay.
     pub delay: Option<Duration>,
-    /// The fault begins up to this much later, at random; other seeds give other times. Default:
-    /// `"0s"`.
+    /// The longest random delay of the start. Default: `"0s"`.
     pub spread: Option<Duration>,
-    /// Repeat interval, counted from `at`; longer than `spread` and the fault together. Not with
-    /// `after` or `hold`. Default: once.
+    /// Repeat interval, counted from `at`.
+    ///
+    /// It is longer than `spread` and the fault together. Not with `after` or `hold`. Default:
+    /// once.
     pub every: Option<NonZeroDuration>,
-    /// The fault does not happen at this time or later. Default: the end of the run.
+    /// The fault does not happen at this time or later. Default: `duration`.
     pub until: Option<NonZeroDuration>,
-    /// The affected broker. The `link-` kinds affect only the links to this broker, and need an id.
-    /// Default: any broker, for the `link-` kinds and `hold`; all, for `rolling-restart`.
+    /// The affected broker: an id, `"leader of orders-0"`, or the `"subject"` of the event in
+    /// `after`.
+    ///
+    /// The `link-` kinds affect only the links to this broker, and need an id. Default: any broker,
+    /// for the `link-` kinds and `hold`; all, for `rolling-restart`.
     pub broker: Option<BrokerRef>,
-    /// Several brokers, in place of `broker`; not for `hold`. A fault affects them at the same time,
-    /// and an operation in this order. Default: none.
+    /// Several brokers, in place of `broker`; not for `hold`. A fault affects them at the same
+    /// time, and an operation in this order. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub brokers: Vec<ListedBroker>,
@@ -55,8 +60,8 @@ pub struct Fault {
     /// Only links over which this producer or share group sends requests. Default: any client.
     #[serde(rename = "client.producer")]
     pub client_producer: Option<String>,
-    /// One side of a network partition: ids of brokers, names of producers, consumers and mirrors,
-    /// `controller`, or `rack NAME` for the brokers and clients in a rack. Default: none.
+    /// One side of a network partition: broker ids, client names, `"controller"` or `"rack NAME"`.
+    /// Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub from: Vec<Node>,
@@ -83,21 +88,24 @@ pub struct Fault {
     /// The brokers that are to have a replica, the preferred leader first. Default: none.
     #[schemars(length(min = 1, max = REPLICAS_MAX))]
     pub replicas: Option<Vec<i32>>,
-    /// A JSON file for `kafka-reassign-partitions`, relative to the scenario's folder. It replaces
-    /// `topic`, `partition` and `replicas`. Default: none.
+    /// A JSON file for `kafka-reassign-partitions`, relative to the scenario's folder.
+    ///
+    /// It replaces `topic`, `partition` and `replicas`. Default: none.
     pub file: Option<String>,
-    /// A broker that gets a replica of each partition of `topic`, or else of all topics. With
-    /// `remove`, it takes the place of that broker. Partitions that have it already are skipped.
-    /// Default: none.
+    /// A broker that gets a replica of each partition of `topic`, or of all topics. With `remove`,
+    /// it takes the place of that broker. Partitions that have it already are skipped. Default:
+    /// none.
     pub add: Option<i32>,
-    /// A broker that loses its replicas of `topic`, or else of all topics. `add` and `remove` apply
-    /// to the result of the reassignments that are earlier both in the file and in time. Default: none.
+    /// A broker that loses its replicas of `topic`, or else of all topics.
+    ///
+    /// `add` and `remove` apply to the result of the reassignments that are earlier both in the
+    /// file and in time. Default: none.
     pub remove: Option<i32>,
     /// The most partitions that move at the same time. Default: all.
     #[schemars(range(min = 1))]
     pub concurrency: Option<usize>,
-    /// When the operator goes on to the next broker: this long after it has started the process, or
-    /// when the broker serves and no partition is under-replicated. Default: `"full-isr"`.
+    /// When the operator continues: this long after a start, or once no partition is
+    /// under-replicated. Default: `"full-isr"`.
     pub wait: Option<Wait>,
     /// Whether the operator kills each broker, without a controlled shutdown. Default: `false`.
     pub crash: Option<bool>,
@@ -117,8 +125,9 @@ pub struct Fault {
     /// How long the fault lasts. Default: none.
     #[serde(rename = "for")]
     pub length: Option<NonZeroDuration>,
-    /// Time until the process starts again. It counts from the fault; for `shutdown` and operations,
-    /// from the end of the process. Default: never; immediately for operations and the task of a mirror.
+    /// Time until the process starts again. It counts from the fault; for `shutdown` and
+    /// operations, from the end of the process. Default: never; immediately for operations and the
+    /// task of a mirror.
     #[serde(rename = "restart.after")]
     pub restart_after: Option<NonZeroDuration>,
     /// Records that were appended this long before the power loss, or later, are lost. Default:

@@ -5,19 +5,25 @@ use serde::{Deserialize, Serialize};
 
 use super::{FaultKind, NonZeroDuration};
 
-/// Limits for `isrlab fuzz`; other commands ignore them. Each run gets random faults in place of the
-/// `[[fault]]` tables. Their times `at` are within `duration`. A fault that follows an event or
-/// repeats can start later. The run goes on after the last fault, until recovery can be checked.
+/// Limits for `isrlab fuzz`; other commands ignore them. Each run gets random faults in place of
+/// the `[[fault]]` tables.
+///
+/// Their times `at` are within `duration`. A fault that follows an event or repeats can start
+/// later. The run goes on after the last fault, until recovery can be checked.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[fuzz]")]
 pub struct Fuzz {
-    /// The kinds of fault to draw. Each seed uses a random subset. Default: all that can happen to
-    /// this cluster in production. Scripted steps such as `lag-timeout` must be named.
+    /// The kinds of fault to draw.
+    ///
+    /// Each seed uses a random subset. Scripted steps such as `lag-timeout` must be named. Default:
+    /// all that can happen in production.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1), extend("x-one-or-many" = true))]
     pub kinds: Vec<FaultKind>,
-    /// Maximum number of faults in a run. A fault that repeats counts once. Default: `16`.
+    /// Maximum number of faults in a run.
+    ///
+    /// A fault that repeats counts once. Default: `16`.
     #[serde(rename = "faults.max")]
     #[schemars(range(min = 1, max = 1_000))]
     pub faults_max: Option<usize>,
@@ -29,17 +35,18 @@ pub struct Fuzz {
     /// Whether to stay where Kafka promises safety. Then nobody asks for an unclean election, and
     /// random clusters use `acks=all`. If a broker loses data, fewer than `min.insync.replicas`
     /// brokers crash in that run, and no reassignment is cancelled. No broker loses data if the
-    /// settings switch off the eligible leader replicas that the version has by default. Default: `true`.
+    /// settings switch off the eligible leader replicas that the version has by default. Default:
+    /// `true`.
     pub safe: Option<bool>,
-    /// Whether most runs may have a [lower load and fewer partitions](../guides/fuzzing.md#thin-runs).
-    /// Default: `true`.
+    /// Whether most runs may have a lower load and fewer partitions. Default: `true`.
     pub thin: Option<bool>,
     /// Whether to draw brokers, topics, clients and links too, in place of those in the file.
+    ///
     /// `[settings]` in the file take precedence over random ones. Default: `false`.
     #[serde(rename = "random.cluster")]
     pub random_cluster: Option<bool>,
-    /// Known findings, which do not fail the search: names of causes such as `KAFKA-1211`, names of
-    /// properties, or `PROPERTY:CAUSE`. Default: none.
+    /// Findings that do not fail the search: causes, properties, or `PROPERTY:CAUSE`. Default:
+    /// none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub allow: Vec<String>,

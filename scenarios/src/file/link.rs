@@ -11,18 +11,17 @@ use super::{Bandwidth, Delay};
 /// The names of the tables that hold defaults.
 pub(crate) const DEFAULT_LINKS: [&str; 4] = ["follower", "producer", "controller", "rack"];
 
-/// Network links. `[link.follower]` is the default for the links over which followers fetch,
-/// `[link.producer]` for those of producers and consumers, and `[link.controller]` for those
-/// between brokers and the controller. `[link.rack]` changes them between different racks. A table with any other name describes links that differ from
-/// the default; it needs `racks`, `client.broker` or `client.producer`, which may name a producer with
-/// clones. If several tables match a link, the first one in the file applies. Each connection keeps
-/// its order: no message overtakes another.
+/// `[link.follower]`, `[link.producer]` (all clients) and `[link.controller]` are the default
+/// links. `[link.rack]` changes them between different racks. A table with any other name overrides
+/// them for its `racks`, `client.broker` or `client.producer`. The first matching table applies.
+///
+/// Each connection keeps its order: no message overtakes another.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[link.NAME]")]
 pub struct Link {
     /// One-way latency, both for requests and for responses. Default: 500 us, or 1 ms to the
-    /// controller; in other tables, as the default link.
+    /// controller.
     pub latency: Option<Delay>,
     /// Latency of requests alone. Default: `latency`.
     #[serde(rename = "request.latency")]
@@ -30,11 +29,12 @@ pub struct Link {
     /// Latency of responses alone. Default: `latency`.
     #[serde(rename = "response.latency")]
     pub response_latency: Option<Delay>,
-    /// Bytes per second of each connection and direction. A message starts when the one before it
-    /// has been sent. Default: no limit; in other tables, as the default link.
+    /// Bytes per second of each connection and direction.
+    ///
+    /// A message starts when the one before it has been sent. Default: no limit.
     pub bandwidth: Option<Bandwidth>,
-    /// With `racks` or in `[link.rack]`: bytes per second that all connections from one rack to another
-    /// share. Default: no limit; in other tables, as `[link.rack]`.
+    /// With `racks` or in `[link.rack]`: bytes per second that all connections from one rack to
+    /// another share. Default: no limit.
     pub capacity: Option<Bandwidth>,
     /// Only links between these two racks. Default: any racks.
     pub racks: Option<[String; 2]>,

@@ -7,9 +7,13 @@ use serde::{Deserialize, Serialize};
 use super::{Bytes, Duration, Millis, NAME_PATTERN, NonZeroDuration, Settings};
 
 /// A source connector of MirrorMaker 2: it copies each partition of its topics to the target's
-/// partition with the same number. Five rules compute its replication offset lag side by side. Each
-/// task has two clients with the defaults of Kafka Connect, `NAME.consumer` and `NAME.producer`.
-/// With several tasks they are `NAME.consumer-0` and so on. A task fails if the target refuses a batch.
+/// partition with the same number. Its clients, `NAME.consumer` and `NAME.producer`, take Kafka's
+/// settings with the prefixes `consumer.` and `producer.override.`. They have Connect's defaults:
+/// `earliest`, `acks=all`, no idempotence, one request in flight, and practically endless retries
+/// and blocking.
+///
+/// With several tasks they are `NAME.consumer-0` and so on. A task fails if the target refuses a
+/// batch.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields, title = "[[mirror]]")]
 pub struct Mirror {
@@ -19,7 +23,7 @@ pub struct Mirror {
     /// The topics that it reads.
     #[schemars(extend("x-one-or-many" = true), length(min = 1))]
     pub source: Vec<String>,
-    /// The only partition that it reads. Kafka has no such setting. Default: all.
+    /// The only partition that it reads. Only in isrlab. Default: all.
     #[serde(rename = "source.partition")]
     pub source_partition: Option<usize>,
     /// The target of each source. A target with fewer partitions gets more, as in Kafka.
@@ -28,7 +32,9 @@ pub struct Mirror {
     /// The target of its only partition. Default: the same number.
     #[serde(rename = "target.partition")]
     pub target_partition: Option<usize>,
-    /// Maximum number of tasks. They get the partitions in turn. Default: `1`.
+    /// Maximum number of tasks.
+    ///
+    /// They get the partitions in turn. Default: `1`.
     #[serde(rename = "tasks.max")]
     #[schemars(range(min = 1, max = 1_000))]
     pub tasks_max: Option<u32>,
@@ -38,16 +44,18 @@ pub struct Mirror {
     /// One-way latency between the tasks and the target. Default: that of `[link.producer]`.
     #[serde(rename = "target.latency")]
     pub target_latency: Option<Duration>,
-    /// Pause before each poll, including the first. A poll waits up to 500 ms for records. Default:
-    /// `"0s"`, as in Connect.
+    /// Pause before each poll, including the first.
+    ///
+    /// A poll waits up to 500 ms for records. Default: `"0s"`, as in Connect.
     #[serde(rename = "poll.interval")]
     pub poll_interval: Option<Duration>,
     /// The keys of [`ConsumerSettings`] and [`ProducerSettings`], after their prefixes.
     #[serde(flatten)]
     #[schemars(schema_with = "client_keys")]
     pub settings: Settings,
-    /// How often the offsets of the task are flushed. A restarted task continues from there.
-    /// Default: `"1m"`.
+    /// How often the offsets of the task are flushed.
+    ///
+    /// A restarted task continues from there. Default: `"1m"`.
     #[serde(rename = "offset.flush.interval.ms")]
     pub offset_flush_interval_ms: Option<Millis>,
     /// How often the rule `end-offsets` asks for the end offset (KIP-971). Default: `"15s"`.

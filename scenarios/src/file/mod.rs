@@ -2,7 +2,8 @@
 //!
 //! Each field is a key, and `None` or an empty list leaves the key out. The doc comments and the
 //! `schemars` attributes of these types become the JSON Schema, the reference page and the
-//! `accepted:` line of error messages. A field's comment ends with its default.
+//! `accepted:` line of error messages. A field's comment ends with its default. The reference page
+//! shows only its first paragraph and that default.
 //!
 //! Kafka's own settings are kept by name in [`Settings`], and declared where they take effect.
 //!
@@ -12,6 +13,7 @@
 //! The schema has some keywords of its own:
 //!
 //! - `x-accepts` describes the accepted values for messages, and `x-type` selects the `help:` line.
+//! - `x-label` names the type on the reference page.
 //! - `x-one-or-many` lets a single value stand for an array with one element.
 //! - `x-requires` and `x-allows` list the keys that belong to one `kind` of a table. These tables
 //!   are flat structs, because serde loses the key of an error inside a tagged enum.
@@ -64,40 +66,40 @@ const BROKERS_MAX: u32 = 1_000;
 /// Maximum length of an array of tables, and of the event lists of share groups.
 pub(crate) const TABLES_MAX: u32 = 10_000;
 
-/// The subject of the scenario, its length, and the versions that it compares.
+/// These keys precede the tables. A scenario needs brokers and at least one `[[topic]]`.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "the top level")]
 pub struct ScenarioFile {
     /// One line that says what the scenario shows.
     pub title: String,
-    /// A few lines that explain the results. With it, `isrlab replay` prints a short report: these
-    /// lines, the table of results and the files. It prints the full report if a check does not
-    /// pass or a setting is changed. Default: nothing.
+    /// A few lines that explain the results, and replace most of the report.
+    ///
+    /// `isrlab replay` prints the full report if a check does not pass or a setting is changed.
+    /// Default: nothing.
     pub summary: Option<String>,
-    /// The background, in several lines, for a reader who does not know Kafka's code. Default:
-    /// nothing.
+    /// The background, in several lines. Default: nothing.
     pub about: Option<String>,
-    /// Length of the run in virtual time. Events at exactly this time still count.
+    /// Length of the run in virtual time.
+    ///
+    /// Events at exactly this time still count.
     pub duration: NonZeroDuration,
     /// Seed of all random draws. Default: `1`.
     #[schemars(range(max = i64::MAX))]
     pub seed: Option<u64>,
-    /// The profiles to run the scenario under, in this order. A profile such as
-    /// `kafka-2.5` has the rules and the defaults of a Kafka version. An ISR profile such as
-    /// `post-4485` runs with the defaults of Kafka 0.11. Default: the latest Kafka version.
+    /// The [profiles](versions.md) to run, such as `kafka-2.5` or `post-4485`. Default: the latest
+    /// Kafka version.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub compare: Vec<ProfileName>,
-    /// The runs that an `[[expect]]` table applies to if it has no `under` or no `scope`.
-    /// `every-run`: every profile and every cell of a sweep, also with `--profile` and `--set`.
-    /// `as-written`: only the profiles in this file's `compare`, and only while the cluster is the
-    /// same as in this file; another `seed`, `sample.every` or `duration` is not a change. An
-    /// expectation that applies to no run is listed as skipped. Default: `"every-run"`.
+    /// With `as-written`, expectations are skipped if `--profile`, `--set` or a sweep changes the
+    /// cluster.
+    ///
+    /// Another `seed`, `sample.every` or `duration` is not a change. An expectation's `under` and
+    /// `scope` take precedence. Default: `"every-run"`.
     #[serde(rename = "expectations.scope")]
     pub expectations_scope: Option<ExpectationScope>,
-    /// Known defects of Kafka to add to every compared profile; [versions.md](versions.md)
-    /// describes them. Default: those of each compared profile.
+    /// [Known defects](versions.md#known-defects) to add to every profile. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub defects: Vec<Defect>,
@@ -105,24 +107,26 @@ pub struct ScenarioFile {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true))]
     pub fixed: Vec<Defect>,
-    /// How often the state is recorded. With more than 30 partitions and no `at` in an
-    /// expectation, the default is longer: about 30,000 samples of all partitions together.
-    /// Default: a thousandth of the duration, rounded up to 1, 2 or 5 times a power of ten.
+    /// How often the state is recorded; by default less often above 30 partitions.
+    ///
+    /// The default is rounded up to 1, 2 or 5 times a power of ten. Above 30 partitions, and
+    /// without `at` in an expectation, it gives about 30,000 samples of all partitions together.
+    /// Default: about a thousandth of `duration`.
     #[serde(rename = "sample.every")]
     pub sample_every: Option<NonZeroDuration>,
-    /// Makes a long run faster with a [coarse load](performance.md#coarse-load): up to this many
-    /// arrivals of a producer become one. Bytes per second stay the same, but latencies are not
-    /// exact. `auto` chooses a factor if the run has more than 50 million arrivals. Default: `auto`
-    /// if a network card, a disk or a link between racks has a capacity; otherwise 1, which is exact.
+    /// Merges up to this many arrivals into one, as a [coarse load](performance.md#coarse-load).
+    ///
+    /// Bytes per second stay the same, but latencies are not exact. `auto` chooses a factor if the
+    /// run has more than 50 million arrivals. Default: `auto` if a card, disk or rack link has a
+    /// capacity, otherwise 1.
     #[serde(rename = "load.scale")]
     pub load_scale: Option<LoadScale>,
-    /// Number of brokers. Their ids are 1, 2, …; a `[[broker]]` table changes one of them. Default:
-    /// the `[[broker]]` tables.
+    /// Number of brokers, with ids from 1. Default: the `[[broker]]` tables.
     #[serde(rename = "brokers")]
     #[schemars(range(min = 1, max = BROKERS_MAX))]
     pub broker_count: Option<i32>,
-    /// Names of racks or availability zones. The brokers get them in turn, in the order of their ids.
-    /// Default: no racks, or the `broker.rack` of each broker.
+    /// Racks or availability zones, which the brokers get in turn. Default: no racks, or the
+    /// `broker.rack` of each broker.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = BROKERS_MAX), inner(pattern(NAME_PATTERN)))]
     pub racks: Vec<String>,
@@ -155,7 +159,7 @@ pub struct ScenarioFile {
     #[serde(rename = "fault", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub faults: Vec<Fault>,
-    /// One table for each source task of MirrorMaker 2. Default: no mirror.
+    /// One table for each source connector of MirrorMaker 2. Default: no mirror.
     #[serde(rename = "mirror", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub mirrors: Vec<Mirror>,
@@ -239,17 +243,18 @@ named_enum! {
     }
 }
 
-/// The default axes and seeds of `isrlab sweep`. The command line can replace them, and `isrlab replay`
-/// ignores them. Every combination of the values runs under every compared profile and with every
-/// seed.
+/// The default axes and seeds of `isrlab sweep`. The command line can replace them, and `isrlab
+/// replay` ignores them. Every combination of the values runs under every compared profile and with
+/// every seed.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[sweep]")]
 pub struct Sweep {
-    /// The keys to vary and their values, each written as for `--vary`: `KEY=V1,V2,…`. A value may
-    /// be a range `FIRST..LAST/COUNT`, evenly spaced, or `FIRST..LAST/COUNT/log`, with equal ratios
-    /// (rounded to three digits). The key is one that `--set` accepts. Default: nothing: a sweep
-    /// over seeds alone.
+    /// The axes, each as `KEY=V1,V2,…`. A value may be a range `FIRST..LAST/COUNT` or
+    /// `FIRST..LAST/COUNT/log`.
+    ///
+    /// The latter has equal ratios, rounded to three digits. The key is one that `--set` accepts.
+    /// Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 8))]
     pub vary: Vec<String>,

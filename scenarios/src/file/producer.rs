@@ -22,49 +22,48 @@ pub struct Producer {
     /// Unique name of the producer. Clones are called `NAME-0`, `NAME-1`, ….
     #[schemars(pattern(NAME_PATTERN))]
     pub name: String,
-    /// Number of clones. Each sends at the full `rate`, and has its own random numbers. Default: one producer called `NAME`.
+    /// Number of clones, each with the full `rate`. Default: one producer called `NAME`.
     #[schemars(range(min = 1, max = PRODUCERS_MAX))]
     pub count: Option<usize>,
     /// The topic that it writes to. Default: the only topic.
     pub topic: Option<String>,
-    /// A number: always this partition. `sticky`: one random partition at a time, as Kafka's
-    /// producer does for records without a key; [versions.md](versions.md) says for how long.
-    /// `round-robin`: each partition in turn, starting with 0; use it for records with keys.
-    /// `by-clone`: clone i always writes to partition i, starting again at 0 if there are more
-    /// clones. Default: `sticky` from client 2.4 on; `round-robin` before, and with `records.per.request`.
+    /// `sticky` imitates records without keys, and `round-robin` those with keys. With `by-clone`,
+    /// clone i writes to partition i.
+    ///
+    /// Further clones start again at 0. Default: `sticky` from client 2.4 on; `round-robin` before,
+    /// and with `records.per.request`.
     pub partition: Option<Partitioner>,
-    /// When it sends records. Give this or `rate`. Default: set by `rate`.
+    /// [When it sends](#arrivals) records. Give this or `rate`. Default: set by `rate`.
     pub arrivals: Option<Arrivals>,
-    /// How many times per second it sends records, at fixed intervals, such as `"5000/s"`, or how
-    /// many bytes, such as `"150MB/s"`. With `count` it is the rate of each clone: 30 clones with
-    /// `"5MB/s"` send 150 MB/s. Short for `arrivals = { rate = "5000/s" }`. Default: set by `arrivals`.
+    /// How often it sends, at fixed intervals.
+    ///
+    /// With `count` it is the rate of each clone: 30 clones with `"5MB/s"` send 150 MB/s. Short for
+    /// `arrivals = { rate = "5000/s" }`. Default: set by `arrivals`.
     pub rate: Option<Rate>,
     /// Number of records that it sends each time. Default: `1`.
     #[schemars(range(min = 1))]
     pub records: Option<u32>,
-    /// Each time, it sends exactly one request with this many records, however large: size limits
-    /// apply to each record. Use it when a test must count requests. Kafka's producer has no such
-    /// mode. Default: records are batched as in Kafka's producer.
+    /// Replaces batching: each send is one request with this many records. Only in isrlab.
+    ///
+    /// Size limits then apply to each record. Default: none.
     #[serde(rename = "records.per.request")]
     #[schemars(range(min = 1))]
     pub records_per_request: Option<u32>,
     /// Size of one record, including all overhead. Default: `100`.
     #[serde(rename = "record.bytes")]
     pub record_bytes: Option<Bytes>,
-    /// The version of the producer, which may differ from the brokers'. It decides all defaults
-    /// below and how the producer behaves; [versions.md](versions.md) lists the changes. Default:
-    /// that of the brokers; `0.11` if an ISR profile is compared.
+    /// The [client's version](versions.md#clients), such as `"3.5"`, which decides its defaults and
+    /// behaviour. Default: that of the brokers; `0.11` if an ISR profile is compared.
     #[serde(rename = "client.version")]
     pub client_version: Option<ClientVersion>,
-    /// The implementation of the producer. librdkafka, on which the clients for Python, Go and .NET
-    /// are built, has other defaults than those below. Default: `"java"`.
+    /// The implementation. librdkafka has [other defaults](versions.md#clients). Default: `"java"`.
     #[serde(rename = "client.library")]
     pub client_library: Option<ClientLibrary>,
     /// The keys of [`ProducerSettings`].
     #[serde(flatten)]
     #[schemars(with = "Option<ProducerSettings>")]
     pub settings: Settings,
-    /// The rack or availability zone in which it runs. Default: none, so `[link.rack]` does not apply.
+    /// The rack or availability zone in which it runs. Default: none.
     #[serde(rename = "client.rack")]
     pub client_rack: Option<String>,
     /// The capacity of its network card; each clone has its own. Default: no limit.
@@ -73,16 +72,18 @@ pub struct Producer {
     /// The unit of the timestamps that it writes; `none` writes -1. Default: `"ms"`.
     #[serde(rename = "timestamp.unit")]
     pub timestamp_unit: Option<TimestampUnit>,
-    /// Time between the creation of two records of a request. The last one is created when the
-    /// request is sent, and none before the start of the run. Default: `"0s"`.
+    /// Time between the creation of two records of a request.
+    ///
+    /// The last one is created when the request is sent, and none before the start of the run.
+    /// Default: `"0s"`.
     #[serde(rename = "record.spacing")]
     pub record_spacing: Option<Duration>,
-    /// How far its clock is ahead at the start of the run; negative if it is behind. Only
-    /// timestamps use this clock. Default: `"0s"`.
+    /// How far its clock for timestamps is ahead; negative if behind. Default: `"0s"`.
     #[serde(rename = "clock.offset")]
     pub clock_offset: Option<SignedDuration>,
-    /// Clock drift in parts per million; negative if the clock is slow. 100 is 8.64 s a day.
-    /// Default: `0`.
+    /// Clock drift in parts per million.
+    ///
+    /// It is negative if the clock is slow. 100 is 8.64 s a day. Default: `0`.
     #[serde(rename = "clock.drift.ppm")]
     #[schemars(range(min = ClockSpec::DRIFT_PPM_MIN, max = ClockSpec::DRIFT_PPM_MAX))]
     pub clock_drift_ppm: Option<i64>,
@@ -98,16 +99,15 @@ named_enum! {
     }
 }
 
-/// The times at which a producer sends.
+/// The times at which a producer sends, as in `arrivals = { kind = "poisson", rate = "100/s" }`.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "arrivals")]
 pub struct Arrivals {
     /// The arrival process. Default: `"constant"`.
     pub kind: Option<ArrivalKind>,
-    /// Requests or bytes per second of each clone, such as `"5000/s"` or `"5MB/s"`.
-    /// For `poisson` and `paused` it is the mean; for
-    /// `on-off` it applies during a burst. Default: set by `interval` or `mean`.
+    /// The mean rate of each clone; for `on-off`, during a burst. Default: set by `interval` or
+    /// `mean`.
     pub rate: Option<Rate>,
     /// Time from one request to the next. Default: set by `rate`.
     pub interval: Option<NonZeroDuration>,
@@ -116,10 +116,11 @@ pub struct Arrivals {
     /// Time of the first request. For `on-off` it counts from the beginning of each burst, and must
     /// be less than `on`. Default: `"0s"`.
     pub first: Option<Duration>,
-    /// Start of the ramp or of the random process. A random process sends its first request one
-    /// random gap later. Default: `"0s"`.
+    /// Start of the ramp or of the random process.
+    ///
+    /// A random process sends its first request one random gap later. Default: `"0s"`.
     pub start: Option<Duration>,
-    /// No request is sent at this time or later. Default: the end of the run.
+    /// No request is sent at this time or later. Default: `duration`.
     pub until: Option<NonZeroDuration>,
     /// Mean time from one pause to the next. Default: `"250ms"`.
     #[serde(rename = "pause.every")]
@@ -139,18 +140,16 @@ pub struct Arrivals {
     pub to: Option<f64>,
     /// Length of the ramp. Default: none.
     pub over: Option<NonZeroDuration>,
-    /// Times of the requests, in rising order; equal times may follow each other. Default: those in
-    /// `file`.
+    /// Times of the requests, in order. Default: those in `file`.
     #[schemars(length(min = 1))]
     pub times: Option<Vec<Duration>>,
     /// Number of records in the request at each of the `times`. Default: `records.per.request`.
     #[schemars(length(min = 1), inner(range(min = 1)))]
     pub records: Option<Vec<u32>>,
-    /// A CSV file with a header, relative to the scenario's folder. Column `time_ns`, `time_us`,
-    /// `time_ms` or `time_s`: when a request is sent, as a plain decimal number, in rising order;
-    /// equal times may follow each other. Optional column `records`: number of records in the
-    /// request, from 1 to 2147483647; `records.per.request` if empty. No other columns. Default:
-    /// `times`.
+    /// A CSV file, relative to the scenario. It has a sorted column `time_ns`, `time_us`, `time_ms`
+    /// or `time_s`, and optionally `records`.
+    ///
+    /// An empty `records` means `records.per.request`. Default: `times`.
     pub file: Option<String>,
 }
 
@@ -158,20 +157,17 @@ pub struct Arrivals {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ArrivalKind {
-    /// At fixed intervals. This is the default `kind`. Give `rate` or `interval`.
+    /// At fixed intervals. Give `rate` or `interval`.
     #[default]
     #[schemars(extend("x-allows" = ["rate", "interval", "first", "until"]))]
     Constant,
     /// At random, independently of each other (a Poisson process). Give `rate` or `mean`.
     #[schemars(extend("x-allows" = ["rate", "mean", "start", "until"]))]
     Poisson,
-    /// At random like `poisson`, but the producer pauses now and then, as real ones do. Requests of
-    /// a pause are sent at its end. The defaults are those of Kafka's own producer on a busy
-    /// machine. Give `rate` or `mean`.
+    /// Like `poisson`, with random pauses that hold requests back. Give `rate` or `mean`.
     #[schemars(extend("x-allows" = ["rate", "mean", "pause.every", "pause.mean", "start", "until"]))]
     Paused,
-    /// In bursts, beginning at time 0: a burst, a pause, a burst, and so on. Give `rate` or
-    /// `interval`.
+    /// In bursts, from time 0. Give `rate` or `interval`.
     #[schemars(extend("x-requires" = ["on", "off"], "x-allows" = ["rate", "interval", "first", "until"]))]
     OnOff,
     /// The rate changes linearly from one value to another, and then stays there.

@@ -9,10 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{NAME_PATTERN, Parameter};
 
-/// Your own ISR rule, as [expressions](#expressions); see the [guide](../guides/own-rule.md). A file
-/// for `--rule` has the same keys at its top level. `compare` and `--profile` take its name to run
-/// it alone, or a name such as `kafka-4.4+NAME` to run it on top of a version. If `compare` does not
-/// name it, it is added: on top of the last profile if that is a Kafka version, and otherwise alone.
+/// Your own ISR rule, as [expressions](#expressions); see the [guide](../guides/own-rule.md). A
+/// file for `--rule` has the same keys at its top level. `compare` and `--profile` take its name to
+/// run it alone, or a name such as `kafka-4.4+NAME` to run it on top of a version. If `compare`
+/// does not name it, it is added: on top of the last profile if that is a Kafka version, and
+/// otherwise alone.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "[[rule]]")]
@@ -48,12 +49,16 @@ pub struct Rule {
     /// The time between two ISR checks, such as `lag_time_max / 2`. Default: that of the base.
     #[serde(rename = "check.period")]
     pub check_period: Option<String>,
-    /// Named constants for the expressions. `--set` and `--vary` take `rule.PARAMETER`, or
-    /// `rule.NAME.PARAMETER` if there are several rules. Default: none.
+    /// Named integers and durations for the expressions. `--set` and `--vary` take
+    /// `rule.PARAMETER`.
+    ///
+    /// With several rules they take `rule.NAME.PARAMETER`. Default: none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-accepts" = "a table of integers and durations such as \"500ms\""))]
     pub parameters: BTreeMap<String, Parameter>,
-    /// Invariants for the runs with this rule. They can use its parameters. Default: none.
+    /// Invariants for the runs with this rule.
+    ///
+    /// They can use its parameters. Default: none.
     #[serde(rename = "invariant", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = INVARIANTS_MAX))]
     pub invariants: Vec<Invariant>,
@@ -94,8 +99,9 @@ pub struct Invariant {
     pub name: String,
     /// The condition that must hold, such as `isr_size >= 2`.
     pub condition: String,
-    /// The invariant applies only while this holds, such as `faults == 0`. If it never holds, the
-    /// invariant is not tested. Default: `"true"`.
+    /// The invariant applies only while this holds, such as `faults == 0`.
+    ///
+    /// If it never holds, the invariant is not tested. Default: `"true"`.
     pub premise: Option<String>,
     /// The condition must come true within this time, such as `30s` or `2 * lag_time_max`, unless
     /// the premise ends first. Default: it must always hold.

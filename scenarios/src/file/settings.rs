@@ -101,8 +101,7 @@ impl Settings {
     }
 }
 
-/// Broker settings by Kafka's own names, the same on all brokers. A setting that is absent has the
-/// default of the compared version.
+/// Broker settings, the same on all brokers.
 #[derive(JsonSchema)]
 #[schemars(rename = "Settings", title = "[settings]", deny_unknown_fields)]
 pub(crate) struct BrokerKeys {
@@ -126,22 +125,23 @@ pub(crate) struct ShareKeys {
 /// The settings that Kafka stores for one group (`GroupConfig`).
 #[derive(Default, Deserialize, Serialize, JsonSchema)]
 pub(crate) struct GroupSettings {
-    /// The delivery limit as a setting of the group, from Kafka 4.3 on. Default:
+    /// The group's own delivery limit, from Kafka 4.3 on. Default:
     /// `group.share.delivery.count.limit`.
     #[serde(rename = "share.delivery.count.limit")]
     #[schemars(range(min = 1, max = 1_000))]
     pub delivery_count_limit: Option<u16>,
-    /// The lock limit as a setting of the group, from Kafka 4.3 on. Default:
+    /// The group's own lock limit, from Kafka 4.3 on. Default:
     /// `group.share.partition.max.record.locks`.
     #[serde(rename = "share.partition.max.record.locks")]
     #[schemars(range(min = 1))]
     pub max_record_locks: Option<u32>,
-    /// The lock duration as a setting of the group. Default: `group.share.record.lock.duration.ms`.
+    /// The group's own lock duration. Default: `group.share.record.lock.duration.ms`.
     #[serde(rename = "share.record.lock.duration.ms")]
     pub record_lock_duration_ms: Option<Millis>,
-    /// Makes a share group new, and selects where it starts. A new group has no start offset, and
-    /// so no lag, until its first write. Default: `"latest"` for a group with `start`; any other
-    /// group already has the start offset 0.
+    /// Makes a share group new, and selects where it starts.
+    ///
+    /// A new group has no start offset, and so no lag, until its first write. Default: `"latest"`
+    /// with `start`, otherwise offset 0.
     #[serde(rename = "share.auto.offset.reset")]
     pub offset_reset: Option<OffsetReset>,
 }
@@ -149,79 +149,100 @@ pub(crate) struct GroupSettings {
 /// The broker settings that are defaults or limits for other tables, or that change the profile.
 #[derive(Default, Deserialize, Serialize, JsonSchema)]
 pub(crate) struct ClusterSettings {
-    /// Request handlers of each broker that has no value of its own. Default: `8`.
+    /// Request handlers of each broker. Default: `8`.
     #[serde(rename = "num.io.threads")]
     #[schemars(range(min = 1, max = 100_000))]
     pub num_io_threads: Option<u32>,
-    /// The `retention.bytes` of each topic that has none of its own. Default: no limit.
+    /// The default of `retention.bytes`. Default: no limit.
     #[serde(rename = "log.retention.bytes")]
     pub log_retention_bytes: Option<Bytes<-1, { i64::MAX }>>,
-    /// The `retention.ms` of each topic that has none of its own. Default:
-    /// `log.retention.minutes`.
+    /// The default of `retention.ms`. Default: `log.retention.minutes`.
     #[serde(rename = "log.retention.ms")]
     pub log_retention_ms: Option<Millis<-1, { i64::MAX }>>,
-    /// The same in minutes. Default: `log.retention.hours`.
+    /// The retention time in minutes. Default: `log.retention.hours`.
     #[serde(rename = "log.retention.minutes")]
     #[schemars(range(min = -1))]
     pub log_retention_minutes: Option<i32>,
-    /// The same in hours. Default: `168`.
+    /// `log.retention.ms` in hours. Default: `168`.
     #[serde(rename = "log.retention.hours")]
     #[schemars(range(min = -1))]
     pub log_retention_hours: Option<i32>,
-    /// The `segment.bytes` of each topic that has none of its own. Default: 1 GiB.
+    /// The default of `segment.bytes`. Default: 1 GiB.
     #[serde(rename = "log.segment.bytes")]
     pub log_segment_bytes: Option<Bytes>,
-    /// The `segment.ms` of each topic that has none of its own. Default: `log.roll.hours`.
+    /// The default of `segment.ms`. Default: `log.roll.hours`.
     #[serde(rename = "log.roll.ms")]
     pub log_roll_ms: Option<Millis<1, { i64::MAX }>>,
-    /// The same in hours. Default: `168`.
+    /// `log.roll.ms` in hours. Default: `168`.
     #[serde(rename = "log.roll.hours")]
     #[schemars(range(min = 1))]
     pub log_roll_hours: Option<i32>,
-    /// The codec of each topic that has none of its own. Here it only affects how timestamps are
-    /// stored. Default: `"producer"`.
+    /// The default codec of topics. Here it only affects timestamps. Default: `"producer"`.
     #[serde(rename = "compression.type")]
     pub compression_type: Option<TopicCompression>,
+    /// The default of `message.timestamp.type`.
+    ///
     /// Whose clock gives a record its time: the producer's, or the leader's, which overwrites it
     /// (from Kafka 0.10 on). Default: `"CreateTime"`.
     #[serde(rename = "log.message.timestamp.type")]
     pub log_message_timestamp_type: Option<TimestampType>,
+    /// The default of `message.timestamp.difference.max.ms`.
+    ///
     /// How far a CreateTime may be from the leader's clock, in both directions (Kafka 0.10 to 3.9).
     /// From 3.6 on it applies only to a direction without a limit of its own. Default: no limit.
     #[serde(rename = "log.message.timestamp.difference.max.ms")]
     pub log_message_timestamp_difference_max_ms: Option<Millis<0, { i64::MAX }>>,
-    /// How far a CreateTime may be behind the leader's clock (from Kafka 3.6 on). Default: no limit.
+    /// The default of `message.timestamp.before.max.ms`.
+    ///
+    /// How far a CreateTime may be behind the leader's clock (from Kafka 3.6 on). Default: no
+    /// limit.
     #[serde(rename = "log.message.timestamp.before.max.ms")]
     pub log_message_timestamp_before_max_ms: Option<Millis<0, { i64::MAX }>>,
+    /// The default of `message.timestamp.after.max.ms`.
+    ///
     /// How far a CreateTime may be ahead of the leader's clock (from Kafka 3.6 on).
     /// 9223372036854775807 means no limit. Default: no limit; 1 hour from Kafka 4.0 on.
     #[serde(rename = "log.message.timestamp.after.max.ms")]
     pub log_message_timestamp_after_max_ms: Option<Millis<0, { i64::MAX }>>,
-    /// 1: replicas that left the ISR while it was below `min.insync.replicas` may still be elected
-    /// (ELR, KIP-966). This is the feature level that `kafka-features.sh` sets. Kafka 3.9 has a
-    /// preview. Default: `0`; `1` from Kafka 4.1 on, as in new clusters.
+    /// 1 enables eligible leader replicas (ELR, KIP-966).
+    ///
+    /// Replicas that left the ISR while it was below `min.insync.replicas` may then be elected.
+    /// This is the feature level that `kafka-features.sh` sets. Kafka 3.9 has a preview. Default:
+    /// `0`; `1` from Kafka 4.1 on, as in new clusters.
     #[serde(rename = "eligible.leader.replicas.version")]
     #[schemars(range(max = 1))]
     pub eligible_leader_replicas_version: Option<u32>,
+    /// Bounds for a group's own settings.
+    ///
     /// Lowest delivery limit that a share group may have, from Kafka 4.3 on. Default: not checked.
     #[serde(rename = "group.share.min.delivery.count.limit")]
     #[schemars(range(min = 1, max = 1_000))]
     pub min_delivery_count_limit: Option<u16>,
+    /// Bounds for a group's own settings.
+    ///
     /// Highest delivery limit that a share group may have, from Kafka 4.3 on. Default: not checked.
     #[serde(rename = "group.share.max.delivery.count.limit")]
     #[schemars(range(min = 1, max = 1_000))]
     pub max_delivery_count_limit: Option<u16>,
+    /// Bounds for a group's own settings.
+    ///
     /// Lowest lock limit that a share group may have, from Kafka 4.3 on. Default: not checked.
     #[serde(rename = "group.share.min.partition.max.record.locks")]
     #[schemars(range(min = 1))]
     pub min_record_locks: Option<u32>,
+    /// Bounds for a group's own settings.
+    ///
     /// Highest lock limit that a share group may have, from Kafka 4.3 on. Default: not checked.
     #[serde(rename = "group.share.max.partition.max.record.locks")]
     #[schemars(range(min = 1))]
     pub max_record_locks: Option<u32>,
+    /// Bounds for a group's own settings.
+    ///
     /// Lowest lock duration that a share group may have. Default: not checked.
     #[serde(rename = "group.share.min.record.lock.duration.ms")]
     pub min_record_lock_duration_ms: Option<Millis>,
+    /// Bounds for a group's own settings.
+    ///
     /// Highest lock duration that a share group may have. Default: not checked.
     #[serde(rename = "group.share.max.record.lock.duration.ms")]
     pub max_record_lock_duration_ms: Option<Millis>,

@@ -10,10 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Duration, NAME_PATTERN, NonZeroDuration, Settings, ShareKeys, TABLES_MAX};
 
-/// A share group (KIP-932) on all partitions of a topic, and the lag that the group coordinator reports
-/// (KIP-1226, from Kafka 4.2 on). The keys `group.share.*` and `share.*` override those in
-/// `[settings]`. A value outside of Kafka's range is simulated as given, with a note.
-/// Links and network faults refer to all its members by its name.
+/// A share group (KIP-932) on all partitions of a topic, and the lag that the group coordinator
+/// reports (KIP-1226, from Kafka 4.2 on). A value outside of Kafka's range is simulated, with a
+/// note. Links and network faults refer to all its members by its name.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[schemars(deny_unknown_fields, title = "[[share-group]]")]
 pub struct ShareGroup {
@@ -22,19 +21,20 @@ pub struct ShareGroup {
     pub name: String,
     /// The topic that it reads. Default: the only topic.
     pub topic: Option<String>,
-    /// Which rules apply: those of the profile, or those of Kafka's development branch in October
-    /// 2024 with the lag of KIP-1226. Not a setting of Kafka. Default: `"profile"`.
+    /// `2024` selects Kafka's trunk of October 2024, with the lag of KIP-1226. Default:
+    /// `"profile"`.
     pub rules: Option<GroupRules>,
     /// When the members first fetch. The group is then new; see `share.auto.offset.reset`. Default:
-    /// the group exists when the run begins, with start offset 0.
+    /// time 0, at offset 0.
     pub start: Option<Duration>,
-    /// Number of members. Kafka's assignor spreads the partitions over them, in an order that
-    /// depends on the seed. Default: one for
-    /// each element of `process.time` or `record.process.time`, or `1`.
+    /// Number of members.
+    ///
+    /// Kafka's assignor spreads the partitions over them, in an order that depends on the seed.
+    /// Default: one for each element of `process.time` or `record.process.time`, or `1`.
     #[schemars(range(min = 1, max = 1_000))]
     pub members: Option<u32>,
-    /// Makes a member call `commitSync` after each poll, and then pause for this long. Default: it
-    /// polls again immediately, and its next fetch carries the acknowledgements.
+    /// Makes a member call `commitSync` after each poll, and then pause for this long. Default: no
+    /// pause.
     #[serde(rename = "fetch.interval")]
     pub fetch_interval: Option<NonZeroDuration>,
     /// Number of records in one poll. A poll exceeds it to complete a producer's batch, unless
@@ -42,8 +42,7 @@ pub struct ShareGroup {
     #[serde(rename = "max.poll.records")]
     #[schemars(range(min = 1))]
     pub max_poll_records: Option<u32>,
-    /// How long a member works on each poll, however many records it has; see also
-    /// `record.process.time`. An array has one time for each member. Default: `"0s"`.
+    /// A member's time for each poll. An array has one for each member. Default: `"0s"`.
     #[serde(
         rename = "process.time",
         default,
@@ -51,9 +50,10 @@ pub struct ShareGroup {
     )]
     #[schemars(extend("x-one-or-many" = true), length(max = 1_000))]
     pub process_time: Vec<Duration>,
-    /// How long a member works on each record, in addition to `process.time`. It acknowledges the
-    /// records of a poll together, after the last one. An array has one time for each member.
-    /// Default: `"0s"`.
+    /// A member's additional time for each record.
+    ///
+    /// It acknowledges the records of a poll together, after the last one. An array has one time
+    /// for each member. Default: `"0s"`.
     #[serde(
         rename = "record.process.time",
         default,
@@ -83,8 +83,9 @@ pub struct ShareGroup {
     /// Time between two lag reports of the group coordinator. Default: `"1s"`.
     #[serde(rename = "describe.interval")]
     pub describe_interval: Option<NonZeroDuration>,
-    /// Time between its reads of the summary and of the end offset; less than `describe.interval`.
-    /// Default: `"0s"`.
+    /// Time between the coordinator's reads of the summary and the end offset.
+    ///
+    /// It is less than `describe.interval`. Default: `"0s"`.
     #[serde(rename = "describe.gap")]
     pub describe_gap: Option<Duration>,
     /// 0: the persisted state at the start was written before the delivery complete count existed.
@@ -97,8 +98,9 @@ pub struct ShareGroup {
     #[serde(rename = "fail.overs", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub fail_overs: Vec<NonZeroDuration>,
-    /// When each partition's log start offset moves for this group alone, in rising order. The fault
-    /// `delete-records` moves it for all clients. Default: never.
+    /// When each partition's log start offset moves for this group alone, in rising order.
+    ///
+    /// The fault `delete-records` moves it for all clients. Default: never.
     #[serde(
         rename = "log.start.at",
         default,
@@ -122,10 +124,10 @@ pub struct ShareGroup {
     #[serde(rename = "alter.to", default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TABLES_MAX))]
     pub alter_to: Vec<i64>,
-    /// Replaces these two bugs of the profile. `start-offset-moves-back` (Kafka 4.0 and 4.1): the
-    /// start offset moves back after the log start has passed acquired records. `loses-acquired`
-    /// (4.0): acquired records are lost when another leader takes over. Default: those of the
-    /// profile; none under the rules `2024`.
+    /// Replaces the profile's choice of these two bugs of Kafka 4.0 and 4.1.
+    /// `start-offset-moves-back` (Kafka 4.0 and 4.1): the start offset moves back after the log
+    /// start has passed acquired records. `loses-acquired` (4.0): acquired records are lost when
+    /// another leader takes over. Default: those of the profile; none under the rules `2024`.
     pub defect: Option<ShareDefect>,
 }
 

@@ -23,8 +23,9 @@ pub struct Topic {
     /// Unique name of the topic.
     #[schemars(pattern(NAME_PATTERN))]
     pub name: String,
-    /// Number of partitions; at most 100000 in all topics together. Default: 1, or as many as
-    /// `replicas` has lists.
+    /// Number of partitions.
+    ///
+    /// All topics together have at most 100000. Default: 1, or as many as `replicas` has lists.
     #[schemars(range(min = 1, max = PARTITIONS_MAX))]
     pub partitions: Option<usize>,
     /// Number of replicas of each partition. Leaders are assigned round-robin by broker id. The
@@ -33,45 +34,51 @@ pub struct Topic {
     #[serde(rename = "replication.factor")]
     #[schemars(range(min = 1, max = REPLICAS_MAX))]
     pub replication_factor: Option<usize>,
-    /// Broker ids of the replicas, the leader first. One list applies to every partition: its first
-    /// broker leads partition 0, its second partition 1, and so on. A list of lists gives each
-    /// partition its own. Default: set by `replication.factor`.
+    /// Broker ids, the leader first. Give a list for each partition, or one whose brokers lead in
+    /// turn. Default: set by `replication.factor`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-one-or-many" = true), inner(length(min = 1, max = REPLICAS_MAX)))]
     pub replicas: Vec<Vec<i32>>,
-    /// The bytes that the topic has at time 0, in one copy, such as `"6TB"`. They are spread evenly
-    /// over its partitions, committed, and on every replica. They count as acknowledged with
-    /// `acks=all`. Default: `0`.
+    /// The committed bytes at time 0, in one copy.
+    ///
+    /// They are spread evenly over the partitions, and are on every replica. They count as
+    /// acknowledged with `acks=all`. Default: `0`.
     pub size: Option<Bytes<0, { i64::MAX }>>,
-    /// With `size`: the size of a stored record. Stored batches have about 16 kB. Default: that of
-    /// the topic's first producer, or else `1000`.
+    /// With `size`: the size of a stored record.
+    ///
+    /// Stored batches have about 16 kB. Default: that of the topic's first producer, or else
+    /// `1000`.
     #[serde(rename = "record.bytes")]
     pub record_bytes: Option<Bytes>,
-    /// A broker deletes the oldest segment of a partition if the rest has at least this size. -1
-    /// means no limit. Default: the brokers' setting.
+    /// The size that retention keeps of each partition; -1 for no limit. Default: from
+    /// `[settings]`.
     #[serde(rename = "retention.bytes")]
     pub retention_bytes: Option<Bytes<-1, { i64::MAX }>>,
-    /// A broker deletes the oldest segment if its largest timestamp is older than this. Without
-    /// timestamps, and before 0.10.1, its last append counts. If the scenario sets a retention time,
-    /// the records of `size` are spread evenly over it; otherwise they are new at time 0. -1 means no
-    /// limit. Default: the brokers' setting.
+    /// Retention deletes segments whose largest timestamp is older; -1 for no limit. Without
+    /// timestamps, and before 0.10.1, its last append counts. If the scenario sets a retention
+    /// time, the records of `size` are spread evenly over it; otherwise they are new at time 0.
+    /// Default: from `[settings]`.
     #[serde(rename = "retention.ms")]
     pub retention_ms: Option<Millis<-1, { i64::MAX }>>,
-    /// Retention deletes whole segments of this size. The leader refuses a larger batch.
-    /// Default: the brokers' setting.
+    /// Retention deletes whole segments of this size.
+    ///
+    /// The leader refuses a larger batch. Default: from `[settings]`.
     #[serde(rename = "segment.bytes")]
     pub segment_bytes: Option<Bytes>,
     /// The leader refuses a larger batch. Default: the brokers' `message.max.bytes`.
     #[serde(rename = "max.message.bytes")]
     pub max_message_bytes: Option<Bytes<0>>,
+    /// The longest span of timestamps in a segment.
+    ///
     /// A batch begins a new segment if its timestamp is more than this after that of the segment's
-    /// first batch. Default: the brokers' setting.
+    /// first batch. Default: from `[settings]`.
     #[serde(rename = "segment.ms")]
     pub segment_ms: Option<Millis<1, { i64::MAX }>>,
-    /// The state at time 0. `established`: the leader has led for a long time, and every replica is
-    /// in the ISR and caught up. `elected`: the leader has just been elected, with every replica in
-    /// the ISR. It keeps the follower state that this Kafka version keeps after an election.
-    /// Default: `"established"`.
+    /// Whether the leader has long led at time 0, or was just elected.
+    ///
+    /// Every replica is in the ISR. An established leader's followers are caught up. An elected
+    /// leader has the follower state that this Kafka version keeps after an election. Default:
+    /// `"established"`.
     pub start: Option<TopicStart>,
     /// With `start = "elected"` and one partition: the ISR with which the leader is elected.
     /// Default: all replicas.
@@ -100,48 +107,49 @@ pub struct Topic {
     #[serde(rename = "earlier.fetched.at.log.ends")]
     #[schemars(length(min = 1, max = REPLICAS_MAX), inner(range(min = -1)))]
     pub earlier_fetched_at_log_ends: Option<Vec<i64>>,
-    /// Replaces the brokers' setting for this topic. Default: the brokers' setting.
+    /// Replaces the brokers' setting for this topic. Default: from `[settings]`.
     #[serde(rename = "min.insync.replicas")]
     #[schemars(range(min = 1))]
     pub min_insync_replicas: Option<u32>,
-    /// The replicas that `leader.replication.throttled.rate` applies to while they lead: `"*"` for
-    /// all, `""` for none, or pairs of a partition and a broker such as `"0:1,1:2"`. Default: all if
-    /// no topic has this key, and otherwise none.
+    /// The throttled leaders: `"*"`, `""`, or pairs such as `"0:1,1:2"`. Kafka's default for both
+    /// lists is none. Default: all if no topic has this key, and otherwise none.
     #[serde(rename = "leader.replication.throttled.replicas")]
     #[schemars(length(min = 0))]
     pub leader_throttled_replicas: Option<String>,
-    /// The replicas that `follower.replication.throttled.rate` applies to while they follow, in the
-    /// same form. Default: all if no topic has this key, and otherwise none.
+    /// The throttled followers: `"*"`, `""`, or pairs of partition and broker such as `"0:1,1:2"`.
+    /// Default: all if no topic has this key, and otherwise none.
     #[serde(rename = "follower.replication.throttled.replicas")]
     #[schemars(length(min = 0))]
     pub follower_throttled_replicas: Option<String>,
-    /// Whose clock gives a record its time: the producer's, or the leader's, which overwrites it.
-    /// Default: the brokers' setting.
+    /// Whether the producer's or the leader's clock dates a record. Default: from `[settings]`.
     #[serde(rename = "message.timestamp.type")]
     pub message_timestamp_type: Option<TimestampType>,
-    /// Replaces the timestamp rules, with their keys and defaults: the text of KAFKA-3026, the
-    /// Kafka version that introduced them, or Kafka's trunk of 2024. Not a setting of Kafka.
-    /// Default: those of the compared profile.
+    /// Selects other [timestamp rules](../findings/timestamps.md). Only in isrlab.
+    ///
+    /// They come with their keys and defaults: from the text of KAFKA-3026, the Kafka version that
+    /// introduced them, or Kafka's trunk of 2024. Default: those of the compared profile.
     #[serde(rename = "timestamp.rules")]
     pub timestamp_rules: Option<TimestampRules>,
     /// How far a CreateTime may be from the leader's clock, in both directions (Kafka 0.10 to 3.9).
+    ///
     /// From 3.6 on it applies only to a direction that has no limit from the topic or the brokers.
-    /// Default: the brokers' setting.
+    /// Default: from `[settings]`.
     #[serde(rename = "message.timestamp.difference.max.ms")]
     pub message_timestamp_difference_max_ms: Option<Millis<0, { i64::MAX }>>,
-    /// The same limit under its name in KAFKA-3026; rules `kafka-3026`. Default: no limit.
+    /// `message.timestamp.difference.max.ms` under the rules `kafka-3026`. Default: no limit.
     #[serde(rename = "max.message.time.difference.ms")]
     pub max_message_time_difference_ms: Option<Millis<0, { i64::MAX }>>,
-    /// How far a CreateTime may be behind the leader's clock (from Kafka 3.6 on). Default: the
-    /// brokers' setting.
+    /// How far a CreateTime may be behind the leader's clock (from Kafka 3.6 on). Default: from
+    /// `[settings]`.
     #[serde(rename = "message.timestamp.before.max.ms")]
     pub message_timestamp_before_max_ms: Option<Millis<0, { i64::MAX }>>,
-    /// How far a CreateTime may be ahead of the leader's clock (from Kafka 3.6 on). Default: the
-    /// brokers' setting.
+    /// How far a CreateTime may be ahead of the leader's clock (from Kafka 3.6 on). Default: from
+    /// `[settings]`.
     #[serde(rename = "message.timestamp.after.max.ms")]
     pub message_timestamp_after_max_ms: Option<Millis<0, { i64::MAX }>>,
-    /// The codec with which batches are stored. If it is not the producer's, the leader rebuilds
-    /// them. Here it only affects how timestamps are stored. Default: the brokers' setting.
+    /// The codec of stored batches. Here it only affects timestamps.
+    ///
+    /// If it is not the producer's, the leader rebuilds them. Default: from `[settings]`.
     #[serde(rename = "compression.type")]
     pub compression_type: Option<TopicCompression>,
 }

@@ -44,6 +44,7 @@ scalar! {
         "type": "string",
         "pattern": DURATION_PATTERN.replace('^', "^-?"),
         "x-type": "duration",
+        "x-label": "duration",
         "x-accepts": "a duration such as \"2s\", or with a minus sign \"-1.5s\" (units ns, us, ms, s, m, h, d)",
     }
 }
@@ -63,6 +64,7 @@ scalar! {
         "type": ["integer", "string"],
         "minimum": 1,
         "pattern": format!("^{SIZE_PATTERN}(/s)?$"),
+        "x-label": "bandwidth",
         "x-accepts": "bytes per second, such as \"125MB/s\", \"10MiB\" or \"10Gbit/s\", or an integer",
     }
 }
@@ -118,6 +120,7 @@ scalar! {
         "type": "string",
         "pattern": format!(r"^([0-9]+(\.[0-9]+)?/s|{SIZE_PATTERN}(/s)?)$"),
         "x-type": "rate",
+        "x-label": "rate",
         "x-accepts": "a rate above 0, such as \"5000/s\" or \"0.5/s\", or bytes per second such as \"150MB/s\"",
     }
 }
@@ -179,6 +182,7 @@ scalar! {
     schema {
         "type": ["integer", "string"],
         "pattern": "^(leader of .+-[0-9]+|subject)$",
+        "x-label": "id or string",
         "x-accepts": "the id of a broker, the leader of a partition such as \"leader of orders-0\", or \"subject\" with `after`",
     }
 }
@@ -214,6 +218,7 @@ scalar! {
     };
     schema {
         "type": ["integer", "string"],
+        "x-label": "id or string",
         "x-accepts": "the id of a broker, the name of a producer or consumer, a rack such as \"rack a\", or \"controller\"",
     }
 }
@@ -238,7 +243,7 @@ scalar! {
         Self::Id(id) => (*id).into(),
         Self::All => "all".into(),
     };
-    schema { "type": ["integer", "string"], "pattern": "^all$", "x-accepts": "the id of a broker, or \"all\"" }
+    schema { "type": ["integer", "string"], "pattern": "^all$", "x-label": "id or `all`", "x-accepts": "the id of a broker, or \"all\"" }
 }
 
 /// How a producer chooses partitions.
@@ -274,6 +279,7 @@ scalar! {
     schema {
         "type": ["integer", "string"],
         "pattern": "^(sticky|round-robin|by-clone)$",
+        "x-label": "integer, `sticky`, `round-robin`, `by-clone`",
         "x-accepts": "the number of a partition, \"sticky\", \"round-robin\" or \"by-clone\"",
     }
 }
@@ -298,7 +304,7 @@ scalar! {
         Self::Auto => "auto".into(),
         Self::Factor(factor) => factor.into(),
     };
-    schema { "type": ["integer", "string"], "minimum": 1, "pattern": "^auto$", "x-accepts": "a whole factor, or \"auto\"" }
+    schema { "type": ["integer", "string"], "minimum": 1, "pattern": "^auto$", "x-label": "integer or `auto`", "x-accepts": "a whole factor, or \"auto\"" }
 }
 
 /// The name of a profile, of a rule, or of a rule on top of a profile, such as `kafka-4.4+hybrid`.

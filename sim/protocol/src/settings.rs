@@ -19,42 +19,52 @@ const FREE_PARTITIONS: usize = 50;
 /// The broker settings that replication depends on. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 pub struct ReplicationSettings {
-    /// A follower leaves the ISR if it has not been caught up for longer than this. At least
-    /// `replica.fetch.wait.max.ms`.
+    /// A follower leaves the ISR if it has not been caught up for longer than this.
+    ///
+    /// At least `replica.fetch.wait.max.ms`.
     #[serde(
         rename = "replica.lag.time.max.ms",
         with = "As::<Millis<1, MILLIS_MAX>>"
     )]
     pub replica_lag_time_max: SimDuration,
-    /// A follower leaves the ISR if it is more than this many records behind. Only the ISR profile
-    /// `max-messages` (Kafka 0.8.2 and earlier) uses it.
+    /// The most records that an ISR member may lack, up to Kafka 0.8.2.
+    ///
+    /// Only the ISR profile `max-messages` uses it.
     #[serde(rename = "replica.lag.max.messages")]
     pub replica_lag_max_messages: i64,
-    /// Longest time that the leader holds back a follower's fetch while there is too little to
-    /// send. Kafka refuses to start if it is more than `replica.lag.time.max.ms`.
+    /// Longest time that a follower's fetch waits for data.
+    ///
+    /// Kafka refuses to start if it is more than `replica.lag.time.max.ms`.
     #[serde(rename = "replica.fetch.wait.max.ms", with = "As::<Millis<0>>")]
     pub replica_fetch_wait_max: SimDuration,
-    /// The leader holds back a fetch until it has this many bytes to send, or until
-    /// `replica.fetch.wait.max.ms` has passed. With 0 it responds immediately. Each partition adds
-    /// at most `replica.fetch.max.bytes` to this.
+    /// A follower's fetch waits for this many bytes.
+    ///
+    /// With 0 it responds immediately. Each partition adds at most `replica.fetch.max.bytes` to
+    /// this.
     #[serde(rename = "replica.fetch.min.bytes", with = "As::<Bytes<0>>")]
     pub replica_fetch_min_bytes: u64,
-    /// Maximum size of one partition in a response. The first record (from Kafka 0.10.1 on) or the
-    /// first batch (from 0.11 on) is sent even if it is larger. Before 0.10.1 a larger record stops
-    /// replication permanently.
+    /// Maximum size of one partition in a response.
+    ///
+    /// The first record (from Kafka 0.10.1 on) or the first batch (from 0.11 on) is sent even if it
+    /// is larger. Before 0.10.1 a larger record stops replication permanently.
     #[serde(rename = "replica.fetch.max.bytes", with = "As::<Bytes<0>>")]
     pub replica_fetch_max_bytes: u64,
     /// Maximum size of a response with all its partitions.
     #[serde(rename = "replica.fetch.response.max.bytes", with = "As::<Bytes<0>>")]
     pub replica_fetch_response_max_bytes: u64,
-    /// How long a fetcher waits after an error. It waits twice if its whole fetch failed.
+    /// How long a fetcher waits after an error.
+    ///
+    /// It waits twice if its whole fetch failed.
     #[serde(rename = "replica.fetch.backoff.ms", with = "As::<Millis>")]
     pub replica_fetch_backoff: SimDuration,
-    /// How long a fetcher waits for a response. Then it closes its connection, and asks for the
-    /// same records again.
+    /// How long a fetcher waits for a response.
+    ///
+    /// Then it closes its connection, and asks for the same records again.
     #[serde(rename = "request.timeout.ms", with = "As::<Millis>")]
     pub request_timeout: SimDuration,
-    /// How long a fetcher tries to connect; at most 30 s. Before Kafka 2.7 it always tries for 30 s.
+    /// How long a fetcher tries to connect; at most 30 s.
+    ///
+    /// Before Kafka 2.7 it always tries for 30 s.
     #[serde(rename = "socket.connection.setup.timeout.ms", with = "As::<Millis>")]
     pub setup_timeout: SimDuration,
     /// The connection setup timeout doubles after each failure, up to this.
@@ -63,7 +73,9 @@ pub struct ReplicationSettings {
         with = "As::<Millis>"
     )]
     pub setup_timeout_max: SimDuration,
-    /// Number of fetchers from one broker to another. Each partition belongs to one of them.
+    /// Number of fetchers from one broker to another.
+    ///
+    /// Each partition belongs to one of them.
     #[serde(rename = "num.replica.fetchers")]
     #[schemars(range(min = 1, max = 1024))]
     pub num_replica_fetchers: u32,
@@ -86,19 +98,23 @@ pub struct ReplicationSettings {
     /// The leader refuses a larger batch, or before Kafka 0.11 a larger record.
     #[serde(rename = "message.max.bytes", with = "As::<Bytes<0>>")]
     pub message_max_bytes: u32,
-    /// Bytes per second that each broker sends to followers of throttled replicas (from Kafka
-    /// 0.10.1 on). Followers in the ISR count, but are not held back. If no topic has
+    /// Each broker's limit for sending throttled replicas.
+    ///
+    /// From Kafka 0.10.1 on. Followers in the ISR count, but are not held back. If no topic has
     /// `leader.replication.throttled.replicas`, all replicas are throttled; Kafka then throttles
     /// none.
     #[serde(rename = "leader.replication.throttled.rate")]
     pub leader_throttled_rate: ThrottleRate,
-    /// Bytes per second that each broker copies for its throttled replicas (from Kafka 0.10.1 on).
-    /// Replicas without lag count, but are not held back. If no topic has
+    /// Each broker's limit for copying throttled replicas.
+    ///
+    /// From Kafka 0.10.1 on. Replicas without lag count, but are not held back. If no topic has
     /// `follower.replication.throttled.replicas`, all replicas are throttled; Kafka then throttles
     /// none.
     #[serde(rename = "follower.replication.throttled.rate")]
     pub follower_throttled_rate: ThrottleRate,
-    /// Number of windows over which a throttle measures its rate. It forgets older bytes.
+    /// Number of windows over which a throttle measures its rate.
+    ///
+    /// It forgets older bytes.
     #[serde(rename = "replication.quota.window.num")]
     #[schemars(range(min = 1, max = 10_000))]
     pub quota_window_num: u32,
@@ -106,30 +122,31 @@ pub struct ReplicationSettings {
     #[serde(rename = "replication.quota.window.size.seconds")]
     #[schemars(range(min = 1))]
     pub quota_window_size_seconds: u32,
-    /// How often a broker deletes the segments that are past their retention.
+    /// Time between deletions of old segments.
     #[serde(
         rename = "log.retention.check.interval.ms",
         with = "As::<Millis<1, MILLIS_MAX>>"
     )]
     pub log_retention_check_interval: SimDuration,
-    /// The leader refuses produce requests with acks=all while the ISR is smaller than this.
+    /// The smallest ISR that accepts writes with `acks=all`.
     #[serde(rename = "min.insync.replicas")]
     #[schemars(range(min = 1))]
     pub min_insync_replicas: u32,
-    /// How often a broker saves its high watermarks. After a crash it starts with the saved ones.
+    /// How often a broker saves its high watermarks.
+    ///
+    /// After a crash it starts with the saved ones.
     #[serde(
         rename = "replica.high.watermark.checkpoint.interval.ms",
         with = "As::<Millis<1, MILLIS_MAX>>"
     )]
     pub high_watermark_checkpoint_interval: SimDuration,
-    /// Whether a replica that may lack committed records can become leader if no other replica can.
+    /// Whether a replica that may lack committed records can be elected.
     #[serde(rename = "unclean.leader.election.enable")]
     pub unclean_leader_election: bool,
-    /// Whether the controller moves leadership back to the preferred replica, the first one of each
-    /// partition.
+    /// Whether leadership returns to the preferred replica.
     #[serde(rename = "auto.leader.rebalance.enable")]
     pub auto_leader_rebalance: bool,
-    /// How often the controller looks for partitions that are not led by their preferred replica.
+    /// Time between automatic preferred elections.
     #[serde(rename = "leader.imbalance.check.interval.seconds")]
     #[schemars(range(min = 1))]
     pub leader_imbalance_check_interval_seconds: u32,
@@ -139,47 +156,47 @@ pub struct ReplicationSettings {
         with = "As::<Millis<1, MILLIS_MAX>>"
     )]
     pub broker_heartbeat_interval: SimDuration,
-    /// The controller fences a broker, and moves leadership of its partitions, if it gets no
-    /// heartbeat for this long.
+    /// The KRaft controller fences a broker that is silent for this long.
     #[serde(
         rename = "broker.session.timeout.ms",
         with = "As::<Millis<1, MILLIS_MAX>>"
     )]
     pub broker_session_timeout: SimDuration,
-    /// ZooKeeper ends the session of a broker that is silent for this long, rounded up to the next
-    /// tick of 3 s. The controller then moves its leaderships. Brokers send a ping every third of
-    /// it.
+    /// ZooKeeper ends a session that is silent for this long.
+    ///
+    /// It rounds up to the next tick of 3 s. The controller then moves its leaderships. Brokers
+    /// send a ping every third of it.
     #[serde(
         rename = "zookeeper.session.timeout.ms",
         with = "As::<Millis<1, MILLIS_MAX>>"
     )]
     pub zookeeper_session_timeout: SimDuration,
-    /// How often a broker looks for followers that are out of sync. Not a setting of Kafka.
-    /// Default: `replica.lag.time.max.ms`; half of it from KAFKA-4485 (Kafka 0.10.2) on.
+    /// Time between ISR checks. Only in isrlab. Default: `replica.lag.time.max.ms`; half of it from
+    /// KAFKA-4485 (Kafka 0.10.2) on.
     #[serde(rename = "isr.check.period")]
     pub isr_check_period: Option<NonZeroDuration>,
-    /// The time that each partition adds to each fetch of a follower, whether it has records or
-    /// not. The first 50 partitions of a fetcher add none. Not a setting of Kafka.
+    /// The time that each partition beyond 50 adds to a follower's fetch. Only in isrlab.
     #[serde(rename = "fetch.partition.time", with = "As::<Duration>")]
     pub fetch_partition_time: SimDuration,
-    /// Each broker begins to apply new metadata after a random time up to this. Fitted; not a
-    /// setting of Kafka.
+    /// Longest random delay before a broker applies metadata. Only in isrlab; fitted.
     #[serde(rename = "metadata.time", with = "As::<Duration>")]
     pub metadata_time: SimDuration,
-    /// The time that a broker needs for each partition with a new leader epoch. Other changes take a
-    /// tenth of it. Fitted; not a setting of Kafka.
+    /// A broker's time to apply one new leader epoch. Only in isrlab; fitted.
+    ///
+    /// Other changes take a tenth of it.
     #[serde(rename = "metadata.partition.time", with = "As::<Duration>")]
     pub metadata_partition_time: SimDuration,
-    /// The time that a ZooKeeper controller needs for each partition that it changes. From a
-    /// published test; not a setting of Kafka.
+    /// A ZooKeeper controller's time to change one partition. Only in isrlab.
+    ///
+    /// From a published test.
     #[serde(rename = "controller.partition.time", with = "As::<Duration>")]
     pub controller_partition_time: SimDuration,
-    /// After a pause, threads race with an overdue check: each step of a leader's threads takes up
-    /// to this time. With 0 the check wins, also in a controller. Fitted; not a setting of Kafka.
+    /// After a pause, the longest step of a leader's threads. Only in isrlab; fitted.
+    ///
+    /// The threads race with an overdue check. With 0 the check wins, also in a controller.
     #[serde(rename = "wake.time", with = "As::<Duration>")]
     pub wake_time: SimDuration,
-    /// Fetchers drift apart: a throttle's backoff, and a fetch's constant latency, vary
-    /// by up to this much in both directions. Fitted; not a setting of Kafka.
+    /// Random variation of constant fetch latencies and throttle backoffs. Only in isrlab; fitted.
     #[serde(rename = "fetch.jitter.percent")]
     #[schemars(range(max = 50))]
     pub fetch_jitter_percent: u32,

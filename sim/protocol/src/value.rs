@@ -138,6 +138,7 @@ scalar! {
         "type": "string",
         "pattern": DURATION_PATTERN,
         "x-type": "duration",
+        "x-label": "duration",
         "x-accepts": format!(
             "a duration{} such as \"500us\", \"25ms\" or \"1.5s\" (units ns, us, ms, s, m, h, d)",
             if MAY_BE_ZERO { "" } else { " above 0" },
@@ -178,6 +179,7 @@ scalar! {
         "minimum": MIN,
         "maximum": MAX,
         "pattern": DURATION_PATTERN,
+        "x-label": "milliseconds",
         "x-accepts": "a duration in whole milliseconds such as \"10s\", or an integer of milliseconds",
     }
 }
@@ -209,6 +211,7 @@ scalar! {
         "minimum": MIN,
         "maximum": MAX,
         "pattern": format!("^{SIZE_PATTERN}$"),
+        "x-label": "size",
         "x-accepts": "a size such as \"64KiB\" or \"1MiB\", or an integer of bytes",
     }
 }
@@ -235,6 +238,7 @@ scalar! {
         "minimum": -1,
         "maximum": INT_MAX,
         "pattern": format!("^{SIZE_PATTERN}$"),
+        "x-label": "buffer",
         "x-accepts": "a size above 0 such as \"1MiB\", or -1 for the operating system's limit of 3 MiB",
     }
 }
@@ -311,6 +315,7 @@ scalar! {
         "type": ["integer", "string"],
         "minimum": 1,
         "pattern": format!("^(unlimited|{SIZE_PATTERN}(/s)?)$"),
+        "x-label": "bandwidth or `unlimited`",
         "x-accepts": "bytes per second such as \"25MB/s\", an integer, or \"unlimited\"",
     }
 }

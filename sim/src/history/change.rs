@@ -17,7 +17,7 @@ pub type BrokerIds = smallvec::SmallVec<[i32; 4]>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Change {
-    /// A change of several members is one event.
+    /// An ISR shrank or expanded.
     Isr(IsrChange),
     /// The leader `broker` asks the controller or ZooKeeper to add or remove these followers.
     IsrProposed {
@@ -104,7 +104,7 @@ pub enum Change {
     Unavailable(Unavailable),
     /// A step in the lifecycle of a broker.
     Broker(BrokerChange),
-    /// Precedes the fault's effects. `broker` is set if the fault names one, by id or by role.
+    /// A fault begins. `fault` is its index in the scenario.
     #[serde(rename = "fault")]
     FaultStarted {
         /// The index of the fault in the scenario.
@@ -112,7 +112,7 @@ pub enum Change {
         /// The `broker.id`. A role is resolved to the broker that has it.
         broker: Option<i32>,
     },
-    /// The period of a fault is over.
+    /// A fault ends.
     FaultEnded {
         /// The index of the fault in the scenario.
         fault: usize,
@@ -287,7 +287,7 @@ pub struct IsrChangeReplica {
     pub since_caught_up_ms: Option<TimeMs>,
 }
 
-/// One ISR change of one partition.
+/// An ISR shrank or expanded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct IsrChange {
     /// The index of the partition, counted across all topics.

@@ -59,10 +59,10 @@ pub struct ProducerSettings {
     #[serde(rename = "max.in.flight.requests.per.connection")]
     #[schemars(range(min = 1))]
     pub max_in_flight: u32,
-    /// Which response it waits for. `0`: none; `1`: the leader has appended the records; `all` or
-    /// `-1`: the high watermark has passed them.
+    /// Whether it waits for nobody, the leader, or the ISR.
     pub acks: Acks,
-    /// Leaders append a batch only once, even if it is sent again, and keep the order of batches.
+    /// Whether leaders append each batch once and in order.
+    ///
     /// It needs `acks` = `all`. Without this key it is off if the other settings do not allow it.
     #[serde(rename = "enable.idempotence")]
     pub enable_idempotence: bool,
@@ -76,31 +76,39 @@ pub struct ProducerSettings {
     /// The behaviour of this version of the client.
     #[schemars(skip)]
     pub rules: ClientRules,
-    /// Maximum size of a batch. A larger record gets a batch of its own.
+    /// Maximum size of a batch.
+    ///
+    /// A larger record gets a batch of its own.
     #[serde(rename = "batch.size", with = "As::<Bytes<0>>")]
     pub batch_size: u32,
-    /// Maximum size of a request with several batches. A larger record fails immediately.
+    /// Maximum size of a request with several batches.
+    ///
+    /// A larger record fails immediately.
     #[serde(rename = "max.request.size", with = "As::<Bytes>")]
     pub max_request_size: u32,
-    /// Memory for records that wait or are in flight. A larger record fails immediately.
+    /// Memory for records that wait or are in flight.
+    ///
+    /// A larger record fails immediately.
     #[serde(rename = "buffer.memory", with = "As::<Bytes<1, LONG_MAX>>")]
     pub buffer_memory: u64,
     /// How long a record waits for free buffer memory before it fails.
     #[serde(rename = "max.block.ms", with = "As::<Millis<0, LONG_MAX>>")]
     pub max_block: SimDuration,
-    /// If a response takes longer than this, the producer closes the connection, opens a new one,
-    /// and sends all requests of the old one again. Before client 2.1 a batch also fails if it
-    /// waits in the producer for this long.
+    /// After this wait for a response, it reconnects and retries.
+    ///
+    /// Before client 2.1 a batch also fails if it waits in the producer for this long.
     #[serde(rename = "request.timeout.ms", with = "As::<Millis>")]
     pub request_timeout: SimDuration,
-    /// From client 2.1 on a record fails if it is not acknowledged within this time. At least
-    /// `linger.ms` + `request.timeout.ms`.
+    /// From client 2.1 on a record fails if it is not acknowledged within this time.
+    ///
+    /// At least `linger.ms` + `request.timeout.ms`.
     #[serde(rename = "delivery.timeout.ms", with = "As::<Millis>")]
     pub delivery_timeout: SimDuration,
     /// How many times a batch is sent again.
     pub retries: u32,
-    /// How long it waits before it sends a batch again; from client 3.7 on twice as long after each
-    /// further failure. 0 is not allowed here.
+    /// Time before a retry. Unlike in Kafka, it cannot be 0.
+    ///
+    /// From client 3.7 on it doubles after each further failure.
     #[serde(rename = "retry.backoff.ms", with = "As::<Millis>")]
     pub retry_backoff: SimDuration,
     /// Maximum retry backoff.
@@ -117,7 +125,9 @@ pub struct ProducerSettings {
     #[serde(with = "As::<Millis>")]
     #[schemars(skip)]
     pub reconnect_backoff_max: SimDuration,
-    /// How long it tries to connect. Before client 2.7 it waits until Linux gives up, after 127 s.
+    /// How long it tries to connect.
+    ///
+    /// Before client 2.7 it waits until Linux gives up, after 127 s.
     #[serde(rename = "socket.connection.setup.timeout.ms", with = "As::<Millis>")]
     pub setup_timeout: SimDuration,
     /// The connection setup timeout doubles after each failure, up to this.
@@ -129,7 +139,7 @@ pub struct ProducerSettings {
     /// The socket buffer of each connection.
     #[serde(rename = "send.buffer.bytes", with = "As::<SocketBuffer>")]
     pub send_buffer: u64,
-    /// The codec of its batches. Here it only affects how timestamps are stored.
+    /// The codec of its batches. Here it only affects timestamps.
     #[serde(rename = "compression.type")]
     pub compression: Compression,
 }
@@ -288,9 +298,10 @@ named_enum! {
 /// A consumer's settings. Sizes are in bytes. It connects like the producer of its version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 pub struct ConsumerSettings {
-    /// Where it begins, and where it continues if its offset is not in the log. From client 2.3 on
-    /// it notices when a new leader lacks records that it has read, and continues where the logs
-    /// diverge.
+    /// Where it begins, and where it continues if its offset is not in the log.
+    ///
+    /// From client 2.3 on it notices when a new leader lacks records that it has read, and
+    /// continues where the logs diverge.
     #[serde(rename = "auto.offset.reset")]
     pub auto_offset_reset: OffsetReset,
     /// A fetch waits at the leader until there are this many bytes to read.
@@ -305,11 +316,12 @@ pub struct ConsumerSettings {
     /// Maximum size of one partition in a response.
     #[serde(rename = "max.partition.fetch.bytes", with = "As::<Bytes>")]
     pub max_partition_fetch_bytes: u64,
-    /// If a response takes longer than this, the consumer closes the connection and asks another
-    /// broker for the leader.
+    /// After this wait for a response, it disconnects and looks for the leader.
     #[serde(rename = "request.timeout.ms", with = "As::<Millis>")]
     pub request_timeout: SimDuration,
-    /// How long it tries to connect. Before client 2.7 it waits until Linux gives up, after 127 s.
+    /// How long it tries to connect.
+    ///
+    /// Before client 2.7 it waits until Linux gives up, after 127 s.
     #[serde(rename = "socket.connection.setup.timeout.ms", with = "As::<Millis>")]
     pub setup_timeout: SimDuration,
     /// The connection setup timeout doubles after each failure, up to this.

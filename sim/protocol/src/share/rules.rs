@@ -30,19 +30,24 @@ pub struct ShareSettings {
     /// The behaviour of this version.
     #[schemars(skip)]
     pub rules: ShareRules,
-    /// A share group archives a record after this many deliveries. Kafka accepts 2 to 10.
+    /// A share group archives a record after this many deliveries.
+    ///
+    /// Kafka accepts 2 to 10.
     #[serde(rename = "group.share.delivery.count.limit")]
     #[schemars(range(min = 1, max = 1_000))]
     pub delivery_count_limit: u16,
-    /// Maximum number of records in flight in a share partition. Kafka accepts 100 to 10,000.
+    /// Maximum number of records in flight in a share partition.
+    ///
+    /// Kafka accepts 100 to 10,000.
     #[serde(rename = "group.share.partition.max.record.locks")]
     #[schemars(range(min = 1))]
     pub max_record_locks: u32,
-    /// How long a member of a share group may hold a record. Kafka accepts 1 s to 1 h.
+    /// How long a member of a share group may hold a record.
+    ///
+    /// Kafka accepts 1 s to 1 h.
     #[serde(rename = "group.share.record.lock.duration.ms", with = "As::<Millis>")]
     pub record_lock_duration_ms: TimeMs,
-    /// Whether members of a share group get whole batches (`batch_optimized`) or at most
-    /// `max.poll.records` (`record_limit`), from Kafka 4.2 on.
+    /// Whether members get whole batches or at most `max.poll.records`, from Kafka 4.2 on.
     #[serde(rename = "share.acquire.mode")]
     pub acquire_mode: AcquireMode,
     /// The defects that are switched on.

@@ -33,7 +33,7 @@ pub(super) const METRICS: &[Metric] = {
     type P = Premise;
     &[
         metric("recovery_estimate_ms", Ms, P::RAN, estimate,
-            "Measured or predicted time until all replicas are in sync. It is `recovery_ms`, or a prediction from the rate at which the backlog fell at the end; no value if it did not fall."),
+            "Measured or predicted time until all replicas are in sync. A prediction extends the backlog's final trend."),
         metric("recovery_never", Count, P::RAN, |s| count((s.catch_up.forecast == Forecast::Never).into()),
             "Whether replicas will never catch up: 1 if their backlog did not fall at the end of the run, else 0."),
         metric("catch_up_bytes_last", Count, P::RAN, |s| count(s.catch_up.bytes),

@@ -35,7 +35,7 @@ macro_rules! rule_metrics {
                 concat!(
                     "Lowest total lag reported by `",
                     $rule,
-                    "`; no value if it reported none."
+                    "`."
                 ),
             ),
             metric(
@@ -46,7 +46,7 @@ macro_rules! rule_metrics {
                 concat!(
                     "Highest total lag reported by `",
                     $rule,
-                    "`; no value if it reported none."
+                    "`."
                 ),
             ),
             metric(
@@ -108,27 +108,104 @@ macro_rules! rule_metrics {
 macro_rules! backlog_metrics {
     ($of_mirrors:literal, $prefix:literal, $who:literal, $premise:expr) => {
         [
-            metric(concat!($prefix, "_backlog_last"), Count, $premise,
+            metric(
+                concat!($prefix, "_backlog_last"),
+                Count,
+                $premise,
                 |s| signed(s.lag.select($of_mirrors).map(|it| it.backlog.records).sum()),
-                concat!("True backlog of all ", $who, "s at the end, in records.")),
-            metric(concat!($prefix, "_backlog_max"), Count, $premise,
-                |s| signed(s.lag.select($of_mirrors).map(|it| it.backlog.records_max).max().unwrap_or(0)),
-                concat!("Largest sampled backlog of one ", $who, ", in records.")),
-            metric(concat!($prefix, "_backlog_growth_per_s"), PerSecond, $premise,
-                |s| total_rate(s.lag.select($of_mirrors).map(|it| it.backlog.growth_per_s())),
-                concat!("Change of the backlog of all ", $who, "s at the end, in records per second; 0 without a clear trend.")),
-            metric(concat!($prefix, "_backlog_gone_ms"), Milliseconds, $premise,
+                concat!("True backlog of all ", $who, "s at the end, in records."),
+            ),
+            metric(
+                concat!($prefix, "_backlog_max"),
+                Count,
+                $premise,
+                |s| {
+                    signed(
+                        s.lag
+                            .select($of_mirrors)
+                            .map(|it| it.backlog.records_max)
+                            .max()
+                            .unwrap_or(0),
+                    )
+                },
+                concat!("Largest sampled backlog of one ", $who, ", in records."),
+            ),
+            metric(
+                concat!($prefix, "_backlog_growth_per_s"),
+                PerSecond,
+                $premise,
+                |s| {
+                    total_rate(
+                        s.lag
+                            .select($of_mirrors)
+                            .map(|it| it.backlog.growth_per_s()),
+                    )
+                },
+                concat!(
+                    "Change of the backlog of all ",
+                    $who,
+                    "s at the end, in records per second; 0 without a clear trend."
+                ),
+            ),
+            metric(
+                concat!($prefix, "_backlog_gone_ms"),
+                Milliseconds,
+                $premise,
                 |s| gone(s.lag.select($of_mirrors)),
-                concat!("Time from which every ", $who, " has only records in flight. It is a prediction if it is after the end of the run; no value if no end is in sight.")),
-            metric(concat!($prefix, "_throughput_per_s"), PerSecond, $premise,
-                |s| total_rate(s.lag.select($of_mirrors).map(|it| it.backlog.throughput_per_s())),
-                concat!("Records that all ", $who, "s processed per second, each from the first to the last time that it had any.")),
-            metric(concat!($prefix, "_partition_backlog_max"), Count, $premise,
-                |s| signed(partitions(s.lag.select($of_mirrors)).map(|it| it.records_max).max().unwrap_or(0)),
-                concat!("Largest sampled backlog of a ", $who, " in one partition, in records.")),
-            metric(concat!($prefix, "_partitions_behind"), Count, $premise,
-                |s| count(partitions(s.lag.select($of_mirrors)).filter(|it| it.outlook().is_behind()).count() as u64),
-                concat!("Partitions in which a ", $who, " is behind at the end. Records in flight do not count.")),
+                concat!(
+                    "Time from which every ",
+                    $who,
+                    " has only records in flight. After the run's end it is a prediction."
+                ),
+            ),
+            metric(
+                concat!($prefix, "_throughput_per_s"),
+                PerSecond,
+                $premise,
+                |s| {
+                    total_rate(
+                        s.lag
+                            .select($of_mirrors)
+                            .map(|it| it.backlog.throughput_per_s()),
+                    )
+                },
+                concat!(
+                    "Records that all ",
+                    $who,
+                    "s processed per second, each from the first to the last time that it had any."
+                ),
+            ),
+            metric(
+                concat!($prefix, "_partition_backlog_max"),
+                Count,
+                $premise,
+                |s| {
+                    signed(
+                        partitions(s.lag.select($of_mirrors))
+                            .map(|it| it.records_max)
+                            .max()
+                            .unwrap_or(0),
+                    )
+                },
+                concat!(
+                    "Largest sampled backlog of a ",
+                    $who,
+                    " in one partition, in records."
+                ),
+            ),
+            metric(
+                concat!($prefix, "_partitions_behind"),
+                Count,
+                $premise,
+                |s| {
+                    count(
+                        partitions(s.lag.select($of_mirrors))
+                            .filter(|it| it.outlook().is_behind())
+                            .count() as u64,
+                    )
+                },
+                concat!("Partitions in which a ", $who, " is behind at the end."),
+            ),
         ]
     };
 }
@@ -158,11 +235,11 @@ const OUTCOMES: &[Metric] = &[
     metric("mirror_tasks_failed", Count, Premise::MIRRORED, |s| count(s.lag.select(true).map(|it| tasks(it, has_failed)).sum()),
         "Tasks of mirrors that have failed at the end."),
     metric("mirror_tasks_behind", Count, Premise::MIRRORED, |s| count(s.lag.select(true).map(tasks_behind).sum()),
-        "Tasks of mirrors that are behind at the end, or have failed. Records in flight do not count."),
+        "Tasks of mirrors that are behind at the end, or have failed."),
     metric("share_groups_behind", Count, Premise::SHARED, |s| count(s.lag.select(false).filter(|it| it.outlook().is_behind()).count() as u64),
-        "Share groups that are behind at the end. Records in flight do not count."),
+        "Share groups that are behind at the end."),
     metric("share_records_unprocessed", Count, Premise::SHARED, |s| signed(s.lag.select(false).map(ReaderSummary::dropped).sum()),
-        "Records that share groups passed and never processed, because of the delivery limit, a deletion, a truncation or an offset reset."),
+        "Records that share groups passed and never processed."),
     metric("lag_records_unread", Count, Premise::LAG, |s| signed(s.lag.unread.values().sum()),
         "Records of mirrored topics that no mirror reads, because of `source.partition`."),
 ];
@@ -172,7 +249,7 @@ const MIRRORS: &[Metric] = &[
     metric("mirror_records_duplicated", Count, Premise::MIRRORED, |s| count(s.history.mirrors.duplicated),
         "Records that mirrors appended to their targets again, after a retry or a crash."),
     metric("mirror_records_skipped", Count, Premise::MIRRORED, |s| count(s.history.mirrors.skipped),
-        "Records of a source that a mirror passed and never copied, for example because they were deleted."),
+        "Records of a source that a mirror passed and never copied."),
 ];
 
 #[rustfmt::skip]

@@ -25,8 +25,7 @@ use crate::protocol::{named_enum, scalar};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum FaultKind {
-    /// A broker freezes for a while, as in a garbage collection pause. Then it handles everything
-    /// that has arrived, in order.
+    /// A broker freezes, as in a garbage collection pause.
     #[default]
     #[schemars(extend("x-requires" = ["broker", "for"]))]
     #[schemars(extend("x-clause" = "{broker} pauses"))]
@@ -36,8 +35,7 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
     #[schemars(extend("x-clause" = "{broker} crashes"))]
     Crash,
-    /// Like `crash`, but the logs also lose the latest records, which were not on disk yet. The machine
-    /// closes and refuses no connection until it starts again, so others wait for their timeouts.
+    /// Like `crash`, but unflushed records are lost, and connections hang until they time out.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after", "unflushed"]))]
     #[schemars(extend("x-clause" = "{broker} loses power"))]
     PowerLoss,
@@ -49,8 +47,8 @@ pub enum FaultKind {
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after"]))]
     #[schemars(extend("x-clause" = "{broker} shuts down"))]
     Shutdown,
-    /// With `extra`, a broker needs more time for each request, and for each write of replicated
-    /// records. With `disk.throughput`, its disk carries fewer bytes per second. Give one of the two.
+    /// Each request and write takes `extra` time, or the disk's throughput falls. Give one of the
+    /// two.
     #[schemars(extend("x-requires" = ["broker", "for"], "x-allows" = ["extra", "disk.throughput"]))]
     #[schemars(extend("x-clause" = "the disk of {broker} is slow", "x-symptom" = "slow disk"))]
     SlowDisk,
@@ -75,44 +73,36 @@ pub enum FaultKind {
     /// Some messages sent over the links are lost. TCP sends them again after 200 ms.
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["one.in", "client.broker", "client.producer", "broker"]))]
     LinkLoss,
-    /// The task of a mirror stops in an orderly way, and starts again. It waits up to 5 s for the
-    /// records in flight, and flushes its offset. This also restarts a task that has failed.
+    /// A mirror waits up to 5 s for records in flight, flushes its offsets, and restarts, even if
+    /// it had failed.
     #[schemars(extend("x-allows" = ["mirror", "restart.after"]))]
     MirrorRestart,
     /// The process of a mirror is killed. The next task continues from the last flushed offset, and
     /// copies the later records again.
     #[schemars(extend("x-allows" = ["mirror", "restart.after"]))]
     MirrorCrash,
-    /// Writes of a share-partition leader to the share coordinator (`WriteShareGroupState`) are not
-    /// applied, and the leader gets the error `COORDINATOR_NOT_AVAILABLE`.
+    /// Writes to the share coordinator fail with `COORDINATOR_NOT_AVAILABLE`.
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["share-group"]))]
     ShareWriteFails,
-    /// Writes to the share coordinator are applied, but the responses are lost. The leader assumes
-    /// that the writes failed.
+    /// Writes to the share coordinator are applied, but the responses are lost.
     #[schemars(extend("x-requires" = ["for"], "x-allows" = ["share-group"]))]
     ShareWriteResponseLost,
     /// Writes to the share coordinator take longer, and later writes wait behind them.
     #[schemars(extend("x-requires" = ["for", "extra"], "x-allows" = ["share-group"]))]
     ShareWriteLate,
-    /// The controller moves leadership to another broker, or elects the current leader again.
-    /// That broker becomes the first replica, and so the preferred leader.
-    /// Nothing happens if the broker is not in the ISR.
+    /// The controller makes a broker the leader and preferred replica, if it is in the ISR.
     #[schemars(extend("x-requires" = ["leader"], "x-allows" = ["topic", "partition"]))]
     #[schemars(extend("x-clause" = "the scenario asks for {broker} as the leader"))]
     Election,
-    /// An operator deletes all committed records of a partition, as `kafka-delete-records` does. A
-    /// follower whose log ends earlier starts anew. A consumer that has not read them
-    /// resets its offset.
+    /// An operator deletes all committed records of a partition, as `kafka-delete-records` does.
     #[schemars(extend("x-allows" = ["topic", "partition"]))]
     #[schemars(extend("x-clause" = "an operator deletes the records of {partition}"))]
     DeleteRecords,
-    /// The replicas of a partition move the records below their last checkpoint to tiered storage.
-    /// Followers and consumers can still read them. This matters only for KAFKA-16452.
+    /// Records below the last checkpoint move to tiered storage. This matters only for KAFKA-16452.
     #[schemars(extend("x-allows" = ["topic", "partition"]))]
     #[schemars(extend("x-clause" = "records of {partition} move to tiered storage"))]
     OffloadRecords,
-    /// A broker loses the file with its high watermarks. A running broker soon writes it again. A
-    /// stopped broker starts with high watermarks of 0.
+    /// A broker loses the file with its high watermarks.
     #[schemars(extend("x-requires" = ["broker"]))]
     #[schemars(extend("x-clause" = "{broker} loses its high watermark checkpoints"))]
     DeleteCheckpoints,
@@ -121,8 +111,7 @@ pub enum FaultKind {
     #[schemars(extend("x-allows" = ["topic", "partition"]))]
     EmptyIsrChange,
     /// A broker learns of later decisions of the controller only when the fault ends. It then skips
-    /// to the last one that no other delay holds back. A broker that restarts gets nothing until
-    /// all delays end.
+    /// to the latest.
     #[schemars(extend("x-requires" = ["broker", "for"]))]
     #[schemars(extend("x-clause" = "{broker} gets no metadata", "x-symptom" = "late metadata"))]
     MetadataDelay,
@@ -134,55 +123,48 @@ pub enum FaultKind {
     /// `broker` is the leader.
     #[schemars(extend("x-requires" = ["broker", "follower"]))]
     LagTimeout,
-    /// An operator moves a partition to other brokers. New replicas fetch the whole log. The old
-    /// ones leave when the new ones are in the ISR. Give `replicas` for one partition. `file`, `add`
-    /// and `remove` move many, as an operation.
+    /// An operator moves a partition to other brokers. Give `replicas` for one partition. `file`,
+    /// `add` and `remove` move many, as an operation.
     #[schemars(extend("x-allows" = ["replicas", "topic", "partition", "file", "add", "remove", "concurrency"]))]
     Reassignment,
     /// An operation that stops one broker after another, and starts each again.
     #[schemars(extend("x-allows" = ["broker", "restart.after", "wait", "crash"]))]
     RollingRestart,
     /// An operation that stops a broker, unless it is down already, and starts it with an empty
-    /// disk. Several brokers are replaced one after another.
+    /// disk.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["restart.after", "wait", "crash"]))]
     BrokerReplacement,
-    /// An operator cancels the reassignment of a partition (Kafka 2.4 and later). The added replicas
-    /// are deleted. Nothing happens if no reassignment is in progress.
+    /// An operator cancels the reassignment of a partition (Kafka 2.4 and later).
     #[schemars(extend("x-allows" = ["topic", "partition"]))]
     #[schemars(extend("x-clause" = "an operator cancels the reassignment of {partition}"))]
     CancelReassignment,
-    /// An operator moves leadership to the first replica, as `kafka-leader-election` does. Nothing
-    /// happens if that replica leads already or is not in the ISR.
+    /// An operator moves leadership to the first replica, if that is in the ISR.
     #[schemars(extend("x-allows" = ["topic", "partition"]))]
     #[schemars(extend("x-clause" = "an operator asks for the preferred leader of {partition}"))]
     PreferredElection,
-    /// An operator gives a partition without a leader any live replica, as `kafka-leader-election`
-    /// does (Kafka 2.4 and later). This can lose records. Nothing happens if it has a leader.
+    /// An operator gives a partition without a leader any live replica (Kafka 2.4 and later).
     #[schemars(extend("x-allows" = ["topic", "partition"]))]
     #[schemars(extend("x-clause" = "an operator asks for an unclean election in {partition}"))]
     UncleanElection,
-    /// An operator changes `min.insync.replicas` of a topic, as `kafka-configs` does. Brokers learn
-    /// the value with their metadata. The controller forgets the topic's eligible leader replicas.
+    /// An operator changes `min.insync.replicas` of a topic. The controller forgets the topic's
+    /// eligible leader replicas.
     #[schemars(extend("x-requires" = ["min.insync.replicas"], "x-allows" = ["topic"]))]
     MinIsrChange,
     /// The next such message that `broker` sends or receives arrives `for` later. Later messages on
-    /// its connection wait behind it; other connections are not affected. The fault begins when the
-    /// message was due, and never if none comes before `until`.
+    /// its connection wait behind it.
     #[schemars(extend("x-requires" = ["message", "for"], "x-allows" = ["broker"], "x-symptom" = "late message"))]
     Hold,
     /// An operator changes or removes the rates of replication throttles on one broker, or without
-    /// `broker` on all (Kafka 0.10.1 and later). The new rates apply immediately, and survive restarts.
+    /// `broker` on all.
     #[schemars(extend("x-allows" = ["leader.replication.throttled.rate", "follower.replication.throttled.rate", "broker"]))]
     #[schemars(extend("x-clause" = "an operator changes the replication throttle"))]
     ThrottleChange,
-    /// A follower stops fetching one partition, as after an error that marks it as failed (KIP-461).
-    /// It continues with the next leader epoch, after a restart, or after `for`. Nothing happens if
-    /// the broker does not follow the partition.
+    /// A follower stops fetching one partition (KIP-461) until the next leader epoch, a restart, or
+    /// the end of `for`.
     #[schemars(extend("x-requires" = ["broker"], "x-allows" = ["topic", "partition", "for"]))]
     #[schemars(extend("x-clause" = "{broker} stops fetching {partition}", "x-symptom" = "stalled fetcher"))]
     FetcherStall,
-    /// The session of a broker ends as if it had timed out. A running broker gets a new one with its
-    /// next heartbeat.
+    /// The session of a broker ends as if it had timed out.
     #[schemars(extend("x-requires" = ["broker"]))]
     #[schemars(extend("x-clause" = "the session of {broker} expires"))]
     SessionExpiry,
@@ -446,6 +428,7 @@ scalar! {
     schema {
         "type": "string",
         "pattern": format!("^full-isr$|{DURATION_PATTERN}"),
+        "x-label": "duration or `full-isr`",
         "x-accepts": "a duration such as \"30s\", or \"full-isr\"",
     }
 }
