@@ -48,7 +48,7 @@ impl Scenario {
     }
 
     /// Returns the user's settings that could change the result and do not take effect, so that
-    /// `--strict` cannot pass. `axes` are those of a sweep. docs/guides/settings.md lists the cases.
+    /// `--strict` cannot pass. `axes` are those of a sweep.
     pub fn unused_settings(&self, axes: &[Axis]) -> Vec<UnusedSetting> {
         let mut unused = Vec::from_iter(self.input.properties.unused(self.selected()));
         for cell in self.sample_cells(axes) {

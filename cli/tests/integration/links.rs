@@ -1,28 +1,34 @@
-//! Relative links in Markdown pages lead to files and headings that exist.
+//! Links and paths in pages, sources and scenarios lead to files and headings that exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::common::root;
+
 /// Folders with generated or downloaded files.
 const SKIPPED_FOLDERS: [&str; 3] = ["target", "node_modules", "isrlab-out"];
 
-/// The template of a generated page. Its links are relative to that page, and are checked there.
-const TEMPLATES: [&str; 2] = ["page.md", "capacity.md"];
-
-fn markdown_files(folder: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
+fn files(folder: &Path) -> Vec<PathBuf> {
+    let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy();
-        if path.is_dir() && !name.starts_with('.') && !SKIPPED_FOLDERS.contains(&&*name) {
-            files.extend(markdown_files(&path));
-        } else if name.ends_with(".md")
-            && !(TEMPLATES.contains(&&*name) && folder.ends_with("real_clusters"))
-        {
-            files.push(path);
+        let is_hidden = name.starts_with('.') && name != ".ci" && name != ".github";
+        if path.is_file() {
+            found.push(path);
+        } else if path.is_dir() && !is_hidden && !SKIPPED_FOLDERS.contains(&&*name) {
+            found.extend(files(&path));
         }
     }
-    files
+    found
+}
+
+/// Returns the Markdown files in `folder` and below.
+pub(crate) fn pages(folder: &Path) -> Vec<PathBuf> {
+    let mut pages = files(folder);
+    pages.retain(|path| path.extension().is_some_and(|it| it == "md"));
+    assert!(!pages.is_empty());
+    pages
 }
 
 /// Returns the text of a page without its fenced code blocks.
@@ -46,34 +52,106 @@ fn anchor(heading: &str) -> String {
         .collect()
 }
 
-fn resolves(page: &Path, link: &str) -> bool {
-    let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
-    let target = if file.is_empty() {
-        page.to_owned()
-    } else {
-        page.parent().unwrap().join(file)
-    };
-    let has_anchor = || {
-        prose(&target)
-            .lines()
-            .any(|line| line.starts_with('#') && anchor(line) == fragment)
-    };
-    target.exists() && (fragment.is_empty() || has_anchor())
+/// Returns the target file and the fragment of each relative link.
+fn links(page: &Path) -> Vec<(PathBuf, String)> {
+    let mut links = Vec::new();
+    for rest in prose(page).split("](").skip(1) {
+        let link = rest.split(')').next().unwrap();
+        let (file, fragment) = link.split_once('#').unwrap_or((link, ""));
+        if file.is_empty() {
+            links.push((page.to_owned(), fragment.to_owned()));
+        } else if !file.contains("://") {
+            links.push((page.parent().unwrap().join(file), fragment.to_owned()));
+        }
+    }
+    links
+}
+
+fn resolves(target: &Path, fragment: &str) -> bool {
+    let is_heading = |line: &str| line.starts_with('#') && anchor(line) == fragment;
+    target.exists() && (fragment.is_empty() || prose(target).lines().any(is_heading))
+}
+
+fn is_path_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "/._-".contains(c)
 }
 
 #[test]
 fn relative_links_resolve() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let pages = markdown_files(root);
-    assert!(pages.contains(&root.join("docs/README.md")));
     let mut broken = Vec::new();
-    for page in pages {
-        for rest in prose(&page).split("](").skip(1) {
-            let link = rest.split(')').next().unwrap();
-            if !link.contains("://") && !resolves(&page, link) {
-                broken.push(format!("{}: {link}", page.display()));
+    for page in pages(root()) {
+        for (target, fragment) in links(&page) {
+            if !resolves(&target, &fragment) {
+                broken.push(format!(
+                    "{}: {}#{fragment}",
+                    page.display(),
+                    target.display()
+                ));
             }
         }
     }
-    assert!(broken.is_empty(), "broken links:\n{}", broken.join("\n"));
+    assert!(broken.is_empty(), "broken links: {broken:#?}");
+}
+
+/// The book is published without the repository, and mdBook renames `README.md` to `index.html`.
+#[test]
+fn the_book_has_every_page_and_links_only_to_itself() {
+    let book = root().join("docs").canonicalize().unwrap();
+    let summary = book.join("SUMMARY.md");
+    let chapters = links(&summary);
+    let mut errors = Vec::new();
+    for page in pages(&book).into_iter().filter(|page| *page != summary) {
+        if !chapters.iter().any(|(chapter, _)| *chapter == page) {
+            errors.push(format!("{} is not in SUMMARY.md", page.display()));
+        }
+        for (target, _) in links(&page) {
+            let is_inside = target.canonicalize().is_ok_and(|it| it.starts_with(&book));
+            if !is_inside || target != page && target.ends_with("README.md") {
+                errors.push(format!("{} links to {}", page.display(), target.display()));
+            }
+        }
+    }
+    assert!(errors.is_empty(), "{errors:#?}");
+}
+
+#[test]
+fn pages_that_any_file_names_exist() {
+    let mut missing = Vec::new();
+    for file in files(root()) {
+        let Ok(text) = fs::read_to_string(&file) else {
+            continue;
+        };
+        for (start, _) in text.match_indices("docs/") {
+            let mut words = text[start..].split(|c| !is_path_character(c) && c != '#');
+            let name = words.next().unwrap().trim_end_matches('.');
+            let (path, fragment) = name.split_once('#').unwrap_or((name, ""));
+            if path.ends_with(".md") && !resolves(&root().join(path), fragment) {
+                missing.push(format!("{}: {name}", file.display()));
+            }
+        }
+    }
+    assert!(missing.is_empty(), "missing pages: {missing:#?}");
+}
+
+/// A span is a path if it names a Rust file in a folder, or if its first folder exists.
+/// It is relative to the top of the repository, or to the page.
+#[test]
+fn paths_in_backticks_exist() {
+    let mut missing = Vec::new();
+    for page in pages(root()) {
+        let exists = |path: &str| root().join(path).exists() || page.with_file_name(path).exists();
+        for span in prose(&page).split('`').skip(1).step_by(2) {
+            let Some((folder, _)) = span.split_once('/') else {
+                continue;
+            };
+            let is_generated = span.split('/').any(|it| SKIPPED_FOLDERS.contains(&it));
+            let is_path = span.chars().all(is_path_character)
+                && !folder.is_empty()
+                && (exists(folder) || span.ends_with(".rs"));
+            if is_path && !is_generated && !span.contains("NAME") && !exists(span) {
+                missing.push(format!("{}: {span}", page.display()));
+            }
+        }
+    }
+    assert!(missing.is_empty(), "missing paths: {missing:#?}");
 }

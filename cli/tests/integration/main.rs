@@ -28,6 +28,7 @@ mod links;
 mod live;
 mod logs;
 mod overrides;
+mod page;
 #[cfg(unix)]
 mod parts;
 mod paths;

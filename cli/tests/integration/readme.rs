@@ -1,58 +1,41 @@
-//! The README and the pages in `docs` show the program's real output.
+//! The commands in the README and in `docs` work, and the pages show their real output.
 
-use std::path::Path;
-
-use isrlab_reports::document;
 use isrlab_reports::figure::{self, Series};
 use isrlab_reports::run_log::Details;
 use isrlab_runner::folder::FolderKind;
 use isrlab_runner::{Plan, Results, cores, parallel, run_unobserved};
-use snapbox::{Data, assert_data_eq, file};
+use snapbox::{assert_data_eq, file};
 
-use crate::common::Lab;
+use crate::common::{Lab, root};
+use crate::links::pages;
+use crate::page::{Reader, parse_commands};
 
-/// Compares the first text blocks of a page with `outputs`.
 #[track_caller]
-fn assert_shows(page: &str, outputs: &[&str]) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page);
-    let text = std::fs::read_to_string(&path).unwrap();
-    let mut parts: Vec<String> = text.split("```text\n").map(str::to_owned).collect();
-    for (index, output) in outputs.iter().enumerate() {
-        let end = parts[index + 1].find("\n```").expect("the block ends");
-        parts[index + 1].replace_range(..end, output.trim_end());
-    }
-    assert_data_eq!(parts.join("```text\n"), Data::read_from(&path, None).raw());
+fn assert_fits_screen(output: &str, lines_max: usize) {
+    let is_narrow = output.lines().all(|line| line.chars().count() <= 100);
+    assert!(is_narrow && output.lines().count() <= lines_max, "{output}");
 }
 
 #[test]
-fn the_readme_shows_what_the_main_command_prints() {
-    let lab = Lab::new();
-    let output = lab.run(&["replay", "kafka-4485"]).code(0).out;
-    assert!(
-        output.lines().count() <= 20 && output.lines().all(|line| line.chars().count() <= 100),
-        "{output}"
+fn the_commands_of_all_pages_parse() {
+    let texts = pages(root()).into_iter().map(std::fs::read_to_string);
+    let count: usize = texts.map(|text| parse_commands(&text.unwrap())).sum();
+    assert!(count > 100, "only {count} commands were found");
+}
+
+#[test]
+fn the_readme_and_the_findings_on_the_isr_work() {
+    let mut reader = Reader::new(&[("isrlab check isr", "--junit survey.xml")]);
+    reader.follow("README.md");
+    reader.assert_drew(
+        "isrlab-out/kafka-4485/timeline.svg",
+        "docs/findings/kafka-4485.svg",
     );
-    let survey = lab.run_line("isrlab check isr --junit isr.xml").code(0).out;
-    assert!(
-        survey.lines().count() <= 35 && survey.lines().all(|line| line.chars().count() <= 100),
-        "{survey}"
-    );
-    let xml = lab.read("isr.xml");
+    reader.follow("docs/findings/isr.md");
+    assert_fits_screen(&reader.outputs["isrlab replay kafka-4485"], 20);
+    assert_fits_screen(&reader.outputs["isrlab check isr"], 35);
+    let xml = reader.lab.read("survey.xml");
     assert!(xml.contains("stays-in-isr is violated as expected") && !xml.contains("<failure"));
-    let line = "isrlab check isr --profile pre-4485 --followers 1 --property stays-in-isr";
-    let failure = lab.run_line(line).code(1).out;
-    assert_shows(
-        "README.md",
-        &[&output, survey.split("\n\n").nth(1).unwrap()],
-    );
-    assert_shows(
-        "docs/findings/isr.md",
-        &[&survey, failure.split("\n\n").last().unwrap()],
-    );
-    assert_data_eq!(
-        lab.read("isrlab-out/kafka-4485/timeline.svg"),
-        file!["../../../docs/findings/kafka-4485.svg"].raw()
-    );
 }
 
 #[test]
@@ -73,27 +56,64 @@ fn a_changed_setting_gives_the_full_report() {
 }
 
 #[test]
-fn the_checks_of_lags_and_timestamps_fit_a_screen_and_are_in_their_pages() {
-    let [mirror, share, timestamps] = ["mirror-lag", "share-lag", "timestamps"].map(|check| {
-        let output = Lab::new().run(&["check", check]).code(0).out;
-        let is_narrow = output.lines().all(|line| line.chars().count() <= 100);
-        assert!(is_narrow && output.lines().count() <= 35, "{output}");
-        output
-    });
-    assert_shows("docs/findings/lag.md", &[&mirror, &share]);
-    assert_shows("docs/findings/timestamps.md", &[&timestamps]);
+fn the_tutorial_works() {
+    let mut reader = Reader::new(&[]);
+    reader.follow("docs/tutorial.md");
+    reader.assert_drew("rates/lines-under_replicated_ms.svg", "docs/tutorial.svg");
 }
 
 #[test]
-fn the_page_about_lags_shows_what_its_command_draws() {
-    let page = include_str!("../../../docs/findings/lag.md");
-    assert!(page.contains("](mirror-lag.svg)") && page.contains("isrlab replay mirror-lag-idle`"));
-    let lab = Lab::new();
-    lab.run(&["replay", "mirror-lag-idle"]).code(0);
-    assert_data_eq!(
-        lab.read("isrlab-out/mirror-lag-idle/lag.svg"),
-        file!["../../../docs/findings/mirror-lag.svg"].raw()
+fn the_guides_to_scenarios_and_their_gate_work() {
+    let mut reader = Reader::new(&[]);
+    reader.follow("docs/guides/scenario.md");
+    reader.follow("docs/guides/replay.md");
+    let gate = "isrlab replay gate.toml --properties server.properties --strict --junit gate.xml";
+    for (min_isr, code) in [(1, 0), (3, 1)] {
+        let lab = &reader.lab;
+        lab.write(
+            "server.properties",
+            format!("min.insync.replicas={min_isr}"),
+        );
+        lab.run_line(gate).code(code);
+        assert_eq!(lab.read("gate.xml").contains("<failure"), code == 1);
+    }
+}
+
+#[test]
+fn the_guides_to_sweeps_and_searches_work() {
+    for guide in ["sweep", "fuzzing", "models", "own-rule"] {
+        // The test of the formula below runs the whole map.
+        Reader::new(&[("isrlab sweep flapping-map", "--seeds 1 --duration 1s")])
+            .follow(&format!("docs/guides/{guide}.md"));
+    }
+}
+
+#[test]
+fn the_guide_to_your_cluster_works() {
+    let mut reader = Reader::new(&[("isrlab replay large.toml", "--duration 1s --no-files")]);
+    reader.follow("docs/guides/your-cluster.md");
+    reader.assert_drew(
+        "throttles/lines-recovery_ms.svg",
+        "docs/guides/throttles-recovery.svg",
     );
+    reader.assert_drew(
+        "throttles/lines-produce_latency_p99_ms.svg",
+        "docs/guides/throttles.svg",
+    );
+}
+
+#[test]
+fn the_findings_on_lags_and_timestamps_work() {
+    let mut reader = Reader::new(&[]);
+    reader.follow("docs/findings/lag.md");
+    reader.assert_drew(
+        "isrlab-out/mirror-lag-idle/lag.svg",
+        "docs/findings/mirror-lag.svg",
+    );
+    reader.follow("docs/findings/timestamps.md");
+    for model in ["mirror-lag", "share-lag", "timestamps"] {
+        assert_fits_screen(&reader.outputs[&format!("isrlab check {model}")], 35);
+    }
 }
 
 /// The request rate at which the old rule begins to remove followers: ln(T / r) / r, with a lag time T of 10 s.
@@ -103,7 +123,7 @@ fn first_removal_rate(round_trip_ms: f64) -> f64 {
 
 #[test]
 fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
-    let text = include_str!("../../../scenarios/library/flapping-map.toml");
+    let text = include_str!("../../../scenarios/library/isr-rules/flapping-map.toml");
     let scenario = isrlab_scenarios::Scenario::parse(text, "flapping-map").unwrap();
     let sweep = scenario.sweep().unwrap().clone();
     let mut plan = Plan {
@@ -119,8 +139,6 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
     let results = Results::of::<()>(&plan, records.unwrap().into_iter().map(Ok)).unwrap();
     assert_eq!(results.outcome().exit_code() as u8, 0);
     let details = Details::default();
-    let output = document::runs(&results, &details, &[], None).text();
-    assert_shows("docs/guides/sweep.md", &[&output]);
     let mut figures = figure::figures(&results, &details).into_iter();
     let mut map = figures.find(|it| it.name == "heat-map-regions").unwrap();
 
@@ -173,76 +191,4 @@ fn the_flapping_map_follows_the_formula_and_is_in_the_page_on_sweeps() {
         map.svg_file().1,
         file!["../../../docs/guides/flapping-map.svg"].raw()
     );
-}
-
-#[test]
-fn the_guide_to_capacity_shows_what_its_commands_print() {
-    let page = include_str!("../../../docs/guides/capacity.md");
-    let lab = Lab::new();
-    let mut commands = page.lines().filter(|line| line.starts_with("    isrlab "));
-    let [replay, _] = [(); 2].map(|()| lab.run_line(commands.next().unwrap()).code(0).out);
-    let verdict = replay.split("\n\n").nth(1).unwrap();
-    assert_shows("docs/guides/capacity.md", &[verdict]);
-    assert_data_eq!(
-        lab.read("throttles/lines-recovery_ms.svg"),
-        file!["../../../docs/guides/throttles-recovery.svg"].raw()
-    );
-    assert_data_eq!(
-        lab.read("throttles/lines-produce_latency_p99_ms.svg"),
-        file!["../../../docs/guides/throttles.svg"].raw()
-    );
-    // The large cluster takes minutes, so only its first second runs here.
-    let cluster = page.split("```toml\n").nth(1).unwrap();
-    let cluster = cluster.split("```").next().unwrap();
-    assert!(cluster.lines().count() <= 30);
-    lab.write("mine.toml", cluster);
-    lab.run_line("isrlab replay mine.toml --duration 1s --no-files")
-        .code(0);
-}
-
-#[test]
-fn the_guide_to_own_rules_shows_what_its_commands_print() {
-    let page = include_str!("../../../docs/guides/own-rule.md");
-    let files = page.split("```toml\n").skip(1);
-    let lab = Lab::new();
-    for (name, block) in ["slack.toml", "full-isr.toml", "timer.toml"]
-        .iter()
-        .zip(files)
-    {
-        lab.write(name, block.split("```").next().unwrap());
-    }
-    let commands = page.lines().filter(|line| line.starts_with("    isrlab "));
-    // The default time limit would make a check depend on the speed of the machine.
-    let run = |line: &str| lab.run_line(&line.replace("check isr", "check isr --timeout 1h"));
-    let outputs =
-        (commands.zip([0, 1, 1, 0, 0, 1, 0])).map(|(line, code)| run(line).code(code).out);
-    let [replay, check, low_load, _, _, violation, recovery] = &Vec::from_iter(outputs)[..] else {
-        panic!("the guide has seven commands")
-    };
-    let paragraph = |output: &str, index| output.split("\n\n").nth(index).unwrap().to_owned();
-    assert_shows(
-        "docs/guides/own-rule.md",
-        &[
-            &lab.run(&["show", "pre-4485"]).out,
-            paragraph(replay, 2).split("\nAlways").next().unwrap(),
-            check,
-            &paragraph(low_load, 1),
-            violation
-                .split("\nChecks\n")
-                .nth(1)
-                .unwrap()
-                .split("\n  ! ")
-                .next()
-                .unwrap(),
-            paragraph(recovery, 2)
-                .split("\nstays-in-isr")
-                .next()
-                .unwrap(),
-        ],
-    );
-    assert_data_eq!(
-        lab.read("isrlab-out/flapping-map-sweep/heat-map-regions.svg"),
-        file!["../../../docs/guides/own-rule.svg"].raw()
-    );
-    run("isrlab check isr --rule timer.toml").code(0);
 }

@@ -1,7 +1,7 @@
 //! Thin runs: the faults of a scenario with a lower load and fewer equal partitions.
 //!
 //! A thin run decides no property or expectation. It guides the search, and selects seeds to run as written.
-//! docs/guides/fuzzing.md gives the reasons for the rules here.
+//! docs/guides/fuzzing.md describes them for users.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,7 +2,7 @@
 //!
 //! Each pass in `PASSES` proposes changes to the file. A `Search` keeps a change if the scenario
 //! still has the same [`Finding`], and repeats the passes until none succeeds. The result depends
-//! only on the input. See docs/guides/shrinking.md.
+//! only on the input. See docs/guides/fuzzing.md.
 
 mod cluster;
 mod faults;

@@ -1,0 +1,53 @@
+"""Reads the CSV files with pandas and polars, and recomputes the statistics of a sweep."""
+
+import tempfile
+import unittest
+from pathlib import Path
+
+import isrlab
+import pandas as pd
+import polars as pl
+
+KEYS = ["profile", "producer.p.arrivals.mean_ms", "link.follower.latency.median_ms"]
+
+
+class Tables(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        isrlab.sweep("flapping-map", out=cls.folder)
+        cls.runs = pd.read_csv(cls.folder / "summary.csv")
+        cls.cells = pd.read_csv(cls.folder / "cells.csv")
+
+    def statistics(self, metric):
+        return self.cells[self.cells["metric"] == metric].set_index(KEYS).sort_index()
+
+    def test_both_libraries_read_every_row(self):
+        self.assertEqual(len(self.runs), 1280)
+        runs = pl.scan_csv(self.folder / "summary.csv", infer_schema_length=None)
+        self.assertEqual(runs.group_by(KEYS).len().collect()["len"].to_list(), [5] * 256)
+        cells = pl.read_csv(self.folder / "cells.csv", infer_schema_length=None)
+        self.assertEqual(cells.height, len(self.cells))
+
+    def test_pandas_computes_the_same_statistics(self):
+        flaps = self.runs.groupby(KEYS)["isr_flaps"]
+        expected = flaps.agg(mean="mean", standard_deviation="std", p50="median")
+        actual = self.statistics("isr_flaps")[expected.columns]
+        pd.testing.assert_frame_equal(actual, expected, check_dtype=False, rtol=0, atol=1e-8)
+
+    def test_the_cells_form_a_grid(self):
+        grid = self.statistics("isr_flaps").loc["pre-4485"]["mean"].unstack()
+        self.assertEqual(grid.shape, (16, 8))
+        self.assertEqual(grid.loc[100, 25], 0)
+        self.assertGreater(grid.loc[25, 62.5], 1)
+
+    def test_a_proportion_is_uncertain_even_if_all_runs_agree(self):
+        flapped = self.statistics("flapped")
+        self.assertLessEqual({0, 1}, set(flapped["mean"]))
+        self.assertTrue((flapped["interval_low"] < flapped["interval_high"]).all())
+
+    def test_the_timeline_shows_why_followers_are_removed(self):
+        timeline = isrlab.replay("kafka-4485").table("timeline")
+        longest = timeline.groupby("profile")["lag_ms"].max()
+        self.assertGreater(longest["pre-4485"], 10_000)
+        self.assertLess(longest["post-4485"], 10_000)

@@ -1,0 +1,260 @@
+//! Follows a Markdown page as a reader would.
+//!
+//! - A fenced block is a file if the text before it ends with its name in backticks and a colon.
+//! - A command starts with `isrlab`. It is indented, in a `sh` block or in backticks. It must exit
+//!   with 0, unless its comment says "exits with N".
+//! - A `text` block shows whole paragraphs of the previous command's output, and
+//!   `SNAPSHOTS=overwrite` updates them. A block after an HTML comment belongs to another test.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::ops::Range;
+
+use snapbox::{Data, assert_data_eq};
+
+use crate::common::{Lab, root, unwrapped};
+
+/// Commands with one of these words need Java, a browser or Dask, so they are only parsed.
+const NEED_OTHER_PROGRAMS: [&str; 4] = ["reproduce", "play", "explore", "--on"];
+
+enum Step<'a> {
+    File {
+        name: &'a str,
+        content: &'a str,
+    },
+    Command(Command),
+    /// The position of a block's content in the page, in bytes.
+    Output(Range<usize>),
+}
+
+struct Command {
+    line: String,
+    exit_code: i32,
+    /// The file after `>`.
+    stdout_file: Option<String>,
+    /// Whether a sentence only names the command, as in `isrlab fuzz` or `isrlab check MODEL`.
+    is_mention: bool,
+}
+
+impl Command {
+    fn parse(code: &str, is_inline: bool) -> Option<Self> {
+        let code = unwrapped(code).replace("cargo run -- ", "isrlab ");
+        let (code, comment) = code.split_once(" #").unwrap_or((&code, ""));
+        let (line, file) = code.split_once(" > ").unwrap_or((code, ""));
+        let arguments = line.strip_prefix("isrlab ")?;
+        let is_placeholder = |word: &str| word.chars().all(|c| c.is_ascii_uppercase());
+        let has_placeholder = arguments.split(' ').any(is_placeholder);
+        let is_bare = !arguments.contains(' ') && !["list", "schema"].contains(&arguments);
+        let exit_code = comment.split_once("exits with ");
+        Some(Command {
+            line: if has_placeholder {
+                format!("isrlab {}", arguments.split(' ').next()?)
+            } else {
+                line.replace('\'', "")
+            },
+            exit_code: exit_code.map_or(0, |(_, rest)| rest[..1].parse().unwrap()),
+            stdout_file: (!file.is_empty()).then(|| file.to_owned()),
+            is_mention: has_placeholder || is_inline && is_bare,
+        })
+    }
+}
+
+fn commands(text: &str, is_script: bool) -> Vec<Step<'static>> {
+    let mut commands = Vec::new();
+    for line in text.replace(" \\\n", " ").lines() {
+        if is_script || line.starts_with("    ") {
+            commands.extend(Command::parse(line, false));
+        }
+        let spans = line.split('`').skip(1).step_by(2);
+        commands.extend(spans.filter_map(|span| Command::parse(span, true)));
+    }
+    commands.into_iter().map(Step::Command).collect()
+}
+
+fn steps(page: &str) -> Vec<Step<'_>> {
+    let mut steps = Vec::new();
+    let mut rest = page;
+    while let Some((prose, block)) = rest.split_once("\n```") {
+        steps.extend(commands(prose, false));
+        let (language, block) = block.split_once('\n').expect("the block has lines");
+        let (content, after) = block.split_once("\n```").expect("the block ends");
+        let prose = prose.trim_end();
+        if language == "sh" {
+            steps.extend(commands(content, true));
+        } else if language == "text" && !prose.ends_with("-->") {
+            let start = page.len() - block.len();
+            steps.push(Step::Output(start..start + content.len()));
+        } else if let Some(sentence) = prose.strip_suffix("`:") {
+            let name = sentence.rsplit('`').next().unwrap();
+            steps.push(Step::File { name, content });
+        }
+        rest = after;
+    }
+    steps.extend(commands(rest, false));
+    steps
+}
+
+/// Replaces each paragraph of `shown` with the most similar one of `output`.
+fn excerpt(output: &str, shown: &str) -> String {
+    let closest = shown.split("\n\n").map(|wanted| {
+        let words = BTreeSet::from_iter(wanted.split_whitespace());
+        let distance = |paragraph: &&str| {
+            let other = BTreeSet::from_iter(paragraph.split_whitespace());
+            words.symmetric_difference(&other).count()
+        };
+        output
+            .trim_end()
+            .split("\n\n")
+            .min_by_key(distance)
+            .unwrap()
+    });
+    Vec::from_iter(closest).join("\n\n")
+}
+
+/// Makes a command independent of the machine's speed and of the current folder.
+fn repeatable(line: &str) -> Vec<String> {
+    let mut words = Vec::from_iter(line.split_whitespace().skip(1).map(str::to_owned));
+    for word in &mut words {
+        if word.starts_with("kafka/") {
+            *word = root().join(&word).display().to_string();
+        }
+    }
+    if let Some(index) = words.iter().position(|word| word == "--budget") {
+        words.drain(index..index + 2);
+    }
+    if words[0] == "fuzz" && !line.contains("--seeds") {
+        words.push("--seeds=4".into());
+    }
+    if words[0] == "check" && line.contains("--rule") {
+        words.push("--timeout=1h".into());
+    }
+    words
+}
+
+/// Follows pages in one folder, and runs each distinct command once.
+pub(crate) struct Reader {
+    pub lab: Lab,
+    /// Options to append, by command line.
+    extra_options: BTreeMap<&'static str, &'static str>,
+    /// The standard output of each command line.
+    pub outputs: BTreeMap<String, String>,
+}
+
+impl Reader {
+    pub(crate) fn new(extra_options: &[(&'static str, &'static str)]) -> Self {
+        Reader {
+            lab: Lab::new(),
+            extra_options: extra_options.iter().copied().collect(),
+            outputs: BTreeMap::new(),
+        }
+    }
+
+    /// Saves the page's files, runs its commands and compares their output with the page.
+    #[track_caller]
+    pub(crate) fn follow(&mut self, page: &str) {
+        let path = root().join(page);
+        let text = fs::read_to_string(&path).unwrap();
+        let mut last_output = None;
+        let mut blocks = Vec::new();
+        for step in steps(&text) {
+            match step {
+                Step::File { name, content } => self.lab.write(name, content),
+                Step::Command(command) => last_output = self.run(&command).or(last_output),
+                Step::Output(range) => {
+                    let output = last_output.as_ref().expect("a command precedes its output");
+                    blocks.push((range.clone(), excerpt(output, &text[range])));
+                }
+            }
+        }
+        assert!(last_output.is_some(), "no command of {page} ran");
+        let mut actual = text;
+        for (range, block) in blocks.into_iter().rev() {
+            actual.replace_range(range, &block);
+        }
+        assert_data_eq!(actual, Data::read_from(&path, None).raw());
+    }
+
+    /// Returns the standard output, or `None` if the command is left to [`parse_commands`].
+    fn run(&mut self, command: &Command) -> Option<String> {
+        let line = &command.line;
+        if command.is_mention
+            || line
+                .split(' ')
+                .any(|word| NEED_OTHER_PROGRAMS.contains(&word))
+        {
+            return None;
+        }
+        let output = self.outputs.entry(line.clone()).or_insert_with(|| {
+            let extra = self.extra_options.get(line.as_str()).unwrap_or(&"");
+            let words = repeatable(&format!("{line} {extra}"));
+            let words = Vec::from_iter(words.iter().map(String::as_str));
+            self.lab.run(&words).code(command.exit_code).out
+        });
+        if let Some(file) = &command.stdout_file {
+            self.lab.write(file, &output);
+        }
+        Some(output.clone())
+    }
+
+    /// Compares a figure that a command drew with its copy in the repository.
+    #[track_caller]
+    pub(crate) fn assert_drew(&self, figure: &str, copy: &str) {
+        assert_data_eq!(
+            self.lab.read(figure),
+            Data::read_from(&root().join(copy), None).raw()
+        );
+    }
+}
+
+/// Checks the options and built-in scenarios of the commands in `text`, and returns their number.
+pub(crate) fn parse_commands(text: &str) -> usize {
+    let lab = Lab::new();
+    let mut count = 0;
+    for step in steps(text) {
+        let Step::Command(Command { line, .. }) = step else {
+            continue;
+        };
+        // clap rejects an unknown option or an invalid value before it reaches `--help`.
+        lab.run_line(&format!("{line} --help")).code(0);
+        if let [
+            _,
+            "replay" | "sweep" | "trace" | "play" | "reproduce" | "show",
+            name,
+            ..,
+        ] = Vec::from_iter(line.split(' '))[..]
+            && !name.starts_with('-')
+            && !name.ends_with(".toml")
+        {
+            lab.run(&["show", name]).code(0);
+        }
+        count += 1;
+    }
+    count
+}
+
+#[test]
+fn a_wrong_page_fails() {
+    let passes = |text: &str| {
+        std::panic::catch_unwind(|| {
+            let mut reader = Reader::new(&[]);
+            reader.lab.write("page.md", text);
+            parse_commands(text);
+            reader.follow(reader.lab.path("page.md").to_str().unwrap());
+            // With `SNAPSHOTS=overwrite`, wrong output changes the page.
+            assert_eq!(reader.lab.read("page.md"), text);
+        })
+        .is_ok()
+    };
+    let right = "    isrlab show rejoin-wait\n\n```text\n[parameters]\nwait = \"5s\"\n```\n";
+    assert!(passes(right));
+    assert!(!passes(&right.replace("5s", "6s")));
+    for wrong in [
+        "    isrlab list # exits with 1",
+        "| `isrlab replay missing.toml` |",
+        "Try `isrlab play --no-such-option`.",
+        "```sh\nisrlab play \\\n  --seed many\n```",
+        "    isrlab reproduce no-such-scenario --kafka 4.4.0",
+    ] {
+        assert!(!passes(&format!("{right}\n{wrong}\n")), "{wrong}");
+    }
+}
