@@ -200,9 +200,9 @@ fn junit_has_a_case_for_each_expectation() {
 fn the_guide_lists_every_condition() {
     let rows = Condition::ALL.iter();
     let rows = rows.map(|it| format!("| `{}` | {} |\n", it.name(), it.description()));
-    let table = format!("| --- |\n{}\n", String::from_iter(rows));
+    let table = format!("| --- |\n{}", String::from_iter(rows));
     let guide = include_str!("../../../docs/guides/fuzzing.md");
-    assert!(guide.contains(&table), "{table}");
+    assert!(guide.ends_with(&table), "{table}");
 }
 
 #[test]
